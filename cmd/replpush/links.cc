@@ -29,7 +29,7 @@ PartdLink::~PartdLink() { *here_ = false; }
 void PartdLink::connect(const std::string& text) {
   auto address = io::parse_address(text);
   if (!address) {
-    trouble_ = "the partition server's address '" + text + "': " + address.error().text;
+    trouble_ = "invalid partition server address '" + text + "': " + address.error().text;
     return;
   }
   address_ = text;
@@ -53,7 +53,7 @@ void PartdLink::look_up() {
   if (looking_ || now - looked_at_ < kLookEvery) return;
   looked_at_ = now;
   if (config_.coord.empty()) {
-    trouble_ = "neither --partd nor --coord says where the partition server is";
+    trouble_ = "cannot find the partition server; pass --partd or --coord";
     return;
   }
   if (!session_) {
@@ -75,12 +75,12 @@ void PartdLink::looked_up(base::Result<coord::Node> node) {
   looking_ = false;
   if (!node) {
     trouble_ = node.error().code == Code::not_found ? "the partition server " + config_.id.name + " is not registered"
-                                                    : "looking for the partition server: " + node.error().text;
+                                                    : "looking up the partition server: " + node.error().text;
     return;
   }
   auto active = coord::parse_active(node->value);
   if (!active) {
-    trouble_ = "what is registered for " + config_.id.name + ": " + active.error().text;
+    trouble_ = "invalid registration of " + config_.id.name + ": " + active.error().text;
     return;
   }
   const std::string& text = active->unix_socket.empty() ? active->tcp : active->unix_socket;

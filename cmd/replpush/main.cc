@@ -22,7 +22,7 @@ struct Flags {
 base::Result<Config> config_of(const Flags& flags) {
   Config config = flags.config;
   if (flags.own.data_dir.empty())
-    return base::fail(base::Code::usage, "--data-dir is needed: the one of the partition server");
+    return base::fail(base::Code::usage, "--data-dir is required; use the partition server's data directory");
   if (!flags.own.id.empty()) TRY(model::validate_server_id(flags.own.id));
   config.id = {flags.own.id};
   config.data_dir = flags.own.data_dir;
@@ -30,15 +30,15 @@ base::Result<Config> config_of(const Flags& flags) {
   config.cluster = flags.global.cluster;
   TRY_ASSIGN(config.token, daemon::read_token(flags.global));
   if (config.partd.empty() && config.coord.empty())
-    return base::fail(base::Code::usage, "--partd or --coord is needed, to find the partition server");
+    return base::fail(base::Code::usage, "--partd or --coord is required to find the partition server");
   if (config.partd.empty() && config.id.name.empty())
     return base::fail(base::Code::usage,
-                      "--id is needed, to find the partition server through the coordination service");
+                      "--id is required to find the partition server through the coordination service");
   return config;
 }
 
 base::Result<int> serve(const Flags& flags) {
-  if (flags.own.id.empty()) return base::fail(base::Code::usage, "--id is needed: the one of the partition server");
+  if (flags.own.id.empty()) return base::fail(base::Code::usage, "--id is required; use the partition server's ID");
   TRY_ASSIGN(const auto config, config_of(flags));
   io::Loop loop;
   Service service(loop, config);
@@ -70,8 +70,7 @@ std::string socket_of(const Flags& flags) {
 
 CLI::App* add_verb(CLI::App& app, Flags& f, const char* name, const char* says, const char* example) {
   auto* sub = app.add_subcommand(name, says);
-  sub->add_option("which", f.tool.which,
-                  "A table, a server, at least four digits of a partition or assignment id, or all");
+  sub->add_option("which", f.tool.which, "Table, server, partition or assignment ID (at least four digits), or all");
   sub->footer(std::string("example: ") + example);
   return sub;
 }
@@ -79,7 +78,8 @@ CLI::App* add_verb(CLI::App& app, Flags& f, const char* name, const char* says, 
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("Bring other servers what they lack of the partitions of this one, and prove what may be dropped.");
+  CLI::App app(
+      "Replicate this server's push partitions in the background, and verify old replicas before dropping them.");
   Flags f;
   daemon::add_global_flags(app, f.global);
   daemon::add_daemon_flags(app, f.own);
@@ -88,30 +88,29 @@ int main(int argc, char** argv) {
   app.add_option("--index-dir", f.config.index_dir,
                  "The partition server's index directory, if not in the data directory");
   app.require_subcommand(1);
-  auto* run = app.add_subcommand("run", "Serve until told to stop");
+  auto* run = app.add_subcommand("run", "Run the daemon");
   run->footer("example: replpush run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://z1:2181,z2:2181,z3:2181");
-  auto* once = app.add_subcommand("once", "Push until every target has everything, then end");
-  once->add_option("--timeout", f.tool.timeout, "How long to try (250ms, 5s, 2m)")->capture_default_str();
+  auto* once = app.add_subcommand("once", "Push until every target has caught up, then exit");
+  once->add_option("--timeout", f.tool.timeout, "Time limit (250ms, 5s, 2m)")->capture_default_str();
   once->footer(
-      "Where a replpush runs already, asks it, and waits for it. Exit status 75: not everything is through.\n"
-      "example: replpush once --id p1 --data-dir /var/lib/cantle/p1 --timeout 5m");
-  auto* list =
-      add_verb(app, f, "list", "List the work in hand: a line for each target, and for each copy to be dropped",
-               "replpush list --id p1 --waiting");
-  list->add_flag("--waiting", f.tool.waiting, "Only what is not through");
-  auto* hold = add_verb(app, f, "hold", "Push nothing there until it is released; kept across restarts",
-                        "replpush hold p3 --id p1");
-  auto* release = add_verb(app, f, "release", "End a hold; without a name, all of them", "replpush release p3 --id p1");
-  auto* requeue = add_verb(app, f, "requeue", "Forget how far the targets are, and begin from the beginning",
+      "If replpush is already running, waits for that process. Exits with status 75 if work is still "
+      "pending.\nexample: replpush once --id p1 --data-dir /var/lib/cantle/p1 --timeout 5m");
+  auto* list = add_verb(app, f, "list", "List replication streams and replicas waiting to be dropped",
+                        "replpush list --id p1 --waiting");
+  list->add_flag("--waiting", f.tool.waiting, "Show only pending work");
+  auto* hold =
+      add_verb(app, f, "hold", "Pause replication until released, even across restarts", "replpush hold p3 --id p1");
+  auto* release = add_verb(app, f, "release", "Release a hold; default: all holds", "replpush release p3 --id p1");
+  auto* requeue = add_verb(app, f, "requeue", "Reset replication positions and push again from the start",
                            "replpush requeue 3f2a --id p1");
-  auto* wake = add_verb(app, f, "wake", "Try again now what waits for its next attempt", "replpush wake --id p1");
+  auto* wake = add_verb(app, f, "wake", "Retry waiting streams now", "replpush wake --id p1");
   requeue->get_option("which")->required();
   return daemon::run(app, argc, argv, f.global, [&]() -> base::Result<int> {
     f.tool.socket = socket_of(f);
     if (f.tool.which == "all") f.tool.which.clear();
     if (run->parsed()) return serve(f);
     if (f.own.socket.empty() && f.own.id.empty())
-      return base::fail(base::Code::usage, "--socket or --id is needed, to find the replpush that runs");
+      return base::fail(base::Code::usage, "--socket or --id is required to find the running replpush");
     if (list->parsed()) return replpush::list(f.global, f.tool);
     if (once->parsed()) {
       TRY_ASSIGN(const auto config, config_of(f));
@@ -119,6 +118,6 @@ int main(int argc, char** argv) {
     }
     for (auto* sub : {hold, release, requeue, wake})
       if (sub->parsed()) return ask(f.global, f.tool, sub->get_name());
-    return base::fail(base::Code::usage, "a verb is required");
+    return base::fail(base::Code::usage, "a subcommand is required; see replpush --help");
   });
 }

@@ -62,7 +62,7 @@ void Service::stop(std::function<void()> done) {
   attach_timer_.stop();
   look_timer_.stop();
   if (!opened_) return loop_.defer(std::move(done));
-  feed(mv::ViewLost{loop_.now(), "replpush stops"});
+  feed(mv::ViewLost{loop_.now(), "replpush is stopping"});
   source_.flush(std::move(done));
 }
 
@@ -141,7 +141,8 @@ void Service::lost(const base::Error& error) {
 Status Service::take_view(std::string_view bytes) {
   TRY_ASSIGN(auto reply, wire::decode<model::MoverView>(bytes));
   if (!config_.id.name.empty() && reply.self != config_.id)
-    return base::fail(Code::identity, "it is " + reply.self.name + ", not " + config_.id.name);
+    return base::fail(Code::identity,
+                      "connected to " + reply.self.name + ", expected " + config_.id.name + "; check --partd and --id");
   mv::View view;
   view.self = reply.self;
   view.number = reply.number;
@@ -152,12 +153,12 @@ Status Service::take_view(std::string_view bytes) {
     auto known = maps_.find(t.name);
     if (t.map.empty()) {
       if (known == maps_.end() || known->second->table != t.uuid || known->second->txnseq != t.txnseq)
-        return maps_.erase(t.name), base::fail(Code::unavailable, "it did not send the map of " + t.name);
+        return maps_.erase(t.name), base::fail(Code::unavailable, "the reply has no partition map for table " + t.name);
       view.maps[t.name] = known->second;
       continue;
     }
     auto map = wire::decode_whole_map(t.map);
-    if (!map) return base::fail(std::move(map).error().wrap("the map of " + t.name));
+    if (!map) return base::fail(std::move(map).error().wrap("partition map of table " + t.name));
     view.maps[t.name] = map->map;
   }
   cluster_ = reply.cluster;
@@ -167,7 +168,7 @@ Status Service::take_view(std::string_view bytes) {
   // A life of the partd that we have not read yet.
   attached_ = false;
   attaching_ = true;
-  feed(mv::ViewLost{loop_.now(), "the partition server has started again"});
+  feed(mv::ViewLost{loop_.now(), "the partition server restarted"});
   auto shared = std::make_shared<mv::View>(std::move(view));
   source_.attach(
       shared->incarnation, [this] { moved(); },
@@ -249,15 +250,15 @@ void Service::tick() {
 // --- What people see ---------------------------------------------------------------------------------
 
 std::string Service::trouble() const {
-  if (!waits_for_.empty()) return "waits for " + waits_for_;
+  if (!waits_for_.empty()) return "waiting for " + waits_for_;
   return mover_.paused() ? mover_.paused_why() : std::string();
 }
 
 std::string Service::status_line() const {
   if (const auto why = trouble(); !why.empty()) return why;
   const auto& c = mover_.counters();
-  return (mover_.all_done() ? "all targets have everything" : "pushing") + std::string("; ") +
-         std::to_string(c.records) + " records, " + std::to_string(c.bytes >> 20) + " MiB sent";
+  return (mover_.all_done() ? "all targets are caught up" : "pushing") + std::string("; ") + std::to_string(c.records) +
+         " records, " + std::to_string(c.bytes >> 20) + " MiB sent";
 }
 
 }  // namespace cantle::replpush

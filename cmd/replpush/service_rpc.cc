@@ -123,7 +123,7 @@ base::Result<std::string> Service::list(std::string_view params) const {
 base::Result<std::string> Service::asked(mv::Verb verb, std::string_view params) {
   TRY_ASSIGN(const auto ask, wire::decode<model::PushAsk>(params));
   if (ask.which.size() > 200 || ask.which.find('\n') != std::string::npos)
-    return base::fail(Code::invalid, "that names no stream");
+    return base::fail(Code::invalid, "invalid stream selector: must be one line of at most 200 bytes");
   model::PushAsked out;
   for (const auto& s : mover_.streams(loop_.now())) out.streams += mv::names(ask.which, s.target) ? 1 : 0;
   const auto before = mover_.holds();

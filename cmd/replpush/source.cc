@@ -92,7 +92,7 @@ Status Source::open_positions() {
   auto& im = *impl_;
   TRY(im.disk.make_dir(store::kPositionsDir));
   auto lock = im.disk.lock(kPushLock);
-  if (!lock) return base::fail(std::move(lock).error().wrap("another replpush works on " + im.data_dir));
+  if (!lock) return base::fail(std::move(lock).error().wrap("another replpush is using " + im.data_dir));
   im.lock = std::move(*lock);
   TRY_ASSIGN(im.positions, store::PositionStore::open(im.data_dir, true));
   return base::ok();
@@ -197,7 +197,9 @@ std::optional<mv::LogState> applied_state(store::DirectReader& direct, const mod
 void Source::logs(std::vector<model::HeldPartition> held, Done<Logs> done) {
   auto self = impl_;
   if (!self->page)
-    return self->loop.defer([done] { done({base::fail(Code::unavailable, "no partition server"), {}}); });
+    return self->loop.defer([done] {
+      done({base::fail(Code::unavailable, "not attached to a partition server"), {}});
+    });
   self->run<Logs>(
       kLog,
       [self = self.get(), page = self->page, incarnation = self->incarnation, held = std::move(held)] {
@@ -263,7 +265,7 @@ base::Result<T> with_index(store::DirectReader* direct, Fn fn) {
 
 base::Result<store::Tenure> need_tenure(store::DirectReader& direct, const store::TenureId& id) {
   TRY_ASSIGN(auto tenure, direct.find(id));
-  if (!tenure) return base::fail(Code::not_found, "the index does not have the copy yet");
+  if (!tenure) return base::fail(Code::not_found, "the replica is not in the index yet");
   return std::move(*tenure);
 }
 

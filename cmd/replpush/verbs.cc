@@ -28,7 +28,7 @@ base::Result<std::string> call(const std::string& socket, const char* method, co
   TRY_ASSIGN(const auto address, io::parse_address(socket));
   auto answer = rpc::call_sync(address, method, params, kAsk);
   if (!answer && answer.error().code == Code::unavailable)
-    return base::fail(Code::not_found, "no replpush answers at " + socket + ": " + answer.error().text);
+    return base::fail(Code::not_found, "cannot reach replpush at " + socket + ": " + answer.error().text);
   return answer;
 }
 
@@ -58,7 +58,7 @@ bool matches(const std::string& which, const model::PushStreamRow& r) {
 }
 
 void say_what_is_missing(const model::PushList& list) {
-  if (!list.paused.empty()) std::fprintf(stderr, "nothing moves: %s\n", list.paused.c_str());
+  if (!list.paused.empty()) std::fprintf(stderr, "replication is paused: %s\n", list.paused.c_str());
   for (const auto& s : list.streams)
     if (!s.caught_up)
       std::fprintf(stderr, "%s partition %s to %s: %s, LSN %s of %s%s%s\n", s.table.c_str(),
@@ -102,7 +102,7 @@ base::Result<int> list(const daemon::GlobalFlags& global, const ToolFlags& flags
     out.row({to_string(p.assignment), p.table, to_string(p.partition), "-", "drop: " + p.state, p.proved,
              daemon::Missing{}, daemon::Missing{}, p.why});
   out.flush();
-  if (!all.paused.empty()) std::fprintf(stderr, "nothing moves: %s\n", all.paused.c_str());
+  if (!all.paused.empty()) std::fprintf(stderr, "replication is paused: %s\n", all.paused.c_str());
   for (const auto& h : all.holds) std::fprintf(stderr, "held: %s\n", h.empty() ? "all" : h.c_str());
   return daemon::kExitDone;
 }
@@ -133,7 +133,7 @@ base::Result<int> once(const daemon::GlobalFlags&, const Config& config, const T
   if (failed) return base::fail(std::move(error));
   const bool done = service.all_done();
   if (!done) {
-    std::fprintf(stderr, "not everything is through: %s\n", service.status_line().c_str());
+    std::fprintf(stderr, "replication is incomplete: %s\n", service.status_line().c_str());
     for (const auto& s : service.mover().streams(loop.now()))
       if (!s.caught_up)
         std::fprintf(stderr, "%s partition %s to %s: %s%s%s\n", s.target.table.c_str(),

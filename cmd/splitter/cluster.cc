@@ -23,8 +23,7 @@ base::Status Cluster::connect() {
   const coord::Layout layout(flags_.cluster);
   auto node = coord_->get(layout.format());
   if (!node && node.error().code == Code::not_found)
-    return base::fail(Code::not_found,
-                      "there is no cluster " + flags_.cluster + " at " + url + " (zkctl init makes one)");
+    return base::fail(Code::not_found, "no cluster " + flags_.cluster + " at " + url + "; create it with zkctl init");
   if (!node) return base::fail(std::move(node).error());
   TRY_ASSIGN(const auto format, coord::parse_format(node->value));
   identity_.cluster = format.cluster;
@@ -34,7 +33,7 @@ base::Status Cluster::connect() {
   bool known = false;
   servers_->refresh([&] { known = true; });
   loop_.run_for(std::chrono::seconds(10), [&] { return known; });
-  if (!known) return base::fail(Code::unavailable, "the coordination service does not answer");
+  if (!known) return base::fail(Code::unavailable, "the coordination service is not responding");
   return base::ok();
 }
 
@@ -137,12 +136,14 @@ base::Result<const model::Partition*> find_partition(const model::Metadata& map,
   if (const auto* p = by_region(map, word)) return p;
   if (word.starts_with('#')) return base::fail(Code::not_found, "table " + map.name + " has no region " + word);
   if (word.size() < 4)
-    return base::fail(Code::not_found,
-                      "'" + word + "' is no region number of " + map.name + ", and an id needs at least four digits");
+    return base::fail(Code::not_found, "'" + word + "' is not a region number of table " + map.name +
+                                           "; a partition ID needs at least four digits");
   const model::Partition* found = nullptr;
   for (const auto& p : map.partitions) {
     if (to_string(p.id).compare(0, word.size(), word) != 0) continue;
-    if (found != nullptr) return base::fail(Code::usage, "'" + word + "' names more than one partition of " + map.name);
+    if (found != nullptr)
+      return base::fail(Code::usage,
+                        "'" + word + "' matches more than one partition of table " + map.name + "; give more digits");
     found = &p;
   }
   if (found != nullptr) return found;
@@ -150,7 +151,7 @@ base::Result<const model::Partition*> find_partition(const model::Metadata& map,
     if (to_string(e.id).compare(0, word.size(), word) == 0)
       return base::fail(Code::conflict, "partition " + to_string(e.id) + " was split into " + to_string(e.low) +
                                             " and " + to_string(e.high));
-  return base::fail(Code::not_found, "'" + word + "' names no partition of " + map.name);
+  return base::fail(Code::not_found, "'" + word + "' matches no partition of table " + map.name + "; see zkctl tree");
 }
 
 namespace {
@@ -197,8 +198,9 @@ base::Result<FoundAttempt> find_attempt(Cluster& cluster, const model::AttemptId
     TRY_ASSIGN(const auto past, past_attempt(cluster, attempt, name));
     if (past) return *past;
   }
-  return base::fail(Code::not_found, "no table has a split or merge " + to_string(attempt) +
-                                         ": it was finished or aborted more than a day ago");
+  return base::fail(Code::not_found,
+                    "split or merge " + to_string(attempt) +
+                        " not found in any table; finished and aborted operations are kept for one day");
 }
 
 }  // namespace cantle::splitter

@@ -78,8 +78,8 @@ class Progress {
     for (const auto& t : status.tables)
       for (const auto& held : t.partitions)
         if (held.id == p->split->low.id || held.id == p->split->high.id)
-          say(server.name + " has taken " + to_string(held.end.lsn) + " records of the " +
-              (held.id == p->split->low.id ? "low" : "high") + " child, is " + held.state);
+          say(server.name + " has received " + to_string(held.end.lsn) + " records of the " +
+              (held.id == p->split->low.id ? "low" : "high") + " child and is " + held.state);
   }
 
   Cluster& cluster_;
@@ -119,7 +119,7 @@ base::Result<model::MdChangeReply> commit(Cluster& cluster, const client::Change
   cluster.md().change(spec, limit, [answer](base::Result<model::MdChangeReply> r) { *answer = std::move(r); });
   loop.run_for(limit + kAnswerGrace, [&] { return stopped || answer->has_value(); });
   if (answer->has_value()) return std::move(**answer);
-  return base::fail(Code::outcome_unknown, stopped ? "interrupted" : "no answer in time");
+  return base::fail(Code::outcome_unknown, stopped ? "interrupted" : "timed out waiting for a reply");
 }
 
 base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::OpKind kind,
@@ -143,7 +143,7 @@ base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::Op
                        .on_ended = [&](const driver::Ended& e) { ended = e; },
                        .on_world = [&](const proto::World& w) { progress.world(w); }});
   op.start();
-  if (options.abort) op.abort("an operator asked for it");
+  if (options.abort) op.abort("requested by an operator");
   loop.run_for(limit, [&] { return stopped || ended.has_value(); });
   Driven out;
   out.seconds = static_cast<double>(base::to_ms(loop.refresh_now() - began)) / 1000;

@@ -50,10 +50,10 @@ base::Status check_moves(Cluster& cluster, const std::vector<Move>& moves) {
   for (const auto& m : moves) {
     if (!live.contains(m.to))
       return base::fail(Code::conflict,
-                        m.to.name + " is not there (no partition server is registered under that name)");
+                        "partition server " + m.to.name + " is not registered; check the name or start the server");
     TRY_ASSIGN(const auto info, cluster.info(m.to));
     if (info.dead || info.drain)
-      return base::fail(Code::conflict, m.to.name + " is marked " + (info.dead ? "dead" : "to be drained"));
+      return base::fail(Code::conflict, m.to.name + " is marked " + (info.dead ? "dead" : "for draining"));
   }
   return base::ok();
 }
@@ -70,7 +70,7 @@ base::Result<Driven> move_replicas(Cluster& cluster, const std::string& table, c
   for (;;) {
     TRY_ASSIGN(const auto map, cluster.map(table));
     const auto* p = map->find(partition);
-    if (p == nullptr) return base::fail(Code::conflict, "the partition is not there any more");
+    if (p == nullptr) return base::fail(Code::conflict, "the partition no longer exists");
     const auto moves = moves_to(*p, servers);
     if (moves.empty()) return all;
     const bool late = !flags.timeout.empty() && cluster.loop().refresh_now() >= until;

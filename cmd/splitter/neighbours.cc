@@ -17,15 +17,16 @@ std::string name_of(const Partition& p) {
 
 base::Status check_still(const Partition& p) {
   if (p.merge)
-    return base::fail(Code::conflict, name_of(p) + " is being merged already, attempt " + to_string(p.merge->attempt) +
-                                          " (splitter status)");
+    return base::fail(Code::conflict, name_of(p) + " is already being merged, attempt " + to_string(p.merge->attempt) +
+                                          "; see splitter status");
   if (p.split)
     return base::fail(Code::conflict,
-                      name_of(p) + " is being split, attempt " + to_string(p.split->attempt) + " (splitter status)");
+                      name_of(p) + " is being split, attempt " + to_string(p.split->attempt) + "; see splitter status");
   if (!p.moves.empty())
     return base::fail(Code::conflict, "a replica of " + name_of(p) + " is being replaced; merge it when that is done");
   if (model::being_filled(p))
-    return base::fail(Code::conflict, "a replica of " + name_of(p) + " is being filled; merge it when that is done");
+    return base::fail(Code::conflict,
+                      "a replica of " + name_of(p) + " is being backfilled; merge it when that is done");
   return base::ok();
 }
 
@@ -34,8 +35,9 @@ base::Status check_there(Cluster& cluster, const Partition& p) {
   const auto there =
       std::count_if(p.assignments.begin(), p.assignments.end(), [&](const auto& a) { return live.contains(a.server); });
   if (static_cast<size_t>(there) < p.assignments.size() / 2 + 1)
-    return base::fail(Code::conflict, "only " + std::to_string(there) + " of " + std::to_string(p.assignments.size()) +
-                                          " servers of " + name_of(p) + " are there: the merge could not go on");
+    return base::fail(Code::conflict, "cannot merge: only " + std::to_string(there) + " of " +
+                                          std::to_string(p.assignments.size()) + " servers of " + name_of(p) +
+                                          " are live; a majority is required");
   return base::ok();
 }
 
@@ -45,12 +47,13 @@ base::Result<MergePlan> make_merge(Cluster& cluster, const MergeFlags& flags) {
   TRY_ASSIGN(const auto map, cluster.map(flags.table));
   TRY_ASSIGN(const auto* low, find_partition(*map, flags.low));
   TRY_ASSIGN(const auto* high, find_partition(*map, flags.high));
-  if (low == high) return base::fail(Code::invalid, "both words name " + name_of(*low));
+  if (low == high)
+    return base::fail(Code::invalid, "both arguments refer to " + name_of(*low) + "; give two adjacent partitions");
   const auto *stays = low, *moved = high;
   if (low->interval.begin > high->interval.begin) std::swap(low, high);
   if (low->interval.end != high->interval.begin)
     return base::fail(Code::invalid, name_of(*low) + ", " + to_string(low->interval) + ", and " + name_of(*high) +
-                                         ", " + to_string(high->interval) + ", are no neighbours");
+                                         ", " + to_string(high->interval) + ", are not adjacent");
   TRY(check_still(*low));
   TRY(check_still(*high));
   std::vector<model::ServerId> servers;

@@ -35,7 +35,7 @@ struct Sample {
 
 // From whoever has it: AVAILABLE ones first, then those being replaced.
 base::Result<Sample> ask_servers(Cluster& cluster, const model::Metadata& map, const model::Partition& p) {
-  base::Error last(Code::unavailable, "no server of it answers");
+  base::Error last(Code::unavailable, "no replica responded");
   for (const auto state : {AssignmentState::available, AssignmentState::leaving})
     for (const auto& a : p.assignments) {
       if (a.state != state) continue;
@@ -101,14 +101,14 @@ base::Result<std::string> median(const model::Partition& p, const Sample& sample
     if (best == nullptr || d < distance) best = &key, distance = d;
   }
   if (best != nullptr) return *best;
-  if (sample.first.empty())
-    return base::fail(Code::invalid, name_of(p) + " is empty: there is nothing to split at; name a key with --at");
+  if (sample.first.empty()) return base::fail(Code::invalid, name_of(p) + " is empty; choose a split key with --at");
   if (sample.first == sample.last)
     return base::fail(Code::invalid,
                       name_of(p) + " has one record, " + base::escape(sample.first) + ": it cannot be split");
-  return base::fail(Code::invalid,
-                    name_of(p) + " cannot be split by size: nearly all of its bytes are at one end, between " +
-                        base::escape(sample.first) + " and " + base::escape(sample.last) + "; name a key with --at");
+  return base::fail(Code::invalid, name_of(p) +
+                                       " cannot be split by size: nearly all of its bytes are at one end, between " +
+                                       base::escape(sample.first) + " and " + base::escape(sample.last) +
+                                       "; choose a split key with --at");
 }
 
 base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags, const model::Metadata& map,
@@ -121,10 +121,11 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
   auto key = base::unescape(flags.at);
   if (!key) return base::fail(Code::usage, "--at " + flags.at + ": " + key.error().text);
   if (key->size() > model::kKeyMax)
-    return base::fail(Code::too_large, "a key has at most " + std::to_string(model::kKeyMax) + " bytes");
+    return base::fail(Code::too_large,
+                      "the split key is too long (limit " + std::to_string(model::kKeyMax) + " bytes)");
   if (*key <= p.interval.begin || !p.interval.contains(*key))
-    return base::fail(Code::invalid, base::escape(*key) + " does not lie inside " + to_string(p.interval) +
-                                         ", the interval of " + name_of(p));
+    return base::fail(Code::invalid, "split key " + base::escape(*key) + " is not inside " + to_string(p.interval) +
+                                         ", the key range of " + name_of(p));
   return *key;
 }
 
@@ -146,11 +147,11 @@ base::Result<std::vector<ServerId>> servers_of(const char* side, const std::vect
 // A parent's slot must be free of a replacement under way, and nothing else may be going on.
 base::Status check_parent(const model::Partition& p) {
   if (p.split)
-    return base::fail(Code::conflict, name_of(p) + " is being split already, attempt " + to_string(p.split->attempt) +
-                                          " (splitter status)");
+    return base::fail(Code::conflict, name_of(p) + " is already being split, attempt " + to_string(p.split->attempt) +
+                                          "; see splitter status");
   if (p.merge)
-    return base::fail(Code::conflict,
-                      name_of(p) + " is being merged, attempt " + to_string(p.merge->attempt) + " (splitter status)");
+    return base::fail(Code::conflict, name_of(p) + " is being merged, attempt " + to_string(p.merge->attempt) +
+                                          "; see splitter status");
   if (!p.moves.empty())
     return base::fail(Code::conflict, "a replica of " + name_of(p) + " is being replaced; split it when that is done");
   if (p.state != model::PartitionState::active) return base::fail(Code::conflict, name_of(p) + " is not active");
@@ -170,19 +171,20 @@ base::Status check_servers(Cluster& cluster, const model::Metadata& map, const m
   size_t parents_live = 0;
   for (const auto& a : parent.assignments) parents_live += live.contains(a.server) ? 1 : 0;
   if (parents_live < map.replicas / 2 + 1)
-    return base::fail(Code::conflict, "only " + std::to_string(parents_live) + " of " + std::to_string(map.replicas) +
-                                          " servers of " + name_of(parent) + " are there: the split could not go on");
+    return base::fail(Code::conflict, "cannot split: only " + std::to_string(parents_live) + " of " +
+                                          std::to_string(map.replicas) + " servers of " + name_of(parent) +
+                                          " are live; a majority is required");
   for (const auto* child : {&split.low, &split.high})
     for (const auto& a : child->assignments) {
       if (live.contains(a.server)) {
         auto info = cluster.info(a.server);
         if (info && (info->dead || info->drain) && find_assignment(parent, a.server) == nullptr)
-          return base::fail(Code::conflict, a.server.name + " is marked " + (info->dead ? "dead" : "to be drained"));
+          return base::fail(Code::conflict, a.server.name + " is marked " + (info->dead ? "dead" : "for draining"));
         continue;
       }
       if (find_assignment(parent, a.server) != nullptr) continue;  // it comes back with the parent, or is replaced
       return base::fail(Code::conflict,
-                        a.server.name + " is not there (no partition server is registered under that name)");
+                        "partition server " + a.server.name + " is not registered; check the name or start the server");
     }
   model::ApplyContext context;
   base::SystemRandom random;

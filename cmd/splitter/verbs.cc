@@ -104,11 +104,11 @@ base::Result<int> report(const daemon::GlobalFlags& global, Members members, con
     case DriveEnd::aborted: say("the %s was aborted: %s\n", what, driven.reason); return daemon::kExitFailed;
     case DriveEnd::failed: say("the %s failed: %s\n", what, driven.reason); return daemon::kExitFailed;
     case DriveEnd::detached:
-      say("detached; the %s goes on: ", what);
+      say("detached; the %s continues: ", what);
       say("splitter wait %s, or splitter abort %s\n", attempt, attempt);
       return daemon::kExitTemporary;
     case DriveEnd::timed_out:
-      say("not finished in time; the %s goes on: ", what);
+      say("timed out; the %s continues: ", what);
       say("splitter wait %s, or splitter abort %s\n", attempt, attempt);
       return daemon::kExitTemporary;
   }
@@ -130,14 +130,14 @@ base::Result<int> begin(Cluster& cluster, const FollowFlags& flags, const Planne
   }
   auto committed = commit(cluster, spec, limit);
   if (!committed && committed.error().code == Code::outcome_unknown)
-    say("it may have begun: splitter wait %s tells\n", attempt);
+    say("the operation may have started; check with splitter wait %s\n", attempt);
   if (!committed)
-    return base::fail(std::move(committed).error().wrap("beginning the " + std::string(proto::op_name(plan.kind))));
+    return base::fail(std::move(committed).error().wrap("starting the " + std::string(proto::op_name(plan.kind))));
   if (flags.no_wait) {
     auto members = plan.about;
     members.emplace_back("outcome", std::string("begun"));
     daemon::print_object(cluster.flags().format, members);
-    say("begun, attempt %s; splitter wait follows it\n", attempt);
+    say("started, attempt %s; follow it with splitter wait\n", attempt);
     return daemon::kExitDone;
   }
   TRY_ASSIGN(const auto driven,
@@ -153,14 +153,13 @@ base::Result<std::optional<int>> moved(Cluster& cluster, const std::string& tabl
   if (driven.end == DriveEnd::done) return std::nullopt;
   if (driven.end == DriveEnd::failed || driven.end == DriveEnd::aborted)
     return base::fail(Code::unavailable, "a replica was not moved: " + driven.reason);
-  say("the move goes on by itself; %s\n", what);
+  say("the move continues in the background; %s\n", what);
   return daemon::kExitTemporary;
 }
 base::Result<model::AttemptId> parse_attempt(const std::string& text) {
   auto id = model::parse_id<model::AttemptId>(text);
   if (!id)
-    return base::fail(Code::usage,
-                      "'" + text + "' is no attempt: " + id.error().text + " (splitter status lists them)");
+    return base::fail(Code::usage, "invalid operation ID '" + text + "': " + id.error().text + "; see splitter status");
   return id;
 }
 
@@ -172,12 +171,12 @@ base::Result<int> follow(const daemon::GlobalFlags& global, const AttemptFlags& 
   Members members{{"table", found.table}, {"attempt", to_string(attempt)}};
   const std::string what(proto::op_name(found.kind));
   if (aborts && found.ended)
-    return base::fail(Code::conflict, "the " + what + " is finished: it cannot be aborted any more");
+    return base::fail(Code::conflict, "the " + what + " is finished and can no longer be aborted");
   const auto tell = [&](const Driven& driven) {
     return report(global, std::move(members), driven, to_string(attempt), found.kind);
   };
   if (found.ended) return tell({DriveEnd::done, "", 0});
-  if (found.aborted && !aborts) return tell({DriveEnd::aborted, "some time ago", 0});
+  if (found.aborted && !aborts) return tell({DriveEnd::aborted, "before this command ran", 0});
   Driven driven{DriveEnd::aborted, "", 0};
   if (!found.aborted) {
     TRY_ASSIGN(driven,
@@ -265,15 +264,16 @@ base::Result<int> plan(const daemon::GlobalFlags& global, const SplitFlags& flag
   TRY(cluster.connect());
   TRY_ASSIGN(const auto both, make_plan(cluster, flags));
   if (!both.low.empty() || !both.high.empty())
-    return base::fail(Code::conflict,
-                      "children of a quorum table are moved when it is split: splitter split does both");
+    return base::fail(
+        Code::conflict,
+        "a plan cannot move the children of a quorum partition; use splitter split to split and move them");
   const auto& made = both.plan;
   if (global.format == Format::json)
     daemon::print_object(global.format, about(made));
   else
     std::fputs(format_plan(made).c_str(), stdout);
-  say("splitter apply FILE begins it, as long as the map of %s is what it is now; splitter abort %s goes back until it "
-      "is finished\n",
+  say("run splitter apply FILE before the partition map of %s changes; splitter abort %s rolls back an unfinished "
+      "split\n",
       made.table, to_string(made.split.attempt));
   return daemon::kExitFindings;
 }
@@ -290,13 +290,14 @@ base::Result<int> split(const daemon::GlobalFlags& global, const SplitFlags& fla
     return daemon::kExitDone;
   }
   if (flags.no_wait && !(made.low.empty() && made.high.empty()))
-    return base::fail(Code::usage, "with --no-wait nobody would move the children");
+    return base::fail(Code::usage, "cannot use --no-wait: splitter must move the children after the split");
   TRY_ASSIGN(const int exit, begin(cluster, flags, plan));
   for (const auto& [child, servers] :
        {std::pair(made.plan.split.low.id, made.low), std::pair(made.plan.split.high.id, made.high)}) {
     if (exit != daemon::kExitDone || servers.empty()) continue;
-    TRY_ASSIGN(const auto stopped, moved(cluster, made.plan.table, child, servers, flags,
-                                         "it is split, and the rest stays where it is (zkctl node replace moves it)"));
+    TRY_ASSIGN(const auto stopped,
+               moved(cluster, made.plan.table, child, servers, flags,
+                     "the split is done, but the remaining replicas were not moved (use zkctl node replace)"));
     if (stopped) return *stopped;
   }
   return exit;
@@ -312,13 +313,15 @@ base::Result<int> merge(const daemon::GlobalFlags& global, const MergeFlags& fla
   }
   if (!made.moves.empty()) {
     if (flags.no_wait)
-      return base::fail(Code::usage, "with --no-wait nobody would move replicas first: " + to_string(made.moves));
+      return base::fail(Code::usage,
+                        "cannot use --no-wait: splitter must move replicas first: " + to_string(made.moves));
     TRY_ASSIGN(const auto exit, moved(cluster, made.table, made.moved, made.servers, flags,
-                                      "the merge is not begun: the same command goes on from there"));
+                                      "the merge has not started: run the same command again to continue"));
     if (exit) return *exit;
     TRY_ASSIGN(made, make_merge(cluster, flags));
     if (!made.moves.empty())
-      return base::fail(Code::conflict, "somebody else moves them meanwhile: " + to_string(made.moves));
+      return base::fail(Code::conflict, "another operation moved the replicas; retry to make the remaining moves: " +
+                                            to_string(made.moves));
   }
   return begin(cluster, flags, planned(made));
 }
@@ -338,12 +341,12 @@ base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& fla
   TRY(cluster.connect());
   TRY_ASSIGN(const auto map, cluster.map(made->table));
   if (map->table != made->table_uuid)
-    return base::fail(Code::conflict, "table " + made->table + " is another one than the plan was made for");
+    return base::fail(Code::conflict, "the plan is for a different table named " + made->table + "; make a new plan");
   const auto* parent = map->find(made->split.partition);
   if (map->txnid != made->base || parent == nullptr)
     return base::fail(Code::conflict,
-                      "the map of " + made->table + " has changed since the plan was made (transaction " +
-                          to_string(map->txnseq) + ", not " + to_string(made->base_txnseq) + "): make another");
+                      "the partition map of " + made->table + " has changed since the plan was made (transaction " +
+                          to_string(map->txnseq) + ", not " + to_string(made->base_txnseq) + "); make a new plan");
   TRY(check_servers(cluster, *map, *parent, made->split));
   if (flags.dry_run) {
     daemon::print_object(global.format, about(*made));

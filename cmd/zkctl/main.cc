@@ -23,7 +23,7 @@ class Verbs {
   base::Result<int> run() {
     for (auto& [sub, run] : runs_)
       if (sub->parsed()) return run();
-    return base::fail(base::Code::usage, "a verb is required (zkctl --help)");
+    return base::fail(base::Code::usage, "a subcommand is required; see zkctl --help");
   }
 
  private:
@@ -55,61 +55,59 @@ struct AllFlags {
 };
 
 void add_timeout(CLI::App* sub, std::string& timeout) {
-  sub->add_option("--timeout", timeout, "How long to try (250ms, 5s, 2m)")->capture_default_str();
+  sub->add_option("--timeout", timeout, "Time limit (250ms, 5s, 2m)")->capture_default_str();
 }
 
 void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
-  auto* init = verbs.add(&app, "init", "Make a new cluster in the coordination service", f.init, zkctl::init);
-  init->add_flag("--if-missing", f.init.if_missing, "There may be one already");
+  auto* init = verbs.add(&app, "init", "Create a cluster in the coordination service", f.init, zkctl::init);
+  init->add_flag("--if-missing", f.init.if_missing, "Succeed if the cluster already exists");
   init->footer("example: zkctl init --coord file:///var/lib/cantle/coord");
 
-  auto* tree = verbs.add(&app, "tree", "Show servers, tables and their regions, nested as they were split and merged",
-                         f.tree, zkctl::tree);
-  tree->add_option("table", f.tree.table, "Only this table");
-  tree->add_flag("--all", f.tree.all, "Also the regions of splits and merges that were aborted");
-  tree->add_flag("--raw", f.tree.raw, "The bare znodes with the beginning of their values");
+  auto* tree = verbs.add(&app, "tree", "Show servers, tables and regions with their split and merge history", f.tree,
+                         zkctl::tree);
+  tree->add_option("table", f.tree.table, "Show only this table");
+  tree->add_flag("--all", f.tree.all, "Include regions of aborted splits and merges");
+  tree->add_flag("--raw", f.tree.raw, "Show raw znodes and the start of their values");
   tree->footer("example: zkctl tree packages");
 
   auto* ls = verbs.add(&app, "ls", "List the znodes below a path", f.ls, zkctl::ls);
-  ls->add_option("path", f.ls.path, "Begins with /, or is below the cluster's root");
+  ls->add_option("path", f.ls.path, "Znode path, absolute or relative to the cluster root");
   ls->footer("example: zkctl ls nodes/active");
 
   auto* cat = verbs.add(&app, "cat", "Show a znode, or the METADATA file of a table", f.cat, zkctl::cat);
-  cat->add_option("path", f.cat.path, "A path as for ls, or the name of a table")->required();
+  cat->add_option("path", f.cat.path, "Znode path as for ls, or table name")->required();
   cat->footer("example: zkctl cat distribution/1_packages/config; zkctl cat packages");
 
-  auto* set = verbs.add(&app, "set", "Write a znode, at the version that it has now", f.set, zkctl::set);
-  set->add_option("path", f.set.path, "A path as for ls")->required();
+  auto* set = verbs.add(&app, "set", "Write a znode with compare-and-swap", f.set, zkctl::set);
+  set->add_option("path", f.set.path, "Znode path, absolute or relative to the cluster root")->required();
   set->add_option("value", f.set.value, "Value; - for stdin")->required();
-  set->add_option("--version", f.set.version, "Only if it has this version");
-  set->add_flag("--create", f.set.create, "Make it if it is not there");
-  set->add_flag("--force", f.set.force, "Also what belongs to the servers");
+  set->add_option("--version", f.set.version, "Write only if the znode has this version");
+  set->add_flag("--create", f.set.create, "Create the znode if it does not exist");
+  set->add_flag("--force", f.set.force, "Allow writing znodes that the servers manage");
   set->footer("example: zkctl cat nodes/info/p1 | sed 's/^rack:.*/rack: r2/' | zkctl set nodes/info/p1 -");
 }
 
 void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* table = app.add_subcommand("table", "Tables: create, list, show, set, drop");
   table->require_subcommand(1);
-  auto* create = verbs.add(table, "create", "Make a table", f.create, zkctl::table_create);
+  auto* create = verbs.add(table, "create", "Create a table", f.create, zkctl::table_create);
   create->add_option("name", f.create.name, "[a-z][a-z0-9_-]{0,62}")->required();
   create->add_option("--keyspace", f.create.keyspace, "range")->capture_default_str();
   create
       ->add_option("--replication", f.create.replication,
-                   "push, or quorum: a leader for each partition, an odd number of replicas, at most 7")
+                   "Replication mode: push, or quorum (a leader per partition; 1, 3, 5 or 7 replicas)")
       ->capture_default_str();
-  create->add_option("--replicas", f.create.replicas, "Copies of each partition")
+  create->add_option("--replicas", f.create.replicas, "Replicas per partition")
       ->capture_default_str()
       ->check(CLI::Range(1, 9));
   create->add_option("--servers", f.create.servers,
-                     "Where its partitions go: p1,p2,p3 (else: unused ones first, racks distinct)");
-  create->add_option(
-      "--points", f.create.points,
-      "Several partitions: a file of the keys where one ends and the next begins, one a line, ascending");
+                     "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");
+  create->add_option("--points", f.create.points, "File of initial split keys, one per line in ascending order");
   create->add_option("--metadata-servers", f.create.metadata_servers,
-                     "Who keeps its map: m1,m2,m3 (else: all that live)");
-  create->add_option("--option", f.create.options, "NAME=VALUE, any number of times");
-  create->add_flag("--dry-run", f.create.dry_run, "Only say where it would go");
-  create->add_flag("--no-wait", f.create.no_wait, "Do not wait until its servers serve it");
+                     "Servers for the partition map, such as m1,m2,m3; default: all live metadata servers");
+  create->add_option("--option", f.create.options, "Table option as NAME=VALUE; repeatable");
+  create->add_flag("--dry-run", f.create.dry_run, "Print the placement without creating the table");
+  create->add_flag("--no-wait", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
   create->footer("example: zkctl table create orders --keyspace range --replication push --replicas 3");
 
@@ -120,17 +118,17 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   add_timeout(show, f.show.timeout);
   show->footer("example: zkctl table show orders --json");
 
-  auto* set = verbs.add(table, "set", "Set an option of a table", f.table_set, zkctl::table_set);
+  auto* set = verbs.add(table, "set", "Set a table option", f.table_set, zkctl::table_set);
   set->add_option("name", f.table_set.name, "Table")->required();
-  set->add_option("option", f.table_set.option, "Option; zkctl table show lists them")->required();
+  set->add_option("option", f.table_set.option, "Option name, as listed by zkctl table show")->required();
   set->add_option("value", f.table_set.value, "Value");
-  set->add_flag("--default", f.table_set.fallback, "Back to the default");
+  set->add_flag("--default", f.table_set.fallback, "Reset the option to its default");
   add_timeout(set, f.table_set.timeout);
   set->footer("example: zkctl table set orders read_level majority");
 
   auto* drop = verbs.add(table, "drop", "Drop a table and all its records", f.drop, zkctl::table_drop);
   drop->add_option("name", f.drop.name, "Table")->required();
-  drop->add_flag("--accept-loss", f.drop.accept_loss, "Its records are lost, and that is meant");
+  drop->add_flag("--accept-loss", f.drop.accept_loss, "Confirm that all records in the table will be deleted");
   add_timeout(drop, f.drop.timeout);
   drop->footer("example: zkctl table drop orders --accept-loss");
 }
@@ -140,34 +138,35 @@ void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   node->require_subcommand(1);
   verbs.add(node, "list", "List the servers", f.none, zkctl::node_list)->footer("example: zkctl node list");
 
-  auto* show = verbs.add(node, "show", "Show a server and what it holds", f.node, zkctl::node_show);
+  auto* show = verbs.add(node, "show", "Show a server and its replicas", f.node, zkctl::node_show);
   show->add_option("id", f.node.id, "Server")->required();
   add_timeout(show, f.node.timeout);
   show->footer("example: zkctl node show p2");
 
   auto* dead =
-      verbs.add(node, "dead", "A server will not come back: give its replicas new homes", f.dead, zkctl::node_dead);
+      verbs.add(node, "dead", "Mark a server permanently dead and move its replicas", f.dead, zkctl::node_dead);
   dead->add_option("id", f.dead.id, "Server")->required();
-  dead->add_flag("--mark-only", f.dead.mark_only, "Only mark it, move nothing");
-  dead->add_flag("--dry-run", f.dead.dry_run, "Only say what would move where");
-  dead->add_flag("--force", f.dead.force, "Although it is registered");
+  dead->add_flag("--mark-only", f.dead.mark_only, "Mark the server without moving replicas");
+  dead->add_flag("--dry-run", f.dead.dry_run, "Print the moves without changing anything");
+  dead->add_flag("--force", f.dead.force, "Mark the server dead even if it is still registered as live");
   add_timeout(dead, f.dead.timeout);
   dead->footer("example: zkctl node dead p2");
 
-  auto* replace = verbs.add(node, "replace", "Put one server in the place of another", f.replace, zkctl::node_replace);
-  replace->add_option("old", f.replace.from, "The server whose replicas go; alive or not")->required();
-  replace->add_option("new", f.replace.to, "The server that gets them")->required();
-  replace->add_option("--table", f.replace.table, "Only of this table");
-  replace->add_flag("--dry-run", f.replace.dry_run, "Only say what would move");
-  replace->add_flag("--detach", f.replace.detach, "Begin, and leave the rest to the metadata servers");
-  auto* back = replace->add_flag("--cancel", f.replace.cancel, "Back to what was, where it is under way and not final");
+  auto* replace =
+      verbs.add(node, "replace", "Move the replicas of one server to another", f.replace, zkctl::node_replace);
+  replace->add_option("old", f.replace.from, "Source server, live or down")->required();
+  replace->add_option("new", f.replace.to, "Target server")->required();
+  replace->add_option("--table", f.replace.table, "Move only replicas of this table");
+  replace->add_flag("--dry-run", f.replace.dry_run, "Print the moves without changing anything");
+  replace->add_flag("--detach", f.replace.detach, "Start the operation and exit; the metadata servers finish it");
+  auto* back = replace->add_flag("--cancel", f.replace.cancel, "Roll back moves that are not yet final");
   replace->get_option("--detach")->excludes(back);
-  replace->add_flag("--progress", f.replace.progress, "Say what it waits for, also where stderr is no terminal");
-  replace->add_flag("--force", f.replace.force, "Also onto a server that is marked dead or drain");
+  replace->add_flag("--progress", f.replace.progress, "Print progress even if stderr is not a terminal");
+  replace->add_flag("--force", f.replace.force, "Allow a target that is marked dead or drain");
   add_timeout(replace, f.replace.timeout);
-  replace->footer("Ctrl-C detaches; zkctl wait op:ATTEMPT:done waits again.\nexample: zkctl node replace p2 p4");
+  replace->footer("Ctrl-C detaches; zkctl wait op:ATTEMPT:done resumes waiting.\nexample: zkctl node replace p2 p4");
 
-  verbs.add(&app, "arrivals", "Show the log of arrivals and departures", f.none, zkctl::arrivals)
+  verbs.add(&app, "arrivals", "Show the log of servers joining and leaving", f.none, zkctl::arrivals)
       ->footer("example: zkctl arrivals");
 }
 
@@ -176,28 +175,29 @@ void add_quorum_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   quorum->require_subcommand(1);
   const auto about = [](CLI::App* sub, std::string& table, std::string& partition, std::vector<std::string>& reports) {
     sub->add_option("table", table, "Table")->required();
-    sub->add_option("partition", partition, "Partition's id, #REGION, or a key in it")->required();
-    sub->add_option("--report", reports, "What partd report said of a server that does not run; any number of times");
+    sub->add_option("partition", partition, "Partition ID, #REGION, or a key in the partition")->required();
+    sub->add_option("--report", reports, "File with partd report output for a stopped server; repeatable");
   };
-  auto* show = verbs.add(quorum, "show", "Say how far each replica's log goes, and who can elect", f.quorum_show,
+  auto* show = verbs.add(quorum, "show", "Show each replica's log position and whether it can vote", f.quorum_show,
                          zkctl::quorum_show);
   about(show, f.quorum_show.table, f.quorum_show.partition, f.quorum_show.reports);
   add_timeout(show, f.quorum_show.timeout);
   show->footer("example: zkctl quorum show orders '#1'");
 
-  auto* recover = quorum->add_subcommand("recover", "Go on without a majority that is gone for good: plan, apply");
+  auto* recover = quorum->add_subcommand("recover", "Recover from the permanent loss of a majority: plan, apply");
   recover->require_subcommand(1);
-  auto* plan = verbs.add(recover, "plan", "Say what would be lost; the plan is written to stdout", f.recover_plan,
-                         zkctl::recover_plan);
+  auto* plan = verbs.add(recover, "plan", "Print a recovery plan to stdout and report what would be lost",
+                         f.recover_plan, zkctl::recover_plan);
   about(plan, f.recover_plan.table, f.recover_plan.partition, f.recover_plan.reports);
-  plan->add_option("--stay", f.recover_plan.stay, "The servers that vote from then on: p1,p4 (else: all that can)");
+  plan->add_option("--stay", f.recover_plan.stay,
+                   "Voters after recovery, such as p1,p4; default: all eligible servers");
   add_timeout(plan, f.recover_plan.timeout);
   plan->footer("example: zkctl quorum recover plan orders '#1' --stay p1 >FILE");
-  auto* apply = verbs.add(recover, "apply", "Do what a plan says, if nothing has changed since; again: wait for it",
-                          f.recover_apply, zkctl::recover_apply);
-  apply->add_option("file", f.recover_apply.file, "The plan; - for stdin")->required();
-  apply->add_flag("--accept-loss", f.recover_apply.accept_loss,
-                  "What the plan says is lost is lost, and that is meant");
+  auto* apply =
+      verbs.add(recover, "apply", "Apply a plan if nothing has changed; if already applied, wait for it to finish",
+                f.recover_apply, zkctl::recover_apply);
+  apply->add_option("file", f.recover_apply.file, "Plan file; - for stdin")->required();
+  apply->add_flag("--accept-loss", f.recover_apply.accept_loss, "Confirm the data loss described in the plan");
   add_timeout(apply, f.recover_apply.timeout);
   apply->footer("example: zkctl quorum recover apply FILE --accept-loss");
 }
@@ -208,15 +208,15 @@ void add_md_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   verbs.add(md, "list", "List the metadata servers and their tables", f.none, zkctl::md_list)
       ->footer("example: zkctl md list");
 
-  auto* join = verbs.add(md, "join", "Have a metadata server keep a table's map too", f.join, zkctl::md_join);
+  auto* join = verbs.add(md, "join", "Add a metadata server to a table", f.join, zkctl::md_join);
   join->add_option("table", f.join.table, "Table")->required();
-  join->add_option("server", f.join.server, "The server that joins")->required();
+  join->add_option("server", f.join.server, "Metadata server to add")->required();
   add_timeout(join, f.join.timeout);
   join->footer("example: zkctl md join orders m4");
 
-  auto* leave = verbs.add(md, "leave", "Have a metadata server no longer keep a table's map", f.leave, zkctl::md_leave);
+  auto* leave = verbs.add(md, "leave", "Remove a metadata server from a table", f.leave, zkctl::md_leave);
   leave->add_option("table", f.leave.table, "Table")->required();
-  leave->add_option("server", f.leave.server, "The server that leaves; alive or not")->required();
+  leave->add_option("server", f.leave.server, "Metadata server to remove, live or down")->required();
   add_timeout(leave, f.leave.timeout);
   leave->footer("example: zkctl md leave orders m1");
 }
@@ -230,19 +230,20 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
       "op:ATTEMPT:done  md:ID:current\n"
       "example: zkctl wait table:packages:settled node:p2:ready --timeout 2m");
 
-  auto* status = verbs.add(&app, "status", "Show the cluster at a glance", f.status, zkctl::status);
-  status->add_flag("-x", f.status.problems_only, "Only what is wrong; exit status 2 if anything is");
+  auto* status = verbs.add(&app, "status", "Show a cluster summary", f.status, zkctl::status);
+  status->add_flag("-x", f.status.problems_only, "Show only problems; exit with status 2 if there are any");
   add_timeout(status, f.status.timeout);
   status->footer("example: zkctl status -x || mail -s cantle operator");
 
-  auto* fsck = verbs.add(&app, "fsck", "Look for contradictions; exit status 2: there are", f.fsck, zkctl::fsck);
-  fsck->add_option("table", f.fsck.table, "Only this table");
-  fsck->add_flag("--offline", f.fsck.offline, "Ask no partition server");
+  auto* fsck =
+      verbs.add(&app, "fsck", "Check consistency; exit with status 2 if there are problems", f.fsck, zkctl::fsck);
+  fsck->add_option("table", f.fsck.table, "Show only this table");
+  fsck->add_flag("--offline", f.fsck.offline, "Do not contact partition servers");
   add_timeout(fsck, f.fsck.timeout);
   fsck->footer("example: zkctl fsck");
 
   auto* explain =
-      verbs.add(&app, "explain", "Say what state something is in, and what it waits for", f.explain, zkctl::explain);
+      verbs.add(&app, "explain", "Explain an object's state and what it is waiting for", f.explain, zkctl::explain);
   explain->add_option("what", f.explain.what, "PARTITION | ATTEMPT | TASK | SERVER | TABLE | TABLE KEY | TABLE #REGION")
       ->required()
       ->expected(1, 2);

@@ -89,7 +89,7 @@ base::Result<int> node_show(Tool& tool, const NodeFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto nodes, tool.nodes());
   const auto it = nodes.find(ServerId{flags.id});
-  if (it == nodes.end()) return fail(Code::not_found, "no server " + flags.id + " is known");
+  if (it == nodes.end()) return fail(Code::not_found, "unknown server " + flags.id + "; see zkctl node list");
   const auto& n = it->second;
   TRY_ASSIGN(const auto maps, tool.maps(timeout));
   const auto held = holdings(maps, n.id);

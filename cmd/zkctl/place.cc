@@ -31,8 +31,8 @@ base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidat
                                                  std::vector<std::string> racks_taken) {
   std::erase_if(candidates, [](const Candidate& c) { return c.weight == 0; });
   if (candidates.size() < count)
-    return base::fail(Code::unavailable, std::to_string(count) + " servers are needed, " +
-                                             std::to_string(candidates.size()) + " can take a replica");
+    return base::fail(Code::unavailable, std::to_string(count) + " servers are needed, but only " +
+                                             std::to_string(candidates.size()) + " can take a replica; add servers");
   std::sort(candidates.begin(), candidates.end(), better);
   std::set<std::string> used(racks_taken.begin(), racks_taken.end());
   std::vector<model::ServerId> chosen;

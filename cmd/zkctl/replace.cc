@@ -44,12 +44,12 @@ base::Status refuse_busy(const std::string& table, const model::Partition& p, co
   if (!p.split && !p.merge && p.moves.empty()) {
     if (from_dead || from.state != model::AssignmentState::available || !model::being_filled(p)) return base::ok();
     return fail(Code::conflict, table + ", region " + to_string(p.region) +
-                                    ": a replica is still being filled; wait for it (zkctl explain " + to_string(p.id) +
-                                    ")");
+                                    ": a replica is still being backfilled; retry when it is done (zkctl explain " +
+                                    to_string(p.id) + ")");
   }
   const char* what = p.split ? "split" : p.merge ? "merge" : "replacement";
   return fail(Code::conflict, table + ", region " + to_string(p.region) + ": a " + what +
-                                  " is under way; wait for it (zkctl explain " + to_string(p.id) + ")");
+                                  " is in progress; retry when it is done (zkctl explain " + to_string(p.id) + ")");
 }
 
 // Chooses the new server of a partition; empty `to`: by placement.
@@ -57,7 +57,7 @@ base::Result<ServerId> target_of(const model::Partition& p, const ServerId& from
                                  std::vector<Candidate>& free, const std::map<ServerId, NodeEntry>& nodes) {
   if (!to.name.empty()) {
     if (model::find_assignment(p, to))
-      return fail(Code::conflict, to.name + " holds region " + to_string(p.region) + " already");
+      return fail(Code::conflict, to.name + " already holds region " + to_string(p.region) + "; choose another server");
     return to;
   }
   std::vector<std::string> racks;
@@ -193,7 +193,7 @@ class Replacements {
     client::OpDriverEvents events;
     events.on_waiting = [this, &r](const proto::driver::Waiting& w) {
       r.waits = w.why + (w.for_whom.empty() ? "" : " (for " + join(w.for_whom, ", ") + ")");
-      if (progress_) say(r.step, "waits: " + r.waits);
+      if (progress_) say(r.step, "waiting: " + r.waits);
     };
     events.on_ended = [this, &r](const proto::driver::Ended& e) {
       r.ended = true;
@@ -205,7 +205,7 @@ class Replacements {
                            cancelled          ? "cancelled"
                            : done && !cancel_ ? "done"
                                               : "failed",
-                           done && cancel_ ? "it was final already" : e.reason});
+                           done && cancel_ ? "the move was already final" : e.reason});
     };
     client::OpDriverOptions options;
     options.what = proto::op_name(proto::OpKind::replace);
@@ -215,7 +215,7 @@ class Replacements {
                                                   proto::make_driver(proto::OpKind::replace, r.step.attempt), options,
                                                   std::move(events));
     r.driver->start();
-    if (cancel_) r.driver->abort("an operator cancelled it");
+    if (cancel_) r.driver->abort("cancelled by an operator");
   }
 
   Tool& tool_;
@@ -284,7 +284,7 @@ base::Status mark_dead(Tool& tool, const ServerId& id) {
 base::Result<NodeEntry> need_node(Tool& tool, const std::string& id) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   const auto it = nodes.find(ServerId{id});
-  if (it == nodes.end()) return fail(Code::not_found, "no server " + id + " is known");
+  if (it == nodes.end()) return fail(Code::not_found, "unknown server " + id + "; see zkctl node list");
   return it->second;
 }
 
@@ -294,7 +294,7 @@ base::Result<std::vector<Outcome>> perform(Tool& tool, Plan plan, base::Duration
 }
 
 void name_impossible(const std::vector<std::string>& impossible) {
-  for (const auto& why : impossible) std::fprintf(stderr, "stays as it is: %s\n", why.c_str());
+  for (const auto& why : impossible) std::fprintf(stderr, "not moved: %s\n", why.c_str());
 }
 
 // The replacements of one server by another that are under way.
@@ -345,7 +345,7 @@ base::Result<int> detach(Tool& tool, Plan plan) {
 base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   const ServerId from{flags.from}, to{flags.to};
-  if (from == to) return fail(Code::usage, "a server cannot replace itself: give the new one another id");
+  if (from == to) return fail(Code::usage, "a server cannot replace itself; give the new server a different ID");
   if (flags.cancel) return cancel(tool, flags, timeout);
   TRY_ASSIGN(const auto source, need_node(tool, flags.from));
   TRY_ASSIGN(const auto target, need_node(tool, flags.to));
@@ -374,7 +374,7 @@ base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   const ServerId id{flags.id};
   TRY_ASSIGN(const auto node, need_node(tool, flags.id));
-  if (node.live() && !flags.force) return fail(daemon::unsafe(flags.id + " is registered: it is alive", "--force"));
+  if (node.live() && !flags.force) return fail(daemon::unsafe(flags.id + " is still registered as live", "--force"));
   if (!flags.dry_run) TRY(mark_dead(tool, id));
   if (flags.mark_only) return daemon::kExitDone;
   TRY_ASSIGN(auto plan, plan_away(tool, id, {}, "", !node.live(), std::chrono::seconds(10)));

@@ -89,10 +89,11 @@ base::Result<std::vector<std::string>> read_points(const std::string& path) {
     const bool ascends = points.empty() ? !line.empty() : line > points.back();
     if (!ascends || line.size() > model::kKeyMax)
       return fail(Code::usage, "--points: line " + std::to_string(points.size() + 1) + " of " + path +
-                                   " is no key above the one before");
+                                   " must be a key of at most " + std::to_string(model::kKeyMax) +
+                                   " bytes that sorts after the previous key");
     if (points.size() + 1 == model::kPartitionsAtCreation)
-      return fail(Code::usage, "--points: a table begins with " + std::to_string(model::kPartitionsAtCreation) +
-                                   " partitions at most");
+      return fail(Code::usage, "--points: too many partitions for a new table (limit " +
+                                   std::to_string(model::kPartitionsAtCreation) + ")");
     points.push_back(std::move(line));
   }
   return points;
@@ -108,7 +109,7 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
   op.replicas = flags.replicas;
   for (const auto& word : flags.options) {
     const auto equals = word.find('=');
-    if (equals == std::string::npos) return fail(Code::usage, "--option NAME=VALUE, not " + word);
+    if (equals == std::string::npos) return fail(Code::usage, "--option must be NAME=VALUE, not " + word);
     op.options[word.substr(0, equals)] = word.substr(equals + 1);
   }
   TRY_ASSIGN(const auto points, read_points(flags.points));
@@ -147,7 +148,7 @@ base::Status wait_until_served(Tool& tool, const std::string& table, const std::
     const auto missing = not_serving(tool, table, servers);
     if (missing.empty()) return base::ok();
     if (tool.loop().refresh_now() >= deadline)
-      return fail(Code::catching_up, "table " + table + " is created; not yet served by " + join(missing, ", "));
+      return fail(Code::catching_up, "table " + table + " was created but is not yet served by " + join(missing, ", "));
     tool.loop().run_for(std::chrono::milliseconds(20), [] { return false; });
   }
 }
@@ -160,12 +161,14 @@ base::Status enough_metadata_servers(Tool& tool) {
     if (node.info && node.info->role == coord::Role::mdserver && !node.info->dead)
       (node.live() ? live : down).push_back(id);
   if (down.empty()) return base::ok();
-  const auto text = "of " + std::to_string(live.size() + down.size()) + " metadata servers " +
-                    std::to_string(live.size()) + (live.size() == 1 ? " lives" : " live");
+  const auto text = std::to_string(live.size()) + " of " + std::to_string(live.size() + down.size()) +
+                    " metadata servers" + (live.size() == 1 ? " is live" : " are live");
   if (live.size() <= down.size())
-    return fail(Code::unavailable, text + " (down: " + join(down) + "): name with --metadata-servers who is to keep " +
-                                       "the table's map, or mark those that are gone: zkctl node dead");
-  std::fprintf(stderr, "zkctl: %s; %s will not have the map until zkctl md join\n", text.c_str(), join(down).c_str());
+    return fail(Code::unavailable,
+                text + " (down: " + join(down) +
+                    "); choose servers with --metadata-servers, or mark lost servers with zkctl node dead");
+  std::fprintf(stderr, "zkctl: %s; %s will not store the partition map until added with zkctl md join\n", text.c_str(),
+               join(down).c_str());
   return base::ok();
 }
 
@@ -177,7 +180,7 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
   TRY_ASSIGN(const auto tables, tool.tables());
   for (const auto& table : tables)
-    if (table.name == flags.name) return fail(Code::exists, "there is a table " + flags.name + " already");
+    if (table.name == flags.name) return fail(Code::exists, "table " + flags.name + " already exists");
   if (metadata_servers.empty()) TRY(enough_metadata_servers(tool));
   TRY_ASSIGN(const auto servers, choose_servers(tool, flags, timeout));
   TRY_ASSIGN(const auto op, make_operation(tool, flags, servers));
@@ -339,7 +342,7 @@ base::Result<int> cat_metadata(Tool& tool, const std::string& name) {
     return daemon::kExitDone;
   }
   daemon::print_line("table " + map->name + "  " + to_string(map->table) + (map->dropped ? "  dropped" : ""));
-  daemon::print_line("txnseq " + to_string(map->txnseq) + "  txnid " + to_string(map->txnid) + "  before it " +
+  daemon::print_line("txnseq " + to_string(map->txnseq) + "  txnid " + to_string(map->txnid) + "  previous " +
                      to_string(map->prev_txnid));
   for (const auto& p : map->partitions) print_partition(p);
   for (const auto& e : map->ended)
@@ -394,7 +397,7 @@ base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto table, tool.table(flags.name));
   if (!flags.accept_loss)
-    return fail(daemon::unsafe("dropping " + flags.name + " loses all its records", "--accept-loss"));
+    return fail(daemon::unsafe("dropping " + flags.name + " deletes all its records", "--accept-loss"));
   client::ChangeSpec spec;
   spec.table = flags.name;
   spec.operations = {model::ops::DropTable{true}};

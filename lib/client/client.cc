@@ -74,7 +74,7 @@ void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
 
 base::Result<rpc::Peer*> Client::peer(const model::ServerId& server) {
   const ServerEntry* entry = servers_.find(server);
-  if (!entry) return base::fail(Code::unavailable, "nothing is known of server " + server.name);
+  if (!entry) return base::fail(Code::unavailable, "unknown server " + server.name);
   auto& peer = peers_[server];
   if (peer && peer->connected()) return peer.get();
   TRY_ASSIGN(const auto address, entry->address());  // looks whether its socket is there
@@ -175,7 +175,7 @@ class ScanFlow final : public Flow {
       return nullptr;
     }
     const auto* partition = model::scan_partition(map, *start);
-    if (!partition) give_up({Code::corrupt, "the map has no partition where the scan goes on"});
+    if (!partition) give_up({Code::corrupt, "the map has no partition for the next key of the scan"});
     return partition;
   }
   // Scans of one range stay with one server, so that pages follow each other.

@@ -19,7 +19,7 @@ class UpdateFlow final : public WriteFlow {
  private:
   const model::Partition* locate(const model::Metadata& map) override {
     if (map.replication != model::Replication::quorum) {
-      give_up({Code::invalid, "cas, append and incr are for quorum tables; " + table_ + " is a push table"});
+      give_up({Code::invalid, "cas, append and incr require a quorum table; " + table_ + " is a push table"});
       return nullptr;
     }
     const auto* partition = map.find(request_.key);

@@ -41,8 +41,8 @@ class BatchFlow final : public WriteFlow {
       if (options_.may_divide)
         divide(map);
       else
-        give_up({Code::invalid, "a batch lies in one partition: keys " + base::escape(ops_.front().key) + " and " +
-                                    base::escape(op.key) + " do not"});
+        give_up({Code::invalid, "a batch must stay within one partition; keys " + base::escape(ops_.front().key) +
+                                    " and " + base::escape(op.key) + " are in different partitions"});
       return nullptr;
     }
     return partition;
@@ -52,7 +52,8 @@ class BatchFlow final : public WriteFlow {
   // number: after a merge, two parts with one number would be one write.
   void divide(const model::Metadata& map) {
     if (!may_be_new_writes())
-      return give_up({Code::invalid, "a batch lies in one partition, and this one's was split meanwhile"});
+      return give_up(
+          {Code::invalid, "a batch must stay within one partition, but its partition was split during the request"});
     std::map<const model::Partition*, std::vector<model::BatchOp>> parts;
     for (auto& op : ops_) parts[map.find(op.key)].push_back(std::move(op));
     auto join = std::make_shared<Join>();

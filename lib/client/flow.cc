@@ -46,7 +46,7 @@ void Flow::attempt(const MapPtr& map) {
     std::stable_partition(order.begin(), order.end(), [&](const auto& s) { return s == leader->second; });
   const auto fresh = std::find_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
   if (order.empty())
-    return attempt_failed({}, {Code::unavailable, "no server of the partition answers requests yet"}, 0);
+    return attempt_failed({}, {Code::unavailable, "no replica of the partition is serving requests yet"}, 0);
   const auto server = fresh == order.end() ? order.front() : *fresh;
   tried_.insert(server);
   const auto others = std::count_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });

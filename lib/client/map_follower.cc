@@ -84,9 +84,9 @@ struct MapFollower::Core : std::enable_shared_from_this<MapFollower::Core> {
     const auto& now_there = *got;
     const bool regressed = now_there->table == options.uuid && now_there->txnseq < options.seen;
     if (regressed)
-      return raise(base::Error(base::Code::regressed, "table " + table + " is at txnseq " +
-                                                          to_string(now_there->txnseq) + ", but was at " +
-                                                          to_string(options.seen) + " before"));
+      return raise(base::Error(base::Code::regressed, "table " + table + " went back to txnseq " +
+                                                          to_string(now_there->txnseq) + " from " +
+                                                          to_string(options.seen)));
     alarm.clear();
     if (map && map->txnid == now_there->txnid) return;
     map = now_there;

@@ -23,7 +23,7 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
   size_t at = 0;
   MdBackoff backoff;
   std::set<model::ServerId> unsure;  // asked, and no answer came
-  base::Error last{Code::unavailable, "nobody answered"};
+  base::Error last{Code::unavailable, "no metadata server responded"};
 
   void begin() {
     const auto c = core.lock();
@@ -128,7 +128,7 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
   void out_of_time() {
     if (unsure.empty()) return done(base::fail(last));
     base::Error error(Code::outcome_unknown,
-                      "change " + to_string(request.change) + " may have been made: " + last.text);
+                      "change " + to_string(request.change) + " may have been committed: " + last.text);
     error.detail = to_string(request.change);
     done(base::fail(std::move(error)));
   }

@@ -54,7 +54,7 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
                         const auto s = weak.lock();
                         if (!s) return;
                         if (!node && node.error().code == Code::not_found)
-                          return done(base::fail(Code::no_such_table, "there is no table " + table));
+                          return done(base::fail(Code::no_such_table, "table " + table + " does not exist"));
                         if (!node) return retry(std::move(node).error(), std::move(done));
                         auto config = model::parse_table_config(node->value);
                         if (!config) return done(base::fail(std::move(config).error()));
@@ -132,7 +132,7 @@ struct Round : std::enable_shared_from_this<Round> {
   std::vector<model::ServerId> list;
   size_t at = 0;
   MdBackoff backoff;
-  base::Error last{Code::unavailable, "nobody answered"};
+  base::Error last{Code::unavailable, "no metadata server responded"};
   bool known = true;  // in the first round
 
   void begin() {

@@ -21,7 +21,7 @@ struct Get : std::enable_shared_from_this<Get> {
   std::vector<model::ServerId> list;
   size_t at = 0;
   MdBackoff backoff;
-  base::Error last{Code::unavailable, "nobody answered"};
+  base::Error last{Code::unavailable, "no metadata server responded"};
   model::MdGetReply reply;
   wire::NodeHash root{};
   std::map<wire::NodeHash, std::string> nodes;
@@ -66,8 +66,8 @@ struct Get : std::enable_shared_from_this<Get> {
       const bool behind =
           read.metadata_txnseq < map.txnseq || (read.metadata_txnseq == map.txnseq && read.metadata_txnid != map.txnid);
       if (behind)  // S36
-        return fail(base::Error(Code::regressed, "the coordination service shows txnseq " +
-                                                     to_string(read.metadata_txnseq) + " of " + table + ", after " +
+        return fail(base::Error(Code::regressed, "the coordination service went back to txnseq " +
+                                                     to_string(read.metadata_txnseq) + " of table " + table + " from " +
                                                      to_string(map.txnseq)));
       if (read.metadata_txnid == map.txnid && map.txnseq >= at_least) return done(in_hand->second.map);
     }
@@ -104,16 +104,16 @@ struct Get : std::enable_shared_from_this<Get> {
   void got(const model::ServerId& from, model::MdGetReply r) {
     const auto c = core.lock();
     const auto hash = wire::node_hash(r.hash);
-    if (!hash) return reject(from, "a hash of another length");
+    if (!hash) return reject(from, "a hash of the wrong length");
     // What TableConfig names is the only valid file with that txnseq; one that is newer is looked up again.
     if (config && r.txnseq == config->metadata_txnseq &&
         (r.txnid != config->metadata_txnid || r.hash != config->metadata_hash))
-      return reject(from, "another file than TableConfig names");
+      return reject(from, "a METADATA file that does not match TableConfig");
     if (config && r.txnseq > config->metadata_txnseq) return wait();
     const auto in_hand = c->maps.find(table);
     if (in_hand != c->maps.end() && in_hand->second.map->table == r.table_uuid &&
         r.txnseq < in_hand->second.map->txnseq)
-      return reject(from, "an older map than the one in hand");
+      return reject(from, "a partition map older than the cached one");
     if (r.unchanged && in_hand != c->maps.end() && in_hand->second.map->txnid == r.txnid)
       return answer(*c, in_hand->second);
     root = *hash;
@@ -152,7 +152,7 @@ struct Get : std::enable_shared_from_this<Get> {
       for (const auto& inner : b->tree->inners)
         if (inner) shared.insert(inner->leaves.begin(), inner->leaves.end()), shared.insert(inner->hash);
       std::erase_if(*missing, [&](const auto& h) { return shared.contains(h); });
-      if (missing->empty()) return reject(from, "nodes that do not fit");
+      if (missing->empty()) return reject(from, "inconsistent METADATA nodes");
     }
     if (missing->size() > model::kMdFetchNodes) missing->resize(model::kMdFetchNodes);
     model::MdFetch request{table, reply.table_uuid, {}};
@@ -165,7 +165,7 @@ struct Get : std::enable_shared_from_this<Get> {
                                          for (auto& n : r->nodes)
                                            if (!n.empty()) self->nodes.emplace(wire::hash_of_node(n), std::move(n));
                                        if (self->nodes.size() == before)
-                                         return self->reject(from, r ? "nothing that was asked for" : r.error().text);
+                                         return self->reject(from, r ? "none of the requested nodes" : r.error().text);
                                        self->fetch(from);
                                      });
   }

@@ -198,7 +198,8 @@ void OpDriver::Core::looked(uint64_t number, base::Result<proto::World> world) {
 void OpDriver::Core::perform(const driver::Submit& e) {
   if (!options.drive)
     return loop.defer(guarded<>([number = e.number](Core& self) {
-      self.feed(driver::Changed{self.loop.now(), number, base::fail(Code::unavailable, "left to whoever drives it")});
+      self.feed(driver::Changed{self.loop.now(), number,
+                                base::fail(Code::unavailable, "left to the process running the operation")});
     }));
   if (options.without_task) return send(e);
   if (task_session != 0 && task_session == session().session_id()) return send(e);
@@ -227,7 +228,8 @@ void OpDriver::Core::take(std::function<void(base::Status)> done) {
             return done(base::ok());
           }
           const auto other = coord::parse_task(node->value);
-          done(base::fail(Code::unavailable, (other ? other->driver : "another process") + " drives it"));
+          done(
+              base::fail(Code::unavailable, (other ? other->driver : "another process") + " is running the operation"));
         }));
       }));
 }

@@ -31,16 +31,17 @@ base::Result<model::ops::NewChild> parse_child(std::string_view text) {
     }
     const size_t equals = word.find('=');
     if (equals == std::string_view::npos)
-      return base::fail(Code::invalid, "'" + base::escape(word) + "' is no server=assignment");
+      return base::fail(Code::invalid, "expected SERVER=ASSIGNMENT, not '" + base::escape(word) + "'");
     model::NewAssignment a;
     a.server.name = word.substr(0, equals);
     TRY(model::validate_server_id(a.server.name));
     TRY_ASSIGN(a.id, model::parse_id<model::AssignmentId>(word.substr(equals + 1)));
     child.assignments.push_back(std::move(a));
     if (child.assignments.size() > model::kReplicasMax)
-      return base::fail(Code::invalid, "too many servers for one child");
+      return base::fail(Code::invalid,
+                        "too many servers for one child (limit " + std::to_string(model::kReplicasMax) + ")");
   }
-  if (child.id.none() || child.assignments.empty()) return base::fail(Code::invalid, "a child needs an id and servers");
+  if (child.id.none() || child.assignments.empty()) return base::fail(Code::invalid, "a child needs an ID and servers");
   return child;
 }
 
@@ -72,10 +73,11 @@ std::string format_plan(const SplitPlan& plan) {
 
 base::Result<SplitPlan> parse_plan(std::string_view text) {
   if (text.size() > kSplitPlanMax)
-    return base::fail(Code::too_large, "a plan has at most " + std::to_string(kSplitPlanMax) + " bytes");
+    return base::fail(Code::too_large, "the plan is too large (limit " + std::to_string(kSplitPlanMax) + " bytes)");
   const auto lines = coord::Lines::parse(text);
   TRY_ASSIGN(const auto format, lines.need_number("cantle-split-plan"));
-  if (format != 1) return base::fail(Code::invalid, "a plan of a newer format");
+  if (format != 1)
+    return base::fail(Code::invalid, "unsupported plan format; make a new plan with this version of splitter");
   SplitPlan plan;
   TRY_ASSIGN(plan.table, lines.need("table"));
   TRY(model::validate_table_name(plan.table));
@@ -87,7 +89,7 @@ base::Result<SplitPlan> parse_plan(std::string_view text) {
   TRY_ASSIGN(const auto point, lines.need("point"));
   TRY_ASSIGN(plan.split.point, base::unescape(point));
   if (plan.split.point.empty() || plan.split.point.size() > model::kKeyMax)
-    return base::fail(Code::invalid, "the point must have 1 to " + std::to_string(model::kKeyMax) + " bytes");
+    return base::fail(Code::invalid, "the split key must have 1 to " + std::to_string(model::kKeyMax) + " bytes");
   TRY_ASSIGN(const auto low, lines.need("low"));
   TRY_ASSIGN(plan.split.low, parse_child(low));
   TRY_ASSIGN(const auto high, lines.need("high"));

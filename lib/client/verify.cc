@@ -37,7 +37,7 @@ Hashes ask_all(Client& client, const std::string& table, const std::vector<model
   }
   client.loop().run_for(timeout - first + kAnswerGrace, complete);
   for (const auto& server : servers)
-    answers->try_emplace(server, base::fail(base::Code::unavailable, "no answer in time"));
+    answers->try_emplace(server, base::fail(base::Code::unavailable, "timed out waiting for a reply"));
   return *answers;
 }
 
@@ -172,17 +172,17 @@ std::string not_compared(const PartitionReplicas& partition, const Servers& serv
     }
     if (comparable(r)) continue;
     const auto* entry = servers.find(r.assignment.server);
-    std::string why = "it catches up";
+    std::string why = "it is catching up";
     if (!r.held && (!entry || !entry->live))
       why = "it is down";
     else if (!r.held)
       why = to_string(r.held.error());
     else if (!answers_reads(r.assignment.state))
-      why = "it is being filled";
+      why = "it is being backfilled";
     text += (text.empty() ? "" : "; ") + r.assignment.server.name + ": " + why;
   }
   if (text.empty() && leader == nullptr && !partition.replicas.empty() && of_quorum(partition.replicas.front()))
-    text = "none of them leads";
+    text = "the partition has no leader";
   return text;
 }
 

@@ -9,7 +9,7 @@ FetchJob::FetchJob(Host& host, std::string table, model::TableUuid uuid, wire::N
       uuid_(uuid),
       root_(root),
       from_(std::move(from)),
-      last_(base::Code::unavailable, "there is nobody to ask"),
+      last_(base::Code::unavailable, "no metadata server to fetch from"),
       done_(std::move(done)) {
   if (base != nullptr && base->map) base_ = *base;
 }
@@ -50,7 +50,8 @@ void FetchJob::answered(const std::vector<wire::NodeHash>& asked, base::Result<m
       fetched_[asked[i]] = std::make_shared<const std::string>(std::move(bytes));
       got++;
     }
-    if (got == 0) last_ = base::Error(base::Code::unavailable, from_[at_].name + " has not what is missing");
+    if (got == 0)
+      last_ = base::Error(base::Code::unavailable, from_[at_].name + " does not have the missing METADATA nodes");
   } else {
     last_ = std::move(reply).error().wrap(from_[at_].name);
   }

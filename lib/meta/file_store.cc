@@ -67,7 +67,7 @@ base::Status FileStore::read_all() {
         table.seen_txnseq = decoded->seen_txnseq;
       } else if (key.size() == 41 && key[0] == 'f') {
         auto decoded = wire::decode<FileEntry>(entry->value);
-        if (!decoded || decoded->hash.size() != 32) return base::fail(corrupt("file entry"));
+        if (!decoded || decoded->hash.size() != 32) return base::fail(corrupt("invalid file entry"));
         const auto uuid = *model::TableUuid::from_bytes(key.substr(1, 16));
         FileInfo file;
         file.txnseq.value = base::get_u64_be(key.data() + 17);
@@ -78,7 +78,7 @@ base::Status FileStore::read_all() {
         tables_[uuid].uuid = uuid;
         tables_[uuid].files[file.txnid] = file;
       } else {
-        return base::fail(corrupt("an entry of an unknown kind"));
+        return base::fail(corrupt("unknown entry type"));
       }
       TRY_ASSIGN(entry, cursor->next());
     }

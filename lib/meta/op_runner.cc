@@ -78,7 +78,7 @@ void OpRunner::tick() {
 }
 
 std::string OpRunner::waiting() const {
-  if (phase_ == Phase::taking) return "taking the task";
+  if (phase_ == Phase::taking) return "claiming the task";
   std::string text = driver_->waiting().why;
   for (const auto& server : driver_->waiting().for_whom) text += " " + server.name;
   return text;
@@ -108,7 +108,7 @@ void OpRunner::perform(const Look& e) {
     agent_.read_config([this, alive, number, failed](const proto::ConfigAnswer& answer) {
       if (!alive.lock()) return;
       if (!answer) return failed(answer.error());
-      if (!*answer) return failed(base::Error(base::Code::no_such_table, "the table is gone"));
+      if (!*answer) return failed(base::Error(base::Code::no_such_table, "the table no longer exists"));
       look_further(number);
     });
   });
@@ -124,7 +124,8 @@ void OpRunner::look_further(uint64_t number) {
         if (!observed) return feed(Looked{now(), number, base::fail(std::move(observed).error())});
         if (file == nullptr)
           return feed(
-              Looked{now(), number, base::fail(base::Code::unavailable, "the current file has not been fetched yet")});
+              Looked{now(), number,
+                     base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet")});
         look_at_governments(number, proto::World{file->map, std::move(*observed), host_.nodes().partds});
       });
 }

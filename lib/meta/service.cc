@@ -44,7 +44,9 @@ TableAgent* Service::table(const std::string& name) {
 base::Result<TableAgent*> Service::open(const std::string& name) {
   if (auto* there = table(name)) return there;
   TRY(model::validate_table_name(name));
-  if (tables_.size() >= kTablesMax) return base::fail(Code::overloaded, "too many tables");
+  if (tables_.size() >= kTablesMax)
+    return base::fail(Code::overloaded,
+                      "too many tables on this metadata server (limit " + std::to_string(kTablesMax) + ")");
   auto& slot = tables_[name];
   slot = std::make_unique<TableAgent>(host_, name);
   slot->hint();
@@ -115,7 +117,7 @@ void Service::look_up(const std::string& name, std::function<base::Result<Reply>
   // It may have been made, or changed, a moment ago: look before saying no.
   (*agent)->read_config([this, name, ask = std::move(ask), done = std::move(done)](const proto::ConfigAnswer&) {
     auto* again = table(name);
-    if (again == nullptr) return done(base::fail(Code::no_such_table, "there is no table " + name));
+    if (again == nullptr) return done(base::fail(Code::no_such_table, "table " + name + " does not exist"));
     done(ask(*again));
   });
 }

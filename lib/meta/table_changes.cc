@@ -39,16 +39,17 @@ model::Racks racks_of(const NodesView& nodes) {
 void TableAgent::change(const model::MdChange& request, Done<model::MdChangeReply> done) {
   auto operations = wire::decode_operations(request.ops);
   if (!operations) return done(base::fail(std::move(operations).error()));
-  if (request.change.none()) return done(base::fail(base::Code::invalid, "md.change needs a change id"));
+  if (request.change.none()) return done(base::fail(base::Code::invalid, "md.change needs a change ID"));
   // They go into TableConfig as they are.
   for (const auto& server : request.metadata_servers)
     if (auto valid = model::validate_server_id(server.name); !valid) return done(base::fail(std::move(valid).error()));
   for (const auto& waiting : changes_)
     if (waiting->request.change == request.change) return waiting->done.push_back(std::move(done));
   if (given_up_.contains(request.change))
-    return done(base::fail(base::Code::conflict, "this change was given up by its requester"));
+    return done(base::fail(base::Code::conflict, "this change was abandoned by its requester"));
   if (changes_.size() >= kChangesWaiting)
-    return done(base::fail(base::Code::overloaded, "too many changes wait for this table"));
+    return done(base::fail(base::Code::overloaded, "too many pending changes for this table (limit " +
+                                                       std::to_string(kChangesWaiting) + "); retry later"));
   if (request.gather && operations->size() == 1)
     if (const auto* op = std::get_if<model::ops::MarkAvailable>(&operations->front()))
       return gather(request, *op, std::move(done));
@@ -123,7 +124,8 @@ void TableAgent::perform(const ChangePtr& change, const Read& e) {
 }
 
 void TableAgent::perform(const ChangePtr& change, const Load& e) {
-  if (live_ == nullptr) return feed(change, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig is gone")});
+  if (live_ == nullptr)
+    return feed(change, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig no longer exists")});
   live_->load(e.txnid, kLoadWithin, [this, alive = weak(), change](base::Result<wire::MetadataFile> file) {
     if (!alive.lock()) return;
     if (!file) return feed(change, Loaded{now(), base::fail(std::move(file).error())});
@@ -139,10 +141,10 @@ base::Result<BuiltFile> TableAgent::build(const Change& change, const model::Txn
     const auto it = replicas_.find(uuid);
     base_file = it != replicas_.end() ? it->second->last() : nullptr;
     if (base_file == nullptr || base_file->map->txnid != base->txnid)
-      return base::fail(base::Code::unavailable, "another file is current by now");
+      return base::fail(base::Code::unavailable, "the current METADATA file has changed; retry");
   } else if (const auto* create = std::get_if<model::ops::CreateTable>(&change.operations.front())) {
     if (create->name != name_)
-      return base::fail(base::Code::invalid, "CREATE_TABLE names another table than the request");
+      return base::fail(base::Code::invalid, "the table name in CREATE_TABLE does not match the request");
     uuid = create->table;
   }
   const model::ApplyContext context{txnid, change.request.change,
@@ -335,7 +337,7 @@ void TableAgent::outcome(const model::MdOutcome& request, Done<model::MdOutcomeR
   if (request.give_up) give_up(request.change);
   reader_.read([this, request, done = std::move(done)](const proto::ConfigAnswer& answer) {
     if (!answer) return done(base::fail(answer.error()));
-    if (!*answer) return done(base::fail(base::Code::no_such_table, "there is no table " + name_));
+    if (!*answer) return done(base::fail(base::Code::no_such_table, "table " + name_ + " does not exist"));
     live_->load((*answer)->config.metadata_txnid, kLoadWithin, [request, done](base::Result<wire::MetadataFile> file) {
       if (!file) return done(base::fail(std::move(file).error()));
       const auto& map = *file->map;
@@ -384,7 +386,9 @@ void TableAgent::flush_gathered() {
   }
   if (change->operations.empty()) return;
   if (changes_.size() >= kChangesWaiting) {
-    for (const auto& fn : change->done) fn(base::fail(base::Code::overloaded, "too many changes wait for this table"));
+    for (const auto& fn : change->done)
+      fn(base::fail(base::Code::overloaded, "too many pending changes for this table (limit " +
+                                                std::to_string(kChangesWaiting) + "); retry later"));
     return;
   }
   change->encoded = wire::encode_operations(change->operations);

@@ -15,7 +15,7 @@ base::Result<const wire::MetadataFile*> TableAgent::serve(bool stale_ok, model::
   if (live_ == nullptr) {
     // S32: that there is none is believed no longer than that there is one.
     if (seen_none_ && now() - none_at_ <= host_.session().timeout())
-      return base::fail(base::Code::no_such_table, "there is no table " + name_);
+      return base::fail(base::Code::no_such_table, "table " + name_ + " does not exist");
     // Not read yet in this life. What is on disk may serve those who take stale answers.
     TableReplica* only = replicas_.size() == 1 ? replicas_.begin()->second.get() : nullptr;
     if (only == nullptr)
@@ -31,14 +31,14 @@ base::Result<const wire::MetadataFile*> TableAgent::serve(bool stale_ok, model::
     return base::fail(std::move(error));
   };
   // S32: it does not know whether it is current.
-  if (age_out->stale && !stale_ok) return refuse("cut off from the coordination service");
+  if (age_out->stale && !stale_ok) return refuse("disconnected from the coordination service");
   const auto* file = live_->current();
   if (file == nullptr && stale_ok && age_out->stale) file = live_->last();
   if (file == nullptr) {
     const auto* c = config();
     if (c != nullptr && !model::is_member(*c, host_.self()))
       return refuse(host_.self().name + " is not a metadata server of " + name_);
-    return refuse("the current file has not been fetched yet");
+    return refuse("the current METADATA file has not been fetched yet");
   }
   if (file->map->txnseq < min_txnseq) {
     hint();
@@ -172,7 +172,7 @@ base::Result<model::MdDiscoverReply> TableAgent::discover(const model::MdDiscove
   TRY_ASSIGN(const auto* file, serve(request.stale_ok, {}, &age));
   const auto& map = *file->map;
   if (!request.table_uuid.none() && request.table_uuid != map.table)
-    return base::fail(base::Code::no_such_table, "table " + name_ + " is another table now: " + to_string(map.table));
+    return base::fail(base::Code::no_such_table, "table " + name_ + " was recreated with UUID " + to_string(map.table));
   model::MdDiscoverReply reply{map.table, map.txnseq, age.ms, age.stale, map.dropped, {}};
   if (!map.dropped) add_assigned(map, request.server, &reply.items);
   std::set<model::Held> known;

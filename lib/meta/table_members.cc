@@ -20,7 +20,8 @@ void TableAgent::leave(const model::ServerId& server, Done<model::MdMembersReply
 
 void TableAgent::start_member(Kind kind, const model::ServerId& server, Done<model::MdMembersReply> done) {
   if (members_.size() >= kMembersAtOnce)
-    return done(base::fail(base::Code::overloaded, "others join or leave just now"));
+    return done(base::fail(base::Code::overloaded, "too many membership changes in progress (limit " +
+                                                       std::to_string(kMembersAtOnce) + "); retry later"));
   auto member = std::make_shared<Member>();
   member->request = {kind, server, now() + kMemberTime};
   member->done = std::move(done);
@@ -45,7 +46,7 @@ void TableAgent::perform(const std::shared_ptr<Member>& member, const Read&) {
 
 void TableAgent::perform(const std::shared_ptr<Member>& member, const Load& e) {
   if (live_ == nullptr)
-    return feed_member(member, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig is gone")});
+    return feed_member(member, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig no longer exists")});
   live_->load(e.txnid, kLoadWithin, [this, alive = weak(), member](base::Result<wire::MetadataFile> file) {
     if (!alive.lock()) return;
     if (!file) return feed_member(member, Loaded{now(), base::fail(std::move(file).error())});
@@ -58,7 +59,8 @@ void TableAgent::perform(const std::shared_ptr<Member>& member, const Store& e) 
   const auto* file = current();
   if (file == nullptr || file->map->txnid != e.txnid)
     return feed_member(
-        member, Stored{now(), e.at, e.txnid, base::fail(base::Code::conflict, "another file is current by now")});
+        member,
+        Stored{now(), e.at, e.txnid, base::fail(base::Code::conflict, "the current METADATA file has changed; retry")});
   model::MdStore request;
   request.table = name_;
   request.table_uuid = file->map->table;

@@ -102,13 +102,13 @@ base::Result<wire::MetadataFile> TableReplica::file_of(const model::TxnId& txnid
   if (const auto it = pending_.find(txnid); it != pending_.end()) return it->second.file;
   const auto it = machine_.files().find(txnid);
   if (it == machine_.files().end())
-    return base::fail(base::Code::not_found, "file " + to_string(txnid) + " is not here");
+    return base::fail(base::Code::not_found, "METADATA file " + to_string(txnid) + " is not on this server");
   return host_.files().load(it->second, last_.map ? &last_ : nullptr);
 }
 
 base::Result<FileInfo> TableReplica::build(const Ticket& ticket, const model::TxnId& base, const model::TxnId& txnid) {
   if (const auto it = pending_.find(txnid); it != pending_.end()) return info_of(it->second.file);
-  if (ticket.request.ops.empty()) return base::fail(base::Code::not_found, "no operations came with it");
+  if (ticket.request.ops.empty()) return base::fail(base::Code::not_found, "the request has no operations");
   std::optional<wire::MetadataFile> base_file;
   if (!base.none()) {
     TRY_ASSIGN(auto loaded, file_of(base));
@@ -127,7 +127,7 @@ base::Result<FileInfo> TableReplica::build(const Ticket& ticket, const model::Tx
 void TableReplica::perform(const Build& e) {
   const auto ticket = tickets_.find(e.ticket);
   if (ticket == tickets_.end())
-    return feed(Built{now(), e.ticket, base::fail(base::Code::not_found, "the request is gone")});
+    return feed(Built{now(), e.ticket, base::fail(base::Code::not_found, "the request is no longer pending")});
   feed(Built{now(), e.ticket, build(ticket->second, e.base, e.txnid)});
 }
 
@@ -151,7 +151,9 @@ void TableReplica::fetched(const model::TxnId& txnid, base::Result<FetchedFile> 
   if (!result) return feed(Fetched{now(), txnid, base::fail(std::move(result).error())});
   const auto info = info_of(result->file);
   if (info.txnid != txnid || result->file.map->table != uuid_)
-    return feed(Fetched{now(), txnid, base::fail(base::Code::malformed, "the hash names another transaction's file")});
+    return feed(
+        Fetched{now(), txnid,
+                base::fail(base::Code::malformed, "the hash belongs to the METADATA file of a different transaction")});
   keep(txnid, {std::move(result->file), std::move(result->nodes)});
   feed(Fetched{now(), txnid, info});
 }
@@ -161,8 +163,8 @@ void TableReplica::perform(const Persist& e) {
   if (it == pending_.end()) {
     FileInfo none;
     none.txnid = e.txnid;
-    return feed(
-        Persisted{now(), host_.wall_ms(), none, base::fail(base::Code::unavailable, "the file is not here any more")});
+    return feed(Persisted{now(), host_.wall_ms(), none,
+                          base::fail(base::Code::unavailable, "the METADATA file is no longer on this server")});
   }
   auto info = info_of(it->second.file);
   info.stored_ms = host_.wall_ms();
@@ -229,11 +231,13 @@ void TableReplica::answer_loads() {
     }
     const auto& config = machine_.config();
     if (config && config->config.metadata_txnid != w.txnid) {
-      ready.emplace_back(std::move(w.done), base::fail(base::Code::unavailable, "another file is current by now"));
+      ready.emplace_back(std::move(w.done),
+                         base::fail(base::Code::unavailable, "the current METADATA file has changed; retry"));
       return true;
     }
     if (at < w.until) return false;
-    ready.emplace_back(std::move(w.done), base::fail(base::Code::unavailable, "the current file has not been fetched"));
+    ready.emplace_back(std::move(w.done),
+                       base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet"));
     return true;
   });
   if (loads_.empty()) machine_.set_needed(false);

@@ -48,8 +48,8 @@ base::Status take_up_again(Draft& draft, Partition p, const ops::Replace& op) {
   auto& to = *iterator_of(p, move.to);
   if (op.to.id != move.to || op.to.server != to.server)
     return conflict("cancelled", "the replacement of assignment " + to_string(op.from) + " by " + to.server.name +
-                                     " was cancelled, and is not undone yet: only " + to.server.name +
-                                     " can take its place now");
+                                     " was cancelled but is not rolled back yet; until then the target must be " +
+                                     to.server.name);
   move = {.attempt = op.attempt, .from = op.from, .to = move.to, .from_dead = true, .since = draft.file.txnseq};
   enter(draft, to, AssignmentState::initializing);
   if (auto& from = *iterator_of(p, op.from); from.state == AssignmentState::leaving)
@@ -64,13 +64,13 @@ base::Status apply(Draft& draft, const ops::Initialize& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
   if (p.split && p.split->attempt == op.attempt) {
     if (p.split->phase != SplitPhase::barrier)
-      return conflict("phase", "split " + to_string(op.attempt) + " has passed its barrier already");
+      return conflict("phase", "split " + to_string(op.attempt) + " has already passed its barrier");
     initialize_split(draft, *p.split);
   } else {
     TRY_ASSIGN(const auto i, expect_move(p, op.attempt));
     auto& to = *iterator_of(p, p.moves[i].to);
     if (to.state != AssignmentState::proposed)
-      return conflict("phase", "move " + to_string(op.attempt) + " has passed its barrier already");
+      return conflict("phase", "move " + to_string(op.attempt) + " has already passed its barrier");
     enter(draft, to, AssignmentState::initializing);
   }
   draft.changed(std::move(p));
@@ -79,18 +79,19 @@ base::Status apply(Draft& draft, const ops::Initialize& op) {
 
 base::Status apply(Draft& draft, const ops::Replace& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
-  if (op.attempt.none()) return refused("ids", "a move needs an attempt id");
+  if (op.attempt.none()) return refused("ids", "a move needs an operation ID (attempt)");
   if (op.from_dead && cancelled_move(p, op.from) != nullptr) return take_up_again(draft, std::move(p), op);
   if (being_reshaped(p) || !p.moves.empty())
-    return conflict("reshaping", "partition " + to_string(p.id) + " is being reshaped already");
+    return conflict("reshaping", "partition " + to_string(p.id) +
+                                     " is already being split, merged or moved; retry when that is done");
   const auto from = iterator_of(p, op.from);
   if (from == p.assignments.end())
     return conflict("assignment", "partition " + to_string(p.id) + " has no assignment " + to_string(op.from));
   // Repair goes before: the one that is replaced may be needed for what is being filled (lib/proto/push_fill.h).
   if (!op.from_dead && from->state == AssignmentState::available && being_filled(p))
-    return conflict("filling", "a replica of partition " + to_string(p.id) + " is still being filled");
+    return conflict("filling", "a replica of partition " + to_string(p.id) + " is still being backfilled; retry later");
   if (find_assignment(p, op.to.server) != nullptr)  // S55
-    return refused("server-twice", op.to.server.name + " has partition " + to_string(p.id) + " already");
+    return refused("server-twice", op.to.server.name + " already holds partition " + to_string(p.id));
   p.moves.push_back(
       {.attempt = op.attempt, .from = op.from, .to = op.to.id, .from_dead = op.from_dead, .since = draft.file.txnseq});
   p.assignments.insert(from + 1, {.server = op.to.server,
@@ -138,7 +139,7 @@ base::Status apply(Draft& draft, const ops::FinalizeMove& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
   TRY_ASSIGN(const auto i, expect_move(p, op.attempt));
   if (iterator_of(p, p.moves[i].to)->state != AssignmentState::available)
-    return conflict("ready", "the target of move " + to_string(op.attempt) + " has not been filled");
+    return conflict("ready", "the target of move " + to_string(op.attempt) + " has not been backfilled");
   if (p.moves[i].cancelled.value != 0) return conflict("cancelled", "move " + to_string(op.attempt) + " was cancelled");
   p.assignments.erase(iterator_of(p, p.moves[i].from));
   p.moves.erase(p.moves.begin() + static_cast<std::ptrdiff_t>(i));
@@ -152,8 +153,9 @@ base::Status apply(Draft& draft, const ops::CancelMove& op) {
   const auto move = p.moves[i];
   // A cancelled move of a quorum table may become AVAILABLE yet, by a driver that has not seen that: its source votes.
   if (move.cancelled.value == 0 && given_up(p, move.from))
-    return conflict("taken-over", "writes have not waited for the source of move " + to_string(op.attempt) +
-                                      " since its replacement is AVAILABLE: it can only be finished");
+    return conflict("taken-over",
+                    "move " + to_string(op.attempt) +
+                        " can only be finished: its target is AVAILABLE and writes no longer wait for its source");
   if (draft.file.replication == Replication::quorum) {
     if (op.undone && move.cancelled.value == 0)
       return conflict("cancelled", "move " + to_string(op.attempt) + " was not cancelled");
@@ -180,7 +182,7 @@ base::Status apply(Draft& draft, const ops::RemoveDead& op) {
   for (const auto& p : draft.file.partitions)
     if (holds(p.assignments) || (p.split && (holds(p.split->low.assignments) || holds(p.split->high.assignments))))
       return conflict("assigned",
-                      op.server.name + " still has partition " + to_string(p.id) + ": replace it there first");
+                      op.server.name + " still holds partition " + to_string(p.id) + "; move that replica first");
   for (auto& e : draft.file.ended)
     std::erase_if(e.parent_assignments, [&](const Assignment& a) { return a.server == op.server; });
   return base::ok();

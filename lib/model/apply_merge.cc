@@ -8,11 +8,12 @@ namespace {
 
 base::Status expect_whole(const Partition& p) {
   if (being_reshaped(p) || !p.moves.empty())
-    return conflict("reshaping", "partition " + to_string(p.id) + " is being reshaped already");
+    return conflict("reshaping", "partition " + to_string(p.id) +
+                                     " is already being split, merged or moved; retry when that is done");
   for (const auto& a : p.assignments)
     if (a.state != AssignmentState::available)
-      return conflict(
-          "filling", "the replica of partition " + to_string(p.id) + " on " + a.server.name + " is still being filled");
+      return conflict("filling", "the replica of partition " + to_string(p.id) + " on " + a.server.name +
+                                     " is still being backfilled; retry later");
   return base::ok();
 }
 
@@ -21,8 +22,8 @@ base::Status expect_neighbours(const Partition& low, const Partition& high) {
     return refused("merge", "partition " + to_string(high.id) + " does not begin where " + to_string(low.id) + " ends");
   for (const auto& a : low.assignments)
     if (find_assignment(high, a.server) == nullptr)
-      return conflict("servers", "server " + a.server.name + " holds partition " + to_string(low.id) + " and not " +
-                                     to_string(high.id) + ": only what stands on the same servers can be merged");
+      return conflict("servers", "server " + a.server.name + " holds partition " + to_string(low.id) + " but not " +
+                                     to_string(high.id) + "; move both to the same servers before merging");
   return base::ok();
 }
 
@@ -38,7 +39,7 @@ base::Result<Child> make_target(Draft& draft, const Partition& low, const ops::N
     const auto* source = find_assignment(low, a.server);
     if (source == nullptr)
       return conflict("servers", "server " + a.server.name + " does not hold partition " + to_string(low.id) +
-                                     ": what two are merged into stands where they stand");
+                                     "; the merged partition must be on the same servers as its parents");
     target.assignments.push_back({.server = a.server,
                                   .id = a.id,
                                   .slot = slot,
@@ -68,7 +69,7 @@ base::Status expect_ready(const Child& target, const std::vector<AssignmentId>& 
   const auto is = [](const AssignmentId& id) { return [&id](const Assignment& a) { return a.id == id; }; };
   for (const auto& id : ready)
     if (std::none_of(target.assignments.begin(), target.assignments.end(), is(id)))
-      return conflict("ready", "assignment " + to_string(id) + " is not one of partition " + to_string(target.id));
+      return conflict("ready", "assignment " + to_string(id) + " does not belong to partition " + to_string(target.id));
   const auto n =
       static_cast<size_t>(std::count_if(target.assignments.begin(), target.assignments.end(), [&](const Assignment& a) {
         return std::find(ready.begin(), ready.end(), a.id) != ready.end();
@@ -91,7 +92,7 @@ void take_out(Draft& draft, const Partition& p, const ops::FinalCut* cut) {
 base::Status apply(Draft& draft, const ops::MergePartitions& op) {
   TRY_ASSIGN(auto low, draft.partition(op.low));
   TRY_ASSIGN(auto high, draft.partition(op.high));
-  if (op.attempt.none()) return refused("ids", "a merge needs an attempt id");
+  if (op.attempt.none()) return refused("ids", "a merge needs an operation ID (attempt)");
   TRY(expect_neighbours(low, high));
   TRY(expect_whole(low));
   TRY(expect_whole(high));
@@ -110,7 +111,8 @@ base::Status apply(Draft& draft, const ops::FinalizeMerge& op) {
   const auto& merge = *low.merge;
   const bool quorum = draft.file.replication == Replication::quorum;
   if (quorum != op.cuts.has_value() || (quorum && (op.cuts->low.at.lsn.value == 0 || op.cuts->high.at.lsn.value == 0)))
-    return refused("cut", quorum ? "a merge in a quorum table ends with two cuts" : "a push table has no cuts");
+    return refused("cut", quorum ? "finishing a merge in a quorum table requires two merge markers (cuts)"
+                                 : "a push table has no merge markers (cuts)");
   TRY(expect_ready(merge.target, op.ready));
 
   Partition target{.id = merge.target.id,

@@ -47,7 +47,7 @@ base::Result<size_t> count_ready(const Partition& parent, const Child& child, co
   size_t n = 0;
   for (const auto& a : child.assignments) {
     if (!contains(ready, a.id)) continue;
-    if (!filled(parent, a)) return conflict("ready", "assignment " + to_string(a.id) + " has not been filled");
+    if (!filled(parent, a)) return conflict("ready", "assignment " + to_string(a.id) + " has not been backfilled");
     n++;
   }
   return n;
@@ -91,8 +91,9 @@ EndedPartition make_ended(const Draft& draft, const Partition& p, const AttemptI
 base::Status apply(Draft& draft, const ops::SplitPartition& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
   if (being_reshaped(p) || !p.moves.empty())
-    return conflict("reshaping", "partition " + to_string(p.id) + " is being reshaped already");
-  if (op.attempt.none()) return refused("ids", "a split needs an attempt id");
+    return conflict("reshaping", "partition " + to_string(p.id) +
+                                     " is already being split, merged or moved; retry when that is done");
+  if (op.attempt.none()) return refused("ids", "a split needs an operation ID (attempt)");
   if (op.point <= p.interval.begin || !p.interval.contains(op.point))
     return refused("split", "the split point " + base::escape(op.point) + " is not inside " + to_string(p.interval));
   Split split{.attempt = op.attempt,
@@ -108,8 +109,8 @@ base::Status apply(Draft& draft, const ops::SplitPartition& op) {
       for (const auto& a : child->assignments)
         if (a.source.none())
           return refused("servers", "server " + a.server.name +
-                                        " does not hold the partition: the children of a quorum table stand where the "
-                                        "parent stands (move it first)");
+                                        " does not hold the partition; in a quorum table the children must be on the "
+                                        "parent's servers (move the parent first)");
   p.split = std::move(split);
   p.state = PartitionState::splitting;
   draft.changed(std::move(p));
@@ -124,7 +125,8 @@ base::Status apply(Draft& draft, const ops::FinalizeSplit& op) {
     return conflict("phase", "split " + to_string(op.attempt) + " has not passed its barrier");
   const bool quorum = draft.file.replication == Replication::quorum;
   if (quorum != op.cut.has_value() || (quorum && op.cut->at.lsn.value == 0))
-    return refused("cut", quorum ? "the split of a quorum table ends with a cut" : "a push table has no cut");
+    return refused("cut", quorum ? "finishing a split in a quorum table requires a split marker (cut)"
+                                 : "a push table has no split marker (cut)");
   for (const auto* child : {&split.low, &split.high}) {
     TRY_ASSIGN(const auto ready, count_ready(parent, *child, op.ready));
     if (ready < child->assignments.size() / 2 + 1 && !MUTANT("finalize_without_majority"))
@@ -134,7 +136,7 @@ base::Status apply(Draft& draft, const ops::FinalizeSplit& op) {
   for (const auto& id : op.ready)
     if (std::none_of(split.low.assignments.begin(), split.low.assignments.end(), [&](auto& a) { return a.id == id; }) &&
         std::none_of(split.high.assignments.begin(), split.high.assignments.end(), [&](auto& a) { return a.id == id; }))
-      return conflict("ready", "assignment " + to_string(id) + " is not one of split " + to_string(op.attempt));
+      return conflict("ready", "assignment " + to_string(id) + " does not belong to split " + to_string(op.attempt));
 
   // Parent out, children in, in one transaction: no file has a hole or an overlap (S41).
   EndedPartition ended = make_ended(draft, parent, op.attempt);
@@ -163,7 +165,7 @@ base::Status apply(Draft& draft, const ops::SweepEnded& op) {
                                [&](const auto& e) { return e.id == op.partition && e.attempt == op.attempt; });
   if (at == ended.end()) return conflict("ended", "no ended partition " + to_string(op.partition));
   if (being_filled(draft.file, at->interval))
-    return conflict("needed", "a replica of what partition " + to_string(op.partition) + " became is being filled");
+    return conflict("needed", "a successor of partition " + to_string(op.partition) + " is still being backfilled");
   ended.erase(at);
   return base::ok();
 }

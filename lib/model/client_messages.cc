@@ -49,7 +49,7 @@ std::string encode_cursor(const ScanCursor& cursor) {
 }
 
 base::Result<ScanCursor> decode_cursor(std::string_view bytes) {
-  const auto bad = [] { return base::fail(base::Code::invalid, "the cursor is not one that a scan gave"); };
+  const auto bad = [] { return base::fail(base::Code::invalid, "invalid cursor; pass a cursor returned by a scan"); };
   if (bytes.size() < kCursorHead) return bad();
   const auto head = static_cast<uint8_t>(bytes[0]);
   const auto format = head / 2;

@@ -10,7 +10,8 @@ std::string cut_payload(const AttemptId& attempt) { return std::string(attempt.v
 
 base::Result<AttemptId> attempt_of_cut(std::string_view payload) {
   const auto attempt = AttemptId::from_bytes(payload);
-  if (!attempt || attempt->none()) return base::fail(base::Code::malformed, "a cut whose payload is no attempt's id");
+  if (!attempt || attempt->none())
+    return base::fail(base::Code::malformed, "split or merge marker has an invalid operation ID");
   return *attempt;
 }
 

@@ -20,7 +20,7 @@ base::Status validate_name(std::string_view what, std::string_view name, bool di
   for (const char c : name)
     if (!lower(c) && !digit(c) && extra.find(c) == std::string_view::npos)
       return base::fail(base::Code::invalid, std::string(what) + " '" + base::escape(name) +
-                                                 "' may have only a-z, 0-9 and " + std::string(extra));
+                                                 "' may contain only a-z, 0-9 and " + std::string(extra));
   return base::ok();
 }
 

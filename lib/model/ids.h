@@ -46,7 +46,7 @@ struct Id128 {
   // `raw` must be 16 bytes: invalid otherwise.
   static base::Result<Id128> from_bytes(std::string_view raw) {
     if (raw.size() != 16)
-      return base::fail(base::Code::invalid, "an id has 16 bytes, not " + std::to_string(raw.size()));
+      return base::fail(base::Code::invalid, "an ID must have 16 bytes, not " + std::to_string(raw.size()));
     Id128 id;
     std::memcpy(id.bytes.data(), raw.data(), 16);
     return id;

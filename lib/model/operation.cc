@@ -35,7 +35,7 @@ base::Status apply(Draft& draft, const ops::CreateTable& op) {
   auto& file = draft.file;
   if (op.keyspace != Keyspace::range) return refused("supported", "this version has range tables only");
   if (op.partitions.empty() || op.partitions.size() > kPartitionsAtCreation)
-    return refused("limits", "a table begins with 1 to " + std::to_string(kPartitionsAtCreation) + " partitions");
+    return refused("limits", "a new table must have 1 to " + std::to_string(kPartitionsAtCreation) + " partitions");
   file.table = op.table;
   file.name = op.name;
   file.keyspace = op.keyspace;
@@ -70,7 +70,7 @@ base::Status apply(Draft& draft, const ops::CreateTable& op) {
 }
 
 base::Status apply(Draft& draft, const ops::DropTable& op) {
-  if (!op.accept_loss) return refused("accept-loss", "dropping a table loses its data: accept_loss is not set");
+  if (!op.accept_loss) return refused("accept-loss", "dropping a table deletes its data; set accept_loss to confirm");
   draft.file.dropped = true;
   return base::ok();
 }
@@ -89,14 +89,15 @@ namespace {
 base::Result<Metadata> begin_draft(const Metadata* before, std::span<const Operation> operations,
                                    const ApplyContext& context) {
   if (operations.empty() || operations.size() > kOperationsMax)
-    return refused("limits", "a transaction has 1 to " + std::to_string(kOperationsMax) + " operations");
-  if (context.txnid.none() || context.change.none()) return refused("ids", "a transaction needs its ids");
+    return refused("limits", "a transaction must have 1 to " + std::to_string(kOperationsMax) + " operations");
+  if (context.txnid.none() || context.change.none())
+    return refused("ids", "a transaction needs a transaction ID and a change ID");
   const bool creates = std::holds_alternative<ops::CreateTable>(operations.front());
   for (const auto& op : operations.subspan(1))
-    if (std::holds_alternative<ops::CreateTable>(op)) return refused("create", "CREATE_TABLE comes first and once");
-  if (before == nullptr && !creates) return base::fail(base::Code::no_such_table, "there is no such table");
-  if (before != nullptr && creates)
-    return base::fail(base::Code::exists, "there is a table " + before->name + " already");
+    if (std::holds_alternative<ops::CreateTable>(op))
+      return refused("create", "CREATE_TABLE is allowed only as the first operation");
+  if (before == nullptr && !creates) return base::fail(base::Code::no_such_table, "no such table");
+  if (before != nullptr && creates) return base::fail(base::Code::exists, "table " + before->name + " already exists");
   if (before == nullptr) {
     Metadata first;
     first.txnseq = {1};

@@ -13,36 +13,38 @@ base::Result<int64_t> parse_number(std::string_view text) {
   int64_t value = 0;
   const auto end = text.data() + text.size();
   const auto [at, error] = std::from_chars(text.data(), end, value);
-  if (error == std::errc::result_out_of_range) return fail(Code::invalid, "a number of more than 64 bits");
+  if (error == std::errc::result_out_of_range) return fail(Code::invalid, "number does not fit in 64 bits");
   if (error != std::errc() || at != end) return fail(Code::invalid, "not a decimal number");
   return value;
 }
 
 base::Result<WriteOutcome> outcome_of(const RecordView& r) {
-  if ((r.flags & ~kResultBits) != 0) return fail(Code::malformed, "a record with flags that are not known here");
-  if ((r.client == 0) != (r.series == 0)) return fail(Code::malformed, "a record with half a series");
+  if ((r.flags & ~kResultBits) != 0) return fail(Code::malformed, "record has unknown flags");
+  if ((r.client == 0) != (r.series == 0))
+    return fail(Code::malformed, "record must have both a client ID and a sequence number, or neither");
   WriteOutcome out;
   out.epoch = quorum_epoch(r.version);
   out.lsn = quorum_lsn(r.version);
   const bool refused = (r.flags & kResultBits) == static_cast<uint8_t>(ResultKind::refused);
   if (refused != (r.op == Op::none) || (refused && (r.client == 0 || !r.value.empty())))
-    return fail(Code::malformed, "a record that changes nothing, and does not say what was refused");
+    return fail(Code::malformed, "record has invalid fields for a rejected write");
   switch (r.flags & kResultBits) {
     case static_cast<uint8_t>(ResultKind::place): return out;
     case static_cast<uint8_t>(ResultKind::refused): out.kind = ResultKind::refused; return out;
     case static_cast<uint8_t>(ResultKind::number): {
       const auto number = parse_number(r.value);
-      if (r.op != Op::put || !number) return fail(Code::malformed, "a record whose value should be a number");
+      if (r.op != Op::put || !number)
+        return fail(Code::malformed, "increment record is not a put with a numeric value");
       out.kind = ResultKind::number;
       out.value = *number;
       return out;
     }
     case static_cast<uint8_t>(ResultKind::length):
-      if (r.op != Op::put) return fail(Code::malformed, "a deletion that should have appended");
+      if (r.op != Op::put) return fail(Code::malformed, "append record is not a put");
       out.kind = ResultKind::length;
       out.value = static_cast<int64_t>(r.value.size());
       return out;
-    default: return fail(Code::malformed, "a record with a result of a kind that is not known here");
+    default: return fail(Code::malformed, "record has an unknown result type");
   }
 }
 

@@ -34,7 +34,8 @@ base::Status parse_servers(std::string_view text, std::vector<ServerId>* out) {
     out->push_back({std::string(name)});
   }
   if (out->empty() || out->size() > kMembersMax)
-    return base::fail(base::Code::invalid, "a table has 1 to " + std::to_string(kMembersMax) + " metadata servers");
+    return base::fail(base::Code::invalid,
+                      "a table must have 1 to " + std::to_string(kMembersMax) + " metadata servers");
   return base::ok();
 }
 
@@ -43,14 +44,14 @@ base::Status set_field(TableConfig& c, std::string_view key, std::string_view va
   if (key == "table_uuid") {
     TRY_ASSIGN(c.table_uuid, parse_id<TableUuid>(value));
   } else if (key == "keyspace") {
-    if (value != "range" && value != "hash") return base::fail(base::Code::invalid, "neither range nor hash");
+    if (value != "range" && value != "hash") return base::fail(base::Code::invalid, "must be range or hash");
     c.keyspace = value == "hash" ? Keyspace::hash : Keyspace::range;
   } else if (key == "replication") {
-    if (value != "push" && value != "quorum") return base::fail(base::Code::invalid, "neither push nor quorum");
+    if (value != "push" && value != "quorum") return base::fail(base::Code::invalid, "must be push or quorum");
     c.replication = value == "quorum" ? Replication::quorum : Replication::push;
   } else if (key == "replicas") {
     TRY_ASSIGN(const auto n, parse_number(value));
-    if (n == 0 || n > 1000) return base::fail(base::Code::invalid, "out of range");
+    if (n == 0 || n > 1000) return base::fail(base::Code::invalid, "out of range (1 to 1000)");
     c.replicas = static_cast<uint32_t>(n);
   } else if (key == "metadata_txnid") {
     TRY_ASSIGN(c.metadata_txnid, parse_id<TxnId>(value));
@@ -58,11 +59,11 @@ base::Status set_field(TableConfig& c, std::string_view key, std::string_view va
     TRY_ASSIGN(c.metadata_txnseq.value, parse_number(value));
   } else if (key == "metadata_hash") {
     TRY_ASSIGN(c.metadata_hash, base::from_hex(value));
-    if (c.metadata_hash.size() != 32) return base::fail(base::Code::invalid, "a hash has 64 digits");
+    if (c.metadata_hash.size() != 32) return base::fail(base::Code::invalid, "a hash must have 64 hex digits");
   } else if (key == "metadata_servers") {
     TRY(parse_servers(value, &c.metadata_servers));
   } else if (key == "state") {
-    if (value != "active" && value != "dropped") return base::fail(base::Code::invalid, "neither active nor dropped");
+    if (value != "active" && value != "dropped") return base::fail(base::Code::invalid, "must be active or dropped");
     c.dropped = value == "dropped";
   } else if (key == "regions_behind") {
     c.regions_behind = value == "yes";
@@ -102,7 +103,9 @@ std::string to_text(const TableConfig& c) {
 }
 
 base::Result<TableConfig> parse_table_config(std::string_view text) {
-  if (text.size() > kConfigMax) return base::fail(base::Code::too_large, "TableConfig is too long");
+  if (text.size() > kConfigMax)
+    return base::fail(base::Code::too_large,
+                      "TableConfig is too long (limit " + std::to_string(kConfigMax) + " bytes)");
   TableConfig c;
   std::set<std::string, std::less<>> seen;
   while (!text.empty()) {
@@ -117,7 +120,7 @@ base::Result<TableConfig> parse_table_config(std::string_view text) {
     auto value = row.substr(colon + 1);
     if (value.starts_with(' ')) value.remove_prefix(1);
     if (!seen.insert(std::string(key)).second)
-      return base::fail(base::Code::invalid, "TableConfig: " + std::string(key) + " stands there twice");
+      return base::fail(base::Code::invalid, "TableConfig: duplicate key " + std::string(key));
     bool known = false;
     if (auto set = set_field(c, key, value, &known); !set)
       return base::fail(std::move(set).error().wrap("TableConfig: " + std::string(key)));
@@ -151,10 +154,10 @@ constexpr std::array<std::string_view, 3> kWriteLevels = {"one", "majority", "al
 constexpr std::array<std::string_view, 2> kPipelines = {"chain", "star"};
 constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
 constexpr std::array kOptions = {
-    OptionRule{"read_level", "one", "how many replicas a client asks unless told otherwise", kReadLevels},
+    OptionRule{"read_level", "one", "default consistency level for reads", kReadLevels},
     OptionRule{"pipeline", "chain",
-               "how blocks of a quorum table get to the replicas: one to the next, or leader to each", kPipelines},
-    OptionRule{"write_level", "majority", "how many replicas must have a write unless told otherwise", kWriteLevels},
+               "how a quorum table replicates blocks: along a chain, or from the leader to each follower", kPipelines},
+    OptionRule{"write_level", "majority", "default consistency level for writes", kWriteLevels},
 };
 }  // namespace
 
@@ -164,13 +167,13 @@ base::Status validate_option(std::string_view name, std::string_view value) {
   for (const auto& rule : kOptions) {
     if (rule.name != name) continue;
     if (std::find(rule.values.begin(), rule.values.end(), value) != rule.values.end()) return base::ok();
-    std::string text = "option " + std::string(name) + " is one of";
+    std::string text = "option " + std::string(name) + " must be one of";
     for (const auto v : rule.values) text.append(" ").append(v);
     base::Error error(base::Code::invalid, text + ", not " + base::escape(value));
     error.detail = "options";
     return base::fail(std::move(error));
   }
-  base::Error error(base::Code::invalid, "there is no option " + base::escape(name));
+  base::Error error(base::Code::invalid, "unknown table option " + base::escape(name) + "; see zkctl table show");
   error.detail = "options";
   return base::fail(std::move(error));
 }

@@ -13,29 +13,29 @@ namespace cantle::model {
 namespace {
 
 constexpr std::array kRules = {
-    Rule{"format", "the file's format is one that this version writes"},
-    Rule{"name", "the table has a valid name and a uuid"},
-    Rule{"replicas", "k is between 1 and 9"},
+    Rule{"format", "this version supports the file format"},
+    Rule{"name", "the table has a valid name and a UUID"},
+    Rule{"replicas", "the replica count is between 1 and 9"},
     Rule{"quorum", "a quorum table has 1, 3, 5 or 7 replicas"},
-    Rule{"options", "options exist and have values they can have"},
-    Rule{"chain", "txnseq grows by one, and each file names its predecessor and that one's hash"},
+    Rule{"options", "option names and values are valid"},
+    Rule{"chain", "txnseq grows by one, and each file records its predecessor's ID and hash"},
     Rule{"limits", "keys, lists and numbers stay below their limits"},
-    Rule{"cover", "the partitions cover the keyspace exactly, without hole or overlap"},
-    Rule{"ids", "ids of partitions, assignments and attempts are there and unique"},
+    Rule{"cover", "the partitions cover the keyspace without gaps or overlaps"},
+    Rule{"ids", "partition, assignment and operation IDs are set and unique"},
     Rule{"region", "region numbers are unique and below next_region"},
     Rule{"state", "a partition is splitting if it has a split, merging if it has a merge, otherwise active"},
     Rule{"txnseq", "no entry is newer than its file"},
-    Rule{"server-twice", "no server stands twice in one partition or child"},
-    Rule{"slot", "each slot has one assignment, or two of which one replaces the other"},
+    Rule{"server-twice", "no server appears twice in one partition or child"},
+    Rule{"slot", "each slot has one assignment, or two during a move"},
     Rule{"split",
-         "the split point lies inside the partition, each child has one assignment a slot, and a source is the "
+         "the split point is inside the partition, each child has one assignment per slot, and each source is the "
          "parent's assignment on that server"},
     Rule{"merge",
-         "two neighbours on the same servers have the same merge, and its target has one assignment a slot there, "
-         "whose source is the lower one's"},
-    Rule{"move", "a move joins two assignments of one slot whose states fit"},
-    Rule{"ended", "ended partitions are in order and not among the living"},
-    Rule{kRacksRule, "no two replicas of a partition stand in one rack, as long as there are enough racks"},
+         "a merge joins two adjacent partitions on the same servers, and its target has one assignment per slot whose "
+         "source is the low partition's assignment on that server"},
+    Rule{"move", "a move joins two assignments of one slot with compatible states"},
+    Rule{"ended", "ended partitions are sorted and are not also current partitions"},
+    Rule{kRacksRule, "replicas of a partition are in distinct racks if there are enough racks"},
 };
 
 tl::unexpected<base::Error> broken(std::string_view rule, std::string text) {
@@ -86,7 +86,7 @@ base::Status check_moves(const Partition& p) {
     if (from == nullptr || to == nullptr || from == to || from->slot != to->slot || to->source != from->id)
       return broken("move", name_of(p) + ": move " + to_string(m.attempt) + " does not join two assignments of a slot");
     if (!move_states_fit(*from, *to))
-      return broken("move", name_of(p) + ": the states of move " + to_string(m.attempt) + " do not fit");
+      return broken("move", name_of(p) + ": move " + to_string(m.attempt) + " has incompatible assignment states");
     if (!moved.insert(m.from).second || !moved.insert(m.to).second)
       return broken("move", name_of(p) + ": an assignment is in two moves");
   }
@@ -107,10 +107,11 @@ base::Status check_slots(const Metadata& file, const Partition& p) {
       first[a.slot] = &a;
       const bool alone_fits = a.state == AssignmentState::available || a.state == AssignmentState::initializing;
       if (move == nullptr && !alone_fits)
-        return broken("slot", name_of(p) + ": " + a.server.name + " is replaced or replaces, but there is no move");
+        return broken("slot", name_of(p) + ": " + a.server.name +
+                                  " has the state of a move source or target, but there is no move");
       if (move != nullptr && move->from != a.id)
-        return broken("slot",
-                      name_of(p) + ": in slot " + std::to_string(a.slot) + " the new one stands before the old one");
+        return broken("slot", name_of(p) + ": in slot " + std::to_string(a.slot) +
+                                  " the new assignment is listed before the old one");
     } else if (move == nullptr || move->to != a.id || move->from != first[a.slot]->id) {
       return broken("slot", name_of(p) + ": slot " + std::to_string(a.slot) + " has two assignments and no move");
     }
@@ -123,7 +124,7 @@ base::Status check_slots(const Metadata& file, const Partition& p) {
 base::Status check_child(const Metadata& file, const Partition& p, const Child& child) {
   const auto where = "child " + to_string(child.id) + " of " + name_of(p);
   TRY(check_servers(child.assignments, where));
-  if (child.assignments.size() != file.replicas) return broken("split", where + " has not one assignment a slot");
+  if (child.assignments.size() != file.replicas) return broken("split", where + " must have one assignment per slot");
   for (uint32_t slot = 0; slot < child.assignments.size(); slot++) {
     const auto& a = child.assignments[slot];
     if (a.slot != slot) return broken("split", where + ": slots are out of order");
@@ -133,21 +134,22 @@ base::Status check_child(const Metadata& file, const Partition& p, const Child& 
     const bool filling = p.split->phase == SplitPhase::filling && source == nullptr;
     const bool fits = filling ? a.state == AssignmentState::initializing || a.state == AssignmentState::available
                               : a.state == AssignmentState::proposed;
-    if (!fits) return broken("split", where + ": the state of " + a.server.name + " does not fit the phase");
+    if (!fits) return broken("split", where + ": the state of " + a.server.name + " does not match the split phase");
   }
   return base::ok();
 }
 
 base::Status check_split(const Metadata& file, const Partition& p) {
   const auto fits = p.split ? PartitionState::splitting : p.merge ? PartitionState::merging : PartitionState::active;
-  if (p.state != fits) return broken("state", name_of(p) + " has a state that does not fit");
+  if (p.state != fits) return broken("state", name_of(p) + " has an inconsistent state");
   if (!p.split) return base::ok();
   const auto& s = *p.split;
   if (s.phase != SplitPhase::barrier && s.phase != SplitPhase::filling)
-    return broken("split", name_of(p) + ": no such phase");
+    return broken("split", name_of(p) + ": unknown split phase");
   if (s.point <= p.interval.begin || !p.interval.contains(s.point))
-    return broken("split", name_of(p) + ": the point " + base::escape(s.point) + " is not inside");
-  if (s.point.size() > kKeyMax) return broken("limits", name_of(p) + ": the split point is too long");
+    return broken("split", name_of(p) + ": split point " + base::escape(s.point) + " is not inside the key range");
+  if (s.point.size() > kKeyMax)
+    return broken("limits", name_of(p) + ": the split point is too long (limit " + std::to_string(kKeyMax) + " bytes)");
   TRY(check_child(file, p, s.low));
   return check_child(file, p, s.high);
 }
@@ -156,15 +158,16 @@ base::Status check_target(const Metadata& file, const Merge& merge, const Partit
   const auto where = "target " + to_string(merge.target.id) + " of merge " + to_string(merge.attempt);
   TRY(check_servers(merge.target.assignments, where));
   if (merge.target.assignments.size() != file.replicas)
-    return broken("merge", where + " has not one assignment a slot");
+    return broken("merge", where + " must have one assignment per slot");
   for (uint32_t slot = 0; slot < merge.target.assignments.size(); slot++) {
     const auto& a = merge.target.assignments[slot];
     const auto* source = find_assignment(low, a.server);
     if (a.slot != slot) return broken("merge", where + ": slots are out of order");
     if (source == nullptr || a.source != source->id)
-      return broken("merge", where + ": the source of " + a.server.name + " is not the lower one's assignment there");
+      return broken("merge", where + ": the source of " + a.server.name +
+                                 " is not the low partition's assignment on that server");
     if (a.state != AssignmentState::proposed)
-      return broken("merge", where + ": the state of " + a.server.name + " does not fit");
+      return broken("merge", where + ": the state of " + a.server.name + " must be PROPOSED");
   }
   return base::ok();
 }
@@ -177,11 +180,13 @@ base::Status check_merge(const Metadata& file, const Partition& p) {
   if (p.split || low == nullptr || high == nullptr || low == high || (low != &p && high != &p) ||
       low->merge != p.merge || high->merge != p.merge || low->interval.end.empty() ||
       low->interval.end != high->interval.begin)
-    return broken("merge", name_of(p) + ": merge " + to_string(merge.attempt) + " does not join two neighbours");
+    return broken("merge",
+                  name_of(p) + ": merge " + to_string(merge.attempt) + " does not join two adjacent partitions");
   for (const auto& a : low->assignments)
     if (a.state != AssignmentState::available || find_assignment(*high, a.server) == nullptr ||
         find_assignment(*high, a.server)->state != AssignmentState::available)
-      return broken("merge", name_of(p) + ": " + a.server.name + " has not the whole of both");
+      return broken("merge",
+                    name_of(p) + ": " + a.server.name + " does not have an available replica of both partitions");
   return check_target(file, merge, *low);
 }
 
@@ -228,9 +233,9 @@ base::Status check_ids(const Metadata& file, const Partition& p) {
   each_id(p, [&](std::string_view id) {
     if (!status) return;
     if (id == kNone)
-      status = broken("ids", name_of(p) + " has an id that is none");
+      status = broken("ids", name_of(p) + " has an unset ID");
     else if (file.partitions.count_id(id) != 1)
-      status = broken("ids", name_of(p) + ": id " + base::to_hex(id) + " stands twice");
+      status = broken("ids", name_of(p) + ": duplicate ID " + base::to_hex(id));
   });
   return status;
 }
@@ -252,7 +257,8 @@ base::Status check_regions(const Metadata& file, const Partition& p) {
 
 base::Status check_partition(const Metadata& file, const Partition& p) {
   if (p.interval.begin.size() > kKeyMax || p.interval.end.size() > kKeyMax)
-    return broken("limits", name_of(p) + ": a bound is longer than a key may be");
+    return broken("limits",
+                  name_of(p) + ": a range boundary is too long (limit " + std::to_string(kKeyMax) + " bytes)");
   TRY(check_servers(p.assignments, name_of(p)));
   TRY(check_moves(p));
   TRY(check_slots(file, p));
@@ -267,21 +273,22 @@ base::Status check_partition(const Metadata& file, const Partition& p) {
 
 base::Status check_head(const Metadata& file) {
   if (file.format < kFormatMin || file.format > kFormatMax)
-    return broken("format", "format " + std::to_string(file.format));
+    return broken("format", "unsupported format " + std::to_string(file.format));
   if (auto valid = validate_table_name(file.name); !valid) return broken("name", valid.error().text);
-  if (file.table.none()) return broken("name", "the table has no uuid");
+  if (file.table.none()) return broken("name", "the table has no UUID");
   if (file.replicas < 1 || file.replicas > kReplicasMax)
-    return broken("replicas", std::to_string(file.replicas) + " replicas");
+    return broken("replicas", "a table must have 1 to " + std::to_string(kReplicasMax) + " replicas, not " +
+                                  std::to_string(file.replicas));
   if (file.replication == Replication::quorum && (file.replicas % 2 == 0 || file.replicas > kQuorumReplicasMax))
-    return broken("quorum", "a quorum table has 1, 3, 5 or 7 replicas, not " + std::to_string(file.replicas));
+    return broken("quorum", "a quorum table must have 1, 3, 5 or 7 replicas, not " + std::to_string(file.replicas));
   for (const auto& [name, value] : file.options)
     if (auto valid = validate_option(name, value); !valid) return broken("options", valid.error().text);
   const bool first = file.txnseq.value == 1;
   if (file.txnid.none() || file.txnseq.value == 0 || first != file.prev_txnid.none() ||
       file.prev_hash.size() != (first ? 0U : 32U) || file.txnid == file.prev_txnid)
-    return broken("chain", "the file does not name its predecessor as it should");
+    return broken("chain", "the file has an invalid predecessor reference");
   if (file.changes.empty() || file.changes.size() > kChangeIdsMax || file.changes.back().none())
-    return broken("chain", "the list of changes is empty, too long or ends with none");
+    return broken("chain", "the list of changes is empty, too long or ends with an unset ID");
   if (file.next_region.value > kRegionMax) return broken("region", "the table has used up its region numbers");
   return base::ok();
 }
@@ -297,7 +304,7 @@ base::Status check_ended(const Metadata& file) {
     before = &e;
     if (e.at > file.txnseq || e.at.value == 0) return broken("txnseq", where + " is newer than the file");
     if (e.id.none() || e.attempt.none() || !ids.insert(e.id).second || file.partitions.count_id(e.id.view()) != 0)
-      return broken("ended", where + " is among the living, or stands there twice");
+      return broken("ended", where + " is also a current partition, or is listed twice");
     if (e.region.value < 1 || e.region >= file.next_region || !regions.insert(e.region).second ||
         file.partitions.get(e.region) != nullptr)
       return broken("region", where + ": its region number is out of range or used twice");
@@ -308,7 +315,7 @@ base::Status check_ended(const Metadata& file) {
   return base::ok();
 }
 
-std::string key_text(const std::string& key) { return key.empty() ? "the end of all keys" : base::escape(key); }
+std::string key_text(const std::string& key) { return key.empty() ? "the end of the keyspace" : base::escape(key); }
 
 // `p` meets its neighbours, or the ends of the keyspace.
 base::Status check_neighbours(const Partitions& all, Partitions::const_iterator p) {
@@ -352,7 +359,7 @@ base::Status validate(const Metadata& file) {
 base::Status validate_change(const Metadata& base, const Metadata& next) {
   if (next.table != base.table || next.name != base.name || next.keyspace != base.keyspace ||
       next.replication != base.replication || next.replicas != base.replicas)
-    return broken("name", "a change cannot make another table of it");
+    return broken("name", "a change cannot alter the table's identity, keyspace, replication mode or replica count");
   if (next.prev_txnid != base.txnid || next.txnseq != base.txnseq.next() || next.next_region < base.next_region ||
       (base.dropped && !next.dropped))
     return broken("chain", "the file does not follow its base");
@@ -396,7 +403,7 @@ base::Status check_racks(const std::vector<Assignment>& list, const std::string&
     const auto [other, fresh] = seen.emplace(it->second, a.server);
     if (!fresh)
       return broken(kRacksRule,
-                    where + ": " + other->second.name + " and " + a.server.name + " stand in rack " + it->second);
+                    where + ": " + other->second.name + " and " + a.server.name + " are both in rack " + it->second);
   }
   return base::ok();
 }

@@ -89,7 +89,7 @@ void DriverBase::on(const Changed& in, Effects& out) {
   if (in.status) {
     // Committed, and then wanted again: the map does not keep what it says. Once more, but not as fast as can be.
     if (made_ == submitted_) {
-      refusal_ = "it was committed, and the map does not show it";
+      refusal_ = "the change was committed but is not in the partition map yet";
       return retry_later(in.now);
     }
     made_ = submitted_;

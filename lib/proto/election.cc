@@ -184,8 +184,8 @@ void Election::on(Instant now, const Sealed& in, Effects& out) {
   if (!seal_out_ || in.promised != sealing_) return;
   seal_out_ = false;
   if (!in.log) {
-    out.emplace_back(Say{base::Level::error,
-                         "the seal of epoch " + to_string(in.promised) + " failed: " + to_string(in.log.error())});
+    out.emplace_back(Say{base::Level::error, "cannot persist the promise for epoch " + to_string(in.promised) + ": " +
+                                                 to_string(in.log.error())});
     if (phase_ == Phase::sealing) enter(now, Phase::reading);
     next_read_ = now + kReadAgainMost;
     next_doubt_ = next_read_;
@@ -325,8 +325,9 @@ void Election::adopt(Instant now, const Request& by, VersionedGovernment read, E
   if (g.epoch < highest_ || g.epoch.next() < std::max(promise_, sealing_)) {
     // A read that began before the newer one was heard of, or a service that comes back from the past (S36).
     if (by.sent > highest_at_ && !std::exchange(backwards_told_, true))
-      out.emplace_back(Say{base::Level::error, "the coordination service shows government " + to_string(g.epoch) +
-                                                   ", after " + to_string(floor()) + ": not used"});
+      out.emplace_back(
+          Say{base::Level::error, "ignoring the leader record: the coordination service went back to epoch " +
+                                      to_string(g.epoch) + " from " + to_string(floor())});
     want_read_ = true;
     next_read_ = now + kReadAgain;
     return;
@@ -344,7 +345,7 @@ void Election::adopt(Instant now, const Request& by, VersionedGovernment read, E
   const Voter* leader = model::find_voter(now_is.voters, now_is.leader);
   learn_leader({now_is.epoch, now_is.leader, leader ? leader->server : model::ServerId{}, {}, now}, out);
   if (now_is.leader != self_.assignment) {
-    if (leads_) stop(now, "there is another government, of epoch " + to_string(now_is.epoch), {}, out);
+    if (leads_) stop(now, "the leader record changed in epoch " + to_string(now_is.epoch), {}, out);
     return;
   }
   if (leads_ && leads_->epoch == now_is.epoch) {
@@ -356,7 +357,7 @@ void Election::adopt(Instant now, const Request& by, VersionedGovernment read, E
   if (ours || MUTANT("resume_leadership")) return lead(now, now_is, out);
   // Of a life before, or of a leadership that was resigned or given up: it is never taken up again (S6). Those who
   // hear this server's beacons would wait for it otherwise.
-  if (leads_) stop(now, "a government that this server did not ask for names it", {}, out);
+  if (leads_) stop(now, "the leader record names this server, which did not request leadership", {}, out);
   beacons_->release(now, {self_.partition, now_is.epoch, {}});
 }
 
@@ -463,11 +464,12 @@ Instant Election::last_contact(Instant now) const {
 
 void Election::think_as_leader(Instant now, Effects& out) {
   if (highest_ > leads_->epoch) return stop(now, "epoch " + to_string(highest_) + " has another leader", {}, out);
-  if (!log_.moving) return resign(now, "its disk makes no progress", {}, out);                            // S26
-  if (now - last_contact(now) > kContactMost) return resign(now, "a majority does not answer", {}, out);  // S21
+  if (!log_.moving) return resign(now, "the disk is stalled", {}, out);  // S26
+  if (now - last_contact(now) > kContactMost)
+    return resign(now, "cannot reach a majority of the replicas", {}, out);  // S21
   if (lease_until() > now) leads_->leased = now;
   if (now - std::max(leads_->leased, beacons_->gap_at()) > kLeaselessMost)
-    return resign(now, "a majority does not follow it", {}, out);
+    return resign(now, "no majority of the replicas follows this leader", {}, out);
   const auto met = std::max(met_, beacons_->refused_at(self_.partition));
   if (met > leads_->epoch && may_swap(now)) swap(now, std::max(met, never_led()), self_.assignment, out);
   if (reform_ && may_swap(now)) {

@@ -72,7 +72,7 @@ DriverBase::Decision MergeDriver::decide(const World& world) {
   if (abort_reason() != nullptr) return submit(model::ops::AbortMerge{attempt_, merge.low, merge.high});
   if (world.map->replication == model::Replication::quorum) return decide_quorum(merge, world);
   if (auto who = merge_barrier_waits_for(merge, world); !who.empty())
-    return wait("servers of the two have not observed the merge", std::move(who));
+    return wait("servers of the two partitions have not observed the merge", std::move(who));
   return submit(model::ops::FinalizeMerge{attempt_, merge.low, merge.high, observed_merge(merge, world), {}});
 }
 
@@ -82,7 +82,7 @@ DriverBase::Decision MergeDriver::decide_quorum(const model::Merge& merge, const
   model::ops::FinalCuts cuts;
   for (const auto* id : {&merge.low, &merge.high}) {
     const auto seen = world.governments.find(*id);
-    if (seen == world.governments.end()) return wait("a government cannot be read");
+    if (seen == world.governments.end()) return wait("a leader record cannot be read");
     const auto& government = seen->second.government;
     if (const auto* cut = cut_of(world, *id, attempt_)) {
       (id == &merge.low ? cuts.low : cuts.high) = {cut->at, government.epoch, seen->second.version};
@@ -94,14 +94,14 @@ DriverBase::Decision MergeDriver::decide_quorum(const model::Merge& merge, const
     else
       leaders.push_back(leader->server);
   }
-  if (leaderless) return wait_briefly("one of the two has no leader", std::move(leaders));
-  if (!leaders.empty()) return wait_briefly("not both leaders have cut their logs yet", std::move(leaders));
+  if (leaderless) return wait_briefly("one of the two partitions has no leader", std::move(leaders));
+  if (!leaders.empty()) return wait_briefly("a leader has not written its merge marker yet", std::move(leaders));
   auto ready = holders_of_both(merge, world);
   if (ready.size() < majority_of(merge.target.assignments.size())) {
     std::vector<ServerId> who;
     for (const auto& a : merge.target.assignments)
       if (std::find(ready.begin(), ready.end(), a.id) == ready.end()) who.push_back(a.server);
-    return wait_briefly("no majority has both cuts yet", std::move(who));
+    return wait_briefly("the merge markers have not reached a majority yet", std::move(who));
   }
   return submit(model::ops::FinalizeMerge{attempt_, merge.low, merge.high, std::move(ready), cuts});
 }
@@ -122,7 +122,7 @@ DriverBase::Decision MergeDriver::decide_ended(const model::Metadata& map) const
     if (map.find(seen_->low) != nullptr || map.find(seen_->high) != nullptr)
       return end(Outcome::aborted, abort_reason() != nullptr ? *abort_reason() : "the merge was aborted");
   }
-  return end(Outcome::failed, "METADATA names no such merge: it was finished or aborted before");
+  return end(Outcome::failed, "the merge is not in METADATA: it was already finished or aborted");
 }
 
 }  // namespace cantle::proto

@@ -18,15 +18,15 @@ commit::Effects MetadataCommit::step(const Input& input) {
 
 std::string_view MetadataCommit::doing() const {
   switch (phase_) {
-    case Phase::idle: return "waiting for its turn";
+    case Phase::idle: return "queued";
     case Phase::reading: return "reading TableConfig";
-    case Phase::loading: return "fetching the current file";
+    case Phase::loading: return "fetching the current METADATA file";
     case Phase::building: return "applying the operations";
     case Phase::storing: return "waiting for a majority of metadata servers to store the file";
-    case Phase::swapping: return "swapping TableConfig";
+    case Phase::swapping: return "updating TableConfig";
     case Phase::looking:
-    case Phase::searching: return "finding out what became of a swap";
-    case Phase::fencing: return "fencing a swap whose answer was lost";
+    case Phase::searching: return "checking the outcome of a compare-and-swap";
+    case Phase::fencing: return "fencing a compare-and-swap whose reply was lost";
     case Phase::ended: return "done";
   }
   return "";
@@ -80,8 +80,9 @@ void MetadataCommit::overdue(base::Instant now, Effects& out) {
     case Phase::looking:
     case Phase::searching:
       if (!late) return;
-      return reply(
-          base::fail(base::Code::outcome_unknown, "the answer to the swap of TableConfig did not come in time"), out);
+      return reply(base::fail(base::Code::outcome_unknown,
+                              "the update of TableConfig timed out; check the partition map before retrying"),
+                   out);
     default:
       if (ambiguous_) return look(out);
       return give_up(now, out);
@@ -90,7 +91,7 @@ void MetadataCommit::overdue(base::Instant now, Effects& out) {
 
 // Nothing is under way, so nothing has happened.
 void MetadataCommit::give_up(base::Instant, Effects& out) {
-  const auto text = "out of time while " + std::string(doing());
+  const auto text = "timed out while " + std::string(doing());
   discard(out);
   reply(base::fail(base::Code::unavailable, text), out);
 }
@@ -118,7 +119,7 @@ void MetadataCommit::begin_on(base::Instant, const std::optional<VersionedConfig
     out.emplace_back(Load{config_.config.metadata_txnid});
     return;
   }
-  if (!request_.creates) return reply(base::fail(base::Code::no_such_table, "there is no such table"), out);
+  if (!request_.creates) return reply(base::fail(base::Code::no_such_table, "no such table"), out);
   config_ = {};
   config_.version = kCreateVersion;
   config_.config.metadata_servers = request_.metadata_servers;
@@ -150,10 +151,13 @@ void MetadataCommit::base_loaded(const MapPtr& map, Effects& out) {
   // First of all: it may be there already, and applied again it would be refused or, worse, accepted (S28).
   if (in_chain(*map)) return succeed({}, map->txnseq, true, out);
   if (request_.since.value != 0 && map->txnseq.value > request_.since.value + model::kChangeIdsMax)
-    return reply(base::fail(base::Code::outcome_unknown, "more than 256 transactions ago: nobody remembers"), out);
+    return reply(base::fail(base::Code::outcome_unknown,
+                            "cannot tell whether the change was committed: only the last 256 change IDs are kept; "
+                            "check the partition map before retrying"),
+                 out);
   if (!request_.base.none() && request_.base != map->txnid) {
-    base::Error error(base::Code::conflict,
-                      "the table is at txnseq " + to_string(map->txnseq) + ", not at the base that was named");
+    base::Error error(base::Code::conflict, "the table is at txnseq " + to_string(map->txnseq) +
+                                                ", not at the requested base transaction; reload the partition map");
     error.txnseq = map->txnseq.value;
     error.detail = to_string(map->txnid);
     return reply(base::fail(std::move(error)), out);
@@ -232,7 +236,7 @@ void MetadataCommit::on(const Swapped& in, Effects& out) {
     case SwapResult::refused:
       // TableConfig stands where it stood, so no earlier try was made; one that comes late is refused for the same.
       discard(out);
-      return reply(base::fail(base::Code::conflict, "a government that the change rests on has changed"), out);
+      return reply(base::fail(base::Code::conflict, "a leader record that the change depends on has changed"), out);
     case SwapResult::unsent: enter(Phase::looking); return backoff_.failed(in.now);
   }
 }
@@ -241,7 +245,7 @@ void MetadataCommit::look_at(base::Instant now, const std::optional<VersionedCon
   if (!read) {
     if (config_.version != kCreateVersion) {
       // The table is gone, with all its chain.
-      return reply(base::fail(base::Code::no_such_table, "the table was removed meanwhile"), out);
+      return reply(base::fail(base::Code::no_such_table, "the table was removed during the change"), out);
     }
     if (out_of_time_) {
       if (!ambiguous_) return give_up(now, out);
@@ -289,9 +293,10 @@ void MetadataCommit::on(const Fenced& in, Effects& out) {
 
 void MetadataCommit::rebase_or_conflict(base::Instant now, Effects& out) {
   discard(out);
-  if (out_of_time_) return reply(base::fail(base::Code::unavailable, "out of time: others were first"), out);
+  if (out_of_time_)
+    return reply(base::fail(base::Code::unavailable, "timed out because of concurrent changes; retry"), out);
   if (request_.base.none() && now < request_.deadline) return start_over(out);
-  base::Error error(base::Code::conflict, "somebody else was first");
+  base::Error error(base::Code::conflict, "a concurrent change was committed first; reload the partition map");
   error.txnseq = config_.config.metadata_txnseq.value;
   error.detail = to_string(config_.config.metadata_txnid);
   reply(base::fail(std::move(error)), out);

@@ -45,26 +45,30 @@ void MetadataMember::overdue(base::Instant now, Effects& out) {
   const bool may_have_happened = ambiguous_ || phase_ == Phase::swapping;
   if (may_have_happened && now < request_.deadline + kMdResolve) return;
   if (may_have_happened)
-    return reply(base::fail(base::Code::outcome_unknown, "the answer to the swap of the list did not come in time"),
+    return reply(base::fail(base::Code::outcome_unknown,
+                            "the update of the metadata server list timed out; check zkctl md list before retrying"),
                  out);
   if (phase_ == Phase::storing)
-    return reply(base::fail(base::Code::unavailable, std::to_string(stored_.size()) + " of the " +
-                                                         std::to_string(wanted_list().size()) +
-                                                         " remaining servers have the current file: not a majority"),
-                 out);
-  reply(base::fail(base::Code::unavailable, "out of time"), out);
+    return reply(
+        base::fail(base::Code::unavailable,
+                   "only " + std::to_string(stored_.size()) + " of the " + std::to_string(wanted_list().size()) +
+                       " remaining servers have the current METADATA file; a majority is required"),
+        out);
+  reply(base::fail(base::Code::unavailable, "the membership change timed out; retry"), out);
 }
 
 void MetadataMember::on(const ConfigRead& in, Effects& out) {
   if (phase_ != Phase::reading) return;
   if (!in.answer) return backoff_.failed(in.now);
-  if (!*in.answer) return reply(base::fail(base::Code::no_such_table, "there is no such table"), out);
+  if (!*in.answer) return reply(base::fail(base::Code::no_such_table, "no such table"), out);
   backoff_.reset();
   if ((*in.answer)->version != config_.version) ambiguous_ = false;  // what was under way at the old version fails
   config_ = **in.answer;
   if (settled()) return reply(Members{config_.config.metadata_servers, config_.config.metadata_txnseq}, out);
   if (wanted_list().empty())
-    return reply(base::fail(base::Code::invalid, request_.server.name + " is the last metadata server of the table"),
+    return reply(base::fail(base::Code::invalid,
+                            request_.server.name +
+                                " is the last metadata server of the table; add another with zkctl md join first"),
                  out);
   enter(Phase::loading);
   out.emplace_back(Load{config_.config.metadata_txnid});

@@ -113,19 +113,21 @@ void MetadataReplica::on(const StoreAsked& in, Effects& out) {
   if (have != files_.end()) {
     if (have->second.hash == in.hash) return out.emplace_back(Answer{in.ticket, base::ok()}), void();
     out.emplace_back(Alarm{"transaction " + to_string(in.txnid) + " has two hashes"});
-    return refuse(base::Code::diverged, "this transaction is stored here with another hash");
+    return refuse(base::Code::diverged, "this transaction is already stored with a different hash");
   }
   // Somebody's transaction with this txnseq is committed: this one can never be.
   if (in.txnseq <= seen_txnseq_ && in.txnid != seen_txnid_)
-    return refuse(base::Code::conflict, "txnseq " + to_string(seen_txnseq_) + " is current already");
+    return refuse(base::Code::conflict, "txnseq " + to_string(seen_txnseq_) + " is already current");
   const auto under_way = wanted_.find(in.txnid);
   if (under_way != wanted_.end()) {
     if (under_way->second.file.hash != in.hash)
-      return refuse(base::Code::diverged, "this transaction came with another hash");
+      return refuse(base::Code::diverged, "this transaction is being stored with a different hash");
     under_way->second.tickets.push_back(in.ticket);
     return;
   }
-  if (wanted_.size() >= kStoresAtOnce) return refuse(base::Code::overloaded, "too many files are being stored");
+  if (wanted_.size() >= kStoresAtOnce)
+    return refuse(base::Code::overloaded, "too many METADATA files are being stored (limit " +
+                                              std::to_string(kStoresAtOnce) + "); retry later");
   auto& wanted = wanted_[in.txnid];
   wanted.file.txnid = in.txnid;
   wanted.file.txnseq = in.txnseq;
@@ -166,10 +168,13 @@ void MetadataReplica::on(const Built& in, Effects& out) {
     if (wanted.step != Wanted::Step::building || wanted.builder != in.ticket) continue;
     if (!in.file && in.file.error().code == base::Code::not_found) return fetch(wanted, out);  // no operations, no base
     if (!in.file || in.file->hash != wanted.file.hash || in.file->txnseq != wanted.file.txnseq) {
-      const auto why = !in.file ? in.file.error().text : "they make a file with another hash";
-      out.emplace_back(Alarm{"the operations of transaction " + to_string(txnid) +
-                             " do not give here what they gave at " + wanted.proposer.name + ": " + why});
-      return settle(txnid, base::fail(base::Code::diverged, "the operations give another file here: " + why), out);
+      const auto why = !in.file ? in.file.error().text : "the resulting file has a different hash";
+      out.emplace_back(Alarm{"transaction " + to_string(txnid) + " gives a different result here than on " +
+                             wanted.proposer.name + ": " + why});
+      return settle(
+          txnid,
+          base::fail(base::Code::diverged, "the operations give a different METADATA file on this server: " + why),
+          out);
     }
     wanted.file.prev = in.file->prev;
     return persist(wanted, out);

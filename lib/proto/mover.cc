@@ -76,7 +76,7 @@ void Mover::take_identity(const View& view, Instant now) {
   shared_.logs.clear();
   for (auto& [id, stream] : streams_) stream->peer_restarted(now);
   for (auto& [own, copy] : copies_)
-    if (copy.proof) copy.proof->stop("the partition server has started again");
+    if (copy.proof) copy.proof->stop("the partition server restarted");
 }
 
 void Mover::take_peers(const View& view, Instant now) {
@@ -233,18 +233,18 @@ model::TxnSeq Mover::txnseq_of(const Copy& copy) const {
 
 bool Mover::through(const Copy& copy, std::string* why) const {
   if (!copy.covered) {
-    *why = "METADATA names nobody else for some of it, or names this copy again";
+    *why = "METADATA assigns part of the key range to no other replica, or lists this replica again";
     return false;
   }
   if (copy.needed) {
-    *why = "a replica of what took over is still being filled";
+    *why = "a successor replica is still being backfilled";
     return false;
   }
   for (const auto& t : copy.targets) {
     auto it = streams_.find(t.id);
     if (it != streams_.end() && !it->second->held() && it->second->caught_up()) continue;
     *why = it != streams_.end() && it->second->held() ? "held by an operator"
-                                                      : "the rest is still being pushed to " + t.server.name;
+                                                      : "remaining records are still being pushed to " + t.server.name;
     return false;
   }
   return true;

@@ -102,7 +102,7 @@ void MoverStream::on(LogRead in, Effects& out) {
       // The log was cut, or another directory took its place: from the last point that both know.
       out.emplace_back(Note{
           true, "position", to_string(target_.partition), target_.server.name,
-          "LSN " + to_string(mark_.at.lsn) + " is not in the log; going on from LSN " + to_string(in.restart.lsn)});
+          "LSN " + to_string(mark_.at.lsn) + " is not in the log; resuming from LSN " + to_string(in.restart.lsn)});
       reset();
       mark_.at = in.restart;
       verified_ = true;
@@ -274,9 +274,10 @@ void MoverStream::on(const Digested& in, Effects& out) {
   const auto& lacking = in.reply->lacking;
   const size_t entries = it->foreign.size();
   if (!lacking.empty() && lacking.back() >= entries)
-    return fail(in.now,
-                base::Error(Code::malformed, "an answer to a digest names entry " + std::to_string(lacking.back())),
-                out);
+    return fail(
+        in.now,
+        base::Error(Code::malformed, "digest reply refers to nonexistent entry " + std::to_string(lacking.back())),
+        out);
   if (lacking.size() * 10 >= entries * 9 && entries > 0)
     direct_bytes_ = kDirectBytes;
   else
@@ -659,7 +660,7 @@ void MoverStream::copied(Instant now, Effects& out) {
   mark_.snapshot_from = {};
   record(now, true, out);
   out.emplace_back(Note{false, "snapshot_complete", to_string(target_.partition), target_.server.name,
-                        "going on with the log from LSN " + to_string(mark_.at.lsn)});
+                        "resuming log replication from LSN " + to_string(mark_.at.lsn)});
   phase_ = Phase::idle;
   open_ = false;
   items_.clear();

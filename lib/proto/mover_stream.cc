@@ -130,10 +130,10 @@ void MoverStream::on(const SnapshotOpened& in, Effects& out) {
   ++shared_.counters.snapshots;
   record(in.now, true, out);
   out.emplace_back(Note{false, "snapshot", to_string(target_.partition), target_.server.name,
-                        (gap_ > mark_.at.lsn ? "the log is damaged behind LSN "
-                         : target_.hollow    ? "the log does not have all of it, or not from LSN "
+                        (gap_ > mark_.at.lsn ? "the log is damaged after LSN "
+                         : target_.hollow    ? "the log lacks bootstrapped records or does not reach back to LSN "
                                              : "the journal does not reach back to LSN ") +
-                            to_string(mark_.at.lsn) + ": copying, then the log from LSN " +
+                            to_string(mark_.at.lsn) + ": sending a snapshot, then the log from LSN " +
                             to_string(mark_.snapshot_from.lsn)});
   begin(in.now, out);
 }
@@ -197,7 +197,7 @@ void MoverStream::heal(uint64_t number, Instant now, Effects& out) {
   out.emplace_back(Measure{shared_.measure, {target_.source}});
   record(now, true, out);
   out.emplace_back(Note{true, "heal", to_string(target_.partition), target_.server.name,
-                        "records may be missing there: offering everything"});
+                        "the target may be missing records; comparing all keys"});
   advance(now, out);
 }
 
@@ -266,17 +266,17 @@ std::string MoverStream::why() const {
   if (held_) return "held by an operator";
   if (shared_.paused) return shared_.paused_why;
   if (!failure_.empty()) return failure_;
-  if (wants_turn_) return "waits for its turn: " + std::to_string(shared_.active) + " streams are moving data";
+  if (wants_turn_) return "queued: " + std::to_string(shared_.active) + " streams are sending data";
   if (phase_ == Phase::sending || phase_ == Phase::copying) {
     if (!slow_why_.empty()) return slow_why_;
     for (const auto& item : items_)
       if (item.offer == Offer::waiting || !item.awaited.empty())
-        return "waits for another server to push what it stamped";
-    if (!items_.empty()) return "waits for " + target_.server.name + " to confirm";
+        return "waiting for another server to push its own writes";
+    if (!items_.empty()) return "waiting for " + target_.server.name + " to confirm";
   }
-  if (stuck_) return "waits for a snapshot of what its log goes on in";
-  if (waits_for_joined()) return "waits for the logs that this one goes on from";
-  if (!goal_) return "waits for the end of the log to be measured";
+  if (stuck_) return "waiting for a snapshot of the successor partition";
+  if (waits_for_joined()) return "waiting for the logs of the predecessor partitions";
+  if (!goal_) return "waiting for the end position of the log";
   return {};
 }
 

@@ -16,11 +16,13 @@ void Proof::advance(const std::vector<Target>& targets, const model::LogPoint& e
                     Effects& out) {
   if (state_ == State::dropped) return;
   const bool running = state_ != State::waiting;
-  if (running && !same(targets, end)) again(now, "the map, a target or our log changed during the proof");
+  if (running && !same(targets, end))
+    again(now, "the partition map, a target or the local log changed during verification");
   if (state_ == State::asking)
     for (auto& a : asked_)
       if (a.ticket == 0 && now >= a.again) send(a, now, out);
-  if (running && state_ != State::waiting && now - asked_at_ >= kAnswerWithin) again(now, "no answer in time");
+  if (running && state_ != State::waiting && now - asked_at_ >= kAnswerWithin)
+    again(now, "timed out waiting for a reply");
   if (state_ == State::waiting && now >= retry_at_) start(targets, end, txnseq, now, out);
 }
 
@@ -98,7 +100,7 @@ void Proof::on(const Proved& in, Effects& out) {
       return again(in.now, target.server.name + ": " + base::to_string(in.reply.error()));
     it->ticket = 0;  // a question changes nothing: ask once more
     it->again = in.now + kProofRetry;
-    why_ = "asks " + target.server.name + " again: " + in.reply.error().text;
+    why_ = "retrying " + target.server.name + ": " + in.reply.error().text;
     return;
   }
   why_.clear();
@@ -106,8 +108,8 @@ void Proof::on(const Proved& in, Effects& out) {
     // It confirmed this once, and does not hold it: push everything to it again (S54).
     lacking_.insert(target.id);
     out.emplace_back(Note{true, "proof", to_string(held_.partition), target.server.name,
-                          "lacks " + std::to_string(in.reply->lacking.size()) + " records that it should have"});
-    return again(in.now, target.server.name + " lacks records that it should have");
+                          "the target is missing " + std::to_string(in.reply->lacking.size()) + " records"});
+    return again(in.now, target.server.name + " is missing records");
   }
   asked_.erase(it);
   if (!asked_.empty()) return;
@@ -127,7 +129,8 @@ void Proof::on(const Proved& in, Effects& out) {
 void Proof::viewed(const std::vector<Target>& targets, const model::LogPoint& end, model::TxnSeq txnseq, Instant now,
                    Effects& out) {
   if (state_ != State::viewing) return;
-  if (!same(targets, end)) return again(now, "the map, a target or our log changed during the proof");
+  if (!same(targets, end))
+    return again(now, "the partition map, a target or the local log changed during verification");
   txnseq_ = txnseq;
   final_ = true;
   ask({}, now, out);
@@ -144,7 +147,7 @@ void Proof::on(const Dropped& in, Effects& out) {
   ++shared_.counters.drops;
   out.emplace_back(
       Note{false, "dropped", to_string(held_.partition), shared_.self.name,
-           "proved " + std::to_string(proved_) + " keys at " + std::to_string(targets_.size()) + " targets"});
+           "verified " + std::to_string(proved_) + " keys on " + std::to_string(targets_.size()) + " targets"});
   out.emplace_back(RefreshView{});
 }
 

@@ -66,7 +66,7 @@ class Proof {
   Shared& shared_;
   model::HeldPartition held_;
   State state_ = State::waiting;
-  std::string why_ = "the rest is still being pushed";
+  std::string why_ = "remaining records are still being pushed";
   base::Instant retry_at_;
   base::Duration backoff_{0};
   std::vector<Target> targets_;

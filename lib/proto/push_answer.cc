@@ -51,7 +51,7 @@ void PushServer::Impl::locate(Where& w, const Table& t, const Table::Serve* s, c
   }
   if (!hop) return refuse(w, Code::stale_route, "the key is not served here");
   const auto* to = forward_to(*w.partition);
-  if (to == nullptr) return refuse(w, Code::unavailable, "no server of the partition is within reach", kRetryAfterMs);
+  if (to == nullptr) return refuse(w, Code::unavailable, "no replica of the partition is reachable", kRetryAfterMs);
   w.kind = Where::Kind::forward;
   w.to = *to;
 }
@@ -64,7 +64,9 @@ bool PushServer::Impl::find_table(Where& w, std::string_view name, TxnSeq txnseq
   }
   w.txnseq = (*t)->map->txnseq;
   if (txnseq <= w.txnseq) return true;
-  refuse(w, Code::unavailable, "the map at transaction " + to_string(txnseq) + " is not here yet", kRetryAfterMs);
+  refuse(w, Code::unavailable,
+         "this server does not have the partition map at transaction " + to_string(txnseq) + " yet; retry",
+         kRetryAfterMs);
   w.kind = Where::Kind::fetch;
   return false;
 }

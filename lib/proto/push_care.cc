@@ -45,8 +45,8 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
   if (now.at < c.catch_up_until || unhealed) return;
   c.caught_up = true;
   say(base::Level::warn, "not-caught-up",
-      "partition " + to_string(p.id) + " serves although it has not heard everything from " +
-          (missing.empty() ? "its replicas: who is alive is not known" : missing));
+      "partition " + to_string(p.id) + " is serving before it has caught up with " +
+          (missing.empty() ? "its replicas (their liveness is unknown)" : missing));
 }
 
 void PushServer::Impl::on(const EpochsAnswered& in) {
@@ -207,20 +207,21 @@ void PushServer::Impl::on(const DropAsked& in) {
   Copy* c = copy(m.assignment);
   if (c == nullptr) return emit(Answer{in.call, model::Lsn{0}});
   const Table* t = table(m.table_uuid);
-  if (t == nullptr || !t->map) return refuse("the map of the table is not known here");
+  if (t == nullptr || !t->map) return refuse("this server does not have the table's partition map");
   if (c->held.table != m.table_uuid || c->held.partition != m.partition)
-    return refuse("the assignment is of another partition");
-  if (c->role != Role::old || !c->held.aside) return refuse("METADATA does not say that this copy should go");
-  if (c->dropping) return refuse("it is being dropped already");
-  if (setting_aside.contains(m.assignment)) return refuse("it is being set aside");
-  if (m.txnseq > t->map->txnseq) return refuse("proved under a newer map than this server's");
+    return refuse("the assignment belongs to a different partition");
+  if (c->role != Role::old || !c->held.aside) return refuse("METADATA does not allow dropping this replica");
+  if (c->dropping) return refuse("the replica is already being dropped");
+  if (setting_aside.contains(m.assignment)) return refuse("the replica is being taken out of service");
+  if (m.txnseq > t->map->txnseq) return refuse("verification used a newer partition map than this server has");
   for (const auto& p : t->map->partitions) {
     if (p.interval.intersect(c->held.interval).empty()) continue;
     if (p.min_txnseq > m.txnseq)
-      return refuse("the map has changed since the proof: transaction " + to_string(p.min_txnseq));
-    if (model::being_filled(p)) return refuse("a replica of partition " + to_string(p.id) + " is still being filled");
+      return refuse("the partition map has changed since verification: transaction " + to_string(p.min_txnseq));
+    if (model::being_filled(p))
+      return refuse("a replica of partition " + to_string(p.id) + " is still being backfilled");
   }
-  if (in.end && in.end->lsn != m.proved_to.lsn) return refuse("the log has grown since the proof");
+  if (in.end && in.end->lsn != m.proved_to.lsn) return refuse("the log has grown since verification");
   drops[m.assignment] = in.call;
   drop(*c, "proved");
 }

@@ -31,8 +31,8 @@ void PushServer::Impl::on(const MapRead& in) {
   // The coordination service was set back: old owners must not come alive again (S36).
   if (auto it = self.seen.find(t.uuid); it != self.seen.end() && in.map->txnseq < it->second)
     return say(base::Level::error, "map-regressed",
-               "table " + t.name + " shows transaction " + to_string(in.map->txnseq) + ", this server has acted on " +
-                   to_string(it->second));
+               "table " + t.name + " went back to transaction " + to_string(in.map->txnseq) +
+                   "; this server has already applied " + to_string(it->second));
   if (!first && in.map->txnseq <= t.map->txnseq) return;
 
   close_open(t.uuid);  // what was gathered belongs to the map it was gathered under
@@ -212,12 +212,11 @@ bool PushServer::Impl::begin_copy(Table& t, const PartitionId& id, model::Region
   if (copies.contains(a.id)) return true;  // aside or on its way to the trash: nothing to do here
   if (goes_on_from_unmade(t, a)) unmade[a.id] = t.uuid;
   if (lost(t, a, p, first)) {
-    const std::string text =
-        "METADATA of table " + t.name + " says that server " + self.server.name + " holds partition " + to_string(id) +
-        " (assignment " + to_string(a.id) +
-        "), and nothing of it is in this data directory. If the data is lost, give the server a new --id "
-        "or an empty place: zkctl node replace " +
-        self.server.name + " NEW";
+    const std::string text = "METADATA of table " + t.name + " says that server " + self.server.name +
+                             " holds partition " + to_string(id) + " (assignment " + to_string(a.id) +
+                             "), but the replica is not in this data directory. If the data is lost, start the server "
+                             "with a new --id and move its replicas: zkctl node replace " +
+                             self.server.name + " NEW";
     if (first)
       emit(Exit{text});
     else
@@ -331,7 +330,8 @@ void PushServer::Impl::explain(Table& t, Copy& c) {
   // Absence is never an order to delete: kept, serves nothing (S52).
   c.role = Role::unknown;
   if (!std::exchange(c.told, true))
-    say(base::Level::error, "copy-unknown", place(c) + " of table " + t.name + " is not in METADATA: kept, not served");
+    say(base::Level::error, "copy-unknown",
+        place(c) + " of table " + t.name + " is not in METADATA; it is kept but not served");
 }
 
 bool PushServer::Impl::child_in_split(const Table& t, Copy& c) const {

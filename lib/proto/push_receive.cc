@@ -44,7 +44,7 @@ void PushServer::Impl::receive(CallId call, const model::Envelope& e, const Reco
 }
 
 std::optional<base::Error> PushServer::Impl::refuse_records(const Copy& c, const RecordsSeen& seen) const {
-  if (seen.count == 0) return base::Error{Code::invalid, "a message without records"};
+  if (seen.count == 0) return base::Error{Code::invalid, "the message has no records"};
   if (!c.held.interval.contains(seen.first_key) || !c.held.interval.contains(seen.last_key))
     return base::Error{Code::invalid, "a key is outside the partition"};
   // One bad clock must not drag the others after it (R33).
@@ -61,7 +61,7 @@ std::optional<base::Error> PushServer::Impl::refuse_records(const Copy& c, const
   }
   if (store.overloaded) {
     error.code = Code::overloaded;
-    error.text = "the overlay is full";
+    error.text = "the memtable is full; retry later";
     return error;
   }
   return std::nullopt;
@@ -206,15 +206,16 @@ const model::Assignment* find_in(const std::vector<model::Assignment>& assignmen
 Admission PushServer::Impl::admit(const model::Envelope& e, Purpose purpose) const {
   const Table* t = table(e.table_uuid);
   if (t == nullptr || !t->map || t->map->dropped)
-    return refuse(Code::no_such_table, "no table '" + e.table + "' with that uuid");
+    return refuse(Code::no_such_table, "no table '" + e.table + "' with that UUID");
   if (e.incarnation < peer_incarnation(e.from))
-    return refuse(Code::unavailable, "from an older life of server " + e.from.name);
+    return refuse(Code::unavailable, "the message is from an older incarnation of server " + e.from.name);
   if (e.from_assignment == e.to_assignment)
-    return refuse(Code::unavailable, "no copy takes from itself, or vouches for itself");
+    return refuse(Code::unavailable, "a replica cannot replicate to or verify itself");
   const Copy* c = live(e.partition);
   const auto entry = find_entry(*t->map, c, e.partition, self.children);
   if (e.txnseq > t->map->txnseq) {
-    auto a = refuse(Code::unavailable, "the map at transaction " + to_string(e.txnseq) + " is not here yet");
+    auto a = refuse(Code::unavailable, "this server does not have the partition map at transaction " +
+                                           to_string(e.txnseq) + " yet; retry");
     a.kind = Admission::Kind::fetch;
     a.table = t->name;
     a.at_least = e.txnseq;
@@ -226,22 +227,22 @@ Admission PushServer::Impl::admit(const model::Envelope& e, Purpose purpose) con
     return refuse(Code::stale_route, "the map has changed", t->map->txnseq);
   const auto* to = find_in(*entry.assignments, e.to_assignment);
   if (to == nullptr || to->server != self.server)
-    return refuse(Code::unavailable, "assignment " + to_string(e.to_assignment) + " is not this server's");
+    return refuse(Code::unavailable, "assignment " + to_string(e.to_assignment) + " does not belong to this server");
   if (c == nullptr || c->held.assignment != e.to_assignment || c->creating || c->dropping)
-    return refuse(Code::unavailable, "the copy is not ready");
+    return refuse(Code::unavailable, "the replica is not ready");
 
   if (purpose == Purpose::write) {
     const auto* from = find_in(*entry.assignments, e.from_assignment);
     if (from == nullptr && entry.child != nullptr) from = find_in(entry.partition->assignments, e.from_assignment);
     if (from == nullptr || from->server != e.from)
       return refuse(Code::unavailable,
-                    "assignment " + to_string(e.from_assignment) + " is not server " + e.from.name + "'s");
+                    "assignment " + to_string(e.from_assignment) + " does not belong to server " + e.from.name);
   }
   if (purpose == Purpose::read) {
     if ((entry.child != nullptr || !model::answers_reads(to->state) || !model::readable(entry.partition->state)) &&
         !MUTANT("count_proposed_as_read"))
-      return refuse(Code::unavailable, "the copy does not answer reads");
-    if (!c->caught_up) return refuse(Code::catching_up, "the copy is catching up");
+      return refuse(Code::unavailable, "the replica is not serving reads");
+    if (!c->caught_up) return refuse(Code::catching_up, "the replica is catching up");
   }
   Admission a;
   a.kind = Admission::Kind::ok;

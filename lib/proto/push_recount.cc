@@ -34,7 +34,7 @@ void PushServer::Impl::recount(Table& t, Batch& b) {
   bool known = true;
   for (const auto& id : b.scope) known = expand(t, b, id, scopes) && known;
   const auto plan = known ? make_plan(*t.map, self.server, scopes) : nullptr;
-  if (plan == nullptr) return give_up(b, "the partition moved away while the write was under way");
+  if (plan == nullptr) return give_up(b, "the partition moved while the write was in progress");
   b.scope.clear();
   for (const auto& scope : scopes) b.scope.push_back(scope.partition->id);
   adopt(b, plan);

@@ -122,8 +122,8 @@ std::string PushServer::Impl::read_only() const {
   if (!peers) return {};
   if (clocks.distrusted(now.at, true)) {
     const auto off = clocks.median(now.at);
-    return off ? "the clock is " + std::to_string(-*off) + " ms off its peers' median"
-               : "the clock jumped and no peer was heard since";
+    return off ? "the clock differs from the median of its peers by " + std::to_string(-*off) + " ms"
+               : "the clock jumped and no peer has responded since";
   }
   if (const auto ahead = hlc.ahead_ms(now.wall); ahead > kSkewMaxMs)
     return "the newest version here is " + std::to_string(ahead) + " ms ahead of the clock";
@@ -151,7 +151,7 @@ void PushServer::Impl::on(const Tick&) {
   const bool refused = !read_only().empty();
   if (refused != std::exchange(was_read_only, refused))
     say(refused ? base::Level::error : base::Level::notice, refused ? "read-only" : "writable",
-        refused ? read_only() : "takes writes again");
+        refused ? read_only() : "accepting writes again");
 }
 
 void PushServer::Impl::send_beacons() {

@@ -41,8 +41,9 @@ void PushServer::Impl::on(const WriteAsked& in) {
     return reply_error(in.request, {Code::no_such_table, "no table '" + std::string(in.table) + "'"});
   if (in.txnseq > t->map->txnseq) {
     fetch(*t, in.txnseq);
-    return reply_error(in.request, with_retry({Code::unavailable,
-                                               "the map at transaction " + to_string(in.txnseq) + " is not here yet"}));
+    return reply_error(in.request,
+                       with_retry({Code::unavailable, "this server does not have the partition map at transaction " +
+                                                          to_string(in.txnseq) + " yet; retry"}));
   }
   const auto* s = t->serve(in.keys[0]);
   if (s == nullptr || !model::answers_reads(s->copy->state) || s->copy->creating) return elsewhere(*t, in);
@@ -52,33 +53,36 @@ void PushServer::Impl::on(const WriteAsked& in) {
   if (!model::writable(p.state))
     return reply_error(in.request, with_retry({Code::unavailable, "the partition is being created"}));
   for (const auto& key : in.keys)
-    if (!p.interval.contains(key)) return reply_error(in.request, {Code::invalid, "a batch must lie in one partition"});
+    if (!p.interval.contains(key))
+      return reply_error(in.request, {Code::invalid, "a batch must stay within one partition"});
   if (auto refused = refuse_write(in)) return reply_error(in.request, *std::move(refused));
 
   const Side side = side_of(p, in);
   const auto plan = plan_for(*t, p, *s->copy, side);
   CHECK(plan != nullptr);
   if (plan->reached(within_reach(*plan)) < std::optional(in.level))  // known beforehand: nothing is appended
-    return reply_error(in.request, with_retry({Code::no_quorum, "too few replicas are within reach for level " +
-                                                                    std::string(name_of(in.level))}));
+    return reply_error(in.request,
+                       with_retry({Code::no_quorum, "too few replicas are reachable for consistency level " +
+                                                        std::string(name_of(in.level))}));
   gather(*t, p, *s->copy, side, plan, in);
 }
 
 std::optional<base::Error> PushServer::Impl::refuse_write(const WriteAsked& in) const {
   if (const auto reason = read_only(); !reason.empty()) {
-    base::Error error{Code::read_only, "this server takes no writes: " + reason};
+    base::Error error{Code::read_only, "this server is read-only: " + reason};
     error.detail = reason;
     return with_retry(std::move(error), 10 * kRetryAfterMs);
   }
-  if (store.overloaded) return with_retry({Code::overloaded, "the overlay is full"});
+  if (store.overloaded) return with_retry({Code::overloaded, "the memtable is full; retry later"});
   if (waiting_batches >= kBatchesInFlightMax || waiting_bytes + in.bytes > kBytesInFlightMax ||
       waiting_requests >= kRequestsInFlightMax)
-    return with_retry({Code::overloaded, "too many writes are under way"});
+    return with_retry({Code::overloaded, "too many writes in progress (limit " + std::to_string(kRequestsInFlightMax) +
+                                             "); retry later"});
   if (in.version && (in.version->none() || too_far_ahead(*in.version, now.wall)))
     return base::Error{Code::invalid, "version " + to_string(*in.version) + " is ahead of this server's clock"};
   if (in.after && too_far_ahead(*in.after, now.wall))
-    return with_retry({Code::unavailable, "this server's clock is behind version " + to_string(*in.after) +
-                                              ", after which the write is to come"});
+    return with_retry({Code::unavailable, "cannot order the write after version " + to_string(*in.after) +
+                                              ": this server's clock is behind it; retry later"});
   return std::nullopt;
 }
 
@@ -89,7 +93,7 @@ void PushServer::Impl::elsewhere(Table& t, const WriteAsked& in) {
     return reply_error(in.request, stale(t, "the map has changed"));
   if (!in.hop) return reply_error(in.request, stale(t, "the key is not served here"));
   if (const auto* to = forward_to(*p)) return emit(Forward{in.request, *to, t.map->txnseq});
-  reply_error(in.request, with_retry({Code::unavailable, "no server of the partition is within reach"}));
+  reply_error(in.request, with_retry({Code::unavailable, "no replica of the partition is reachable"}));
 }
 
 const ServerId* PushServer::Impl::forward_to(const model::Partition& p) const {
@@ -158,7 +162,7 @@ void PushServer::Impl::close(Batch& b) {
   b.closed = true;
   if (c == nullptr) {  // dropped with its table
     b.failed = true;
-    give_up(b, "the copy is gone");
+    give_up(b, "the replica was removed");
     return retire(b);
   }
   c->open[static_cast<int>(b.side)][b.newest ? 1 : 0] = 0;

@@ -144,7 +144,7 @@ std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::C
   if (MUTANT("uncut_by_silence") && now >= abort_at_) over_ = cut.attempt;
   if (over_ == cut.attempt) {
     if (reported) return Report();
-    out.emplace_back(Say{base::Level::notice, "uncut", "attempt " + to_string(cut.attempt) + " is over"});
+    out.emplace_back(Say{base::Level::notice, "uncut", "attempt " + to_string(cut.attempt) + " has ended"});
     leader.cut(now, BlockKind::uncut, cut.attempt, out);
     return std::nullopt;
   }

@@ -15,7 +15,7 @@ using model::Lsn;
 
 namespace {
 
-tl::unexpected<base::Error> passed() { return base::fail(Code::cancelled, "a later message has taken its place"); }
+tl::unexpected<base::Error> passed() { return base::fail(Code::cancelled, "superseded by a later message"); }
 
 }  // namespace
 
@@ -31,7 +31,7 @@ void Follower::ask_to_open(const model::Envelope& from, model::Epoch epoch, uint
                            .generation = generation,
                            .refused = {},
                            .gap = true,
-                           .error = "the pipe is not open",
+                           .error = "the replication stream is not open",
                            .durable = {},
                            .commit = log_.commit()});
 }
@@ -74,9 +74,9 @@ void Follower::cut(Instant, CallId call, const model::PipeCut& m, Effects& out) 
   }
   if (m.keep.lsn < log_.commit()) {
     faulted_ = true;
-    out.emplace_back(Faulted{"the leader of epoch " + std::to_string(epoch_.value) + " would have what is behind LSN " +
-                             std::to_string(m.keep.lsn.value) + " cut, and all up to LSN " +
-                             std::to_string(log_.commit().value) + " is committed here"});
+    out.emplace_back(Faulted{"the leader of epoch " + std::to_string(epoch_.value) +
+                             " requested truncation after LSN " + std::to_string(m.keep.lsn.value) +
+                             ", but this replica has committed up to LSN " + std::to_string(log_.commit().value)});
   } else if (m.keep.lsn < log_.end().lsn) {
     cutting_ = true;
     log_.truncate(m.keep);
@@ -93,9 +93,8 @@ void Follower::lent(const Lent& what, Effects& out) {
   const bool ours = !leader_ && !opening_ && !cutting_ && log_.quiet() && what.keep.lsn <= log_.end().lsn &&
                     model::token_of(what.end) > model::token_of(log_.end());
   if (ours && what.keep.lsn < log_.commit()) {
-    out.emplace_back(Faulted{"a longer log has nothing in common with this one behind LSN " +
-                             std::to_string(what.keep.lsn.value) + ", and all up to LSN " +
-                             std::to_string(log_.commit().value) + " is committed here"});
+    out.emplace_back(Faulted{"a longer log diverges from this one after LSN " + std::to_string(what.keep.lsn.value) +
+                             ", but this replica has committed up to LSN " + std::to_string(log_.commit().value)});
   } else if (ours && what.keep.lsn < log_.end().lsn) {
     cutting_ = true;
     log_.truncate(what.keep);
@@ -112,7 +111,7 @@ void Follower::truncated(const base::Status& status, Effects& out) {
   cutting_ = false;
   if (!status) {
     faulted_ = true;
-    out.emplace_back(Faulted{"the log could not be cut: " + status.error().text});
+    out.emplace_back(Faulted{"cannot truncate the log: " + status.error().text});
   }
   answer_when_quiet(out);
 }
@@ -201,7 +200,7 @@ void Follower::take_failed(const LogPoint& end, const base::Error& error, Effect
   log_.retract(end);
   agreed_ = std::min(agreed_, log_.end().lsn);
   drop_early(out);
-  ack(latest_, {}, false, error.text.empty() ? "the store refuses" : error.text, out);
+  ack(latest_, {}, false, error.text.empty() ? "the store rejected the write" : error.text, out);
 }
 
 void Follower::durable(Effects& out) {

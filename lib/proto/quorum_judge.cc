@@ -24,7 +24,7 @@ base::Error condition_failed(std::string text, const std::optional<HeldValue>& h
 }
 
 base::Error refused_before() {
-  return {Code::condition_failed, "the condition did not hold when this was judged, and that stands"};
+  return {Code::condition_failed, "the condition failed when this request was first evaluated"};
 }
 
 }  // namespace
@@ -37,7 +37,7 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
     from_ = Lsn{first.value - 1};
   }
   if (shown_ < from_ && !MUTANT("judge_before_the_store_shows")) {
-    base::Error behind(Code::overloaded, "the store is behind what is committed");
+    base::Error behind(Code::overloaded, "the store has not applied all committed writes; retry later");
     behind.retry_after_ms = kPendingRetryMs;
     return Refusal{std::move(behind), {}};
   }
@@ -84,9 +84,9 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
   }
   window->expire(state_.log_time());
   const auto old = [&] {
-    return base::Error(Code::series_old, "series " + std::to_string(write.series) + " is more than " +
+    return base::Error(Code::series_old, "sequence number " + std::to_string(write.series) + " is more than " +
                                              std::to_string(model::kSeriesWindow - 1) +
-                                             " below the client's highest: its answer is not remembered");
+                                             " below the client's highest; its result is no longer kept");
   };
   if (model::below_window(write.series, window->high())) return Refusal{old(), {}};
   if (const auto client = series_.find(write.client); client != series_.end()) {
@@ -104,12 +104,14 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
     return Repeat{entry->outcome, {}};
   }
   if (write.age_ms > model::kSeriesAgeMaxMs)
-    return Refusal{base::Error(Code::series_expired, "first sent " + std::to_string(write.age_ms) +
-                                                         " ms ago: if it was written, that may be forgotten"),
+    return Refusal{base::Error(Code::series_expired,
+                               "the write was first sent " + std::to_string(write.age_ms) +
+                                   " ms ago and can no longer be deduplicated; read the key before retrying"),
                    {}};
   if (!whole && write.age_ms > 0)
     return Refusal{base::Error(Code::series_expired,
-                               "sent before, and this leader's copy was filled without what it was answered"),
+                               "cannot deduplicate the write: the leader was bootstrapped without earlier results; "
+                               "read the key before retrying"),
                    {}};
   return std::nullopt;
 }
@@ -123,10 +125,10 @@ Verdict Judge::judge_cas(const Write& write, const Key& key, model::Epoch epoch,
       return refuse(write, std::move(error), epoch, first);
     return Refusal{std::move(error), after};
   };
-  if (e.absent && key.held) return failed("the key is there");
-  if (!e.absent && !key.held) return failed("the key is not there");
-  if (e.version && key.held->version != *e.version) return failed("the key has another version");
-  if (e.value && key.held->value != *e.value) return failed("the key has another value");
+  if (e.absent && key.held) return failed("the key already exists");
+  if (!e.absent && !key.held) return failed("the key does not exist");
+  if (e.version && key.held->version != *e.version) return failed("the key has a different version");
+  if (e.value && key.held->value != *e.value) return failed("the key has a different value");
   return add(write, write.ops, model::ResultKind::place, epoch, first);
 }
 
@@ -134,10 +136,9 @@ Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epo
   const auto& op = write.ops[0];
   std::string value(key.held ? key.held->value : std::string_view());
   if (value.size() + op.value.size() > model::kValueMax)
-    return Refusal{base::Error(Code::too_large, "with the " + std::to_string(value.size()) +
-                                                    " bytes that are there, the value would have " +
-                                                    std::to_string(value.size() + op.value.size()) + "; the limit is " +
-                                                    std::to_string(model::kValueMax)),
+    return Refusal{base::Error(Code::too_large, "appending would grow the value from " + std::to_string(value.size()) +
+                                                    " to " + std::to_string(value.size() + op.value.size()) +
+                                                    " bytes; the limit is " + std::to_string(model::kValueMax)),
                    key.after};
   value += op.value;
   const model::WriteOp put{model::Op::put, op.key, value};
@@ -147,9 +148,9 @@ Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epo
 Verdict Judge::judge_incr(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
   const auto now = key.held ? model::parse_number(key.held->value) : base::Result<int64_t>(0);
   const auto invalid = [&](const char* text) { return Refusal{base::Error(Code::invalid, text), key.after}; };
-  if (!now) return invalid("the value is not a decimal number of 64 bits with a sign");
+  if (!now) return invalid("the value is not a signed 64-bit decimal integer");
   int64_t sum = 0;
-  if (__builtin_add_overflow(*now, write.by, &sum)) return invalid("the sum does not fit 64 bits with a sign");
+  if (__builtin_add_overflow(*now, write.by, &sum)) return invalid("the sum does not fit in a signed 64-bit integer");
   const auto value = std::to_string(sum);
   const model::WriteOp put{model::Op::put, write.ops[0].key, value};
   return add(write, {&put, 1}, model::ResultKind::number, epoch, first);
@@ -210,7 +211,7 @@ Verdict Judge::refuse(const Write& write, base::Error error, model::Epoch epoch,
 
 std::optional<Refusal> Judge::full(size_t bytes) const {
   if (pending_.empty() || bytes_ + bytes <= kPendingMax) return std::nullopt;
-  base::Error full(Code::overloaded, "too much is written and not committed");
+  base::Error full(Code::overloaded, "too many uncommitted writes; retry later");
   full.retry_after_ms = kPendingRetryMs;
   return Refusal{std::move(full), {}};
 }

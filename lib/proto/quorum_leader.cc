@@ -24,7 +24,7 @@ base::Error no_quorum(std::string text) {
 }
 
 base::Error unknown(std::string_view why) {
-  return {Code::outcome_unknown, "the write is in the log and may be committed yet: " + std::string(why)};
+  return {Code::outcome_unknown, "the write is in the log and may still be committed: " + std::string(why)};
 }
 
 }  // namespace
@@ -79,7 +79,7 @@ void Leader::write(Instant now, RequestId request, size_t bytes, Instant deadlin
   const Waiting w{request, bytes, deadline};
   if (takes_writes() && waiting_.empty()) return gather(w, out);
   if (waiting_.size() >= kWaitingMax || waiting_bytes_ + bytes > kWaitingBytesMax) {
-    base::Error full(Code::overloaded, "too many writes wait for a majority of the replicas");
+    base::Error full(Code::overloaded, "too many writes are waiting for a majority of the replicas; retry later");
     full.retry_after_ms = kNoQuorumRetryMs;
     out.emplace_back(Reply{request, base::fail(std::move(full))});
     return;
@@ -290,9 +290,9 @@ void Leader::commit(Instant now, Effects& out) {
 void Leader::expire(Instant now, Effects& out) {
   if (now < expire_at_) return;
   expire_at_ = now + kExpireEvery;
-  const auto none = no_quorum(!has_majority() ? "a majority of the replicas is missing"
+  const auto none = no_quorum(!has_majority() ? "a majority of the replicas is unreachable"
                               : parked()      ? "the partition is being split or merged"
-                                              : "the leader has not served yet");
+                                              : "the leader is not serving yet");
   for (auto it = waiting_.begin(); it != waiting_.end();) {
     if (now < it->deadline) {
       ++it;
@@ -304,7 +304,7 @@ void Leader::expire(Instant now, Effects& out) {
   }
   std::erase_if(requests_, [&](const InBlock& r) {
     if (now < r.deadline) return false;
-    constexpr std::string_view kLate = "no majority of the replicas had it in time";
+    constexpr std::string_view kLate = "timed out waiting for a majority of the replicas";
     out.emplace_back(Reply{r.id, base::fail(r.may_happen ? unknown(kLate) : no_quorum(std::string(kLate)))});
     return true;
   });

@@ -24,8 +24,8 @@ bool Mend::fetched(Instant now, uint64_t number, const base::Result<std::optiona
   if (!gap_) return false;
   if (next) {
     out.emplace_back(Say{base::Level::notice, "mended",
-                         "LSN " + to_string(gap_->after.lsn.next()) + " to " + to_string(gap_->upto.lsn) +
-                             " came from " + asked_of_.server.name});
+                         "fetched LSN " + to_string(gap_->after.lsn.next()) + " to " + to_string(gap_->upto.lsn) +
+                             " from " + asked_of_.server.name});
     gap_ = *next;
     since_.reset();
     vain_.clear();

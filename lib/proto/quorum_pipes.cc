@@ -165,7 +165,7 @@ void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
     return reopen(now, *peer, "it promised epoch " + std::to_string(reply->refused.value));
   }
   if (reply->faulted) {
-    peer->why = "it wants an operator";
+    peer->why = "it has faulted and needs an operator";
     peer->state = PeerState::faulted;
     return;
   }
@@ -198,11 +198,11 @@ void Leader::point_found(Instant now, const model::Hop& hop, uint64_t generation
   if (peer->end.lsn == point->lsn) {
     // One leader appended in an epoch, so this is not the work of a fault that we know.
     peer->state = PeerState::faulted;
-    peer->why = "its block at LSN " + std::to_string(point->lsn.value) + " has another checksum than ours";
+    peer->why = "its block at LSN " + std::to_string(point->lsn.value) + " has a different checksum from the leader's";
     out.emplace_back(Faulted{peer->hop.server.name + ": " + peer->why});
     return;
   }
-  if (std::exchange(peer->cut, true)) return reopen(now, *peer, "its log was not cut where we asked");
+  if (std::exchange(peer->cut, true)) return reopen(now, *peer, "its log was not truncated at the requested position");
   peer->state = PeerState::cutting;
   out.emplace_back(SendCut{peer->hop, epoch_, peer->generation, peer->end, *point});
 }
@@ -351,7 +351,7 @@ void Leader::resend(Instant now, Peer& peer, Effects& out) {
   if (now < peer.resent + kResendEvery || peer.flight.empty()) return;
   peer.resent = now;
   if (peer.state != PeerState::joined || kept_.empty() || kept_.front().end.lsn > peer.flight.front().end.lsn)
-    return take_out(now, peer, "it misses blocks", out);
+    return take_out(now, peer, "it is missing blocks", out);
   auto flight = peer.flight.begin();
   for (const auto& block : kept_) {
     if (flight == peer.flight.end()) break;

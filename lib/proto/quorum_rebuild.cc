@@ -10,7 +10,7 @@ using model::SnapshotPlace;
 
 void Rebuild::told(Instant now, const model::Hop& leader, Effects& out) {
   if (from_ != leader) {
-    out.emplace_back(Say{base::Level::notice, "rebuild", "a snapshot is pulled from " + leader.server.name});
+    out.emplace_back(Say{base::Level::notice, "rebuild", "fetching a snapshot from " + leader.server.name});
     backoff_ = kRebuildAgain;
     again_ = now;
   }
@@ -44,7 +44,7 @@ void Rebuild::pulled(Instant now, uint64_t number, const base::Result<SnapshotPl
     return go_on(now, out);
   }
   const auto code = place.error().code;
-  out.emplace_back(Say{base::Level::info, "rebuild", "a part of the snapshot: " + to_string(place.error())});
+  out.emplace_back(Say{base::Level::info, "rebuild", "fetching a snapshot chunk: " + to_string(place.error())});
   if (code == Code::not_found || code == Code::invalid || code == Code::malformed) place_ = {};
   later(now);
 }
@@ -53,7 +53,7 @@ void Rebuild::installed(Instant now, const base::Status& status, Effects& out) {
   if (!installing_) return;
   installing_ = false;
   if (status) {
-    out.emplace_back(Say{base::Level::notice, "rebuild", "the snapshot has taken the copy's place"});
+    out.emplace_back(Say{base::Level::notice, "rebuild", "the snapshot was installed"});
     place_ = {};
     from_.reset();
     return;

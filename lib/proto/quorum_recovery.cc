@@ -47,14 +47,16 @@ base::Status check_copy(const RecoveryState& state, const ServerId& server, cons
     if (c.able && c.assigned) return *out = &c, base::ok();
     if (any == nullptr || c.assigned) any = &c;
   }
-  if (any == nullptr) return fail(Code::not_found, server.name + " was not heard of: nothing is known of a log there");
+  if (any == nullptr)
+    return fail(Code::not_found,
+                "no log information from " + server.name + "; check that it holds a replica and is running");
   const auto& r = any->report;
   if (!any->assigned)
-    return fail(Code::invalid, "the copy of " + server.name + " is of a tenure that METADATA does not name any more");
+    return fail(Code::invalid, "the replica on " + server.name + " has an assignment ID that is no longer in METADATA");
   if (is_offline(r))
-    return fail(Code::unavailable, server.name + " does not run: start partd on that data directory first");
+    return fail(Code::unavailable, server.name + " is not running; start partd on that data directory first");
   if (!r.whole) return fail(Code::invalid, "the log of " + server.name + " is damaged: it cannot lead");
-  return fail(Code::invalid, "the copy of " + server.name + " takes no part (" + r.state + ")");
+  return fail(Code::invalid, "the replica on " + server.name + " is not participating (" + r.state + ")");
 }
 
 }  // namespace
@@ -145,12 +147,13 @@ base::Result<RecoveryPlan> plan_recovery(const RecoveryView& view, const std::ve
                                          const model::AttemptId& id) {
   const auto state = assess(view);
   if (state.majority())
-    return fail(Code::conflict, std::to_string(state.able) + " of " + std::to_string(view.government.voters.size()) +
-                                    " voters are there, which is a majority: they elect a leader by themselves");
+    return fail(Code::conflict, "recovery is not needed: " + std::to_string(state.able) + " of " +
+                                    std::to_string(view.government.voters.size()) +
+                                    " voters are available, which is a majority and can elect a leader");
   if (view.txnseq < view.government.txnseq)
-    return fail(Code::conflict, "the map that was read, of txnseq " + to_string(view.txnseq) +
-                                    ", is older than the one that the government's voters are of, " +
-                                    to_string(view.government.txnseq) + ": read it again");
+    return fail(Code::conflict, "the partition map (txnseq " + to_string(view.txnseq) +
+                                    ") is older than the leader record (txnseq " + to_string(view.government.txnseq) +
+                                    "); retry");
   // Whoever does not answer may lead, and acknowledge what nobody here would ever hear of.
   std::vector<ServerId> silent;
   for (const auto* list : {&view.government.voters, &view.assigned})
@@ -159,8 +162,8 @@ base::Result<RecoveryPlan> plan_recovery(const RecoveryView& view, const std::ve
         silent.push_back(v.server);
   if (!silent.empty())
     return fail(Code::conflict, names(silent) +
-                                    " is registered in the coordination service and does not answer: it may lead. Stop "
-                                    "it, or wait until it answers or its session has ended");
+                                    " is registered in the coordination service but is not responding, and may be the "
+                                    "leader. Stop it, or wait until it responds or its session expires");
   RecoveryPlan plan;
   std::vector<CopyReport> with_epochs;
   std::set<ServerId> named(stay.begin(), stay.end());
@@ -169,8 +172,7 @@ base::Result<RecoveryPlan> plan_recovery(const RecoveryView& view, const std::ve
       if (c.able && c.assigned) named.insert(c.report.server);
   if (named.empty())
     return fail(Code::not_found,
-                "no replica that can lead is left: nothing answers that METADATA names, with a whole "
-                "log");
+                "no replica can become leader: none listed in METADATA is reachable and has an intact log");
   for (const auto& server : named) {
     const CopyState* copy = nullptr;
     TRY(check_copy(state, server, &copy));
@@ -208,7 +210,7 @@ base::Result<RecoveryPlan> plan_recovery(const RecoveryView& view, const std::ve
   // Whoever sealed promised one more than a government that was read, at most this one.
   plan.epoch = view.government.epoch.next();
   for (const auto& c : view.copies) plan.epoch = std::max({plan.epoch, c.promised, c.highest});
-  if (plan.epoch.next() < plan.epoch) return fail(Code::invalid, "a copy has promised the last epoch that there is");
+  if (plan.epoch.next() < plan.epoch) return fail(Code::invalid, "a replica has promised the highest possible epoch");
   plan.epoch = plan.epoch.next();
   plan.loss = loss_of(view, with_epochs);
   return plan;
@@ -218,16 +220,17 @@ base::Status still_holds(const RecoveryPlan& plan, const RecoveryView& view) {
   const auto changed = [](const std::string& what) {
     return fail(Code::conflict, what + ": make a new plan (nothing was changed)");
   };
-  if (view.cluster != plan.cluster) return fail(Code::conflict, "the plan is of another cluster");
+  if (view.cluster != plan.cluster) return fail(Code::conflict, "the plan is for a different cluster");
   if (view.table_uuid != plan.table_uuid || view.partition != plan.partition || view.region != plan.region)
-    return fail(Code::conflict, "the plan is of another partition, or of a table that was dropped");
+    return fail(Code::conflict, "the plan is for a different partition or a dropped table");
   if (view.version != plan.version || view.government.epoch != plan.replaces)
-    return changed("the government has changed since the plan was made, to epoch " + to_string(view.government.epoch));
+    return changed("the leader record has changed since the plan was made (now epoch " +
+                   to_string(view.government.epoch) + ")");
   std::vector<ServerId> stay;
   for (const auto& s : plan.stay) stay.push_back(s.server);
   auto now = plan_recovery(view, stay, plan.id);
   if (!now) return fail(std::move(now).error());
-  if (now->voters != plan.voters) return changed("METADATA has other assignments than when the plan was made");
+  if (now->voters != plan.voters) return changed("the assignments in METADATA have changed since the plan was made");
   for (const auto& was : plan.stay)
     for (const auto& is : now->stay) {
       if (is.server != was.server) continue;
@@ -237,8 +240,8 @@ base::Status still_holds(const RecoveryPlan& plan, const RecoveryView& view) {
                        " as when the plan was made");
     }
   // An older map must not be taken for a newer one's.
-  if (view.txnseq < plan.txnseq) return changed("an older map is shown than when the plan was made");
-  if (now->epoch > plan.epoch) return changed("a replica has promised more since");
+  if (view.txnseq < plan.txnseq) return changed("the partition map is older than the one used for the plan");
+  if (now->epoch > plan.epoch) return changed("a replica has promised a higher epoch since the plan was made");
   // More may have been seen then (a data directory), never less known now of what stays.
   if (now->loss.committed > plan.loss.committed) return changed("more would be lost than the plan says");
   return base::ok();
@@ -275,31 +278,27 @@ std::vector<std::string> in_words(const RecoveryPlan& plan) {
   std::vector<ServerId> stay;
   for (const auto& v : plan.voters) stay.push_back(v.server);
   out.push_back("Partition " + to_string(plan.partition) + " of table " + plan.table + ": " + names(stay) +
-                (stay.size() == 1 ? " alone votes" : " vote") + " from epoch " + to_string(plan.epoch) +
-                " on, with the log up to LSN " + to_string(l.end.lsn) + " of epoch " + to_string(l.end.epoch) + ".");
-  if (!plan.gone.empty()) out.push_back("Gone for good: " + names(plan.gone) + ".");
+                (stay.size() == 1 ? " is the only voter" : " are the voters") + " from epoch " + to_string(plan.epoch) +
+                ", with the log up to LSN " + to_string(l.end.lsn) + " of epoch " + to_string(l.end.epoch) + ".");
+  if (!plan.gone.empty()) out.push_back("Permanently removed: " + names(plan.gone) + ".");
   switch (l.kind) {
     case LossKind::none:
-      out.emplace_back(
-          "Nothing that was acknowledged is lost: the copies that were seen share one with every majority.");
+      out.emplace_back("No acknowledged write is lost: the inspected replicas overlap every majority.");
       break;
     case LossKind::possible:
-      out.push_back("What the others acknowledged behind LSN " + to_string(l.end.lsn) +
-                    " is LOST; nobody can say how much that is, or whether it is anything.");
+      out.push_back("Any writes that other replicas acknowledged after LSN " + to_string(l.end.lsn) +
+                    " are LOST; their number is unknown and may be zero.");
       break;
     case LossKind::certain:
-      out.push_back(std::to_string(l.committed) +
-                    " records that are known to have been acknowledged are LOST; what "
-                    "came behind them, too.");
+      out.push_back(std::to_string(l.committed) + " acknowledged records are LOST, along with any later writes.");
       break;
   }
   if (plan.replaces > l.end.epoch)
-    out.push_back("The government had reached epoch " + to_string(plan.replaces) +
-                  ", this log has nothing behind epoch " + to_string(l.end.epoch) +
-                  ": whatever was written under later leaders is LOST.");
+    out.push_back("The leader record reached epoch " + to_string(plan.replaces) + ", but this log ends in epoch " +
+                  to_string(l.end.epoch) + ": any writes under later leaders are LOST.");
   if (l.unknown_fate > 0)
-    out.push_back("A copy that does not stay has " + std::to_string(l.unknown_fate) +
-                  " more records, of which it is not known whether they were acknowledged.");
+    out.push_back("A removed replica has " + std::to_string(l.unknown_fate) +
+                  " more records that may or may not have been acknowledged.");
   return out;
 }
 

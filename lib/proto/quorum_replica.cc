@@ -71,7 +71,7 @@ void QuorumReplica::join(Instant now, election::Effects effects, Out& out) {
     } else if (auto* stops = std::get_if<election::Stop>(&effect)) {
       stop_leading(now, stops->why, out);
     } else if (auto* seal = std::get_if<election::Seal>(&effect)) {
-      stop_leading(now, "it promises a higher epoch", out);
+      stop_leading(now, "this replica is promising a higher epoch", out);
       Effects rest;
       if (follower_.epoch() < seal->promised) follower_.leave(rest);  // else it follows who was elected meanwhile
       pass(now, rest, out);
@@ -83,7 +83,7 @@ void QuorumReplica::join(Instant now, election::Effects effects, Out& out) {
     } else if (const auto* follows = std::get_if<election::Follow>(&effect)) {
       out.emplace_back(Say{base::Level::info, "follow",
                            "epoch " + to_string(follows->epoch) + ", " +
-                               (follows->leader.name.empty() ? "nobody leads" : follows->leader.name + " leads")});
+                               (follows->leader.name.empty() ? "no leader" : follows->leader.name + " is the leader")});
     } else {
       std::visit(
           [&out](auto& x) {
@@ -102,7 +102,7 @@ void QuorumReplica::lead(Instant now, const election::Lead& e, Out& out) {
     led_from_ = now;
   else
     under_way = leader_->release_requests();
-  stop_leading(now, "its government has a new epoch", out);
+  stop_leading(now, "the leader record has a new epoch", out);
   out.emplace_back(Say{base::Level::notice, "lead", "epoch " + to_string(e.epoch) + (e.renewed ? ", renewed" : "")});
   Effects effects;
   follower_.leave(effects);
@@ -133,7 +133,7 @@ void QuorumReplica::pass(Instant now, Effects& effects, Out& out) {
     if (auto* met = std::get_if<MetPromise>(&effect)) {
       told.emplace_back(election::PromiseMet{met->promise});
     } else if (auto* cannot = std::get_if<CannotLead>(&effect)) {
-      told.emplace_back(election::ResignAsked{{}, "its store refuses: " + cannot->why});
+      told.emplace_back(election::ResignAsked{{}, "the store rejected a write: " + cannot->why});
     } else if (auto* answer = std::get_if<AnswerOpen>(&effect)) {
       if (answer->reply) answer->reply->incarnation = incarnation_;
       out.emplace_back(std::move(*answer));
@@ -188,7 +188,7 @@ void QuorumReplica::marked_whole(Instant now, const base::Status& status, Out& o
 
 void QuorumReplica::log_whole(Instant now, Out& out) {
   if (!known_ || hole_ || told_.whole) return;
-  out.emplace_back(Say{base::Level::notice, "whole", "nothing is missing from the log any more"});
+  out.emplace_back(Say{base::Level::notice, "whole", "the log is intact again"});
   told_.whole = true;
   join(now, election_.step(now, told_), out);
 }
@@ -235,7 +235,7 @@ void QuorumReplica::borrow(const election::Borrow& e, Instant now, Out& out) {
 base::Result<model::Lsn> QuorumReplica::may_lend(const model::QuorumLend& m) const {
   if (election_.in_doubt() || election_.promise() != m.promise || log_.end().epoch >= m.promise || leader_ ||
       follower_.leader() || MUTANT("nobody_lends"))
-    return base::fail(Code::unavailable, "no election with the promise of epoch " + to_string(m.promise) + " here");
+    return base::fail(Code::unavailable, "this replica is not in an election for epoch " + to_string(m.promise));
   return last_common(m.end, m.epochs, log_.end(), log_.epochs());
 }
 
@@ -246,8 +246,9 @@ void QuorumReplica::lent(Instant now, uint64_t number, const base::Result<Lent>&
                          election_.promise() == asked->promise && !election_.in_doubt();
   if (lent && as_it_was) {
     out.emplace_back(Say{base::Level::notice, "borrow",
-                         std::to_string(lent->blocks.size()) + " blocks behind LSN " + to_string(lent->keep.lsn) +
-                             " come from " + asked->from.server.name + ", which has more and cannot lead"});
+                         "fetched " + std::to_string(lent->blocks.size()) + " blocks after LSN " +
+                             to_string(lent->keep.lsn) + " from " + asked->from.server.name +
+                             ", which has a longer log but cannot lead"});
     follower_.lent(*lent, effects);
   } else if (lent) {
     for (const auto& b : lent->blocks) effects.emplace_back(Release{b.call});
@@ -329,7 +330,7 @@ void QuorumReplica::reform_if_due(Instant now, Out& out) {
 // It is the one that is replaced: another leads first, and sees to it. The only voter there is stops, and is swapped
 // for one that has everything it had committed by then.
 void QuorumReplica::leave(Instant now, const model::Voter& instead, const model::Voters& voters, Out& out) {
-  const std::string why = "another replica takes its place";
+  const std::string why = "this replica is being replaced";
   if (voters.size() == 1)
     return elect(now, election::ResignAsked{instead.assignment, why, election::Reform{{instead}, members_->txnseq}},
                  out);
@@ -385,7 +386,8 @@ bool QuorumReplica::admit(Instant now, const model::Envelope& envelope, Epoch ep
 
 // In doubt there is nothing to name yet; a refusal that names epoch 0 would be none.
 base::Result<model::PipeOpenReply> QuorumReplica::refused() const {
-  if (election_.in_doubt()) return base::fail(Code::unavailable, "it does not know yet what it promised");
+  if (election_.in_doubt())
+    return base::fail(Code::unavailable, "this replica has not determined its promised epoch yet");
   return refusal(election_.floor());
 }
 
@@ -593,7 +595,7 @@ void QuorumReplica::snapshot_installed(Instant now, base::Result<Rebuilt> log, O
 base::Error QuorumReplica::not_leader() const {
   base::Error e(Code::not_leader, election_.leader().name.empty() || election_.leader() == self_.server
                                       ? "no leader is known"
-                                      : election_.leader().name + " leads");
+                                      : election_.leader().name + " is the leader");
   if (election_.leader() != self_.server) e.detail = election_.leader().name;
   return e;
 }
@@ -619,7 +621,8 @@ base::Status QuorumReplica::may_read(Instant now) const {
   if (log_.committed_cut() && !MUTANT("reads_not_parked"))
     return base::fail(Code::unavailable, "the partition is being split or merged");
   if (election_.lease_until() <= now && !MUTANT("read_without_lease"))
-    return base::fail(Code::unavailable, "the leader's lease is over: a majority of the replicas has not answered it");
+    return base::fail(Code::unavailable,
+                      "the leader's lease has expired: a majority of the replicas has not responded");
   return base::ok();
 }
 
@@ -631,7 +634,7 @@ model::Lsn QuorumReplica::shown(model::Lsn visible) const {
 // Not even the start of an epoch: it is new, or what it came of is elsewhere, and it is not filled yet. That there is
 // no such key in it says nothing.
 base::Status QuorumReplica::may_read_any(model::Lsn shown) const {
-  if (shown.value == 0) return base::fail(Code::catching_up, "this replica has nothing yet");
+  if (shown.value == 0) return base::fail(Code::catching_up, "this replica has no data yet");
   return base::ok();
 }
 
@@ -640,7 +643,8 @@ base::Status QuorumReplica::may_read_session(Instant now, model::Lsn shown, mode
   TRY(may_read_any(shown));
   const bool current = may_read(now).has_value() || (word_at_ != Instant{} && shown >= told_commit_);
   if ((shown >= seen || MUTANT("session_token_not_asked")) && current) return base::ok();
-  return base::fail(Code::catching_up, "this replica has not all that the client saw, or that its leader told it");
+  return base::fail(Code::catching_up,
+                    "this replica is behind the position seen by the client or reported by the leader; retry later");
 }
 
 ReplicaStatus QuorumReplica::status() const {

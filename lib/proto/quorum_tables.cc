@@ -15,7 +15,7 @@ using base::Instant;
 
 namespace {
 
-constexpr std::string_view kReplaced = "another replica took its place";
+constexpr std::string_view kReplaced = "the replica was replaced";
 
 std::string place(const Held& held) {
   return "partition " + to_string(held.partition) + " assignment " + to_string(held.assignment);
@@ -73,8 +73,8 @@ QuorumTables::Out QuorumTables::map_read(Instant, const std::string& name, std::
   CHECK(map != nullptr && map->replication == model::Replication::quorum);
   if (const auto seen = self_.seen.find(map->table); seen != self_.seen.end() && map->txnseq < seen->second) {
     out.emplace_back(Say{base::Level::error, "map-regressed",
-                         "table " + name + " shows transaction " + to_string(map->txnseq) +
-                             ", this server has acted on " + to_string(seen->second)});
+                         "table " + name + " went back to transaction " + to_string(map->txnseq) +
+                             "; this server has already applied " + to_string(seen->second)});
     return out;
   }
   auto& t = tables_[map->table];
@@ -114,7 +114,7 @@ void QuorumTables::arrange(Table& t, bool first, Out& out) {
       if (lost(t, p, *a, first)) {
         const std::string text = "METADATA of table " + t.name + " says that server " + self_.server.name +
                                  " is a voter of partition " + to_string(p.id) + " (assignment " + to_string(a->id) +
-                                 "), and its log is not in this data directory. It must not vote without it";
+                                 "), but its log is not in this data directory. It cannot vote without the log";
         if (first)
           out.emplace_back(Exit{text});
         else
@@ -148,7 +148,7 @@ void QuorumTables::arrange(Table& t, bool first, Out& out) {
     if (replaced) drop(c, std::string(kReplaced), out);
     if (p != nullptr || replaced || c.held.aside || std::exchange(c.told, true)) continue;
     out.emplace_back(Say{base::Level::warn, "copy-unknown",
-                         place(c.held) + " of table " + t.name + " is in no map; it is kept and takes no part"});
+                         place(c.held) + " of table " + t.name + " is not in METADATA; it is kept but not served"});
     if (std::exchange(c.begun, false)) out.emplace_back(End{c.held.partition});
   }
   if (!MUTANT("aside_for_what_went_elsewhere")) drop_filled(out);
@@ -305,7 +305,8 @@ void QuorumTables::divide(Table& t, Copy& parent, const model::EndedPartition& e
 void QuorumTables::ask_divide(const Table& t, Copy& parent, const model::EndedPartition& e, Out& out) {
   const auto own = parent.held.assignment;
   const auto low = child_here(*t.map, e.low, own), high = child_here(*t.map, e.high, own);
-  if (low.assignment.none() && high.assignment.none()) return drop(parent, "neither child is here any more", out);
+  if (low.assignment.none() && high.assignment.none())
+    return drop(parent, "neither child is on this server any more", out);
   parent.asked = {low, high};
   out.emplace_back(Divide{e.id, e.attempt, e.point, e.cut->at, low, high});
 }
@@ -327,11 +328,11 @@ void QuorumTables::merge(Table& t, const model::PartitionId& target, Out& out) {
     return;
   const auto child = target_here(*t.map, target);
   if (child.assignment.none()) {
-    for (auto* c : here) drop(*c, "what it was merged into is not here any more", out);
+    for (auto* c : here) drop(*c, "the merged partition is no longer on this server", out);
     return;
   }
   if (here.size() < both.size())
-    return fall_behind(t, here, {Code::not_found, "its neighbour in a merge is not here"}, out);
+    return fall_behind(t, here, {Code::not_found, "the other partition of the merge is not on this server"}, out);
   here.front()->merging = true;
   here.front()->asked = {child};
   out.emplace_back(Merge{both[0]->id, both[1]->id, both[0]->attempt, both[0]->cut->at, both[1]->cut->at, child});
@@ -385,7 +386,7 @@ QuorumTables::Out QuorumTables::divided(Instant now, const model::PartitionId& p
   live_.erase(partition);
   if (low.assignment.none() || high.assignment.none()) {
     old.held.aside = true;
-    drop(old, "its child went elsewhere", out);
+    drop(old, "its child moved to another server", out);
   } else {
     copies_.erase(held.assignment);
   }
@@ -423,7 +424,7 @@ QuorumTables::Out QuorumTables::merged(Instant now, const model::PartitionId& pa
 void QuorumTables::fall_behind(Table& t, const std::vector<Copy*>& parents, const base::Error& why, Out& out) {
   for (auto* parent : parents) {
     out.emplace_back(Say{base::Level::warn, "behind-a-reshape",
-                         place(parent->held) + ": " + why.text + "; what came of it is filled anew"});
+                         place(parent->held) + ": " + why.text + "; its successors will be bootstrapped again"});
     parent->ending = parent->merging = false;
     set_aside(*parent, why.code == Code::not_found, out);
   }
@@ -529,7 +530,7 @@ void QuorumTables::drop_filled(Out& out) {
     const auto* e = c.held.aside && !c.dropping ? ended_of(c) : nullptr;
     if (e == nullptr) continue;
     const auto& map = *tables_.at(c.held.table).map;
-    if (has_children(map, *e, own)) drop(c, "what came of it is filled", out);
+    if (has_children(map, *e, own)) drop(c, "its successors are bootstrapped", out);
   }
 }
 
@@ -731,7 +732,9 @@ bool QuorumTables::find_table(Where& w, std::string_view name, model::TxnSeq txn
   }
   w.txnseq = (*t)->map->txnseq;
   if (txnseq <= w.txnseq) return true;
-  refuse(w, Code::unavailable, "the map at transaction " + to_string(txnseq) + " is not here yet", kRetryAfterMs);
+  refuse(w, Code::unavailable,
+         "this server does not have the partition map at transaction " + to_string(txnseq) + " yet; retry",
+         kRetryAfterMs);
   w.kind = Where::Kind::fetch;
   return false;
 }
@@ -741,7 +744,7 @@ void QuorumTables::locate(Where& w, const Table& t, const model::Partition* p, m
   w.txnseq = t.map->txnseq;
   if (p == nullptr) return refuse(w, Code::faulted, "no partition covers the key");
   if (txnseq.value != 0 && txnseq < p->min_txnseq) return refuse(w, Code::stale_route, "the map has changed");
-  if (!model::readable(p->state)) return refuse(w, Code::unavailable, "the partition is being made", kRetryAfterMs);
+  if (!model::readable(p->state)) return refuse(w, Code::unavailable, "the partition is being created", kRetryAfterMs);
   const auto* c = live(p->id);
   w.kind = c != nullptr && c->begun ? Where::Kind::here : Where::Kind::elsewhere;
 }
@@ -763,8 +766,8 @@ Where QuorumTables::where_scan(std::string_view name, const model::ScanStart& st
 base::Status QuorumTables::admit(const model::Envelope& e) const {
   const auto* c = live(e.partition);
   if (c == nullptr || !c->begun || c->held.assignment != e.to_assignment)
-    return base::fail(Code::unavailable, "assignment " + to_string(e.to_assignment) + " takes no part here");
-  if (c->held.table != e.table_uuid) return base::fail(Code::invalid, "the partition is of another table");
+    return base::fail(Code::unavailable, "assignment " + to_string(e.to_assignment) + " is not active on this server");
+  if (c->held.table != e.table_uuid) return base::fail(Code::invalid, "the partition belongs to a different table");
   return base::ok();
 }
 

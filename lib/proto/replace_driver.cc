@@ -57,15 +57,15 @@ DriverBase::Decision ReplaceDriver::decide(const World& world) {
   if (abort_reason() != nullptr && !model::given_up(*partition, move->from))
     return submit(model::ops::CancelMove{partition->id, attempt_});
   const auto* to = find_assignment(*partition, move->to);
-  if (to == nullptr) return wait("METADATA names no assignment for this replacement", {});
+  if (to == nullptr) return wait("METADATA has no assignment for this replacement", {});
   switch (to->state) {
     case model::AssignmentState::proposed: {
       auto who = move_barrier_waits_for(*partition, *move, world);
       if (!who.empty()) return wait("servers of the partition have not observed the replacement", std::move(who));
-      if (partition->assignments.size() < 2) return wait("nobody is left to fill from", {});
+      if (partition->assignments.size() < 2) return wait("no replica is left to backfill from", {});
       return submit(model::ops::Initialize{partition->id, attempt_});
     }
-    case model::AssignmentState::initializing: return wait("the new replica is being filled", {to->server});
+    case model::AssignmentState::initializing: return wait("the new replica is being backfilled", {to->server});
     case model::AssignmentState::available:
     case model::AssignmentState::leaving: return submit(model::ops::FinalizeMove{partition->id, attempt_});
   }
@@ -77,15 +77,15 @@ DriverBase::Decision ReplaceDriver::decide_quorum(const World& world, const mode
                                                   const model::Move& move) const {
   const auto* to = find_assignment(partition, move.to);
   const auto* from = find_assignment(partition, move.from);
-  if (to == nullptr || from == nullptr) return wait("METADATA names no assignment for this replacement", {});
+  if (to == nullptr || from == nullptr) return wait("METADATA has no assignment for this replacement", {});
   const bool cancelled = move.cancelled.value != 0;
   if (abort_reason() != nullptr && !cancelled && !model::given_up(partition, move.from))
     return submit(model::ops::CancelMove{partition.id, attempt_});
   if (to->state == model::AssignmentState::proposed)
-    return partition.assignments.size() < 2 ? wait("nobody is left to fill from", {})
+    return partition.assignments.size() < 2 ? wait("no replica is left to backfill from", {})
                                             : submit(model::ops::Initialize{partition.id, attempt_});
   const auto seen = world.governments.find(partition.id);
-  if (seen == world.governments.end()) return wait("the partition has no government", {});
+  if (seen == world.governments.end()) return wait("the partition has no leader record", {});
   const auto& government = seen->second.government;
   const bool old_votes = find_voter(government.voters, from->id) != nullptr;
   const bool new_votes = find_voter(government.voters, to->id) != nullptr;
@@ -94,25 +94,25 @@ DriverBase::Decision ReplaceDriver::decide_quorum(const World& world, const mode
     const bool undone = old_votes && !new_votes && government.txnseq >= move.cancelled;
     if (undone || MUTANT("cancel_without_leader")) return submit(model::ops::CancelMove{partition.id, attempt_, true});
     return wait(
-        "whoever leads has to give the vote back to the replaced replica; should that be gone for good, zkctl "
-        "node dead takes the replacement up again",
+        "the leader must restore the old replica as a voter; if that replica is permanently lost, resume the "
+        "replacement with zkctl node dead",
         {from->server});
   }
   const bool settled = government.txnseq >= move.since;
   if ((old_votes || !new_votes || !settled) && !MUTANT("finalize_without_swap"))
-    return wait(government.leader.none() ? "nobody leads the partition: only its leader gives the new replica a vote"
-                                         : "the new replica is being filled; then it gets the vote of the old one",
+    return wait(government.leader.none() ? "the partition has no leader to make the new replica a voter"
+                                         : "the new replica is being backfilled before it replaces the old voter",
                 {to->server});
   if (to->state == model::AssignmentState::initializing) return submit(model::ops::MarkAvailable{to->id, to->server});
   return submit(model::ops::FinalizeMove{partition.id, attempt_});
 }
 
 DriverBase::Decision ReplaceDriver::decide_ended(const model::Metadata& map) const {
-  if (!seen_) return end(Outcome::failed, "METADATA names no such replacement: it was finished or cancelled before");
+  if (!seen_) return end(Outcome::failed, "the replacement is not in METADATA: it was already finished or cancelled");
   if (const auto* p = map.partitions.by_assignment(seen_->to))
     for (const auto& m : p->moves)
       if (m.to == seen_->to)
-        return end(Outcome::aborted, "it was cancelled, and is taken up again as " + to_string(m.attempt));
+        return end(Outcome::aborted, "the replacement was cancelled and restarted as " + to_string(m.attempt));
   // A split may have ended the partition since: then its record says whose tenure it was.
   auto known = [&](const model::AssignmentId& id) {
     if (map.partitions.by_assignment(id) != nullptr) return true;
@@ -124,7 +124,7 @@ DriverBase::Decision ReplaceDriver::decide_ended(const model::Metadata& map) con
   if (known(seen_->to)) return end(Outcome::done);
   if (known(seen_->from))
     return end(Outcome::aborted, abort_reason() != nullptr ? *abort_reason() : "the replacement was cancelled");
-  return end(Outcome::failed, "METADATA has forgotten both the old and the new replica");
+  return end(Outcome::failed, "neither the old nor the new replica is in METADATA");
 }
 
 }  // namespace cantle::proto

@@ -110,20 +110,21 @@ DriverBase::Decision SplitDriver::decide(const World& world) {
   std::set<ServerId> who;
   if (!majority_ready(split.low, low)) add_unready(split.low, low, &who);
   if (!majority_ready(split.high, high)) add_unready(split.high, high, &who);
-  return wait("children are being filled", {who.begin(), who.end()});
+  return wait("children are being backfilled", {who.begin(), who.end()});
 }
 
 DriverBase::Decision SplitDriver::decide_quorum(const model::Partition& parent, const World& world) const {
   const auto& split = *parent.split;
   if (split.phase == model::SplitPhase::barrier) return submit(model::ops::Initialize{parent.id, attempt_});
   const auto seen = world.governments.find(parent.id);
-  if (seen == world.governments.end()) return wait("the parent's government cannot be read");
+  if (seen == world.governments.end()) return wait("the parent's leader record cannot be read");
   const auto& government = seen->second.government;
   const auto* leader = model::find_voter(government.voters, government.leader);
   const auto& cut = government.cut;
   if (!cut || (cut->attempt != attempt_ && !MUTANT("cut_of_any_attempt")))
-    return leader != nullptr ? wait_briefly("the parent's leader has not cut its log yet", {leader->server})
-                             : wait_briefly("the parent has no leader");
+    return leader != nullptr
+               ? wait_briefly("the parent's leader has not written the split marker yet", {leader->server})
+               : wait_briefly("the parent has no leader");
   model::ops::FinalizeSplit finalize{parent.id, attempt_, {}};
   std::set<ServerId> without;
   for (const auto* child : {&split.low, &split.high}) {
@@ -132,7 +133,8 @@ DriverBase::Decision SplitDriver::decide_quorum(const model::Partition& parent, 
     finalize.ready.insert(finalize.ready.end(), has.begin(), has.end());
   }
   if (!without.empty())
-    return wait_briefly("no majority of a child's servers has the cut yet", {without.begin(), without.end()});
+    return wait_briefly("the split marker has not reached a majority of a child's servers yet",
+                        {without.begin(), without.end()});
   finalize.cut = model::ops::FinalCut{cut->at, government.epoch, seen->second.version};
   return submit(std::move(finalize));
 }
@@ -151,7 +153,7 @@ DriverBase::Decision SplitDriver::decide_ended(const model::Metadata& map) const
     if (known(seen_->low.id) || known(seen_->high.id)) return end(Outcome::done);
     return end(Outcome::aborted, abort_reason() != nullptr ? *abort_reason() : "the split was aborted");
   }
-  return end(Outcome::failed, "METADATA names no such split: it was finished or aborted before");
+  return end(Outcome::failed, "the split is not in METADATA: it was already finished or aborted");
 }
 
 }  // namespace cantle::proto

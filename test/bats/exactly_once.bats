@@ -43,7 +43,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   run -0 partc get q s
   assert_output abcdef
   run -1 partc incr q s
-  assert_output --partial "not a decimal number"
+  assert_output --partial "not a signed 64-bit decimal integer"
   run -0 partc cas q l me --expect-absent
   assert_output ""
   run -4 partc cas q l you --expect-absent
@@ -57,7 +57,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   run -0 partc cas q l --delete --expect-version "$(partc get q l -o json | jq -r .version)"
   run -3 partc get q l
   run -4 partc cas q l --delete --expect-value you
-  assert_output --partial "not there"
+  assert_output --partial "the key does not exist"
 }
 
 @test "what cannot be meant is refused: no condition, two, no value, a version that is none; a push table" {
@@ -75,7 +75,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   for verb in "incr p k" "append p k v" "cas p k v --expect-absent" "bench incr p --count 1"; do
     # shellcheck disable=SC2086 # words
     run -1 partc $verb
-    assert_output --partial "cas, append and incr are for quorum tables"
+    assert_output --partial "cas, append and incr require a quorum table"
   done
 }
 

@@ -16,7 +16,7 @@ pid_in() { cut -d' ' -f1 "$DIR/run/$1.pid"; }
   run -64 cantle-local
   assert_output --partial "usage:"
   run -64 cantle-local --dir "$DIR" sideways
-  assert_output --partial "no verb 'sideways'"
+  assert_output --partial "unknown subcommand 'sideways'"
   run -64 cantle-local --dir "$DIR" up --servers
   run -64 cantle-local --dir "$DIR" up --servers 0
   run -64 cantle-local --dir "$DIR" up --coord etcd
@@ -28,7 +28,7 @@ pid_in() { cut -d' ' -f1 "$DIR/run/$1.pid"; }
   for verb in down status env "kill p1" "stop p1" "start p1" add; do
     # shellcheck disable=SC2086  # verb and argument
     run -3 cantle-local --dir "$DIR" $verb
-    assert_output --partial "there is no cluster in $DIR"
+    assert_output --partial "no cluster in $DIR"
   done
 }
 
@@ -62,14 +62,14 @@ pid_in() { cut -d' ' -f1 "$DIR/run/$1.pid"; }
   run -3 cantle-local --dir "$DIR" status
   assert_line --regexp '^p1 +down'
   run -3 cantle-local --dir "$DIR" kill p1
-  assert_output --partial "p1 does not run"
+  assert_output --partial "p1 is not running"
   run -0 cantle-local --dir "$DIR" start p1
   run -0 cantle-local --dir "$DIR" stop p1 r1
   run -0 cantle-local --dir "$DIR" start p1 r1
   run -0 cantle-local --dir "$DIR" status
   assert_equal "$(pid_in m1)" "$before"
   run -3 cantle-local --dir "$DIR" kill p9
-  assert_output --partial "there is no p9"
+  assert_output --partial "no process named p9"
 }
 
 @test "a stopped process goes on after CONT, and down ends one that is stopped" {
@@ -123,7 +123,7 @@ EOF
   run -0 partc get t k
   assert_output v
   run -4 cantle-local --dir "$DIR" up --servers 3
-  assert_output --partial "has a cluster already"
+  assert_output --partial "already has a cluster"
 }
 
 @test "add brings one more server, and one more metadata server" {

@@ -199,11 +199,11 @@ merge_all() {
     run -0 splitter split $table key:x --at t
   done
   run ! splitter merge p key:a key:x
-  assert_output --partial "no neighbours"
+  assert_output --partial "are not adjacent"
   run ! splitter merge q key:a key:x
-  assert_output --partial "no neighbours"
+  assert_output --partial "are not adjacent"
   run ! splitter merge q key:a key:b
-  assert_output --partial "both words name"
+  assert_output --partial "both arguments refer to"
   run -4 splitter abort "$(splitter merge q key:a key:n --json | jq -r .attempt)"
   assert_output --partial "finished"
 }

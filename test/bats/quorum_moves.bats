@@ -114,7 +114,7 @@ counted() {
   initializing() { zkctl explain q a | grep -q "initializing"; }
   wait_for 20 initializing
   run -0 zkctl explain q a
-  assert_output --partial "the new replica is being filled; then it gets the vote of the old one (for p4)"
+  assert_output --partial "the new replica is being backfilled before it replaces the old voter (for p4)"
   assert_equal "$(voters)" "p1 p2 p3"
   run -0 zkctl node replace "$old" p4 --cancel --timeout 30s
   assert_output --partial cancelled

@@ -55,11 +55,11 @@ two_wiped() {
   grep -q "^gone: ${GONE[0]} ${GONE[1]}$" "$PLAN"
   grep -q '^loss: possible$' "$PLAN"
   # shellcheck disable=SC2154 # run sets it
-  [[ $stderr == *"behind LSN 6 is LOST"* ]]
+  [[ $stderr == *"after LSN 6 are LOST"* ]]
 
   # It is named before it happens, and nothing happens without the flag.
   run -5 zkctl quorum recover apply "$PLAN"
-  assert_output --partial "behind LSN 6 is LOST"
+  assert_output --partial "after LSN 6 are LOST"
   assert_output --partial "--accept-loss does it all the same"
   assert_equal "$(figure '.majority, .recovered' | paste -sd' ')" "false null"
 
@@ -76,10 +76,10 @@ two_wiped() {
   run -0 --separate-stderr zkctl quorum recover apply "$PLAN" --json
   jq -e '.applied == "before"' <<<"$output"
   run -4 plan
-  assert_output --partial "a majority: they elect a leader by themselves"
+  assert_output --partial "a majority and can elect a leader"
   sed "s/^plan: f/plan: 0/; t; s/^plan: ./plan: f/" "$PLAN" >"$PLAN.2" # another one
   run -4 zkctl quorum recover apply "$PLAN.2" --accept-loss
-  assert_output --partial "the government has changed"
+  assert_output --partial "the leader record has changed"
   run -0 partc get q k6
   assert_output v6
 }
@@ -90,7 +90,7 @@ two_wiped() {
   run -0 show
   assert_line --partial "3 of 3 voters can elect"
   run -4 plan
-  assert_output --partial "3 of 3 voters are there, which is a majority"
+  assert_output --partial "3 of 3 voters are available, which is a majority"
   run -3 zkctl quorum show nothere a
   run -3 zkctl quorum show q "#9"
   local left other
@@ -101,7 +101,7 @@ two_wiped() {
   run zkctl quorum recover plan q "#1" --timeout 300ms
   if zkctl ls nodes/active -o name | grep -qx "$other"; then
     assert_equal "$status" 4
-    assert_output --partial "is registered in the coordination service and does not answer: it may lead"
+    assert_output --partial "is registered in the coordination service but is not responding, and may be the leader"
   fi
   for id in p1 p2 p3; do [ "$id" = "$left" ] || server kill "$id" --signal CONT; done
   run -0 partc put q a 2 --timeout 20s

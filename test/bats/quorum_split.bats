@@ -228,10 +228,10 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
   zkctl table create q --keyspace range --replication quorum --replicas 3 --servers p1,p2,p3 >/dev/null
   for k in a b x y; do run -0 partc put q $k "of $k" --timeout 20s; done
   run ! splitter plan q 1 --at m --low p4,p2,p3
-  assert_output --partial "splitter split does both"
+  assert_output --partial "use splitter split to split and move them"
   run -64 splitter split q 1 --at m --low p4,p2,p3 --no-wait
   run ! splitter split q 1 --at m --low p5,p2,p3
-  assert_output --partial "p5 is not there"
+  assert_output --partial "p5 is not registered"
   run -0 splitter split q 1 --at m --low p4,p2,p3 --high p1,p3,p2 --timeout 60s
   run -0 jq -r '[.partitions[] | [.assignments[].server] | join(",")] | join(" ")' <(zkctl cat q --json)
   assert_output "p4,p2,p3 p1,p3,p2"

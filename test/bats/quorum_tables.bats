@@ -40,7 +40,7 @@ force() { zkctl set "$1" - --force "${@:2}" >/dev/null; }
 
 @test "an even number of replicas, and more than seven, are refused" {
   run -1 zkctl table create even --replication quorum --replicas 2 --no-wait
-  assert_output --partial "a quorum table has 1, 3, 5 or 7 replicas, not 2"
+  assert_output --partial "a quorum table must have 1, 3, 5 or 7 replicas, not 2"
   run -64 zkctl table create other --replication raft --replicas 3 --no-wait
   assert_output --partial "neither push nor quorum"
   run -3 zkctl table show even

@@ -86,7 +86,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -64 splitter split e "$(region e)" --low p1
   run -64 splitter split e "$(region e)" --low p1,p1,p2
   run -4 splitter split e "$(region e)" --low p1,p2,p9
-  assert_output --partial "p9 is not there"
+  assert_output --partial "p9 is not registered"
   run -64 splitter wait nonsense
   run -3 splitter wait 00000000000000000000000000000001
   run -64 splitter
@@ -136,7 +136,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 splitter status h
   assert_output --partial "$1,$2"
   run -4 splitter split h "$(region h)"
-  assert_output --partial "being split already"
+  assert_output --partial "already being split"
   run -0 splitter abort "$attempt"
   assert_equal "$(partitions h)" 1
   run -0 splitter abort "$attempt"
@@ -159,7 +159,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   attempt=$(attempt_of i)
   kill -9 "$first"
   run -75 timeout --preserve-status -s INT 10 splitter wait "$attempt"
-  assert_output --partial "goes on"
+  assert_output --partial "the split continues"
   run -75 splitter resume "$attempt" --timeout 1s
   release_all
   run -0 splitter resume "$attempt" --timeout 60s
@@ -193,7 +193,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   assert_equal "$left" 7
   server kill m2 --signal CONT
   run cat "$BATS_TEST_TMPDIR/log"
-  assert_output --partial "it may have begun: splitter wait "
+  assert_output --partial "the operation may have started; check with splitter wait "
   local attempt=${output##*splitter wait }
   attempt=${attempt%% *}
   # It does: the metadata server had it.

@@ -104,7 +104,7 @@ setup() {
   zkctl init
   run -64 zkctl table create 'Not a name'
   run -69 zkctl table create t
-  assert_output --partial "3 servers are needed, 0 can take a replica"
+  assert_output --partial "3 servers are needed, but only 0 can take a replica"
   run -3 zkctl table create t --replicas 1 --servers p1
   assert_output --partial "p1"
   run -64 zkctl table create t --replicas 2 --servers p1

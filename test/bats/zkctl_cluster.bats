@@ -37,7 +37,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 
 @test "unknown options are refused, by create and by set" {
   run -1 zkctl table create odd --replicas 1 --option colour=blue
-  assert_output --partial "no option colour"
+  assert_output --partial "unknown table option colour"
   new_table opt --replicas 1
   run -1 zkctl table set opt colour blue
   run -64 zkctl table set opt colour
@@ -46,7 +46,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 
 @test "more replicas than servers are refused" {
   run -69 zkctl table create wide --replicas 5
-  assert_output --partial "5 servers are needed, 4 can take a replica"
+  assert_output --partial "5 servers are needed, but only 4 can take a replica"
 }
 
 @test "unused servers come first, then the least loaded, on different racks" {
@@ -172,7 +172,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl table create few --replicas 1 --metadata-servers m1
   server start m2
   run -0 zkctl table create more --replicas 1
-  assert_output --partial "m3 will not have the map until zkctl md join"
+  assert_output --partial "m3 will not store the partition map until added with zkctl md join"
   server start m3
 }
 
@@ -283,13 +283,13 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   partc put full a 1
   partc put sole a 1
   run -5 zkctl node dead p4
-  assert_output --partial "it is alive"
+  assert_output --partial "is still registered as live"
   server kill p4
   run -0 zkctl wait node:p4:gone --timeout 20s
   run -2 zkctl node dead p4 --timeout 120s
   assert_line --regexp 'gone .* p4 +p3 +done'
-  assert_line --partial "stays as it is: full"
-  assert_line --regexp 'stays as it is: sole,.* no live replica has its data' # its only one was there
+  assert_line --partial "not moved: full"
+  assert_line --regexp 'not moved: sole,.* no live replica has its data' # its only one was there
   run -0 servers_of gone
   assert_output p1,p2,p3
   run -0 partc verify gone

@@ -301,7 +301,7 @@ TEST_F(OnceTest, conditions_on_a_push_table_are_refused_in_words_and_not_sent) {
   cluster.maps = {map_of(1, {""})};
   for (const auto& reply : {incr("n"), append("s", "x"), cas("a", {.version = {}, .value = "1"}, "2")}) {
     EXPECT_EQ(reply.error().code, Code::invalid);
-    EXPECT_NE(reply.error().text.find("cas, append and incr are for quorum tables"), std::string::npos);
+    EXPECT_NE(reply.error().text.find("cas, append and incr require a quorum table"), std::string::npos);
   }
   EXPECT_TRUE(cluster.log.empty());
 }

@@ -108,10 +108,10 @@ TEST(PartitionReplicas, who_did_not_answer_or_is_not_filled_is_no_difference) {
   p.replicas = {replica("p1", "h", 3), replica("p2", "h", 3), replica("p3", "other", 1)};
   EXPECT_TRUE(p.differ());
   EXPECT_EQ(not_compared(p, servers), "");
-  p.replicas.back().held->serving = false;  // it catches up
+  p.replicas.back().held->serving = false;  // it is catching up
   EXPECT_FALSE(p.differ());
   EXPECT_FALSE(p.agree());
-  EXPECT_EQ(not_compared(p, servers), "p3: it catches up");
+  EXPECT_EQ(not_compared(p, servers), "p3: it is catching up");
   p.replicas.back() = replica("p3", "other", 1);
   p.replicas.back().assignment.state = model::AssignmentState::initializing;
   EXPECT_FALSE(p.differ());

@@ -56,18 +56,18 @@ const model::Partition& high(const DriverWorld& w) { return w.map->partitions[1]
 TEST(MergeDriver, ends_when_a_majority_has_both_cuts) {
   auto w = neighbours();
   const auto attempt = w.merge();
-  EXPECT_EQ(waiting(first_look(w, attempt)), "a government cannot be read:");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "a leader record cannot be read:");
   w.cut_on(low(w), attempt, {4}, 9, {});
   w.cut_on(high(w), attempt, {6}, 2, {});
   w.governments[high(w).id].government.leader = {};
-  EXPECT_EQ(waiting(first_look(w, attempt)), "one of the two has no leader: p1");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "one of the two partitions has no leader: p1");
   w.cut_on(high(w), attempt, {6}, 2, {});
-  EXPECT_EQ(waiting(first_look(w, attempt)), "not both leaders have cut their logs yet: p1 p1");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "a leader has not written its merge marker yet: p1 p1");
   w.cut_on(low(w), attempt, {4}, 9, {p1, p2});
-  EXPECT_EQ(waiting(first_look(w, attempt)), "not both leaders have cut their logs yet: p1");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "a leader has not written its merge marker yet: p1");
   // Each on a majority, both on p2 alone: p1 and p3 could elect each other without what was acknowledged.
   w.cut_on(high(w), attempt, {6}, 2, {p2, p3});
-  EXPECT_EQ(waiting(first_look(w, attempt)), "no majority has both cuts yet: p1 p3");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "the merge markers have not reached a majority yet: p1 p3");
   w.cut_on(high(w), attempt, {6}, 3, {p1, p2, p3});
   const auto op = finalizes(first_look(w, attempt));
   ASSERT_TRUE(op);
@@ -86,7 +86,7 @@ TEST(MergeDriver, the_cut_of_another_attempt_is_none) {
   const auto attempt = w.merge();
   w.cut_on(low(w), given_up, {4}, 9, {p1, p2, p3});
   w.cut_on(high(w), attempt, {6}, 2, {p1, p2, p3});
-  EXPECT_EQ(waiting(first_look(w, attempt)), "not both leaders have cut their logs yet: p1");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "a leader has not written its merge marker yet: p1");
 }
 
 TEST(MergeDriver, aborts_when_asked_and_says_how_it_ended) {
@@ -167,13 +167,13 @@ TEST(MergeDriver, of_a_push_table_ends_when_the_barrier_has_passed) {
     for (const auto& a : child->assignments) op.ready.push_back(a.id);
   w.must(op);
   attempt = w.merge();
-  EXPECT_EQ(waiting(first_look(w, attempt)), "servers of the two have not observed the merge: p1 p2 p3");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "servers of the two partitions have not observed the merge: p1 p2 p3");
   w.observe(p1);
   w.live.erase(p3);  // one that is dead, but no majority yet
-  EXPECT_EQ(waiting(first_look(w, attempt)), "servers of the two have not observed the merge: p2 p3");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "servers of the two partitions have not observed the merge: p2 p3");
   w.observe(p2);
   w.live.insert(p3);
-  EXPECT_EQ(waiting(first_look(w, attempt)), "servers of the two have not observed the merge: p3");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "servers of the two partitions have not observed the merge: p3");
   w.live.erase(p3);
   const auto end = finalizes(first_look(w, attempt));
   ASSERT_TRUE(end);

@@ -237,7 +237,7 @@ TEST(MoverUnload, a_map_that_changes_during_the_proof_begins_it_anew) {
   r.run(std::chrono::seconds(20));
   EXPECT_TRUE(changed);
   EXPECT_TRUE(r.drops.empty());  // it may be needed for the new one
-  EXPECT_EQ(r.mover->proofs()[0].why, "a replica of what took over is still being filled");
+  EXPECT_EQ(r.mover->proofs()[0].why, "a successor replica is still being backfilled");
   r.world.must(model::ops::MarkAvailable{find_assignment(r.low, p5)->id, p5});
   r.low = *r.world.map->find(r.low.id);
   r.view();

@@ -367,7 +367,7 @@ TEST(Mover, what_its_living_stamper_will_push_is_left_to_it) {
   r.view();
   r.run(std::chrono::milliseconds(150));
   EXPECT_EQ(r.copy("p2").blocks, 0);
-  EXPECT_EQ(r.stream("p2").why, "waits for another server to push what it stamped");
+  EXPECT_EQ(r.stream("p2").why, "waiting for another server to push its own writes");
   r.copy("p2").take(r.log);  // p3 did
   ASSERT_TRUE(r.run_until([&] { return r.stream("p2").caught_up; }));
   EXPECT_EQ(r.copy("p2").blocks, 0);
