@@ -304,10 +304,10 @@ TEST(QuorumRecovery, the_loss_is_named) {
     return text;
   };
   const auto text = all(*rig.plan());
-  EXPECT_NE(text.find("p1 alone votes from epoch 6 on, with the log up to LSN 90"), std::string::npos) << text;
-  EXPECT_NE(text.find("Gone for good: p2, p3"), std::string::npos) << text;
-  EXPECT_NE(text.find("behind LSN 90 is LOST"), std::string::npos) << text;
-  EXPECT_NE(text.find("had reached epoch 4, this log has nothing behind epoch 2"), std::string::npos) << text;
+  EXPECT_NE(text.find("p1 is the only voter from epoch 6, with the log up to LSN 90"), std::string::npos) << text;
+  EXPECT_NE(text.find("Permanently removed: p2, p3"), std::string::npos) << text;
+  EXPECT_NE(text.find("after LSN 90 are LOST"), std::string::npos) << text;
+  EXPECT_NE(text.find("reached epoch 4, but this log ends in epoch 2"), std::string::npos) << text;
 }
 
 }  // namespace

@@ -65,7 +65,7 @@ TEST(ReplaceDriver, says_whom_the_filling_waits_for) {
   ReplaceDriver d(attempt);
   d.step(driver::Begin{t0});
   EXPECT_EQ(d.step(driver::Looked{t0, 1, w.world()}),
-            (driver::Effects{driver::Waiting{"the new replica is being filled", {p4}}}));
+            (driver::Effects{driver::Waiting{"the new replica is being backfilled", {p4}}}));
 }
 
 TEST(ReplaceDriver, a_cancel_goes_back_to_what_was_without_the_new_replica) {  // S60
