@@ -59,7 +59,7 @@ Quorum::Replica* Quorum::admit(const model::Envelope& envelope, const rpc::Respo
   const auto admitted = tables_.admit(envelope);
   auto* r = admitted ? find(envelope.partition) : nullptr;
   if (r == nullptr && responder != nullptr)
-    responder->fail(admitted ? base::Error(Code::unavailable, "the replica is not there yet") : admitted.error());
+    responder->fail(admitted ? base::Error(Code::unavailable, "the replica has not started yet") : admitted.error());
   return r;
 }
 
@@ -70,7 +70,7 @@ void Quorum::serve_beacon(const rpc::Call& call, rpc::Responder responder) {
   if (const auto reply = beacons_.heard(now(), *beacon))
     responder.ok(wire::encode(*reply));
   else
-    responder.fail({Code::unavailable, "it is of an older life of " + beacon->from.name});
+    responder.fail({Code::unavailable, "the heartbeat is from an older incarnation of " + beacon->from.name});
   news();
 }
 

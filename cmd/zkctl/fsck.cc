@@ -26,7 +26,7 @@ base::Result<std::set<Finding>> Fsck::look() {
   for (const auto& table : tables) {
     if (!only_table_.empty() && table.name != only_table_) continue;
     if (!table.name.empty() && !names.insert(table.name).second)
-      found("table " + table.name, "there are two of this name, in different keyspaces");
+      found("table " + table.name, "two tables in different keyspaces have this name");
     TRY(check_table(table));
   }
   TRY(check_tasks());
@@ -50,7 +50,7 @@ base::Result<int> fsck(Tool& tool, const FsckFlags& flags) {
     findings = std::move(both);
   }
   if (findings.empty() && tool.format() == daemon::Format::table)
-    daemon::print_line("clean: " + std::to_string(check.checked()) + " things looked at");
+    daemon::print_line("clean: " + std::to_string(check.checked()) + " items checked");
   if (findings.empty()) return daemon::kExitDone;
   daemon::Printer out(tool.format(), {"where", "finding"});
   for (const auto& f : findings) out.row({f.where, f.what});

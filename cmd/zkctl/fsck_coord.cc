@@ -17,7 +17,7 @@ base::Status Fsck::check_cluster() {
     checked_++;
     const auto there = session->exists(path);
     if (!there && there.error().code != Code::not_found) return base::fail(there.error());
-    if (!there) found(path, "is missing (zkctl init makes it)");
+    if (!there) found(path, "is missing; create it with zkctl init");
   }
   TRY(check_unknown(tool_.at().root(), {"format", "nodes", "arrivals", "distribution", "tasks", "dropped"}));
   return check_unknown(tool_.at().nodes(), {"active", "version", "info"});
@@ -27,7 +27,7 @@ base::Status Fsck::check_unknown(const std::string& directory, const std::set<st
   TRY_ASSIGN(auto* session, tool_.coord());
   TRY_ASSIGN(const auto names, session->children_or_none(directory));
   for (const auto& name : names)
-    if (!known.contains(name)) found(coord::join_path(directory, name), "belongs to nothing that this version knows");
+    if (!known.contains(name)) found(coord::join_path(directory, name), "is not known to this version");
   return base::ok();
 }
 
@@ -42,7 +42,7 @@ base::Status Fsck::check_nodes() {
       const auto node = session->get(path);
       if (!node && node.error().code == Code::not_found) continue;
       if (!node) return base::fail(node.error());
-      if (!model::validate_server_id(name)) found(path, "is no server's name");
+      if (!model::validate_server_id(name)) found(path, "is not a valid server name");
       if (ephemeral != (node->stat.ephemeral_owner != 0))
         found(path, ephemeral ? "is not ephemeral: it outlives its server" : "is ephemeral");
       if (auto parsed = parse(node->value); !parsed) found(path, parsed.error().text);
@@ -60,21 +60,21 @@ base::Status Fsck::check_nodes() {
     const auto number = coord::sequence_of(name);
     const auto event = coord::parse_arrival(text);
     if (!number || !event)
-      found(at.arrivals() + "/" + name, "is no arrival");
+      found(at.arrivals() + "/" + name, "is not a valid arrival entry");
     else
       arrived[*number] = *event;
   }
   std::map<uint32_t, ServerId> numbers;
   for (const auto& [id, node] : nodes_) {
-    if (node.live() && !node.version) found(at.version(id), "is missing: its software's versions are not known");
+    if (node.live() && !node.version) found(at.version(id), "is missing: the server's software version is unknown");
     if (!node.info || node.info->number.value == 0) continue;
     const auto number = node.info->number.value;
     // Versions of records carry it: two servers of one number could stamp alike.
     if (const auto [it, fresh] = numbers.emplace(number, id); !fresh)
-      found(at.info(id), "has server number " + std::to_string(number) + ", as " + it->second.name);
+      found(at.info(id), "shares server number " + std::to_string(number) + " with " + it->second.name);
     const auto event = arrived.find(number);
     if (event == arrived.end() || event->second.server != id)
-      found(at.info(id), "has server number " + std::to_string(number) + ", which no arrival of it has");
+      found(at.info(id), "has server number " + std::to_string(number) + ", which matches none of its arrival entries");
   }
   return base::ok();
 }
@@ -87,10 +87,10 @@ base::Status Fsck::check_tasks() {
     const auto path = tool_.at().task(name);
     const auto node = session->get(path);
     if (!node) continue;
-    if (node->stat.ephemeral_owner == 0) found(path, "is not ephemeral: nobody else can take the task");
+    if (node->stat.ephemeral_owner == 0) found(path, "is not ephemeral: no other process can take over the task");
     if (auto task = coord::parse_task(node->value); !task) found(path, task.error().text);
     if (only_table_.empty() && name.starts_with("op-") && !attempts_.contains(name.substr(3)))
-      found(path, "drives an operation that no METADATA has");
+      found(path, "refers to an operation that is not in METADATA");
   }
   return base::ok();
 }
@@ -102,11 +102,11 @@ base::Status Fsck::check_dropped() {
   for (const auto& [uuid, text] : dropped) {
     checked_++;
     const auto path = tool_.at().dropped() + "/" + uuid;
-    if (!model::parse_id<model::TableUuid>(uuid)) found(path, "is no table's id");
+    if (!model::parse_id<model::TableUuid>(uuid)) found(path, "is not a valid table ID");
     if (auto parsed = coord::parse_dropped(text); !parsed) found(path, parsed.error().text);
     for (const auto& t : tables)
       if (t.config && !t.config->dropped && to_string(t.config->table_uuid) == uuid)
-        found(path, "table " + t.name + " was dropped and is there");
+        found(path, "table " + t.name + " was dropped but still exists");
   }
   return base::ok();
 }

@@ -11,7 +11,7 @@ void Fsck::check_servers() {
     checked_++;
     const auto status = tool_.status_of(id, "", timeout_);
     if (!status)
-      found(id.name, "is registered and does not answer: " + status.error().text);
+      found(id.name, "is registered but not responding: " + status.error().text);
     else
       check_server(node, *status);
   }
@@ -21,9 +21,9 @@ void Fsck::check_server(const NodeEntry& node, const model::StatusReply& status)
   const auto& name = node.id.name;
   if (!status.cluster_uuid.none() && status.cluster_uuid != format_.cluster)
     return found(name, "serves another cluster, " + to_string(status.cluster_uuid));
-  if (status.server != node.id) return found(name, "at its address answers " + status.server.name);
+  if (status.server != node.id) return found(name, "its address is used by server " + status.server.name);
   if (status.incarnation != node.active->incarnation)
-    found(name, "is registered with incarnation " + to_string(node.active->incarnation) + " and is " +
+    found(name, "is registered with incarnation " + to_string(node.active->incarnation) + " but reports " +
                     to_string(status.incarnation));
   if (node.info && status.number != node.info->number)
     found(name, "has server number " + to_string(status.number) + ", nodes/info says " + to_string(node.info->number));
@@ -41,10 +41,10 @@ void Fsck::check_held(const NodeEntry& node, const model::StatusTable& held, con
   const auto& name = node.id.name;
   const auto where = name + ", table " + map.name;
   if (held.txnseq > map.txnseq)
-    found(where, "acts on transaction " + to_string(held.txnseq) + ", the current one is " + to_string(map.txnseq));
+    found(where, "uses transaction " + to_string(held.txnseq) + ", but the current one is " + to_string(map.txnseq));
   if (held.txnseq < map.txnseq)
-    found(where,
-          "is behind: acts on transaction " + to_string(held.txnseq) + ", the current one is " + to_string(map.txnseq));
+    found(where, "is behind: uses transaction " + to_string(held.txnseq) + ", but the current one is " +
+                     to_string(map.txnseq));
   for (const auto& p : held.partitions) {
     checked_++;
     const auto* partition = map.find(p.id);
@@ -60,7 +60,7 @@ void Fsck::check_held(const NodeEntry& node, const model::StatusTable& held, con
              (q.merge && q.merge->target.id == p.id);
     });
     if (!a && !child && p.state == "serving")
-      found(where, "serves region " + to_string(p.region) + ", which METADATA does not give it");
+      found(where, "serves region " + to_string(p.region) + ", which METADATA does not assign to it");
   }
 }
 
@@ -72,7 +72,7 @@ void Fsck::check_missing(const NodeEntry& node, const model::StatusTable* held, 
                                            [&](const auto& h) { return h.id == p.id && h.assignment == a->id; });
     if (!there)
       found(node.id.name + ", table " + map.name,
-            "does not hold region " + to_string(p.region) + ", of which METADATA says that it is " +
+            "does not hold region " + to_string(p.region) + ", which METADATA lists as " +
                 (a->state == model::AssignmentState::leaving ? "leaving" : "available"));
   }
 }

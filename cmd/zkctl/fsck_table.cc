@@ -48,7 +48,8 @@ void Fsck::check_map(const TableEntry& table, const model::Metadata& map) {
   checked_ += map.partitions.size();
   const auto where = "table " + table.name;
   if (const auto valid = model::validate(map); !valid) found(where, "invalid METADATA: " + valid.error().text);
-  if (map.table != table.config->table_uuid) found(where, "METADATA is of another table, " + to_string(map.table));
+  if (map.table != table.config->table_uuid)
+    found(where, "METADATA belongs to a different table, " + to_string(map.table));
   if (map.name != table.name) found(where, "METADATA calls it " + map.name);
   if (map.replicas != table.config->replicas)
     found(where, "METADATA says " + std::to_string(map.replicas) + " replicas, TableConfig " +
@@ -124,10 +125,9 @@ std::string differs(const coord::RegionNode& is, const coord::RegionNode& should
     return "partition is " + to_string(is.partition) + ", METADATA says " + to_string(should.partition);
   if (is.has_children != should.has_children || is.left != should.left || is.right != should.right ||
       is.split != should.split)
-    return "its children are not those of METADATA";
-  if (is.has_target != should.has_target || is.into != should.into)
-    return "what it is merged into is not what METADATA says";
-  return "it is not what METADATA implies";
+    return "its children do not match METADATA";
+  if (is.has_target != should.has_target || is.into != should.into) return "its merge target does not match METADATA";
+  return "does not match METADATA";
 }
 
 }  // namespace
@@ -144,7 +144,7 @@ base::Status Fsck::check_regions(const TableEntry& table, const model::Metadata&
     const Region region{static_cast<uint32_t>(std::strtoul(name.c_str(), nullptr, 10))};
     const auto path = at.regions(d) + "/" + name;
     if (to_string(region) != name) {
-      found(path, "is no region number");
+      found(path, "is not a region number");
       continue;
     }
     const auto node = session->get(path);
@@ -201,7 +201,7 @@ base::Status Fsck::check_government(const TableEntry& table, const model::Metada
   const auto path = at.government(table.distribution, region), quorums = at.quorums(table.distribution, region);
   if (map.replication == model::Replication::push) {
     for (const auto& node : {path, quorums})
-      if (session->exists(node)) found(node, "is a quorum table's: a push table has no governments");
+      if (session->exists(node)) found(node, "is only valid in a quorum table: a push table has no leader records");
     return base::ok();
   }
   // A split's child gets its government when the split is finished; one that was aborted never does.
@@ -209,11 +209,11 @@ base::Status Fsck::check_government(const TableEntry& table, const model::Metada
   if (p == nullptr && !session->exists(path)) return base::ok();
   checked_++;
   if (const auto there = session->exists(quorums); !there && there.error().code == Code::not_found)
-    found(quorums, "is missing: nobody can vote");
+    found(quorums, "is missing: replicas cannot vote");
   TRY(check_unknown(path, {}));
   const auto node = session->get(path);
   if (!node && node.error().code != Code::not_found) return base::fail(node.error());
-  if (!node) return found(path, "is missing: nobody can lead"), base::ok();
+  if (!node) return found(path, "is missing: no leader can be elected"), base::ok();
   const auto is = coord::parse_government(node->value);  // which refuses epoch 0, and a leader that is no voter
   if (!is) return found(path, is.error().text), base::ok();
   const auto fits = [&](const model::Voter& v) {
@@ -221,7 +221,7 @@ base::Status Fsck::check_government(const TableEntry& table, const model::Metada
     return a != nullptr && a->server == v.server && a->slot == v.slot && a->state != model::AssignmentState::proposed;
   };
   if (p != nullptr && (is->voters.size() != map.replicas || !std::all_of(is->voters.begin(), is->voters.end(), fits)))
-    found(path, "its voters are not those that the map names");
+    found(path, "its voters do not match the partition map");
   return check_votes(quorums, *is);
 }
 
@@ -240,7 +240,7 @@ base::Status Fsck::check_votes(const std::string& quorums, const model::Governme
     else if (coord::vote_name(vote->token, vote->server) != name)
       found(path, "is the vote of " + vote->server.name + " at " + coord::token_text(vote->token));
     else if (model::find_voter(government.voters, vote->assignment) == nullptr)
-      found(path, "is the vote of one who is no voter");
+      found(path, "is a vote from a replica that is not a voter");
   }
   return base::ok();
 }
@@ -284,7 +284,7 @@ base::Status Fsck::check_chain(const TableEntry& table) {
                                : base::Result<model::MdFetchReply>(base::fail(bytes.error()));
       if (reply && !reply->nodes.empty() && !reply->nodes.front().empty()) return reply->nodes.front();
     }
-    return base::fail(Code::not_found, "nobody has it any more");
+    return base::fail(Code::not_found, "no metadata server has the file any more");
   };
   std::string hash = table.config->metadata_hash;
   model::TxnId txnid = table.config->metadata_txnid;
@@ -297,7 +297,7 @@ base::Status Fsck::check_chain(const TableEntry& table) {
     }
     checked_++;
     if (std::string(wire::view(wire::hash_of_node(*bytes))) != hash)
-      return found(where, "the METADATA file of transaction " + to_string(seq) + " does not have its hash"), base::ok();
+      return found(where, "the METADATA file of transaction " + to_string(seq) + " has the wrong hash"), base::ok();
     const auto head = wire::decode_root_head(*bytes);
     if (!head) return found(where, "transaction " + to_string(seq) + ": " + head.error().text), base::ok();
     if (head->txnid != txnid || head->txnseq != seq)

@@ -237,7 +237,7 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
 
   auto* fsck =
       verbs.add(&app, "fsck", "Check consistency; exit with status 2 if there are problems", f.fsck, zkctl::fsck);
-  fsck->add_option("table", f.fsck.table, "Show only this table");
+  fsck->add_option("table", f.fsck.table, "Check only this table");
   fsck->add_flag("--offline", f.fsck.offline, "Do not contact partition servers");
   add_timeout(fsck, f.fsck.timeout);
   fsck->footer("example: zkctl fsck");

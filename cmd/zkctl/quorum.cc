@@ -55,7 +55,7 @@ base::Result<std::string> read_text(const std::string& path, size_t most) {
 base::Result<const model::Partition*> find_partition(const model::Metadata& map, const std::string& word) {
   if (map.dropped) return fail(Code::no_such_table, "table " + map.name + " was dropped");
   if (map.replication != model::Replication::quorum)
-    return fail(Code::invalid, "table " + map.name + " is a push table: it has no quorums");
+    return fail(Code::invalid, "this command requires a quorum table; " + map.name + " is a push table");
   if (word.size() == 32)
     if (const auto id = model::parse_id<model::PartitionId>(word))
       if (const auto* p = map.find(*id)) return p;
@@ -87,7 +87,7 @@ base::Status see_government(Tool& tool, Seen& seen) {
   const auto& region = seen.view.region;
   TRY_ASSIGN(const auto node, session->get(tool.at().government(seen.distribution, region)));
   auto government = coord::parse_government(node.value);
-  if (!government) return fail(std::move(government).error().wrap("the government (zkctl fsck)"));
+  if (!government) return fail(std::move(government).error().wrap("reading the leader record (run zkctl fsck)"));
   seen.view.government = std::move(*government);
   seen.view.version = node.stat.version;
   const auto note = session->get(tool.at().recovered(seen.distribution, region));
@@ -95,7 +95,7 @@ base::Status see_government(Tool& tool, Seen& seen) {
   if (!note) return base::ok();
   seen.recovered_version = note->stat.version;
   auto parsed = coord::parse_recovered(note->value);
-  if (!parsed) return fail(std::move(parsed).error().wrap("the note of the last recovery (zkctl fsck)"));
+  if (!parsed) return fail(std::move(parsed).error().wrap("reading the last recovery record (run zkctl fsck)"));
   seen.recovered = std::move(*parsed);
   return base::ok();
 }
@@ -107,11 +107,11 @@ base::Status ask_server(Tool& tool, const ServerId& server, base::Duration timeo
                       : base::Result<model::QuorumReportReply>(fail(answer.error()));
   if (!reply) {
     seen.view.silent.insert(server);
-    seen.away[server] = "registered, and does not answer: " + reply.error().text;
+    seen.away[server] = "registered but not responding: " + reply.error().text;
     return base::ok();
   }
-  if (reply->cluster != seen.view.cluster) return fail(Code::identity, server.name + " is a server of another cluster");
-  if (reply->copies.empty()) seen.away[server] = "runs, and has no copy";
+  if (reply->cluster != seen.view.cluster) return fail(Code::identity, server.name + " belongs to a different cluster");
+  if (reply->copies.empty()) seen.away[server] = "running, but has no replica";
   for (auto& copy : reply->copies) seen.view.copies.push_back(std::move(copy));
   return base::ok();
 }
@@ -173,14 +173,16 @@ std::string role_of(const proto::CopyState& c) { return c.voter ? "votes" : c.as
 
 std::string standing(const proto::RecoveryState& state, const model::Government& government) {
   const auto count = std::to_string(government.voters.size());
-  return std::to_string(state.able) + " of " + count + " voters can elect; a majority is " +
+  return std::to_string(state.able) + " of " + count + " voters are available; a majority is " +
          std::to_string(state.needed) +
-         (state.majority() ? "." : ": nobody can lead. If the others never come back: zkctl quorum recover plan.");
+         (state.majority()
+              ? "."
+              : ": no leader can be elected. If the other voters are permanently lost, run zkctl quorum recover plan.");
 }
 
 std::string recovered_words(const model::Recovered& r) {
   return "Recovered with epoch " + to_string(r.epoch) + " by " + r.by + " at " + std::to_string(r.at_ms) +
-         " ms, plan " + to_string(r.plan) + "; loss: " + std::string(coord::loss_name(r.loss.kind)) + ", behind LSN " +
+         " ms, plan " + to_string(r.plan) + "; loss: " + std::string(coord::loss_name(r.loss.kind)) + ", after LSN " +
          to_string(r.loss.end.lsn) + ".";
 }
 
@@ -242,7 +244,7 @@ void show_table(Tool& tool, const Seen& seen, const proto::RecoveryState& state)
       out.row({c.report.server.name, c.report.state, role_of(c), place_text(c.report.end), c.report.commit.value,
                c.report.promised.value,
                !c.report.whole ? "damaged"
-               : c.best        ? "the best log"
+               : c.best        ? "most up-to-date log"
                                : ""});
     for (const auto& server : state.missing) {
       const auto why = seen.away.find(server);
@@ -287,8 +289,7 @@ base::Result<int> recover_plan(Tool& tool, const RecoverPlanFlags& flags) {
   }
   for (const auto& s : sentences) text += "# " + s + "\n";
   text += "# zkctl quorum recover apply FILE" +
-          std::string(plan.loss.kind == model::LossKind::none ? "" : " --accept-loss") +
-          "; there is no way back: what is lost then is lost.";
+          std::string(plan.loss.kind == model::LossKind::none ? "" : " --accept-loss") + "; this cannot be undone.";
   daemon::print_line(text);
   for (const auto& s : sentences) std::cerr << s << "\n";
   return daemon::kExitDone;
@@ -324,8 +325,7 @@ base::Status write_government(Tool& tool, const model::RecoveryPlan& plan, const
   auto error = std::move(done).error();
   if (error.code == Code::conflict || error.code == Code::exists || error.code == Code::not_found)
     return fail(Code::conflict,
-                "the government has changed since the plan was made: make a new plan (nothing was "
-                "changed)");
+                "the leader record has changed since the plan was made: make a new plan (nothing was changed)");
   return fail(std::move(error));
 }
 
@@ -338,12 +338,13 @@ base::Result<Seen> wait_for_leader(Tool& tool, const model::RecoveryPlan& plan, 
     switch (proto::recovery_verdict(plan, seen.view.government, seen.view.copies)) {
       case proto::RecoveryVerdict::serving: return seen;
       case proto::RecoveryVerdict::elsewhere:
-        return fail(Code::faulted, "the log of the leader does not go on where the plan said (zkctl quorum show)");
+        return fail(Code::faulted,
+                    "the leader's log does not continue from the position in the plan; see zkctl quorum show");
       case proto::RecoveryVerdict::waiting: break;
     }
     if (tool.loop().refresh_now() >= until)
-      return fail(Code::no_quorum, "the government is written, and no leader serves yet: look at zkctl explain " +
-                                       to_string(plan.partition) + ", and run this again, which only waits then");
+      return fail(Code::no_quorum, "the leader record was written, but no leader is serving yet; see zkctl explain " +
+                                       to_string(plan.partition) + ", or run this command again to keep waiting");
     session->wait(kLookEvery, [] { return false; });
   }
 }
@@ -357,9 +358,9 @@ int print_recovered(Tool& tool, const model::RecoveryPlan& plan, const Seen& see
                                        {"voters", seen.view.government.voters.size()},
                                        {"loss", std::string(coord::loss_name(plan.loss.kind))}});
   if (!plan.gone.empty())
-    std::cerr << "next: give the replicas of " << join(plan.gone, ", ")
-              << " new homes (zkctl node dead, zkctl node replace), for until then "
-              << (plan.voters.size() == 1 ? "one server alone has" : "too few servers have") << " this partition\n";
+    std::cerr << "next: move the replicas of " << join(plan.gone, ", ")
+              << " to other servers (zkctl node dead, zkctl node replace); until then "
+              << (plan.voters.size() == 1 ? "only one server has" : "too few servers have") << " this partition\n";
   return daemon::kExitDone;
 }
 
@@ -371,13 +372,13 @@ base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
   TRY_ASSIGN(const auto plan, coord::parse_recovery_plan(text));
   TRY_ASSIGN(const auto seen, see(tool, plan.table, to_string(plan.partition), {}, std::chrono::seconds(5)));
   if (seen.view.cluster != plan.cluster || seen.view.table_uuid != plan.table_uuid)
-    return fail(Code::conflict, "the plan is of another cluster, or of a table that was dropped");
+    return fail(Code::conflict, "the plan is for a different cluster or a dropped table");
   const bool before = seen.recovered && seen.recovered->plan == plan.id;
   if (!before) {
     TRY(proto::still_holds(plan, seen.view));
     for (const auto& s : proto::in_words(plan)) std::cerr << s << "\n";
     if (plan.loss.kind != model::LossKind::none && !flags.accept_loss)
-      return fail(daemon::unsafe("the plan loses what the others acknowledged behind LSN " +
+      return fail(daemon::unsafe("the plan loses writes that other replicas acknowledged after LSN " +
                                      to_string(plan.loss.end.lsn) + " (" +
                                      std::string(coord::loss_name(plan.loss.kind)) + ")",
                                  "--accept-loss"));

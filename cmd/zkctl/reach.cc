@@ -30,13 +30,13 @@ std::string trouble(const model::Partition& p, const model::Assignment& a, const
            (node != nodes.end() && node->second.info && node->second.info->dead ? " is marked dead" : " is down");
   const auto said = partds.find(a.server);
   if (said == partds.end()) return "";  // nobody asked
-  if (!said->second) return a.server.name + " does not answer";
+  if (!said->second) return a.server.name + " is not responding";
   const auto* copy = copy_of(partds, p, a);
   if (!copy) return a.server.name + " does not hold it yet";
-  if (!model::answers_reads(a.state)) return a.server.name + " is being filled";
+  if (!model::answers_reads(a.state)) return a.server.name + " is being backfilled";
   if (copy->state != "serving")
     return a.server.name + " is " + (copy->state == "catching_up" ? "catching up" : copy->state);
-  if (!said->second->read_only.empty()) return a.server.name + " takes no writes (" + said->second->read_only + ")";
+  if (!said->second->read_only.empty()) return a.server.name + " is read-only (" + said->second->read_only + ")";
   return "";
 }
 
@@ -78,7 +78,7 @@ void look_for_leader(Reach& reach, const model::Partition& p, const Partds& part
         partds.at(a.server)->read_only.empty())
       reach.writes = Level::all;
   }
-  if (reach.leader.name.empty()) reach.why.insert(reach.why.begin(), "nobody leads it");
+  if (reach.leader.name.empty()) reach.why.insert(reach.why.begin(), "it has no leader");
 }
 
 }  // namespace
@@ -133,15 +133,16 @@ std::string in_words(const Reach& reach) {
     if (reach.none())
       text = "It is unavailable: neither reads nor writes work";
     else if (reach.leader.name.empty())
-      text = "Nothing can be written, and reads work at level any alone";
+      text = "Writes fail, and reads work only at level any";
     else
-      text = (reach.writes ? "Reads and writes work, " : "Reads work, writes do not: ") + reach.leader.name + " leads";
+      text = (reach.writes ? "Reads and writes work, " : "Reads work, writes do not: ") + reach.leader.name +
+             " is the leader";
     std::string why;
     for (const auto& w : reach.why) why += (why.empty() ? "; " : ", ") + w;
     return text + why + ".";
   }
   if (reach.none())
-    text = "It is unavailable: neither reads nor writes work, at no level";
+    text = "It is unavailable: neither reads nor writes work at any consistency level";
   else if (reach.reads == reach.writes)
     text = "Reads and writes work " + level_words(reach.reads);
   else
@@ -154,7 +155,8 @@ std::string in_words(const Reach& reach) {
 
 std::string pusher_trouble(const model::StatusReply& status) {
   if (status.pusher != "missing") return "";
-  return "no replpush runs beside " + status.server.name + ", for " + std::to_string(status.pusher_ms / 1000) + " s";
+  return "replpush has not been running on " + status.server.name + " for " + std::to_string(status.pusher_ms / 1000) +
+         " s";
 }
 
 }  // namespace cantle::zkctl

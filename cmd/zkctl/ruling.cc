@@ -27,7 +27,7 @@ std::vector<model::Vote> read_votes(coord::SyncSession& session, const std::stri
 Ruling read_ruling(coord::SyncSession& session, const coord::Layout& at, const std::string& d, model::Region region) {
   Ruling out;
   if (const auto node = session.get(at.government(d, region)); !node) {
-    out.damage = node.error().code == Code::not_found ? "there is none" : node.error().text;
+    out.damage = node.error().code == Code::not_found ? "it does not exist" : node.error().text;
   } else if (auto parsed = coord::parse_government(node->value); !parsed) {
     out.damage = parsed.error().text;
   } else {
@@ -56,17 +56,18 @@ std::string in_a_line(const Ruling& ruling) {
 std::vector<std::string> in_words(const Ruling& ruling) {
   std::vector<std::string> out;
   if (const auto& g = ruling.government)
-    out.push_back("Its government is that of epoch " + to_string(g->epoch) + ": " +
-                  (g->leader.none() ? "nobody leads" : leader_of(*g) + " leads") + "; " +
-                  join(servers_of(g->voters), ", ") + (g->voters.size() == 1 ? " votes." : " vote."));
+    out.push_back("Leader record of epoch " + to_string(g->epoch) + ": " +
+                  (g->leader.none() ? "no leader" : leader_of(*g) + " is the leader") + "; " +
+                  join(servers_of(g->voters), ", ") +
+                  (g->voters.size() == 1 ? " is the only voter." : " are the voters."));
   else
-    out.push_back("Its government cannot be read: " + ruling.damage + " (zkctl fsck).");
+    out.push_back("The leader record cannot be read: " + ruling.damage + "; run zkctl fsck.");
   if (ruling.government && ruling.government->cut)
-    out.push_back("  Its log ends in the cut of attempt " + to_string(ruling.government->cut->attempt) + ", at LSN " +
-                  to_string(ruling.government->cut->at.lsn) +
+    out.push_back("  The log ends with the split or merge marker of attempt " +
+                  to_string(ruling.government->cut->attempt) + " at LSN " + to_string(ruling.government->cut->at.lsn) +
                   ": writes and linearizable reads wait until the split or merge is finished or aborted.");
   for (const auto& v : ruling.votes)
-    out.push_back("  " + v.server.name + " has voted: it obeys nothing below epoch " + to_string(v.promise) +
+    out.push_back("  " + v.server.name + " has voted: it rejects epochs below " + to_string(v.promise) +
                   ", its log ends at LSN " + to_string(v.token.lsn) + " of epoch " + to_string(v.token.epoch) +
                   (v.can_lead ? ", and it can lead." : ", and it cannot lead."));
   return out;

@@ -31,7 +31,7 @@ base::Result<coord::Format> Tool::cluster() {
   const auto node = session->get(layout_.format());
   if (!node && node.error().code == Code::not_found)
     return fail(Code::not_found,
-                "there is no cluster " + flags_.cluster + " at " + flags_.coord + " (zkctl init makes one)");
+                "no cluster " + flags_.cluster + " at " + flags_.coord + "; create it with zkctl init");
   if (!node) return fail(node.error());
   TRY_ASSIGN(format_, coord::parse_format(node->value));
   return *format_;
@@ -53,7 +53,7 @@ base::Status Tool::refresh_servers() {
   const auto known = std::make_shared<bool>(false);
   servers_->refresh([known] { *known = true; });
   if (!loop_.run_for(std::chrono::seconds(10), [&] { return *known; }))
-    return fail(Code::unavailable, "the coordination service does not answer");
+    return fail(Code::unavailable, "the coordination service is not responding");
   return base::ok();
 }
 

@@ -26,21 +26,21 @@ struct Condition {
 base::Result<Condition> parse_condition(const std::string& word) {
   const auto first = word.find(':'), last = word.rfind(':');
   if (first == std::string::npos || first == last)
-    return fail(Code::usage, "a condition is KIND:NAME:STATE, not " + word);
+    return fail(Code::usage, "a condition must be KIND:NAME:STATE, not " + word);
   Condition c{word.substr(0, first), word.substr(first + 1, last - first - 1), word.substr(last + 1)};
   const std::map<std::string, std::vector<std::string>> known{{"table", {"exists", "gone", "available", "settled"}},
                                                               {"node", {"active", "gone", "ready", "readwrite"}},
                                                               {"op", {"done"}},
                                                               {"md", {"current"}}};
   const auto it = known.find(c.kind);
-  if (it == known.end()) return fail(Code::usage, "a condition is about a table, node, op or md, not " + c.kind);
+  if (it == known.end()) return fail(Code::usage, "the condition kind must be table, node, op or md, not " + c.kind);
   if (std::find(it->second.begin(), it->second.end(), c.state) == it->second.end()) {
     std::string states;
     for (const auto& s : it->second) states.append(states.empty() ? "" : ", ").append(s);
     return fail(Code::usage, c.kind + " can be waited for to be: " + states + "; not " + c.state);
   }
   if (c.kind == "op" && !model::parse_id<model::AttemptId>(c.name))
-    return fail(Code::usage, "no attempt id: " + c.name);
+    return fail(Code::usage, "invalid operation ID: " + c.name);
   return c;
 }
 
@@ -84,7 +84,7 @@ Missing node_missing(Tool& tool, const Condition& c) {
   if (it->second.active->role == coord::Role::mdserver) return "";
   const auto status = tool.status_of({c.name}, "", std::chrono::seconds(2));
   if (!status) return c.name + ": " + status.error().text;
-  return status->ready ? "" : c.name + " catches up";
+  return status->ready ? "" : c.name + " is catching up";
 }
 
 Missing op_missing(Tool& tool, const Condition& c) {
@@ -135,7 +135,7 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
     }
     if (why.empty()) return daemon::kExitDone;
     if (tool.loop().refresh_now() >= deadline) {
-      std::fprintf(stderr, "zkctl: not so after %s: %s\n", flags.timeout.c_str(), why.c_str());
+      std::fprintf(stderr, "zkctl: timed out after %s: %s\n", flags.timeout.c_str(), why.c_str());
       return daemon::kExitTemporary;
     }
     tool.loop().run_for(kLookEvery, [] { return false; });

@@ -105,10 +105,10 @@ struct Say {
   std::string text;
   void operator()(const proto::driver::Look&) {}
   void operator()(const proto::driver::Submit& s) {
-    text = "the next step can be made: " + model::to_string(s.operation);
+    text = "ready for the next step: " + model::to_string(s.operation);
   }
   void operator()(const proto::driver::Waiting& w) {
-    text = "waits: " + w.why + (w.for_whom.empty() ? "" : " (for " + join(w.for_whom, ", ") + ")");
+    text = "waiting: " + w.why + (w.for_whom.empty() ? "" : " (for " + join(w.for_whom, ", ") + ")");
   }
   void operator()(const proto::driver::Ended& e) { text = "it has ended" + (e.reason.empty() ? "" : ": " + e.reason); }
 };

@@ -19,7 +19,8 @@ base::Result<int> init(Tool& tool, const InitFlags& flags) {
   const auto there = tool.cluster();
   if (there && flags.if_missing) return daemon::kExitDone;
   if (there)
-    return fail(Code::exists, "there is a cluster " + tool.flags().cluster + " already, " + to_string(there->cluster));
+    return fail(Code::exists,
+                "cluster " + tool.flags().cluster + " already exists with ID " + to_string(there->cluster));
   if (there.error().code != Code::not_found) return fail(there.error());
   for (const auto& path : at.skeleton()) {
     const auto made = session->settled_create(path, "");
@@ -114,13 +115,13 @@ base::Result<int> set(Tool& tool, const SetFlags& flags) {
   TRY_ASSIGN(const auto path, path_of(tool, flags.path));
   TRY_ASSIGN(const auto value, read_value(flags.value));
   if (is_owned(tool.at(), path) && !flags.force)
-    return fail(daemon::unsafe(path + " belongs to the servers; a value written by hand may contradict what they know",
-                               "--force"));
+    return fail(
+        daemon::unsafe(path + " is managed by the servers; a manual change may conflict with their state", "--force"));
   TRY_ASSIGN(auto* session, tool.coord());
   TRY(session->sync("/"));
   const auto before = session->exists(path);
   if (!before && before.error().code != Code::not_found) return fail(before.error());
-  if (!before && !flags.create) return fail(Code::not_found, "no znode " + path + " (--create makes it)");
+  if (!before && !flags.create) return fail(Code::not_found, "no znode " + path + "; pass --create to create it");
   if (!before) {
     TRY(session->settled_create(path, value));
     return daemon::kExitDone;

@@ -47,8 +47,9 @@ base::Status refuse_network(const std::string& dir) {
   if (::statfs(dir.c_str(), &fs) != 0) return fail(base::errno_error(dir, errno));
   const auto name = network_file_system(static_cast<unsigned int>(fs.f_type));
   if (name.empty()) return base::ok();
-  return fail(Code::invalid, dir + " is on " + std::string(name) +
-                                 ": the embedded coordination service is for the processes of one host; use zk://");
+  return fail(Code::invalid,
+              dir + " is on " + std::string(name) +
+                  ": the embedded coordination service needs a local file system; use zk:// for several hosts");
 }
 
 base::Result<int> open_fd(const std::string& path) {
@@ -225,7 +226,7 @@ std::string describe_writer(int writer_fd) {
   lock.l_whence = SEEK_SET;
   if (::fcntl(writer_fd, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) return "";
   const auto pid = std::to_string(lock.l_pid);
-  if (lock.l_pid <= 0) return "a process of another namespace";
+  if (lock.l_pid <= 0) return "a process in another PID namespace";
   std::string name;
   std::getline(std::ifstream("/proc/" + pid + "/comm") >> std::ws, name);
   return "pid " + pid + " (" + name + ")" + (is_stopped(pid) ? ", stopped" : "");

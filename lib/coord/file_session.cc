@@ -420,9 +420,9 @@ void FileSession::check_deadlines() {
     submitted_.pop_front();
     // Withdrawn, it never happens; otherwise it is in the commit now, and nobody can say (S27).
     if (request.job->withdraw())
-      request.answer(Error(Code::unavailable, "the coordination directory's writer lock is taken"));
+      request.answer(Error(Code::unavailable, "timed out waiting for the coordination directory's writer lock"));
     else
-      request.answer(Error(Code::outcome_unknown, "the coordination directory's disk did not answer in time"));
+      request.answer(Error(Code::outcome_unknown, "disk I/O in the coordination directory timed out"));
   }
   while (!waiting_.empty() && waiting_.front().deadline <= now) {
     const auto request = std::move(waiting_.front());

@@ -78,8 +78,8 @@ base::Status check_tree(const Env& env, MDB_txn* txn) {
   if (rc == MDB_NOTFOUND) return fail(Code::not_found, "no tree");
   if (rc) return fail(lmdb_error("version", rc));
   if (view(value) == kTreeVersion) return base::ok();
-  return fail(Code::invalid,
-              "tree of version " + std::string(view(value)) + ", this program knows " + std::string(kTreeVersion));
+  return fail(Code::invalid, "unsupported znode tree version " + std::string(view(value)) + "; this program supports " +
+                                 std::string(kTreeVersion));
 }
 
 base::Status prepare_tree(const Env& env, MDB_txn* txn) {
@@ -111,7 +111,7 @@ base::Result<std::optional<Reader::Found>> Reader::find(std::string_view path) c
   const int rc = mdb_get(txn_, tables_.nodes, &key, &value);
   if (rc == MDB_NOTFOUND) return std::nullopt;
   if (rc) return fail(lmdb_error(path, rc));
-  if (value.mv_size < sizeof(Header)) return fail(Code::corrupt, std::string(path) + ": short znode");
+  if (value.mv_size < sizeof(Header)) return fail(Code::corrupt, std::string(path) + ": truncated znode");
   Found found;
   std::memcpy(&found.header, value.mv_data, sizeof(Header));
   found.value = view(value).substr(sizeof(Header));
@@ -221,7 +221,7 @@ base::Result<std::string> Editor::do_create(std::string_view path, std::string_v
     if (is_sequential(mode)) made += sequence_suffix(header.created);
     TRY_ASSIGN(const auto there, find(made));
     if (there) return fail(Code::exists, made + " exists");
-    if (header.owner != 0) return fail(Code::invalid, parent + " is ephemeral and has no children");
+    if (header.owner != 0) return fail(Code::invalid, parent + " is ephemeral and cannot have children");
     header.created++, header.children++;
     TRY(store(parent, header, std::string(above.value)));  // a copy: the view dies with the first put
   }

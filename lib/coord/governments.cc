@@ -48,7 +48,7 @@ void read_governments(Session& session, const Layout& layout, const std::string&
 }
 
 namespace {
-base::Error asked_again() { return {Code::cancelled, "it is asked for again"}; }
+base::Error asked_again() { return {Code::cancelled, "superseded by a later request"}; }
 }  // namespace
 
 template <class Answer>
@@ -69,7 +69,7 @@ void Governments::ask_more(Line<Answer>& line) {
     line.order.pop_front();
     auto& [wanted, done] = next.mapped();
     if (wanted && !wanted()) {
-      done(base::fail(Code::cancelled, "nobody wants it any more"));
+      done(base::fail(Code::cancelled, "the request is no longer needed"));
       continue;
     }
     ++line.out;
@@ -132,7 +132,7 @@ void Governments::swap(const std::string& d, model::Region region, int32_t versi
   const auto look = [this, path, version, set](Done<Multis::Ops> seen) {
     session_.exists(path, nullptr, [version, set, seen = std::move(seen)](Result<Stat> there) {
       if (!there) return seen(base::fail(std::move(there).error()));
-      if (there->version != version) return seen(base::fail(Code::conflict, "another government is there by now"));
+      if (there->version != version) return seen(base::fail(Code::conflict, "the leader record has changed"));
       seen(Multis::Ops({set}));
     });
   };

@@ -18,7 +18,7 @@ base::Result<Distribution> parse_distribution(std::string_view name) {
   else if (name.starts_with("0_"))
     d.keyspace = model::Keyspace::hash;
   else
-    return fail(Code::invalid, "no distribution name: " + std::string(name));
+    return fail(Code::invalid, "invalid distribution name: " + std::string(name));
   d.table = name.substr(2);
   TRY(model::validate_table_name(d.table));
   return d;
@@ -41,9 +41,10 @@ std::vector<std::string> Layout::table_skeleton(std::string_view d) const {
 }
 
 base::Status validate_cluster_name(std::string_view name) {
-  if (name == "zookeeper") return fail(Code::invalid, "cluster name: zookeeper is ZooKeeper's own");
+  if (name == "zookeeper") return fail(Code::invalid, "the cluster name zookeeper is reserved; choose another");
   auto valid = model::validate_server_id(name);
-  if (!valid) return fail(Code::invalid, "cluster name: [a-z0-9][a-z0-9_.-]{0,62}, not \"" + std::string(name) + "\"");
+  if (!valid)
+    return fail(Code::invalid, "cluster name must match [a-z0-9][a-z0-9_.-]{0,62}, not \"" + std::string(name) + "\"");
   return base::ok();
 }
 

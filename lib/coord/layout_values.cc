@@ -23,7 +23,7 @@ base::Result<uint64_t> parse_number(std::string_view key, std::string_view text)
   uint64_t n = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
   if (error != std::errc{} || end != text.data() + text.size())
-    return fail(Code::invalid, std::string(key) + ": no number: " + std::string(text));
+    return fail(Code::invalid, std::string(key) + ": not a number: " + std::string(text));
   return n;
 }
 
@@ -124,8 +124,8 @@ base::Result<Format> parse_format(std::string_view text) {
   Format f;
   TRY_ASSIGN(f.layout, number_as<uint32_t>(lines.need_number("layout"), "layout"));
   if (f.layout == 0 || f.layout > kLayoutVersion)
-    return fail(Code::identity, "coordination service: layout " + std::to_string(f.layout) +
-                                    ", this program knows up to " + std::to_string(kLayoutVersion));
+    return fail(Code::identity, "coordination service: unsupported layout " + std::to_string(f.layout) +
+                                    "; this program supports up to " + std::to_string(kLayoutVersion));
   TRY_ASSIGN(f.cluster, need_id<model::ClusterUuid>(lines, "cluster"));
   return f;
 }
@@ -135,7 +135,7 @@ std::string_view role_name(Role role) { return role == Role::partd ? "partd" : "
 base::Result<Role> parse_role(std::string_view name) {
   if (name == "partd") return Role::partd;
   if (name == "mdserver") return Role::mdserver;
-  return fail(Code::invalid, "role: partd or mdserver, not " + std::string(name));
+  return fail(Code::invalid, "role must be partd or mdserver, not " + std::string(name));
 }
 
 std::string active_text(const Active& active) {
@@ -261,7 +261,7 @@ base::Result<RegionState> parse_region_state(std::string_view name) {
   for (const auto s : {RegionState::creating, RegionState::active, RegionState::splitting, RegionState::merging,
                        RegionState::split, RegionState::aborted, RegionState::merged})
     if (region_state_name(s) == name) return s;
-  return fail(Code::invalid, "no region state: " + std::string(name));
+  return fail(Code::invalid, "invalid region state: " + std::string(name));
 }
 
 RegionState region_state(model::PartitionState state) {
@@ -332,7 +332,7 @@ std::string vote_name(const model::LogToken& token, const model::ServerId& serve
 
 base::Result<model::LogToken> parse_token(std::string_view name) {
   const auto dash = name.find('-');
-  if (dash == name.npos) return fail(Code::invalid, "no log position: " + std::string(name));
+  if (dash == name.npos) return fail(Code::invalid, "invalid log position: " + std::string(name));
   model::LogToken token;
   TRY_ASSIGN(token.epoch.value, parse_number("token", name.substr(0, dash)));
   TRY_ASSIGN(token.lsn.value, parse_number("token", name.substr(dash + 1)));
@@ -361,7 +361,7 @@ namespace {
 // slot/server/assignment
 base::Result<model::Voter> parse_voter(std::string_view text) {
   const auto first = text.find('/'), last = text.rfind('/');
-  if (first == last) return fail(Code::invalid, "voters: neither slot, server nor assignment: " + std::string(text));
+  if (first == last) return fail(Code::invalid, "voters: expected SLOT/SERVER/ASSIGNMENT, not " + std::string(text));
   model::Voter v;
   TRY_ASSIGN(v.slot, number_as<uint32_t>(parse_number("voters", text.substr(0, first)), "voters"));
   v.server.name = text.substr(first + 1, last - first - 1);
@@ -387,7 +387,8 @@ base::Result<std::vector<model::ServerId>> parse_servers(std::string_view text) 
 // attempt epoch:lsn:checksum
 base::Result<model::CutReport> parse_cut(std::string_view text) {
   const auto space = text.find(' '), one = text.find(':'), two = text.rfind(':');
-  if (space == text.npos || one == two || one < space) return fail(Code::invalid, "cut: " + std::string(text));
+  if (space == text.npos || one == two || one < space)
+    return fail(Code::invalid, "cut: invalid value: " + std::string(text));
   model::CutReport cut;
   TRY_ASSIGN(cut.attempt, model::parse_id<model::AttemptId>(text.substr(0, space)));
   TRY_ASSIGN(cut.at.epoch.value, parse_number("cut", text.substr(space + 1, one - space - 1)));
@@ -402,13 +403,13 @@ base::Result<model::Government> parse_government(std::string_view text) {
   const auto lines = Lines::parse(text);
   model::Government g;
   TRY_ASSIGN(g.epoch.value, lines.need_number("epoch"));
-  if (g.epoch.value == 0) return fail(Code::invalid, "epoch: 0 is none");
+  if (g.epoch.value == 0) return fail(Code::invalid, "epoch: must be at least 1");
   TRY_ASSIGN(const auto voters, lines.need("voters"));
   for (auto rest = trim(voters); !rest.empty(); rest = trim(rest)) {
     const auto end = std::min(rest.find(' '), rest.size());
     TRY_ASSIGN(auto voter, parse_voter(rest.substr(0, end)));
     if (model::find_voter(g.voters, voter.assignment) != nullptr)
-      return fail(Code::invalid, "voters: one of them twice: " + to_string(voter.assignment));
+      return fail(Code::invalid, "voters: duplicate assignment " + to_string(voter.assignment));
     g.voters.push_back(std::move(voter));
     rest.remove_prefix(end);
   }
@@ -423,7 +424,7 @@ base::Result<model::Government> parse_government(std::string_view text) {
   TRY_ASSIGN(const auto leader, lines.need("leader"));
   if (leader.empty()) return g;
   TRY_ASSIGN(g.leader, model::parse_id<model::AssignmentId>(leader));
-  if (model::find_voter(g.voters, g.leader) == nullptr) return fail(Code::invalid, "leader: none of the voters");
+  if (model::find_voter(g.voters, g.leader) == nullptr) return fail(Code::invalid, "leader: not one of the voters");
   return g;
 }
 

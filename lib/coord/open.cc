@@ -18,10 +18,10 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
   if (url.starts_with("file://")) {
     const std::string dir(url.substr(7));
     if (dir.empty() || dir.front() != '/')
-      return fail(Code::invalid, "coordination URL: file:///absolute/directory, not " + options.url);
+      return fail(Code::invalid, "coordination URL must be file:///absolute/directory, not " + options.url);
     // A mistyped URL must not leave a store of its own behind.
     if (options.must_exist && ::access((dir + "/data.mdb").c_str(), F_OK) != 0 && errno == ENOENT)
-      return fail(Code::not_found, "there is no coordination service at " + options.url + " (zkctl init makes one)");
+      return fail(Code::not_found, "no coordination service at " + options.url + "; create it with zkctl init");
     TRY_ASSIGN(auto session, file::FileSession::open(loop, dir, options.session_timeout, patience));
     return std::unique_ptr<Session>(std::move(session));
   }
@@ -30,7 +30,7 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
     return std::unique_ptr<Session>(std::move(session));
   }
   return fail(Code::invalid,
-              "coordination URL: zk://host:port,…[/chroot] or file:///directory, not \"" + options.url + "\"");
+              "coordination URL must be zk://host:port,…[/chroot] or file:///directory, not \"" + options.url + "\"");
 }
 
 }  // namespace cantle::coord

@@ -14,9 +14,9 @@ constexpr size_t kRequestOverhead = 64;
 
 base::Status validate_component(std::string_view name, std::string_view path) {
   if (name.empty() || name == "." || name == "..")
-    return fail(Code::invalid, "path with an empty or dotted part: " + std::string(path));
+    return fail(Code::invalid, "path has an empty, '.' or '..' component: " + std::string(path));
   const auto control = [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; };
-  if (std::any_of(name.begin(), name.end(), control)) return fail(Code::invalid, "path with a control character");
+  if (std::any_of(name.begin(), name.end(), control)) return fail(Code::invalid, "path contains a control character");
   return base::ok();
 }
 
@@ -25,7 +25,8 @@ base::Status validate_component(std::string_view name, std::string_view path) {
 base::Status validate_path(std::string_view path) {
   if (path.empty() || path.front() != '/')
     return fail(Code::invalid, "path does not begin with '/': " + std::string(path));
-  if (path.size() > kPathMax) return fail(Code::invalid, "path over " + std::to_string(kPathMax) + " bytes");
+  if (path.size() > kPathMax)
+    return fail(Code::invalid, "path is too long (limit " + std::to_string(kPathMax) + " bytes)");
   if (path == "/") return base::ok();
   for (size_t at = 1; at <= path.size();) {
     const auto end = std::min(path.find('/', at), path.size());
@@ -53,8 +54,8 @@ std::string join_path(std::string_view parent, std::string_view name) {
 base::Status validate_change(std::string_view path, std::string_view value) {
   TRY(validate_path(path));
   if (value.size() > kValueMax)
-    return fail(Code::invalid, std::string(path) + ": value of " + std::to_string(value.size()) + " bytes, at most " +
-                                   std::to_string(kValueMax));
+    return fail(Code::invalid, std::string(path) + ": value has " + std::to_string(value.size()) +
+                                   " bytes; the limit is " + std::to_string(kValueMax));
   return base::ok();
 }
 
@@ -65,15 +66,15 @@ size_t multi_bytes(const std::vector<Op>& ops) {
 }
 
 base::Status validate_multi(const std::vector<Op>& ops) {
-  if (ops.empty()) return fail(Code::invalid, "multi without operations");
+  if (ops.empty()) return fail(Code::invalid, "multi request has no operations");
   if (ops.size() > kMultiOpsMax)
-    return fail(Code::invalid,
-                "multi of " + std::to_string(ops.size()) + " operations, at most " + std::to_string(kMultiOpsMax));
+    return fail(Code::invalid, "multi request has " + std::to_string(ops.size()) + " operations; the limit is " +
+                                   std::to_string(kMultiOpsMax));
   for (const auto& op : ops) TRY(validate_change(op.path, op.value));
   // One value of the greatest size alone is still allowed.
   if (ops.size() > 1 && multi_bytes(ops) > kMultiBytesMax)
-    return fail(Code::invalid,
-                "multi of " + std::to_string(multi_bytes(ops)) + " bytes, at most " + std::to_string(kMultiBytesMax));
+    return fail(Code::invalid, "multi request has " + std::to_string(multi_bytes(ops)) + " bytes; the limit is " +
+                                   std::to_string(kMultiBytesMax));
   return base::ok();
 }
 

@@ -21,7 +21,7 @@ base::Result<Int> number(std::string_view what, std::string_view text, int radix
   Int value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, radix);
   if (text.empty() || error != std::errc{} || end != text.data() + text.size())
-    return fail(Code::invalid, std::string(what) + ": no number: " + std::string(text.substr(0, 40)));
+    return fail(Code::invalid, std::string(what) + ": not a number: " + std::string(text.substr(0, 40)));
   return value;
 }
 
@@ -49,7 +49,7 @@ base::Status need_id(const Lines& lines, const char* name, Id* id) {
   TRY_ASSIGN(const auto text, lines.need(name));
   auto parsed = model::parse_id<Id>(text);
   if (!parsed) return fail(std::move(parsed).error().wrap(name));
-  if (parsed->none()) return fail(Code::invalid, std::string(name) + ": none");
+  if (parsed->none()) return fail(Code::invalid, std::string(name) + ": ID is not set");
   *id = *parsed;
   return base::ok();
 }
@@ -74,7 +74,7 @@ std::string point_text(const LogPoint& p) {
 }
 base::Result<LogPoint> parse_point(std::string_view what, std::string_view text) {
   const auto parts = split(text, '-');
-  if (parts.size() != 3) return fail(Code::invalid, std::string(what) + ": no place in a log: " + std::string(text));
+  if (parts.size() != 3) return fail(Code::invalid, std::string(what) + ": invalid log position: " + std::string(text));
   LogPoint p;
   TRY_ASSIGN(p.epoch.value, number<uint64_t>(what, parts[0]));
   TRY_ASSIGN(p.lsn.value, number<uint64_t>(what, parts[1]));
@@ -91,7 +91,7 @@ std::string servers_text(const std::vector<model::ServerId>& servers) {
 base::Result<LossKind> parse_loss(std::string_view name) {
   for (const auto kind : {LossKind::none, LossKind::possible, LossKind::certain})
     if (loss_name(kind) == name) return kind;
-  return fail(Code::invalid, "loss: neither none, possible nor certain: " + std::string(name));
+  return fail(Code::invalid, "loss: must be none, possible or certain, not " + std::string(name));
 }
 
 void add_loss(Lines& lines, const model::Loss& loss) {
@@ -150,7 +150,8 @@ namespace {
 
 base::Result<CopyReport> parse_report(std::string_view text) {
   const auto lines = Lines::parse(text);
-  if (lines.get("cantle-quorum-report") != "1") return fail(Code::invalid, "no report of partd report");
+  if (lines.get("cantle-quorum-report") != "1")
+    return fail(Code::invalid, "not a replica report; create one with partd report");
   CopyReport r;
   TRY_ASSIGN(const auto name, lines.need("server"));
   TRY_ASSIGN(r.server, server(name));
@@ -160,19 +161,20 @@ base::Result<CopyReport> parse_report(std::string_view text) {
   TRY(need(lines, "region", &r.region.value));
   TRY(need_id(lines, "assignment", &r.assignment));
   TRY_ASSIGN(r.state, lines.need("state"));
-  if (r.state != "offline" && r.state != "aside") return fail(Code::invalid, "state: " + r.state);
+  if (r.state != "offline" && r.state != "aside")
+    return fail(Code::invalid, "state: must be offline or aside, not " + r.state);
   TRY_ASSIGN(const auto end, lines.need("end"));
   TRY_ASSIGN(r.end, parse_point("end", end));
   TRY(need(lines, "commit", &r.commit.value));
   TRY(need(lines, "promised", &r.promised.value));
   TRY(need(lines, "highest", &r.highest.value));
   TRY_ASSIGN(const auto whole, lines.need("whole"));
-  if (whole != "yes" && whole != "no") return fail(Code::invalid, "whole: neither yes nor no");
+  if (whole != "yes" && whole != "no") return fail(Code::invalid, "whole: must be yes or no");
   r.whole = whole == "yes";
   TRY_ASSIGN(const auto epochs, lines.need("epochs"));
   for (const auto word : words(epochs)) {
     const auto parts = split(word, '/');
-    if (parts.size() != 2) return fail(Code::invalid, "epochs: " + std::string(word));
+    if (parts.size() != 2) return fail(Code::invalid, "epochs: invalid entry: " + std::string(word));
     model::EpochStart e;
     TRY_ASSIGN(e.epoch.value, number<uint64_t>("epochs", parts[0]));
     TRY_ASSIGN(e.first.value, number<uint64_t>("epochs", parts[1]));
@@ -235,7 +237,7 @@ namespace {
 base::Status parse_stay(std::string_view text, RecoveryPlan& plan) {
   for (const auto word : words(text)) {
     const auto parts = split(word, '/');
-    if (parts.size() != 6) return fail(Code::invalid, "stay: " + std::string(word.substr(0, 80)));
+    if (parts.size() != 6) return fail(Code::invalid, "stay: invalid entry: " + std::string(word.substr(0, 80)));
     model::Voter v;
     CopyReport c;
     TRY_ASSIGN(c.server, server(parts[0]));
@@ -247,10 +249,10 @@ base::Status parse_stay(std::string_view text, RecoveryPlan& plan) {
     v.server = c.server;
     v.assignment = c.assignment;
     if (c.assignment.none() || model::find_voter(plan.voters, c.assignment) != nullptr)
-      return fail(Code::invalid, "stay: " + c.server.name + " without an assignment, or twice");
+      return fail(Code::invalid, "stay: " + c.server.name + " has a missing or duplicate assignment");
     for (const auto& other : plan.voters)
       if (other.server == v.server || other.slot >= v.slot)
-        return fail(Code::invalid, "stay: one server twice, or not in the order of the slots");
+        return fail(Code::invalid, "stay: servers must be distinct and in slot order");
     c.partition = plan.partition;
     c.region = plan.region;
     c.table = plan.table_uuid;
@@ -267,7 +269,8 @@ base::Status parse_stay(std::string_view text, RecoveryPlan& plan) {
 base::Result<RecoveryPlan> parse_recovery_plan(std::string_view text) {
   if (text.size() > kRecoveryPlanMax) return fail(Code::too_large, "too long for a plan");
   const auto lines = Lines::parse(text);
-  if (lines.get("cantle-recovery-plan") != "1") return fail(Code::invalid, "no plan of zkctl quorum recover");
+  if (lines.get("cantle-recovery-plan") != "1")
+    return fail(Code::invalid, "not a recovery plan; create one with zkctl quorum recover plan");
   RecoveryPlan plan;
   TRY(need_id(lines, "plan", &plan.id));
   TRY(need_id(lines, "cluster", &plan.cluster));
@@ -288,10 +291,11 @@ base::Result<RecoveryPlan> parse_recovery_plan(std::string_view text) {
   }
   TRY(need(lines, "epoch", &plan.epoch.value));
   TRY_ASSIGN(plan.loss, need_loss(lines));
-  if (plan.version < 0) return fail(Code::invalid, "government_version: below 0");
-  if (plan.epoch <= plan.replaces) return fail(Code::invalid, "epoch: not above the government's");
+  if (plan.version < 0) return fail(Code::invalid, "government_version: must not be negative");
+  if (plan.epoch <= plan.replaces) return fail(Code::invalid, "epoch: must be above the epoch of the leader record");
   for (const auto& c : plan.stay)
-    if (plan.epoch <= c.promised) return fail(Code::invalid, "epoch: not above the promise of " + c.server.name);
+    if (plan.epoch <= c.promised)
+      return fail(Code::invalid, "epoch: must be above the epoch promised by " + c.server.name);
   return plan;
 }
 
@@ -316,7 +320,7 @@ base::Result<model::Recovered> parse_recovered(std::string_view text) {
   TRY_ASSIGN(const auto voters, lines.need("voters"));
   for (const auto word : words(voters)) {
     const auto parts = split(word, '/');
-    if (parts.size() != 3) return fail(Code::invalid, "voters: " + std::string(word.substr(0, 80)));
+    if (parts.size() != 3) return fail(Code::invalid, "voters: invalid entry: " + std::string(word.substr(0, 80)));
     model::Voter v;
     TRY_ASSIGN(v.slot, number<uint32_t>("voters", parts[0]));
     TRY_ASSIGN(v.server, server(parts[1]));

@@ -160,7 +160,7 @@ struct Registration::Impl : std::enable_shared_from_this<Impl> {
     if (!name.empty() && !instance.empty() && name != instance)
       return path + ": another data directory, " + lines.get("tcp", lines.get("unix"));
     for (const auto& [other, entry] : entries)
-      if (entry.displaced && other != path) return path + ": as " + other;
+      if (entry.displaced && other != path) return path + ": displaced together with " + other;
     return "";
   }
 

@@ -20,7 +20,7 @@ base::Result<T> number(std::string_view text) {
   T n = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
   if (error != std::errc{} || end != text.data() + text.size())
-    return fail(Code::invalid, "ring: no number: " + std::string(text));
+    return fail(Code::invalid, "notification: not a number: " + std::string(text));
   return n;
 }
 
@@ -28,7 +28,7 @@ base::Result<std::array<std::string_view, kVoteWords>> words_of(std::string_view
   std::array<std::string_view, kVoteWords> words;
   for (size_t i = 0; i < kVoteWords; ++i) {
     const auto end = i + 1 == kVoteWords ? line.size() : line.find(' ');
-    if (end == line.npos) return fail(Code::invalid, "ring: half a vote");
+    if (end == line.npos) return fail(Code::invalid, "notification: incomplete vote");
     words[i] = line.substr(0, end);
     line.remove_prefix(std::min(line.size(), end + 1));
   }
@@ -46,7 +46,8 @@ base::Result<std::pair<model::Region, model::Vote>> parse_line(std::string_view 
   v.server.name = word[4];
   TRY(model::validate_server_id(v.server.name));
   TRY_ASSIGN(v.slot, number<uint32_t>(word[5]));
-  if (word[6] != "yes" && word[6] != "no") return fail(Code::invalid, "ring: can_lead: " + std::string(word[6]));
+  if (word[6] != "yes" && word[6] != "no")
+    return fail(Code::invalid, "notification: can_lead must be yes or no, not " + std::string(word[6]));
   v.can_lead = word[6] == "yes";
   TRY_ASSIGN(v.incarnation.value, number<uint64_t>(word[7]));
   return std::pair{region, std::move(v)};
@@ -78,7 +79,7 @@ base::Result<Ring> parse_ring(std::string_view text) {
       TRY_ASSIGN(const auto region, number<uint32_t>(line.substr(kGovernment.size())));
       ring.governments.push_back({region});
     } else {
-      return fail(Code::invalid, "ring: " + std::string(line));
+      return fail(Code::invalid, "notification: invalid line: " + std::string(line));
     }
   }
   return ring;

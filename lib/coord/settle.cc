@@ -92,7 +92,7 @@ struct Settler::Attempt : std::enable_shared_from_this<Attempt<T>> {
     const auto p = parts.lock();
     if (!p) return;
     if (!p->session.connected())
-      return later(Error(Code::unavailable, "the coordination service is away"), &Attempt::investigate);
+      return later(Error(Code::unavailable, "the coordination service is unreachable"), &Attempt::investigate);
     // Another server of the ensemble may lag behind the one that took the change (S33).
     p->session.sync(where, [self = this->shared_from_this()](Result<Nothing> synced) {
       const auto alive = self->parts.lock();
@@ -127,7 +127,7 @@ void Settler::start(std::shared_ptr<Attempt<T>> attempt) {
 namespace {
 
 Error gone(const std::string& path) {
-  return {Code::outcome_unknown, path + " is gone: nobody can say whether the change was made before"};
+  return {Code::outcome_unknown, path + " was deleted; cannot tell whether the change was applied first"};
 }
 
 // The judgement on a set at `version`, after its znode was read again.
@@ -136,10 +136,11 @@ Verdict<Stat> judge_set(const std::string& path, const Result<Node>& node, int32
   if (node->stat.version == version) return std::nullopt;
   switch (mine(*node, version)) {
     case Mine::yes: return Result<Stat>(node->stat);
-    case Mine::no: return Result<Stat>(fail(Code::conflict, path + ": another version"));
+    case Mine::no: return Result<Stat>(fail(Code::conflict, path + ": version mismatch"));
     case Mine::cannot_tell: break;
   }
-  return Result<Stat>(fail(Code::outcome_unknown, path + " was changed by others since"));
+  return Result<Stat>(fail(Code::outcome_unknown,
+                           path + " was changed by another client; cannot tell whether this change was applied"));
 }
 
 Verdict<std::string> judge_create(const std::string& path, const Result<Node>& node, const std::string& value,
@@ -159,7 +160,8 @@ void Settler::set(std::string path, std::string value, int32_t version, Recognis
   attempt->where = path;
   attempt->done = std::move(done);
   attempt->act = [path, value, version](Session& s, Done<Stat> then) {
-    if (version == kAnyVersion) return then(fail(Code::invalid, path + ": a set at any version cannot be settled"));
+    if (version == kAnyVersion)
+      return then(fail(Code::invalid, path + ": a version is required to determine the outcome of a set"));
     s.set(path, value, version, std::move(then));
   };
   attempt->look = [path, version, mine = std::move(mine)](Session& s, auto judged) {
@@ -198,7 +200,7 @@ void Settler::remove(std::string path, int32_t version, Done<Nothing> done) {
       if (!stat && stat.error().code != Code::not_found) return judged(fail(stat.error()));
       if (!stat) return judged(Verdict<Nothing>(Result<Nothing>(Nothing{})));
       if (version == kAnyVersion || stat->version == version) return judged(Verdict<Nothing>());
-      judged(Verdict<Nothing>(Result<Nothing>(fail(Code::conflict, path + ": another version"))));
+      judged(Verdict<Nothing>(Result<Nothing>(fail(Code::conflict, path + ": version mismatch"))));
     });
   };
   start(std::move(attempt));

@@ -22,7 +22,7 @@ base::Result<std::pair<std::string, std::string>> parse_server(std::string_view 
   const auto colon = text.rfind(':');
   if (text.starts_with('[')) {
     const auto end = text.find(']');
-    if (end == text.npos) return fail(Code::invalid, "zk://: no ] in " + std::string(text));
+    if (end == text.npos) return fail(Code::invalid, "zk://: missing ] in " + std::string(text));
     host = text.substr(1, end - 1);
     if (end + 1 < text.size() && text[end + 1] == ':') port = text.substr(end + 2);
   } else {

@@ -57,7 +57,7 @@ Error error_of(int rc, const std::string& path, bool change) {
     case ZNONODE: return {Code::not_found, "no znode " + path};
     case ZNODEEXISTS: return {Code::exists, path + " exists"};
     case ZNOTEMPTY: return {Code::not_empty, path + " has children"};
-    case ZBADVERSION: return {Code::conflict, path + ": another version"};
+    case ZBADVERSION: return {Code::conflict, path + ": version mismatch"};
     case ZNOAUTH: return {Code::denied, text};
     default: return {Code::invalid, text};
   }

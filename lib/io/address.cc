@@ -15,7 +15,8 @@ bool numeric_host(const std::string& host) {
 base::Result<Address> parse_local(std::string_view path) {
   if (path.empty() || path[0] != '/')
     return base::fail(base::Code::invalid, "a Unix socket needs an absolute path, not '" + std::string(path) + "'");
-  if (path.find('\0') != std::string_view::npos) return base::fail(base::Code::invalid, "a zero byte in a socket path");
+  if (path.find('\0') != std::string_view::npos)
+    return base::fail(base::Code::invalid, "socket path contains a NUL byte");
   if (path.size() > kSocketPathMax)
     return base::fail(base::Code::invalid, "socket path " + std::string(path) + " has " + std::to_string(path.size()) +
                                                " bytes; at most " + std::to_string(kSocketPathMax) + " are possible");
@@ -35,21 +36,21 @@ base::Result<Address> parse_address(std::string_view text) {
     return base::fail(base::Code::invalid, "address '" + std::string(text) + "': " + std::string(why) +
                                                "; expected a numeric host:port or unix:/path");
   };
-  if (text.find('/') != std::string_view::npos) return bad("a Unix socket is named by its absolute path");
+  if (text.find('/') != std::string_view::npos) return bad("a Unix socket needs an absolute path");
   const auto colon = text.rfind(':');
   if (colon == std::string_view::npos) return bad("no port");
   auto host = text.substr(0, colon);
   if (host.size() >= 2 && host.front() == '[' && host.back() == ']')
     host = host.substr(1, host.size() - 2);
   else if (host.find(':') != std::string_view::npos)
-    return bad("an IPv6 host is written in brackets");
+    return bad("an IPv6 host must be in brackets");
   Address address;
   address.host = host.empty() ? "0.0.0.0" : std::string(host);
-  if (!numeric_host(address.host)) return bad("the host is a name or malformed");
+  if (!numeric_host(address.host)) return bad("the host is not an IP address");
   const auto port = text.substr(colon + 1);
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
   if (port.empty() || error != std::errc{} || end != port.data() + port.size())
-    return bad("the port is no number below 65536");
+    return bad("the port must be a number below 65536");
   return address;
 }
 

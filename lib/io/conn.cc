@@ -175,7 +175,7 @@ void Conn::Core::received(ssize_t n, const char* bytes) {
   throttle(size);
   if (!finishing) return handler->on_bytes(*owner, {bytes, size});
   discarded += size;
-  if (discarded > kLingerBytes) end({base::Code::cancelled, "closed here"});
+  if (discarded > kLingerBytes) end({base::Code::cancelled, "closed locally"});
 }
 
 // Whoever sends without pause waits for the others once he had his share of a turn.
@@ -265,11 +265,11 @@ void Conn::Core::check_drained() {
 
 void Conn::Core::finish_if_sent() {
   if (!finishing || closed || connecting || writing || has_output()) return;
-  if (eof) return end_later({base::Code::cancelled, "closed here"});
+  if (eof) return end_later({base::Code::cancelled, "closed locally"});
   if (shut) return;
   shut = true;
   if (uv_shutdown(&shutdown_request, &uv.stream, [](uv_shutdown_t*, int) {}) != 0)
-    return end_later({base::Code::cancelled, "closed here"});
+    return end_later({base::Code::cancelled, "closed locally"});
   linger->start(kLinger);
 }
 
@@ -417,9 +417,9 @@ void Conn::finish() {
   auto& core = *core_;
   if (core.closed || core.finishing) return;
   core.finishing = true;
-  core.linger.emplace(core.loop, [&core] { core.end({base::Code::cancelled, "closed here"}); });
+  core.linger.emplace(core.loop, [&core] { core.end({base::Code::cancelled, "closed locally"}); });
   core.linger->start(kUserTimeout);  // for a peer that does not read what is still to be sent
-  if (core.connecting) return core.end_later({base::Code::cancelled, "closed here"});
+  if (core.connecting) return core.end_later({base::Code::cancelled, "closed locally"});
   core.update_reading();
   core.finish_if_sent();
 }

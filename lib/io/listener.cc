@@ -104,7 +104,7 @@ base::Status remove_stale_socket(const Address& address) {
   if (probe.get() < 0) return base::fail(listen_error(address, "socket", errno));
   auto to = socket_address(address);
   if (connect(probe.get(), to.get(), to.size) == 0 || errno == EAGAIN || errno == EINPROGRESS)
-    return base::fail(base::Code::conflict, address.path + ": another process listens there");
+    return base::fail(base::Code::conflict, address.path + ": another process is listening on this socket");
   if (errno != ECONNREFUSED && errno != ENOENT) return base::fail(listen_error(address, "probe", errno));
   if (unlink(address.path.c_str()) != 0 && errno != ENOENT) return base::fail(listen_error(address, "remove", errno));
   return base::ok();

@@ -30,14 +30,14 @@ Hello hello_of(const Identity& identity) {
 base::Result<HelloReply> answer_hello(const Identity& identity, const Hello& hello) {
   const auto highest = std::min(identity.protocol_max, hello.protocol_max);
   if (highest < std::max(identity.protocol_min, hello.protocol_min))
-    return base::fail(base::Code::invalid, "no common protocol version: here " +
-                                               range(identity.protocol_min, identity.protocol_max) + ", there " +
+    return base::fail(base::Code::invalid, "no common protocol version: local " +
+                                               range(identity.protocol_min, identity.protocol_max) + ", remote " +
                                                range(hello.protocol_min, hello.protocol_max));
   if (!identity.cluster.none() && !hello.cluster.none() && identity.cluster != hello.cluster)
     return base::fail(base::Code::denied,
                       "this is cluster " + to_string(identity.cluster) + ", not " + to_string(hello.cluster));
   if (!identity.token.empty() && !same_secret(identity.token, hello.token))
-    return base::fail(base::Code::denied, hello.token.empty() ? "a token is needed" : "wrong token");
+    return base::fail(base::Code::denied, hello.token.empty() ? "a token is required" : "wrong token");
   HelloReply reply;
   reply.protocol = highest;
   reply.cluster = identity.cluster;

@@ -275,7 +275,7 @@ size_t Peer::Core::consume(std::string_view bytes) {
     if (outcome == wire::Scan::incomplete) break;
     if (outcome == wire::Scan::malformed) {
       base::log(base::Level::warn, "malformed-answer", {{"peer", to_string(address)}, {"problem", scanner.problem()}});
-      lost(not_sent(to_string(address) + " sent what is not MessagePack-RPC"));
+      lost(not_sent(to_string(address) + " sent data that is not MessagePack-RPC"));
       break;
     }
     taken += frame.size;
@@ -293,7 +293,7 @@ void Peer::Core::dispatch(const wire::Frame& frame) {
   if (frame.type == wire::Frame::Type::request) {  // we serve nothing
     auto& out = conn->output();
     const auto before = out.size();
-    wire::append_error(out, frame.msgid, {base::Code::invalid, "no methods here"});
+    wire::append_error(out, frame.msgid, {base::Code::invalid, "this connection does not accept requests"});
     stream += out.size() - before;
     return conn->wrote();
   }
@@ -413,7 +413,7 @@ void Peer::connect() {
 void Peer::move_to(io::Address address) {
   if (address == core_->address) return;
   const auto core = core_;
-  if (core->conn) core->lost(not_sent("it moved to " + to_string(address)));
+  if (core->conn) core->lost(not_sent("the server moved to " + to_string(address)));
   core->address = std::move(address);
   core->backoff = core->options.backoff_min;
   if (core->closed || core->conn) return;

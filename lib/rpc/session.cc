@@ -66,7 +66,7 @@ void Session::serve() {
 void Session::keep(std::string_view rest) {
   if (core->input_bytes + rest.size() > core->limits.input_total) {
     ++core->counters.refused;
-    return say_last({base::Code::overloaded, "too many unfinished requests at this server"});
+    return say_last({base::Code::overloaded, "too many unfinished requests on this server; retry later"});
   }
   pending_.append(rest);
 }
@@ -156,7 +156,7 @@ void Session::dispatch(const wire::Frame& frame) {
   ++turn_calls_;
   switch (frame.type) {
     case wire::Frame::Type::request: return request(frame);
-    case wire::Frame::Type::response: return reject("a response to nothing");
+    case wire::Frame::Type::response: return reject("unexpected response message");
     case wire::Frame::Type::notification: break;
   }
   ++core->counters.notifications;
@@ -174,13 +174,13 @@ void Session::request(const wire::Frame& frame) {
   const Responder responder(std::make_shared<Responder::Pending>(shared_from_this(), frame.msgid));
   if (!core->identity.token.empty() && !caller.greeted) {
     ++core->counters.denied;
-    return responder.fail({base::Code::denied, "say hello with the cluster's token first"});
+    return responder.fail({base::Code::denied, "not authenticated; call hello with the cluster token first"});
   }
   if (core->draining) return responder.fail({base::Code::unavailable, "shutting down"});
   const auto found = core->handlers.find(frame.method);
   if (found == core->handlers.end()) {
     ++core->counters.unknown_methods;
-    return responder.fail({base::Code::invalid, "no method '" + base::escape(frame.method) + "' here"});
+    return responder.fail({base::Code::invalid, "unknown method '" + base::escape(frame.method) + "'"});
   }
   if (!frame.params_ok) return responder.fail({base::Code::invalid, "params must be an array of one map"});
   found->second({frame.method, frame.params, caller}, responder);

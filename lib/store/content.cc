@@ -142,11 +142,11 @@ base::Result<std::string_view> gather(Source& source, RecordKey& keys, std::stri
   buffer.reserve(row.length);
   for (uint16_t i = 0; i < pieces_of(row); i++) {
     TRY_ASSIGN(const auto piece, source.get(Db::pieces, keys.piece(key, i)));
-    if (!piece) return fail(Code::corrupt, "index: a piece of a value is missing");
+    if (!piece) return fail(Code::corrupt, "index: a value chunk is missing");
     buffer += *piece;
   }
   buffer += row.tail;
-  if (buffer.size() != row.length) return fail(Code::corrupt, "index: a value of the wrong length");
+  if (buffer.size() != row.length) return fail(Code::corrupt, "index: value has the wrong length");
   return std::string_view(buffer);
 }
 
@@ -172,7 +172,7 @@ std::string_view RecordKey::piece(std::string_view key, uint16_t number) {
 }
 
 base::Result<StoredRow> decode_stored(std::string_view bytes) {
-  if (bytes.size() < kRowHead) return fail(Code::corrupt, "index: a record too short");
+  if (bytes.size() < kRowHead) return fail(Code::corrupt, "index: record is too short");
   StoredRow row;
   std::memcpy(row.version.bytes.data(), bytes.data(), kVersionBytes);
   const auto state = static_cast<uint8_t>(bytes[kVersionBytes]);
@@ -183,7 +183,7 @@ base::Result<StoredRow> decode_stored(std::string_view bytes) {
   bytes.remove_prefix(kRowHead);
   const size_t extra = (row.in_pieces ? 4 : 0) + (row.has_hash ? sizeof(Hash128) : 0);
   if (bytes.size() < extra || (state & ~(kDeleted | kInPieces | kHashed)) != 0)
-    return fail(Code::corrupt, "index: a bad record");
+    return fail(Code::corrupt, "index: invalid record");
   if (row.in_pieces) {
     row.length = base::get_u32_be(bytes.data());
     bytes.remove_prefix(4);
@@ -195,7 +195,7 @@ base::Result<StoredRow> decode_stored(std::string_view bytes) {
   row.tail = bytes;
   if (!row.in_pieces) row.length = static_cast<uint32_t>(bytes.size());
   if (row.length > model::kValueMax || (row.in_pieces && layout_of(row.length).tail != bytes.size()))
-    return fail(Code::corrupt, "index: a record of the wrong length");
+    return fail(Code::corrupt, "index: record has the wrong length");
   return row;
 }
 
@@ -327,7 +327,7 @@ base::Status gather_samples(Source& source, const Part& part, std::vector<Weighe
   TRY_ASSIGN(auto cursor, source.cursor(Db::samples));
   TRY_ASSIGN(auto at, cursor->seek(prefix + part.interval.begin));
   while (at && in_extent(at->key, prefix) && part.interval.contains(at->key.substr(4))) {
-    if (at->value.size() != 4) return fail(Code::corrupt, "index: a bad sample");
+    if (at->value.size() != 4) return fail(Code::corrupt, "index: invalid sample");
     out.push_back({std::string(at->key.substr(4)), base::get_u32_be(at->value.data())});
     TRY_ASSIGN(at, cursor->next());
   }

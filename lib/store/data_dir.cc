@@ -39,7 +39,7 @@ std::string encode(const Identity& id) {
 base::Result<std::string_view> take(std::string_view& text, std::string_view name) {
   const auto line = text.substr(0, text.find('\n'));
   if (line.size() == text.size() || line.substr(0, name.size()) != name || line.substr(name.size(), 1) != "=")
-    return fail(Code::identity, "id file: no line '" + std::string(name) + "=…' where it should be");
+    return fail(Code::identity, "id file: expected a line '" + std::string(name) + "=…'");
   text.remove_prefix(line.size() + 1);
   return line.substr(name.size() + 1);
 }
@@ -122,8 +122,8 @@ base::Result<std::unique_ptr<DataDir>> DataDir::open(Disk& disk, const Expected&
     TRY_ASSIGN(const bool data, has_data(disk));
     if (data)
       return fail(Code::identity,
-                  "the id file is missing beside data: restore it, or empty the directory and replace the server with "
-                  "`zkctl node replace`");
+                  "the directory has data but the id file is missing: restore it, or empty the directory and replace "
+                  "the server with `zkctl node replace`");
     first = true;
     id.server = expected.server;
     id.cluster = expected.cluster;

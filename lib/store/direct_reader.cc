@@ -159,19 +159,19 @@ base::Result<std::optional<Tenure>> DirectReader::find(const model::TableUuid& t
 
 base::Result<std::optional<Found>> DirectReader::get(const TenureId& id, std::string_view key) {
   TRY_ASSIGN(const auto* row, impl_->row_of(id));
-  if (row == nullptr) return base::fail(Code::not_found, "no such copy in this directory");
+  if (row == nullptr) return base::fail(Code::not_found, "no such replica in this directory");
   if (key.size() > model::kKeyMax) return base::fail(Code::invalid, "key too long");
   for (const auto& part : row->parts) {
     if (!part.interval.contains(key)) continue;
     RecordKey keys(part.extent);
     return read_record(*impl_->reader, keys, key, impl_->buffer);
   }
-  return base::fail(Code::invalid, "the key does not lie in the partition");
+  return base::fail(Code::invalid, "the key is outside the partition");
 }
 
 base::Result<ScanEnd> DirectReader::scan(const TenureId& id, const ScanRange& range, const Each& each) {
   TRY_ASSIGN(const auto* row, impl_->row_of(id));
-  if (row == nullptr) return base::fail(Code::not_found, "no such copy in this directory");
+  if (row == nullptr) return base::fail(Code::not_found, "no such replica in this directory");
   TRY_ASSIGN(auto end, merge(*impl_->reader, plan_scan(row->parts, range), each));
   end.at = row->applied.lsn;
   return end;
@@ -179,7 +179,7 @@ base::Result<ScanEnd> DirectReader::scan(const TenureId& id, const ScanRange& ra
 
 base::Result<std::vector<std::string>> DirectReader::sample(const TenureId& id, uint32_t n) {
   TRY_ASSIGN(const auto* row, impl_->row_of(id));
-  if (row == nullptr) return base::fail(Code::not_found, "no such copy in this directory");
+  if (row == nullptr) return base::fail(Code::not_found, "no such replica in this directory");
   return sample_parts(*impl_->reader, row->parts, n);
 }
 
@@ -197,7 +197,7 @@ base::Result<SnapshotChunk> SnapshotReader::next(size_t bytes_max) {
   }
   TRY(reader_.refresh());
   TRY_ASSIGN(const auto tenure, reader_.find(id_));
-  if (!tenure) return base::fail(Code::not_found, "no such copy in this directory");
+  if (!tenure) return base::fail(Code::not_found, "no such replica in this directory");
   if (!start_) start_ = tenure->applied;
   ScanRange range;
   range.from = after_.empty() ? interval_.begin : std::max(interval_.begin, after_ + '\0');

@@ -10,7 +10,7 @@ base::Result<std::unique_ptr<Engine>> Engine::open(EngineParts parts, const Engi
                                                    const Identity& identity) {
   constexpr uint64_t kSegmentMin = uint64_t{16} << 10;
   if (config.segment_bytes < kSegmentMin || config.segment_bytes % kFrameAlign != 0)
-    return base::fail(Code::invalid, "segment size: at least 16 KiB, and a multiple of 8");
+    return base::fail(Code::invalid, "segment size must be at least 16 KiB and a multiple of 8");
   auto impl = std::make_unique<Impl>(parts, config, identity);
   TRY(impl->open());
   return std::unique_ptr<Engine>(new Engine(std::move(impl)));
@@ -59,7 +59,7 @@ base::Status Engine::restore(const TenureId& id, Done done) {
   const TenureRow* row = impl_->find_row(id);
   if (row == nullptr || row->state != RowState::trash) return base::fail(Code::not_found, "not in the trash");
   if (!impl_->busy.insert(id.partition).second)
-    return base::fail(Code::unavailable, "another change of this partition is under way");
+    return base::fail(Code::unavailable, "another change to this partition is in progress; retry later");
   impl_->change_state(id, RowState::aside, impl_->unbusy(id.partition, std::move(done)));
   return base::ok();
 }

@@ -25,7 +25,7 @@ base::Error later(std::string text) {
 
 base::Status check_inside(const TenureRow& row, std::string_view point) {
   if (!row.interval.contains(point) || point == row.interval.begin || point.empty())
-    return base::fail(Code::invalid, "the split point does not lie inside the partition");
+    return base::fail(Code::invalid, "the split point is not inside the partition");
   return ok();
 }
 
@@ -41,8 +41,8 @@ base::Result<LogPoint> Engine::Impl::divide(const model::PartitionId& parent, co
     return at;
   }
   if (failed || closing) return base::fail(Code::unavailable, "the store is closing");
-  if (log->quorum) return base::fail(Code::invalid, "a quorum table's partition is not divided by one server alone");
-  if (busy.contains(parent)) return base::fail(later("another change of this partition is under way"));
+  if (log->quorum) return base::fail(Code::invalid, "splitting a quorum partition requires a split marker");
+  if (busy.contains(parent)) return base::fail(later("another change to this partition is in progress; retry later"));
   TRY(check_inside(log->row, point));
   DivideNote note;
   note.attempt = attempt;
@@ -57,16 +57,16 @@ base::Result<LogPoint> Engine::Impl::divide_at(const model::PartitionId& parent,
   Log* log = find_log(parent);
   if (log == nullptr) {
     TRY_ASSIGN(const auto at, divided(parent, attempt));
-    if (at != cut) return base::fail(Code::conflict, "divided at another place of its log");
+    if (at != cut) return base::fail(Code::conflict, "the replica was already split at a different log position");
     drain(std::move(done));
     return at;
   }
-  if (!log->quorum) return base::fail(Code::invalid, "a push table's log has no cut");
-  if (busy.contains(parent)) return base::fail(later("another change of this partition is under way"));
+  if (!log->quorum) return base::fail(Code::invalid, "a push table's log has no split or merge markers");
+  if (busy.contains(parent)) return base::fail(later("another change to this partition is in progress; retry later"));
   TRY(check_inside(log->row, point));
   for (const auto* child : {&low, &high})
     if (!child->assignment.none() && find_log(child->partition) != nullptr)
-      return base::fail(Code::exists, "a copy of a child is here already");
+      return base::fail(Code::exists, "a replica of a child partition already exists on this server");
   TRY(can_add_local(*log));
   if (!MUTANT("divide_without_the_cut")) TRY(end_at(*log, cut));
   DivideNote note;
@@ -80,7 +80,8 @@ base::Result<LogPoint> Engine::Impl::divide_at(const model::PartitionId& parent,
 base::Result<LogPoint> Engine::Impl::divided(const model::PartitionId& parent, const model::AttemptId& attempt) const {
   for (const auto& [id, row] : others) {
     if (id.partition != parent || row.attempt.none()) continue;
-    if (row.attempt != attempt) return base::fail(Code::conflict, "divided by another attempt");
+    if (row.attempt != attempt)
+      return base::fail(Code::conflict, "the replica was already split by a different operation");
     return row.applied;
   }
   return base::fail(Code::not_found, "no such partition on this server");
@@ -106,18 +107,19 @@ base::Status Engine::Impl::end_at(Log& log, const LogPoint& cut) {
   auto& q = *log.quorum;
   TRY_ASSIGN(const auto known, find_point(log, cut.lsn));
   const bool whole = log.row.whole && !q.hole && !q.empty;
-  if (known != cut && !whole) return base::fail(Code::corrupt, "the log is damaged, and may have had the cut");
+  if (known != cut && !whole)
+    return base::fail(Code::corrupt, "the log is damaged and may have lost the split or merge marker");
   if (known != cut) return base::fail(Code::not_found, "the log has no such block");
   TRY(commit_log(log.row.partition, cut.lsn));
   if (q.visible.lsn < cut.lsn || q.visible.lsn < q.commit) {
     if (!q.tail.empty() && (q.tail.front().damaged || before_of(q.tail.front().frame.header) != q.visible))
-      return base::fail(Code::corrupt, "the log is damaged before the cut");
-    return base::fail(later("not all of the log up to the cut is visible yet"));
+      return base::fail(Code::corrupt, "the log is damaged before the split or merge marker");
+    return base::fail(later("the log is not yet visible up to the split or merge marker"));
   }
   if (log.end.lsn > q.visible.lsn) TRY(truncate_log(log.row.partition, LogPoint(q.visible), nullptr));
   const bool quiet = log.durable == log.end && q.cutting.empty() && q.flying.empty() && q.sealing == 0 &&
                      q.cut_off.empty() && q.repeated.empty();
-  if (!quiet) return base::fail(later("what stands behind the cut is on its way to the trash"));
+  if (!quiet) return base::fail(later("blocks after the split or merge marker are still being moved to the trash"));
   return ok();
 }
 
@@ -136,14 +138,14 @@ base::Result<DivideLog> Engine::Impl::log_at(Log& log, const LogPoint& cut) {
   if (!place) return base::fail(place.error());
   TRY(walk(log, next, *place, false, [&](const Frame& f, std::string_view) -> base::Result<bool> {
     const auto& h = f.header;
-    if (h.first != next) return base::fail(Code::corrupt, "the log is damaged behind the cut");
+    if (h.first != next) return base::fail(Code::corrupt, "the log is damaged after the split or merge marker");
     if (h.kind == BlockKind::data || h.kind == BlockKind::uncut)
-      return base::fail(Code::faulted, "the log goes on behind the cut, and that is committed");
+      return base::fail(Code::faulted, "the log has committed blocks after the split or merge marker");
     at.log_time_ms -= h.elapsed_ms;
     next = h.last().next();
     return next <= q.visible.lsn;
   }));
-  if (next <= q.visible.lsn) return base::fail(Code::corrupt, "the log is damaged behind the cut");
+  if (next <= q.visible.lsn) return base::fail(Code::corrupt, "the log is damaged after the split or merge marker");
   base::log(base::Level::notice, "epochs-behind-cut",
             {{"partition", model::to_string(log.row.partition)},
              {"cut_lsn", cut.lsn.value},

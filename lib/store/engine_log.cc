@@ -138,7 +138,7 @@ base::Result<std::optional<LogPoint>> Engine::Impl::find_point(Log& log, Lsn lsn
   TRY_ASSIGN(const auto at, place_of(log, lsn));
   std::optional<LogPoint> found;
   TRY(walk(log, lsn, at, false, [&](const Frame& f, std::string_view) -> base::Result<bool> {
-    if (f.header.first > lsn) return base::fail(Code::corrupt, "the log is damaged there");
+    if (f.header.first > lsn) return base::fail(Code::corrupt, "the log is damaged at the requested LSN");
     if (f.header.last() == lsn) found = point_of(f.header);
     return false;
   }));
@@ -154,7 +154,7 @@ base::Result<JournalPosition> Engine::Impl::place_of(Log& log, Lsn lsn) {
       return base::fail(later(Code::unavailable, "older blocks are being looked up"));
     }
   }
-  return base::fail(Code::not_found, "older than what is retained of the log");
+  return base::fail(Code::not_found, "the requested LSN is older than the retained log");
 }
 
 // A block that came from another replica does not stand where the log's index says: here it is, if it begins there.

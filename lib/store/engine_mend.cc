@@ -74,17 +74,18 @@ base::Status Engine::Impl::mend(const model::PartitionId& partition, const LogGa
                                 std::vector<model::Block> blocks, Done done) {
   TRY_ASSIGN(Log * log, quorum_log_of(partition));
   TRY(can_add_local(*log));
-  if (gap(partition) != missing) return base::fail(Code::conflict, "that is not what is missing of the log");
+  if (gap(partition) != missing)
+    return base::fail(Code::conflict, "the repair range does not match the gap in the log");
   LogPoint at = missing.after;
   uint64_t bytes = 0;
   for (const auto& block : blocks) {
     TRY(check_block(*log, block.header, block.payload));
     if (before_of(block.header) != at || block.header.last() > missing.upto.lsn)
-      return base::fail(Code::diverged, "a block that is not the missing one");
+      return base::fail(Code::diverged, "a repair block does not match the gap in the log");
     at = point_of(block.header);
     bytes += framed_size(block.payload.size());
   }
-  if (at != missing.upto) return base::fail(Code::diverged, "the blocks do not end where the missing ones do");
+  if (at != missing.upto) return base::fail(Code::diverged, "the repair blocks do not end at the end of the gap");
   if (!journal->has_room(bytes)) return base::fail(Code::unavailable, "no room for another journal segment");
   const auto& owner = live.find(partition)->second;
   const Done told = [this, missing, partition, n = blocks.size(), done = std::move(done)](const base::Status& status) {
@@ -146,12 +147,12 @@ base::Result<std::vector<model::Block>> Engine::Impl::read_gap(const model::Part
   size_t bytes = 0;
   while (at != missing.upto) {
     TRY_ASSIGN(auto some, read_log(partition, at.lsn.next(), model::kGapBytesMax - bytes));
-    if (some.empty()) return base::fail(Code::not_found, "the log here ends before that");
+    if (some.empty()) return base::fail(Code::not_found, "the local log ends before the requested range");
     for (auto& block : some) {
       if (at == missing.upto) break;
       const auto& h = block.header;
       if (before_of(h) != at || h.last() > missing.upto.lsn)
-        return base::fail(Code::not_found, "other blocks are in that place here");
+        return base::fail(Code::not_found, "the local log has different blocks in the requested range");
       at = point_of(h);
       bytes += block.payload.size();
       if (bytes > model::kGapBytesMax || blocks.size() >= model::kGapBlocksMax)
@@ -169,7 +170,7 @@ base::Result<Engine::Behind> Engine::Impl::read_behind(const model::PartitionId&
   behind.end = behind.after = durable_of(*log);
   TRY_ASSIGN(behind.blocks, read_log(partition, after.next(), bytes_max));
   if (!behind.blocks.empty()) behind.after = before_of(behind.blocks.front().header);
-  if (behind.after.lsn != after) return base::fail(Code::not_found, "no block of the log here ends there");
+  if (behind.after.lsn != after) return base::fail(Code::not_found, "no log block ends at the requested position");
   return behind;
 }
 

@@ -35,18 +35,18 @@ base::Status Engine::Impl::can_merge(const MergeSpec& spec) const {
   if (failed) return base::fail(Code::faulted, "the store failed: " + failed->text);
   if (closing) return base::fail(Code::unavailable, "the store is closing");
   if (busy.contains(spec.low) || busy.contains(spec.high) || busy.contains(spec.target.partition)) {
-    base::Error e(Code::unavailable, "another change of these partitions is under way");
+    base::Error e(Code::unavailable, "another change to these partitions is in progress; retry later");
     e.retry_after_ms = kRetryAfterMs;
     return base::fail(std::move(e));
   }
   const auto& a = low->row.interval;
   const auto& b = high->row.interval;
   if (low->row.table != high->row.table || a.end.empty() || a.end != b.begin)
-    return base::fail(Code::invalid, "the partitions are no neighbours");
+    return base::fail(Code::invalid, "the partitions are not adjacent");
   if (spec.target.assignment.none() || spec.target.partition.none())
     return base::fail(Code::invalid, "a merge needs a target");
   if (find_log(spec.target.partition) != nullptr)
-    return base::fail(Code::exists, "a copy of the target is here already");
+    return base::fail(Code::exists, "a replica of the merge target already exists on this server");
   return ok();
 }
 
@@ -61,7 +61,7 @@ base::Result<LogPoint> Engine::Impl::merge_ends(const model::PartitionId& low, c
   TRY(can_merge(spec));
   const Log& a = *find_log(low);
   const Log& b = *find_log(high);
-  if (a.quorum || b.quorum) return base::fail(Code::invalid, "a quorum table's partitions are merged at their cuts");
+  if (a.quorum || b.quorum) return base::fail(Code::invalid, "merging quorum partitions requires merge markers");
   MergeNote note;
   note.attempt = attempt;
   note.low.at = a.end;
@@ -78,7 +78,7 @@ base::Result<LogPoint> Engine::Impl::merge_at(const MergeSpec& spec, Done done) 
   TRY(can_merge(spec));
   Log& low = *find_log(spec.low);
   Log& high = *find_log(spec.high);
-  if (!low.quorum || !high.quorum) return base::fail(Code::invalid, "a push table's log has no cut");
+  if (!low.quorum || !high.quorum) return base::fail(Code::invalid, "a push table's log has no split or merge markers");
   TRY(can_add_local(low));
   TRY(can_add_local(high));
   const auto low_ends = end_at(low, spec.low_cut);  // both begin at once what takes a while
@@ -109,9 +109,10 @@ base::Result<LogPoint> Engine::Impl::merged(const MergeSpec& spec, bool cuts) co
   const auto* high = end_of(spec.high);
   if (low == nullptr || high == nullptr) return base::fail(Code::not_found, "no such partitions on this server");
   for (const auto* row : {low, high})
-    if (row->attempt != spec.attempt) return base::fail(Code::conflict, "ended by another attempt");
+    if (row->attempt != spec.attempt)
+      return base::fail(Code::conflict, "the replica was already split or merged by a different operation");
   if (cuts && (low->applied != spec.low_cut || high->applied != spec.high_cut))
-    return base::fail(Code::conflict, "merged at other places of their logs");
+    return base::fail(Code::conflict, "the replicas were already merged at different log positions");
   return model::merged_point(low->applied, high->applied);
 }
 

@@ -76,35 +76,35 @@ base::Result<Lineage> read_lineage(Disk& disk, const JournalScan& base_scan) {
 // A note that no divide writes, though its checksum is right: what it makes of the parent would be no copies.
 base::Status check_note(const Log& log, const DivideNote& note) {
   const auto bad = [&](const char* why) {
-    return base::fail(Code::corrupt, "journal: a divide of partition " + to_string(note.parent) + " " + why);
+    return base::fail(Code::corrupt, "journal: the split of partition " + to_string(note.parent) + " " + why);
   };
   if (!log.row.interval.contains(note.point) || note.point == log.row.interval.begin)
-    return bad("at a point outside of it");
+    return bad("has a split point outside the partition");
   if (note.low.partition == note.parent || note.high.partition == note.parent ||
       note.low.partition == note.high.partition)
-    return bad("into what is not two others");
-  if (note.log.has_value() != (log.quorum != nullptr)) return bad("with a log of another sort");
+    return bad("does not have two distinct children");
+  if (note.log.has_value() != (log.quorum != nullptr)) return bad("has the wrong replication mode");
   if (!note.log) return ok();
   const auto& epochs = note.log->epochs;
   for (size_t n = 0; n < epochs.size(); n++)
     if (epochs[n].first > note.at.lsn ||
         (n > 0 && (epochs[n].epoch <= epochs[n - 1].epoch || epochs[n].first <= epochs[n - 1].first)))
-      return bad("whose epochs are not a log's");
+      return bad("has an invalid epoch history");
   return ok();
 }
 base::Status check_note(const Log& low, const Log& high, const MergeNote& note) {
   const auto bad = [&](const char* why) {
-    return base::fail(Code::corrupt, "journal: a merge of partitions " + to_string(note.low.partition) + " and " +
+    return base::fail(Code::corrupt, "journal: the merge of partitions " + to_string(note.low.partition) + " and " +
                                          to_string(note.high.partition) + " " + why);
   };
   if (low.row.table != high.row.table || low.row.interval.end.empty() ||
       low.row.interval.end != high.row.interval.begin)
-    return bad("that are no neighbours");
+    return bad("joins partitions that are not adjacent");
   const auto& target = note.target;
   if (target.partition.none() || target.assignment.none() || target.partition == note.low.partition ||
       target.partition == note.high.partition)
-    return bad("into what is not another");
-  if ((low.quorum != nullptr) != (high.quorum != nullptr)) return bad("with logs of two sorts");
+    return bad("has an invalid target");
+  if ((low.quorum != nullptr) != (high.quorum != nullptr)) return bad("mixes push and quorum logs");
   return ok();
 }
 
@@ -223,7 +223,7 @@ base::Status Replay::keep_lost_end(JournalPosition& end) {
   if (kept && !kept->empty()) base::log(base::Level::warn, "journal-end-kept", {{"file", *kept}});
   if (kept) return ok();
   if (kept.error().code != Code::no_space)
-    return base::fail(std::move(kept).error().wrap("keeping the damaged end of the journal in the trash"));
+    return base::fail(std::move(kept).error().wrap("saving the damaged end of the journal in the trash"));
   TRY_ASSIGN(const auto behind,
              behind_lost_tail(e_.parts.disk, end, e_.config.segment_bytes, e_.config.group_bytes_max));
   const uint64_t segments = behind.segment - end.segment;
@@ -698,8 +698,8 @@ base::Status Engine::Impl::load_rows() {
   TRY_ASSIGN(const auto meta, read_meta(*reader));
   if (!meta) return ok();
   if (meta->server != identity.server.name || meta->cluster != identity.cluster)
-    return base::fail(Code::corrupt, "it belongs to server '" + meta->server + "' of another directory");
-  if (meta->rebuilding) return base::fail(Code::corrupt, "it was being rebuilt when the server ended");
+    return base::fail(Code::corrupt, "the index belongs to server '" + meta->server + "' of another data directory");
+  if (meta->rebuilding) return base::fail(Code::corrupt, "the index was being rebuilt when the server stopped");
   TRY_ASSIGN(const auto rows, read_tenures(*reader));
   TRY_ASSIGN(const auto pieces, read_extents(*reader));
   {
@@ -782,7 +782,7 @@ base::Status Engine::Impl::open() {
   const bool empty = index_applied.sequence == 0;
   if (empty && !report.first && !report.index_rebuilt) {
     report.index_rebuilt = true;
-    report.index_reason = "the index is gone";
+    report.index_reason = "the index is missing";
     base::log(base::Level::error, "index-gone", {});
   }
   if (empty) {

@@ -92,8 +92,9 @@ void Engine::scan_async(const Pin& pin, const ScanRange& range, std::function<vo
   work->state = pin.state_;
   auto& state = *pin.state_;
   if (std::exchange(state.reading, true))
-    return self->parts.executor.defer(self->guarded(
-        [done = std::move(done)] { done(base::fail(Code::conflict, "another page of it is being read")); }));
+    return self->parts.executor.defer(self->guarded([done = std::move(done)] {
+      done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
+    }));
   work->plan = plan_scan(state.parts, range);
   for (const auto& part : work->plan.parts) {
     const auto whole = std::find_if(state.parts.begin(), state.parts.end(),

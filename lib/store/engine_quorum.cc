@@ -35,21 +35,20 @@ base::Error later(Code code, std::string text) {
 // What a data block of a quorum table must hold.
 base::Status check_payload_of(const BlockHeader& h, std::string_view payload, const model::Interval& interval) {
   if (h.kind != BlockKind::data) {
-    if (h.records != 1) return base::fail(Code::malformed, "a block without records takes one LSN");
+    if (h.records != 1) return base::fail(Code::malformed, "a block without records must use exactly one LSN");
     if (model::is_cut_mark(h.kind)) TRY(model::attempt_of_cut(payload));
     return ok();
   }
   uint32_t records = 0;
   wire::RecordReader in(payload);
   for (model::RecordView r; in.next(r); records++) {
-    if (!interval.contains(r.key)) return base::fail(Code::malformed, "a key outside the partition's interval");
+    if (!interval.contains(r.key)) return base::fail(Code::malformed, "a key is outside the partition");
     if (r.version != model::quorum_version(h.epoch, {h.first.value + records}))
-      return base::fail(Code::malformed, "a record whose version is not its place in the log");
+      return base::fail(Code::malformed, "record version does not match its log position");
     TRY(model::outcome_of(r));
   }
   TRY(in.status());
-  if (records == 0 || records != h.records)
-    return base::fail(Code::malformed, "a block with another number of records");
+  if (records == 0 || records != h.records) return base::fail(Code::malformed, "block has the wrong record count");
   return ok();
 }
 
@@ -58,7 +57,7 @@ base::Status check_payload_of(const BlockHeader& h, std::string_view payload, co
 base::Result<Log*> Engine::Impl::quorum_log_of(const model::PartitionId& partition) const {
   Log* log = find_log(partition);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
-  if (!log->quorum) return base::fail(Code::invalid, "the partition is not a quorum table's");
+  if (!log->quorum) return base::fail(Code::invalid, "the partition does not belong to a quorum table");
   return log;
 }
 
@@ -66,9 +65,10 @@ base::Result<Log*> Engine::Impl::quorum_log_of(const model::PartitionId& partiti
 
 base::Status Engine::Impl::can_add(const Log& log, BlockKind kind, uint64_t payload_bytes) const {
   TRY(can_add_local(log));
-  if (log.quorum->closed) return base::fail(later(Code::unavailable, "a snapshot takes the copy's place"));
+  if (log.quorum->closed)
+    return base::fail(later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
   if (payload_bytes > std::min<uint64_t>(journal->payload_max(), model::kBlockMax))
-    return base::fail(Code::too_large, "a block that does not fit a journal segment");
+    return base::fail(Code::too_large, "block does not fit in a journal segment");
   if (kind == BlockKind::data) {
     if (read_only) return base::fail(Code::read_only, read_only_reason);
     if (!journal->has_room(payload_bytes + quorum_logs * kLocalRoom))
@@ -77,7 +77,7 @@ base::Status Engine::Impl::can_add(const Log& log, BlockKind kind, uint64_t payl
     return base::fail(Code::read_only, "no room for another journal segment");
   }
   if (journal->queued_bytes() + payload_bytes > config.queue_bytes_max)
-    return base::fail(later(Code::overloaded, "the journal's queue is full"));
+    return base::fail(later(Code::overloaded, "the journal queue is full; retry later"));
   return ok();
 }
 
@@ -86,15 +86,16 @@ base::Result<BlockHeader> Engine::Impl::build(const model::PartitionId& partitio
   TRY_ASSIGN(Log * log, quorum_log_of(partition));
   auto& q = *log->quorum;
   TRY(can_add(*log, spec.kind, payload.size()));
-  if (!is_log_block(spec.kind)) return base::fail(Code::invalid, "a block of a kind that is in no log");
-  if (spec.epoch < log->end.epoch || spec.epoch.value == 0) return base::fail(Code::invalid, "an epoch that is over");
-  if (spec.commit > log->end.lsn) return base::fail(Code::invalid, "a commit LSN behind the end of the log");
+  if (!is_log_block(spec.kind)) return base::fail(Code::invalid, "invalid block kind for a log");
+  if (spec.epoch < log->end.epoch || spec.epoch.value == 0)
+    return base::fail(Code::invalid, "epoch is zero or older than the last epoch in the log");
+  if (spec.commit > log->end.lsn) return base::fail(Code::invalid, "commit LSN is past the end of the log");
   if (spec.kind == BlockKind::data) {
     // What is built must find room when it is committed: an answer waits for it.
     if (overlay_bytes() + journal->queued_bytes() + q.bytes + payload.size() > config.overlay_bytes)
-      return base::fail(later(Code::overloaded, "the overlay is full"));
+      return base::fail(later(Code::overloaded, "the memtable is full; retry later"));
     if (backlog() + journal->queued_bytes() + payload.size() > backlog_max())
-      return base::fail(later(Code::overloaded, "the index is far behind the journal"));
+      return base::fail(later(Code::overloaded, "the index is too far behind the journal; retry later"));
   }
   const auto now = parts.clock.now();
   BlockHeader h;
@@ -124,17 +125,19 @@ base::Result<BlockHeader> Engine::Impl::build(const model::PartitionId& partitio
 
 base::Status Engine::Impl::check_block(const Log& log, const BlockHeader& h, std::string_view payload) const {
   if (h.partition != log.row.partition || !is_log_block(h.kind))
-    return base::fail(Code::malformed, "a block of another log");
-  if (payload.size() > model::kBlockMax) return base::fail(Code::too_large, "a block of more than 4 MiB");
+    return base::fail(Code::malformed, "block does not belong to this log");
+  if (payload.size() > model::kBlockMax) return base::fail(Code::too_large, "block is too large (limit 4 MiB)");
   BlockHeader sealed = h;
   wire::seal_block(sealed, payload);
-  if (sealed != h) return base::fail(Code::malformed, "a block with a wrong checksum");
+  if (sealed != h) return base::fail(Code::malformed, "block has a wrong checksum");
   char bytes[wire::kBlockHeaderSize];
   wire::encode_header(h, bytes);
   TRY(wire::decode_header({bytes, sizeof bytes}));
-  if (h.epoch < h.prev_epoch || h.epoch.value == 0) return base::fail(Code::malformed, "a block of an older epoch");
-  if (h.elapsed_ms > model::kElapsedMaxMs) return base::fail(Code::malformed, "a block of more than a minute");
-  if (h.commit >= h.first) return base::fail(Code::malformed, "a block that commits itself");
+  if (h.epoch < h.prev_epoch || h.epoch.value == 0)
+    return base::fail(Code::malformed, "block epoch is zero or older than the previous block's");
+  if (h.elapsed_ms > model::kElapsedMaxMs)
+    return base::fail(Code::malformed, "block has an elapsed time of more than one minute");
+  if (h.commit >= h.first) return base::fail(Code::malformed, "block's commit LSN must be before its first LSN");
   return check_payload_of(h, payload, log.row.interval);
 }
 
@@ -144,8 +147,9 @@ base::Result<LogPoint> Engine::Impl::take(const model::PartitionId& partition, c
   TRY(check_block(*log, h, payload));
   TRY(can_add(*log, h.kind, payload.size()));
   if (h.last() <= log->end.lsn) return take_again(*log, h, std::move(done));
-  if (h.prev_lsn > log->end.lsn) return base::fail(Code::catching_up, "blocks in front of this one are missing");
-  if (before_of(h) != log->end) return base::fail(Code::diverged, "the block does not follow the log's last one");
+  if (h.prev_lsn > log->end.lsn) return base::fail(Code::catching_up, "earlier blocks are missing");
+  if (before_of(h) != log->end)
+    return base::fail(Code::diverged, "the block does not follow the last block in the log");
   if (log->quorum->tail.size() + log->quorum->flying.size() >= kTailBlocksMax)
     return base::fail(later(Code::overloaded, "too many blocks that are not committed"));
   add_log_block(live.find(partition)->second, h, std::move(payload), std::move(done), sync);
@@ -156,9 +160,9 @@ base::Result<LogPoint> Engine::Impl::take(const model::PartitionId& partition, c
 base::Result<LogPoint> Engine::Impl::take_again(Log& log, const BlockHeader& h, Taken done) {
   auto& q = *log.quorum;
   auto known = find_point(log, h.last());
-  if (!known) return base::fail(Code::unavailable, "older than what can be compared: " + known.error().text);
+  if (!known) return base::fail(Code::unavailable, "the block is too old to compare: " + known.error().text);
   const auto point = point_of(h);
-  if (*known != point) return base::fail(Code::diverged, "another block is in its place");
+  if (*known != point) return base::fail(Code::diverged, "the log has a different block at this position");
   q.commit = std::max(q.commit, h.commit);
   if (done) q.repeated.emplace_back(point, std::move(done));
   parts.executor.defer(guarded([this, partition = log.row.partition] {
@@ -211,7 +215,7 @@ void Engine::Impl::confirm_repeated(Log& log) {
     if (point.lsn <= durable.lsn)
       tell.emplace_back(std::move(r.second), point);
     else
-      tell.emplace_back(std::move(r.second), base::fail(Code::cancelled, "the block was cut from the log"));
+      tell.emplace_back(std::move(r.second), base::fail(Code::cancelled, "the block was truncated from the log"));
     return true;
   });
   for (auto& [done, result] : tell) done(std::move(result));
@@ -238,7 +242,7 @@ base::Status Engine::Impl::commit_log(const model::PartitionId& partition, Lsn l
 // These are written though the server is read-only: the reserve is for them (S65).
 base::Status Engine::Impl::can_add_local(const Log& log) const {
   if (failed) return base::fail(Code::faulted, "the store failed: " + failed->text);
-  if (closing || !log.open) return base::fail(Code::unavailable, "this copy takes no more writes");
+  if (closing || !log.open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (!journal->has_room(0)) return base::fail(Code::read_only, "no room for another journal segment");
   return ok();
 }
@@ -279,8 +283,9 @@ base::Status Engine::Impl::truncate_log(const model::PartitionId& partition, con
   TRY_ASSIGN(Log * log, quorum_log_of(partition));
   TRY(can_add_local(*log));
   auto& q = *log->quorum;
-  if (q.closed) return base::fail(later(Code::unavailable, "a snapshot takes the copy's place"));
-  if (keep.lsn < q.commit) return base::fail(Code::faulted, "what is committed is never cut");
+  if (q.closed)
+    return base::fail(later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
+  if (keep.lsn < q.commit) return base::fail(Code::faulted, "cannot truncate committed blocks");
   if (keep == log->end && keep == log->durable && q.cutting.empty()) {  // nothing to cut, and nothing on its way
     parts.executor.defer(guarded([this, done = std::move(done)] {
       if (done && !failed) done(ok());
@@ -288,7 +293,7 @@ base::Status Engine::Impl::truncate_log(const model::PartitionId& partition, con
     return ok();
   }
   TRY_ASSIGN(const auto known, find_point(*log, keep.lsn));
-  if (known != keep) return base::fail(Code::not_found, "no block of the log ends there");
+  if (known != keep) return base::fail(Code::not_found, "no log block ends at the requested position");
   log->end = keep;
   q.epochs.cut(keep.lsn);
   q.cuts.truncate(keep.lsn);
@@ -457,7 +462,7 @@ base::Result<std::string> Engine::Impl::payload_of(const TailBlock& block) {
   const auto& f = block.frame;
   TRY_ASSIGN(auto bytes, block.file->read(f.at.offset + kFrameAndHeader, f.header.length));
   if (auto good = wire::check_payload(f.header, bytes); !good)
-    return base::fail(Code::corrupt, "journal: the block at " + to_string(f.at) + " is not what was written there");
+    return base::fail(Code::corrupt, "journal: the block at " + to_string(f.at) + " is corrupt");
   return bytes;
 }
 

@@ -65,7 +65,7 @@ base::Result<const Log*> Engine::Impl::readable(const model::PartitionId& partit
 base::Result<std::optional<Found>> Engine::Impl::get(const model::PartitionId& partition, std::string_view key) {
   TRY_ASSIGN(const Log* log, readable(partition));
   const Part* part = key.size() > model::kKeyMax ? nullptr : part_of(log->row, key);
-  if (part == nullptr) return base::fail(Code::invalid, "the key does not lie in the partition");
+  if (part == nullptr) return base::fail(Code::invalid, "the key is outside the partition");
   const Held held = overlay.find(part->extent, key);
   if (held.entry != nullptr && held.newest) return found_in(*held.entry);
   const bool cached = held.entry == nullptr && ingesting == 0;
@@ -106,7 +106,7 @@ base::Result<std::vector<uint32_t>> Engine::Impl::lacking(const model::Partition
   for (uint32_t i = 0; i < offers.size(); i++) {
     const auto& offer = offers[i];
     const Part* part = offer.key.empty() || offer.key.size() > model::kKeyMax ? nullptr : part_of(log->row, offer.key);
-    if (part == nullptr) return base::fail(Code::invalid, "an offered key does not lie in the partition");
+    if (part == nullptr) return base::fail(Code::invalid, "an offered key is outside the partition");
     const Held held = overlay.find(part->extent, offer.key);
     if (held.entry != nullptr && held.entry->version >= offer.version) continue;
     RecordKey keys(part->extent);

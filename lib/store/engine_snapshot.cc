@@ -89,7 +89,7 @@ base::Status read_windows(const OpenSnapshot& from, SnapshotPlace& place, size_t
 base::Result<OpenSnapshot> Engine::Impl::open_snapshot(const model::PartitionId& partition) {
   TRY_ASSIGN(const Log* log, quorum_log_of(partition));
   if (!log->row.whole || log->quorum->hole || log->quorum->empty)
-    return base::fail(Code::corrupt, "this copy is not whole");
+    return base::fail(Code::corrupt, "this replica is damaged or incomplete");
   const auto open =
       std::count_if(snapshots.begin(), snapshots.end(), [](const auto& o) { return o.second.reader != nullptr; });
   if (static_cast<size_t>(open) >= kSnapshotsMax)
@@ -100,7 +100,7 @@ base::Result<OpenSnapshot> Engine::Impl::open_snapshot(const model::PartitionId&
   TRY(s.reader->renew());
   TRY_ASSIGN(const auto row, read_tenure(*s.reader, log->id()));
   if (!row || !row->quorum || row->state != RowState::live)
-    return base::fail(later(Code::overloaded, "the index does not have this copy yet"));
+    return base::fail(later(Code::overloaded, "the replica is not in the index yet; retry later"));
   TRY_ASSIGN(const auto meta, read_meta(*s.reader));
   CHECK(meta);
   s.partition = partition;
@@ -134,8 +134,9 @@ base::Result<std::pair<uint64_t, OpenSnapshot*>> Engine::Impl::find_snapshot(con
   }
   const auto it = snapshots.find(number);
   if (it == snapshots.end() || it->second.reader == nullptr || it->second.partition != partition)
-    return base::fail(Code::not_found, "that snapshot is not kept any more");
-  if (it->second.reading) return base::fail(later(Code::overloaded, "another part of it is being read"));
+    return base::fail(Code::not_found, "the snapshot is no longer available; start a new transfer");
+  if (it->second.reading)
+    return base::fail(later(Code::overloaded, "another chunk of this snapshot is being read; retry later"));
   return std::pair(number, &it->second);
 }
 
@@ -210,16 +211,16 @@ namespace {
 // The log that goes on at the snapshot's point begins with what the part says of it.
 base::Status check_beginning(const QuorumSnapshotPart& part) {
   const auto& epochs = part.epochs;
-  if (epochs.empty()) return base::fail(Code::invalid, "a part of a snapshot that was not begun");
+  if (epochs.empty()) return base::fail(Code::invalid, "snapshot chunk belongs to a transfer that was not started");
   for (size_t n = 1; n < epochs.size(); n++)
     if (epochs[n].epoch <= epochs[n - 1].epoch || epochs[n].first <= epochs[n - 1].first)
-      return base::fail(Code::invalid, "a snapshot whose epochs do not ascend");
+      return base::fail(Code::invalid, "snapshot epochs are not in ascending order");
   if (epochs.front().first.value == 0 || epochs.back().epoch != part.at.epoch || epochs.back().first > part.at.lsn)
-    return base::fail(Code::invalid, "a snapshot whose epochs are of another log");
+    return base::fail(Code::invalid, "snapshot epochs do not match its log position");
   model::Lsn last;
   for (const auto& mark : part.cuts) {
     if (mark.at.lsn <= last || mark.at.lsn > part.at.lsn)
-      return base::fail(Code::invalid, "a snapshot whose cuts are of another log");
+      return base::fail(Code::invalid, "snapshot split or merge markers do not match its log position");
     last = mark.at.lsn;
   }
   return ok();
@@ -229,16 +230,17 @@ base::Status check_beginning(const QuorumSnapshotPart& part) {
 
 base::Status Engine::Impl::refill(const model::PartitionId& partition, QuorumSnapshotPart part, Done done) {
   TRY_ASSIGN(Log * log, quorum_log_of(partition));
-  if (failed || closing || !log->open) return base::fail(Code::unavailable, "this copy takes no more writes");
+  if (failed || closing || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (read_only) return base::fail(Code::read_only, read_only_reason);
-  if (part.place.snapshot == 0 || part.at.lsn.value == 0) return base::fail(Code::invalid, "a part of no snapshot");
+  if (part.place.snapshot == 0 || part.at.lsn.value == 0)
+    return base::fail(Code::invalid, "snapshot chunk has no snapshot number or log position");
   TRY_ASSIGN(const auto info, wire::check_records(part.records, log->row.interval));
-  if (!info.inside) return base::fail(Code::invalid, "a key outside the partition's interval");
+  if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   for (const auto& row : part.series) TRY(decode_series_row(row.window));
   const auto& known = log->row.refill;
   const bool begins = !known || known->place.snapshot != part.place.snapshot;
   if (begins) TRY(check_beginning(part));
-  if (!log->indexed) return base::fail(later(Code::unavailable, "the index does not have this copy yet"));
+  if (!log->indexed) return base::fail(later(Code::unavailable, "the replica is not in the index yet; retry later"));
   struct Result {
     TenureRow row;
     std::map<model::ExtentId, ExtentRow> extents;
@@ -247,7 +249,7 @@ base::Status Engine::Impl::refill(const model::PartitionId& partition, QuorumSna
   auto shared = std::make_shared<QuorumSnapshotPart>(std::move(part));
   auto task = [id = log->id(), p = shared, result](WriteTxn& txn) -> base::Status {
     TRY_ASSIGN(auto found, read_tenure(txn, id));
-    if (!found || found->state != RowState::live) return base::fail(Code::not_found, "no such copy on this server");
+    if (!found || found->state != RowState::live) return base::fail(Code::not_found, "no such replica on this server");
     auto& row = result->row = std::move(*found);
     if (row.refill && row.refill->place.snapshot != p->place.snapshot) {
       TRY(free_extent(txn, row.refill->extent));
@@ -271,14 +273,15 @@ base::Status Engine::Impl::refill(const model::PartitionId& partition, QuorumSna
       TRY(write_meta(txn, *meta));
     }
     auto& refill = *row.refill;
-    if (refill.at != p->at) return base::fail(Code::invalid, "a part of another snapshot under the same number");
+    if (refill.at != p->at)
+      return base::fail(Code::invalid, "chunk belongs to a different snapshot with the same number");
     RecordKey keys(refill.extent);
     TRY_ASSIGN(auto extent, read_extent(txn, refill.extent));
     wire::RecordReader in(p->records);
     for (model::RecordView r; in.next(r);) {
       if (r.op == model::Op::del && MUTANT("refill_into_the_old_copy")) continue;
       Piece* piece = extent.find(r.key);
-      if (piece == nullptr) return base::fail(Code::corrupt, "index: an owner without its piece");
+      if (piece == nullptr) return base::fail(Code::corrupt, "index: a replica's key range is missing from its extent");
       auto put = put_record(txn, keys, r, piece->counts);
       if (!put) return base::fail(std::move(put).error());
     }
@@ -314,9 +317,9 @@ base::Status Engine::Impl::install(const model::PartitionId& partition, Done don
   const auto& at = log->row.refill->at;
   const bool further = model::token_of(at) < model::token_of(log->end) || at.lsn < q.commit;
   if (further && !MUTANT("install_over_a_longer_log"))
-    return base::fail(Code::conflict, "the log goes further than the snapshot");
+    return base::fail(Code::conflict, "the log extends past the snapshot");
   if (busy.contains(partition) || !q.cut_off.empty())
-    return base::fail(later(Code::unavailable, "another change of this partition is under way"));
+    return base::fail(later(Code::unavailable, "another change to this partition is in progress; retry later"));
   busy.insert(partition);
   q.closed = true;
   done = [this, partition, done = unbusy(partition, std::move(done))](const base::Status& s) {
@@ -339,7 +342,7 @@ void Engine::Impl::install_now(const std::shared_ptr<Log>& log, Done done) {
        highest = log->quorum->highest](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, id));
         if (!found || !found->quorum || !found->refill)
-          return base::fail(Code::not_found, "no such copy on this server");
+          return base::fail(Code::not_found, "no such replica on this server");
         *row = std::move(*found);
         const auto refill = *std::exchange(row->refill, std::nullopt);
         TRY(leave_parts(txn, *row, *changed));

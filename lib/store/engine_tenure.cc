@@ -14,8 +14,10 @@ using base::ok;
 
 namespace {
 
-base::Status busy_error() { return base::fail(Code::unavailable, "another change of this partition is under way"); }
-base::Status no_tenure() { return base::fail(Code::not_found, "no such copy on this server"); }
+base::Status busy_error() {
+  return base::fail(Code::unavailable, "another change to this partition is in progress; retry later");
+}
+base::Status no_tenure() { return base::fail(Code::not_found, "no such replica on this server"); }
 
 // Owner of every piece in the row's parts that `from` owned.
 base::Status give(WriteTxn& txn, const TenureRow& row, const TenureId& from, const TenureId& to) {
@@ -55,10 +57,10 @@ Engine::Done Engine::Impl::unbusy(const model::PartitionId& partition, Done done
 base::Status Engine::Impl::create(const TenureSpec& spec, Done done) {
   if (failed || closing) return base::fail(Code::unavailable, "the store is closing");
   if (spec.interval.empty() || spec.id.partition.none() || spec.id.assignment.none())
-    return base::fail(Code::invalid, "a tenure needs ids and an interval");
+    return base::fail(Code::invalid, "a replica needs partition and assignment IDs and a key range");
   if (spec.mode != LogMode::quorum && spec.log_start.lsn.value != 0)
-    return base::fail(Code::invalid, "a push table's log begins at its beginning");
-  if (find_row(spec.id) != nullptr) return base::fail(Code::exists, "this copy is here already");
+    return base::fail(Code::invalid, "a push table's log must start at LSN 0");
+  if (find_row(spec.id) != nullptr) return base::fail(Code::exists, "the replica already exists on this server");
   if (busy.contains(spec.id.partition)) return busy_error();
   busy.insert(spec.id.partition);
   done = unbusy(spec.id.partition, std::move(done));
@@ -243,7 +245,7 @@ base::Status Engine::Impl::retag(const TenureId& from, const model::AssignmentId
   Log* log = find_log(from.partition);
   if (log == nullptr || log->id() != from) return no_tenure();
   const TenureId next{from.partition, to};
-  if (find_row(next) != nullptr) return base::fail(Code::exists, "that assignment is here already");
+  if (find_row(next) != nullptr) return base::fail(Code::exists, "the assignment already exists on this server");
   if (busy.contains(from.partition)) return busy_error();
   busy.insert(from.partition);
   done = unbusy(from.partition, std::move(done));
@@ -312,10 +314,10 @@ base::Status Engine::Impl::drop(const TenureId& id, Done done) {
 base::Status Engine::Impl::ingest(const TenureId& id, Chunk chunk, Done done) {
   Log* log = find_log(id.partition);
   if (log == nullptr || log->id() != id) return no_tenure();
-  if (failed || closing || !log->open) return base::fail(Code::unavailable, "this copy takes no more writes");
+  if (failed || closing || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (read_only) return base::fail(Code::read_only, read_only_reason);
   TRY_ASSIGN(const auto info, wire::check_records(chunk.records, log->row.interval));
-  if (!info.inside) return base::fail(Code::invalid, "a key outside the partition's interval");
+  if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   // It goes past the overlay: whatever is there may be older than this.
   if (log->quorum)
     log->quorum->filled = true;
@@ -365,7 +367,8 @@ void Engine::Impl::ingest_now(const TenureId& id, std::shared_ptr<Chunk> chunk, 
       for (model::RecordView r; in.next(r);) {
         if (!part.interval.contains(r.key)) continue;
         if (piece == nullptr || !piece->interval.contains(r.key)) piece = extent.find(r.key);
-        if (piece == nullptr || piece->freeing()) return base::fail(Code::corrupt, "index: an owner without its piece");
+        if (piece == nullptr || piece->freeing())
+          return base::fail(Code::corrupt, "index: a replica's key range is missing from its extent");
         auto put = put_record(txn, keys, r, piece->counts);
         if (!put) return base::fail(std::move(put).error());
       }

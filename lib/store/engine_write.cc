@@ -29,17 +29,17 @@ base::Error overloaded(std::string text) {
 base::Status Engine::Impl::can_append(const Log* log, uint64_t payload_bytes) const {
   if (failed) return base::fail(Code::faulted, "the store failed: " + failed->text);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
-  if (closing || !log->open) return base::fail(Code::unavailable, "this copy takes no more writes");
+  if (closing || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (read_only) return base::fail(Code::read_only, read_only_reason);
   // The last of it is for what must be written though the disk is full.
   if (!journal->has_room(payload_bytes + quorum_logs * kLocalRoom))
     return base::fail(Code::read_only, "no room for another journal segment");
   if (overlay_bytes() + journal->queued_bytes() + payload_bytes > config.overlay_bytes)
-    return base::fail(overloaded("the overlay is full"));
+    return base::fail(overloaded("the memtable is full; retry later"));
   if (backlog() + journal->queued_bytes() + payload_bytes > backlog_max())
-    return base::fail(overloaded("the index is far behind the journal"));
+    return base::fail(overloaded("the index is too far behind the journal; retry later"));
   if (journal->queued_bytes() + payload_bytes > config.queue_bytes_max)
-    return base::fail(overloaded("the journal's queue is full"));
+    return base::fail(overloaded("the journal queue is full; retry later"));
   return ok();
 }
 
@@ -60,12 +60,12 @@ uint64_t Engine::Impl::backlog() const {
 base::Result<model::Lsn> Engine::Impl::append(const model::PartitionId& partition, std::string payload, Appended done) {
   Log* log = find_log(partition);
   TRY(can_append(log, payload.size()));
-  if (log->quorum) return base::fail(Code::invalid, "a quorum table's log is not appended to");
+  if (log->quorum) return base::fail(Code::invalid, "cannot append push records to a quorum table's log");
   TRY_ASSIGN(const auto info, wire::check_records(payload, log->row.interval));
-  if (info.records == 0) return base::fail(Code::invalid, "an append without records");
-  if (!info.inside) return base::fail(Code::invalid, "a key outside the partition's interval");
+  if (info.records == 0) return base::fail(Code::invalid, "the append has no records");
+  if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   if (payload.size() > journal->payload_max())
-    return base::fail(Code::too_large, "a block that does not fit a journal segment");
+    return base::fail(Code::too_large, "block does not fit in a journal segment");
   const auto now = parts.clock.now();
   JournalBlock block;
   auto& h = block.header;
@@ -146,7 +146,7 @@ void Engine::Impl::on_durable(std::vector<JournalBlock> blocks, const std::share
     quorums.push_back(log);
     if (!quorum_durable(*log, b.frame, std::move(b.payload), file) && b.done)
       b.done = [done = std::move(b.done)](const base::Status&) {
-        done(base::fail(Code::cancelled, "the block was cut from the log"));
+        done(base::fail(Code::cancelled, "the block was truncated from the log"));
       };
   }
   durable_n += blocks.size();

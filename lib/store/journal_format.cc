@@ -69,12 +69,12 @@ base::Result<Frame> decode_frame(std::string_view bytes, uint64_t segment, uint6
   if (r.crc != crc_of(r)) return fail(Code::corrupt, "frame: wrong checksum");
   if (r.format != kFrameFormat)
     return fail(Code::corrupt, "frame: format " + std::to_string(r.format) + " is not known here");
-  if (r.segment != segment || r.offset != offset) return fail(Code::corrupt, "frame: belongs elsewhere");
+  if (r.segment != segment || r.offset != offset) return fail(Code::corrupt, "frame: wrong segment or offset");
   auto header = wire::decode_header(bytes.substr(sizeof r));
   if (!header) return fail(Code::corrupt, header.error().text);
   if (r.length != wire::kBlockHeaderSize + header->length || r.header_crc != header->header_crc ||
       r.payload_crc != header->payload_crc)
-    return fail(Code::corrupt, "frame: of another block");
+    return fail(Code::corrupt, "frame: checksums do not match the block");
   return Frame{{segment, offset, r.sequence}, r.group, *header};
 }
 

@@ -322,7 +322,7 @@ base::Status open_dbs(Env& env, const std::vector<Db>& dbs) {
     if (rc != 0) {
       env.dbi[i] = kNoDbi;
       mdb_txn_abort(txn);
-      if (rc == MDB_NOTFOUND) return fail(Code::not_found, "index " + env.dir + ": not made yet");
+      if (rc == MDB_NOTFOUND) return fail(Code::not_found, "index " + env.dir + ": not created yet");
       return fail(env.error(kNames[i], rc));
     }
   }
@@ -350,9 +350,9 @@ base::Status check_size(Env& env) {
 base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOptions& options) {
   const auto data = dir + "/data.mdb";
   const bool fresh = ::access(data.c_str(), F_OK) != 0;
-  if (fresh && !options.write) return fail(Code::not_found, "index " + dir + ": not made yet");
+  if (fresh && !options.write) return fail(Code::not_found, "index " + dir + ": not created yet");
   if (options.write && ::mkdir(dir.c_str(), 0750) != 0 && errno != EEXIST)
-    return fail(errno_error("making " + dir, errno));
+    return fail(errno_error("creating " + dir, errno));
   if (options.write && !fresh) drop_cache(data);
   auto env = std::make_unique<Env>();
   env->dir = dir;
@@ -401,7 +401,7 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
     });
     r.envs[identity] = env;
   } else if (options.write && !env->write) {
-    return fail(Code::conflict, "index " + dir + ": open for reading in this process already");
+    return fail(Code::conflict, "index " + dir + ": already open read-only in this process");
   }
   TRY(open_dbs(*env, dbs.empty() ? kAll : dbs));
   return std::make_unique<LmdbIndex>(std::move(env));

@@ -171,8 +171,8 @@ base::Result<std::string_view> Entry::value(std::string& buffer) const {
   TRY_ASSIGN(const size_t got, where.file->read(where.offset, buffer.data(), buffer.size()));
   buffer.resize(got);
   if (got != value_size || base::crc32c(buffer) != where.crc)
-    return base::fail(base::Code::corrupt, "journal: a value at offset " + std::to_string(where.offset) +
-                                               " of its segment is not what was written there");
+    return base::fail(base::Code::corrupt,
+                      "journal: the value at segment offset " + std::to_string(where.offset) + " is corrupt");
   return std::string_view(buffer);
 }
 

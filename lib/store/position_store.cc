@@ -89,7 +89,7 @@ base::Result<std::map<PositionKey, Position>> PositionStore::all() {
     TRY_ASSIGN(auto cursor, impl_->reader->cursor(Db::positions));
     TRY_ASSIGN(auto at, cursor->seek(""));
     while (at) {
-      if (at->key.size() != 32) return base::fail(Code::corrupt, "positions: a key of the wrong length");
+      if (at->key.size() != 32) return base::fail(Code::corrupt, "positions: key has the wrong length");
       TRY_ASSIGN(const auto own, model::AssignmentId::from_bytes(at->key.substr(0, 16)));
       TRY_ASSIGN(const auto target, model::AssignmentId::from_bytes(at->key.substr(16)));
       TRY_ASSIGN(out[(PositionKey{own, target})], decode(at->value));

@@ -232,7 +232,7 @@ base::Status RealDisk::make_dir(std::string_view path) {
   for (size_t slash = path.find('/'); slash != std::string_view::npos; slash = path.find('/', slash + 1))
     TRY(make_dir(path.substr(0, slash)));
   if (::mkdir(full(path).c_str(), kDirMode) != 0 && errno != EEXIST)
-    return fail(errno_error("making " + full(path), errno));
+    return fail(errno_error("creating " + full(path), errno));
   return ok();
 }
 
@@ -314,7 +314,8 @@ base::Result<std::unique_ptr<FileLock>> RealDisk::lock(std::string_view path) {
   Fd fd(::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode));
   if (fd.get() < 0) return fail(errno_error("opening " + name, errno));
   if (::flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
-    if (errno == EWOULDBLOCK) return fail(Code::conflict, name + ": " + holder_of(fd.get()) + " uses this directory");
+    if (errno == EWOULDBLOCK)
+      return fail(Code::conflict, name + ": " + holder_of(fd.get()) + " is using this directory");
     return fail(errno_error("locking " + name, errno));
   }
   return std::make_unique<RealLock>(fd.release());

@@ -71,16 +71,16 @@ std::string encode_root(const Root& root) {
 }
 
 base::Result<Root> decode_root(std::string_view slot) {
-  if (slot.size() != kRootSlot) return fail(Code::corrupt, "root block: not " + std::to_string(kRootSlot) + " bytes");
+  if (slot.size() != kRootSlot) return fail(Code::corrupt, "superblock: not " + std::to_string(kRootSlot) + " bytes");
   uint32_t magic = 0, crc = 0, length = 0;
   std::memcpy(&magic, slot.data(), 4);
   std::memcpy(&crc, slot.data() + 4, 4);
   std::memcpy(&length, slot.data() + 8, 4);
-  if (magic != kRootMagic) return fail(Code::corrupt, "root block: wrong magic");
-  if (crc != base::crc32c(slot.substr(8))) return fail(Code::corrupt, "root block: wrong checksum");
-  if (length > kRootSlot - kRootHead) return fail(Code::corrupt, "root block: wrong length");
+  if (magic != kRootMagic) return fail(Code::corrupt, "superblock: wrong magic");
+  if (crc != base::crc32c(slot.substr(8))) return fail(Code::corrupt, "superblock: wrong checksum");
+  if (length > kRootSlot - kRootHead) return fail(Code::corrupt, "superblock: wrong length");
   auto fields = wire::decode<Fields>(slot.substr(kRootHead, length));
-  if (!fields) return fail(Code::corrupt, "root block: " + fields.error().text);
+  if (!fields) return fail(Code::corrupt, "superblock: " + fields.error().text);
   Root root = std::move(fields->root);
   root.head = {fields->head_segment, fields->head_offset, fields->head_sequence};
   root.applied = {fields->applied_segment, fields->applied_offset, fields->applied_sequence};

@@ -119,7 +119,7 @@ std::string encode_key(const SeriesKey& key) {
 base::Result<SeriesKey> decode_series_key(std::string_view bytes) {
   SeriesKey key;
   constexpr size_t kId = 16;
-  if (bytes.size() != kId + 4 + 8) return fail(Code::corrupt, "index: series row under a key of another length");
+  if (bytes.size() != kId + 4 + 8) return fail(Code::corrupt, "index: series row: key has the wrong length");
   std::copy_n(bytes.begin(), kId, key.partition.bytes.begin());
   key.extent = {base::get_u32_be(bytes.data() + kId)};
   key.client = base::get_u64_be(bytes.data() + kId + 4);
@@ -187,7 +187,7 @@ base::Result<std::vector<TenureRow>> read_tenures(Source& source) {
   while (at) {
     TRY_ASSIGN(auto row, decode_tenure_row(at->value));
     if (at->key != tenure_key({row.partition, row.assignment}))
-      return fail(Code::corrupt, "index: partition row under another key");
+      return fail(Code::corrupt, "index: partition row does not match its key");
     rows.push_back(std::move(row));
     TRY_ASSIGN(at, cursor->next());
   }
@@ -247,7 +247,7 @@ base::Result<std::vector<std::pair<model::ExtentId, ExtentRow>>> read_extents(So
   TRY_ASSIGN(auto cursor, source.cursor(Db::extents));
   TRY_ASSIGN(auto at, cursor->seek(""));
   while (at) {
-    if (at->key.size() != 4) return fail(Code::corrupt, "index: extent row under a key of another length");
+    if (at->key.size() != 4) return fail(Code::corrupt, "index: extent row: key has the wrong length");
     TRY_ASSIGN(auto row, decode_extent_row(at->value));
     rows.emplace_back(model::ExtentId{base::get_u32_be(at->key.data())}, std::move(row));
     TRY_ASSIGN(at, cursor->next());

@@ -153,7 +153,7 @@ bool take_bin(std::string_view& in, std::string_view& out) {
 
 // Null, or what is wrong with the next record.
 const char* take_record(std::string_view& in, model::RecordView& r) {
-  if (in[0] != kArray7) return "a record is an array of 7";
+  if (in[0] != kArray7) return "a record must be an array of 7 elements";
   in.remove_prefix(1);
   uint64_t op = 0, flags = 0;
   std::string_view version;
@@ -163,10 +163,10 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   if (!take_bin(in, version) || version.size() != r.version.bytes.size()) return "bad version";
   if (!take_uint(in, r.client) || !take_uint(in, r.series) || !take_uint(in, flags) || flags > 0xff)
     return "bad series or flags";
-  if (r.key.empty() || r.key.size() > model::kKeyMax) return "key of a length not allowed";
+  if (r.key.empty() || r.key.size() > model::kKeyMax) return "key is empty or too long";
   if (r.value.size() > model::kValueMax) return "value too long";
   r.op = static_cast<model::Op>(op);
-  if (r.op != model::Op::put && !r.value.empty()) return "a value of what puts none";
+  if (r.op != model::Op::put && !r.value.empty()) return "only a put can have a value";
   r.flags = static_cast<uint8_t>(flags);
   std::memcpy(r.version.bytes.data(), version.data(), version.size());
   return nullptr;

@@ -20,7 +20,7 @@ bool Decoder::wrong(std::string_view expected) {
   const auto what = std::string(expected);
   // The right type, and refused all the same: it promises more than there is, or than may be.
   if (kind == Kind::bad || expected.find(kind_name(kind)) != std::string_view::npos)
-    return bad("expected " + what + ", and it is cut short or too large");
+    return bad("expected " + what + ", but the value is truncated or too large");
   return bad("expected " + what + ", not " + std::string(kind_name(kind)));
 }
 
@@ -73,7 +73,7 @@ bool FieldFinder::find(Decoder& d, std::string_view name, Reader* after) {
     Aside entry{key, {}};
     if (!d.in.skip(&entry.value)) {
       broken_ = true;
-      d.bad("a value that is broken or nested too deeply");
+      d.bad("value is malformed or nested too deeply");
       return d.inside(base::escape(key.substr(0, 64)));
     }
     aside_.push_back(entry);
@@ -91,7 +91,7 @@ bool FieldFinder::finish(Decoder& d) {
   for (; left_ > 0; --left_) {
     std::string_view key;
     if (!d.in.text(&key)) return d.wrong("the name of a field");
-    if (!d.in.skip()) return d.bad("a value that is broken or nested too deeply");
+    if (!d.in.skip()) return d.bad("value is malformed or nested too deeply");
   }
   if (unknown > 0) count_unknown(unknown);
   return true;
@@ -120,15 +120,13 @@ bool get(codec::Decoder& d, std::string& v) {
 bool get(codec::Decoder& d, Text& v) { return get(d, v.value); }
 bool get(codec::Decoder& d, model::ServerId& v) { return get(d, v.name); }
 
-bool get(codec::Decoder& d, Raw& v) {
-  return d.in.skip(&v.bytes) || d.bad("a value that is broken or nested too deeply");
-}
+bool get(codec::Decoder& d, Raw& v) { return d.in.skip(&v.bytes) || d.bad("value is malformed or nested too deeply"); }
 
 bool get(codec::Decoder& d, base::Nothing&) {
   uint32_t count = 0;
   if (!d.in.map(&count)) return d.wrong("map");
   for (uint32_t i = 0; i < count; ++i)
-    if (!d.in.skip() || !d.in.skip()) return d.bad("a value that is broken or nested too deeply");
+    if (!d.in.skip() || !d.in.skip()) return d.bad("value is malformed or nested too deeply");
   codec::count_unknown(count);
   return true;
 }

@@ -283,7 +283,7 @@ bool get(codec::Decoder& d, std::vector<T>& v) {
   if (!d.in.array(&count)) return d.wrong("array");
   if constexpr (codec::Limited<T>)
     if (count > T::kListMax)
-      return d.bad("a list of " + std::to_string(count) + "; the limit is " + std::to_string(T::kListMax));
+      return d.bad("list has " + std::to_string(count) + " elements; the limit is " + std::to_string(T::kListMax));
   v.clear();
   v.reserve(count < kReserveMax ? count : kReserveMax);
   for (uint32_t i = 0; i < count; ++i) {
@@ -302,7 +302,7 @@ bool get(codec::Decoder& d, std::map<K, T>& v) {
     K key{};
     T value{};
     if (!get(d, key) || !get(d, value)) return d.inside("{" + std::to_string(i) + "}");
-    if (!v.emplace(std::move(key), std::move(value)).second) return d.bad("a key stands there twice");
+    if (!v.emplace(std::move(key), std::move(value)).second) return d.bad("a key appears twice");
   }
   return true;
 }
@@ -347,7 +347,7 @@ base::Result<T> decode(std::string_view bytes) {
   base::Result<T> result(tl::in_place);
   if (!get(d, *result)) return base::fail(d.error());
   if (!d.in.done()) {
-    d.bad("bytes behind the value");
+    d.bad("trailing bytes after the value");
     return base::fail(d.error());
   }
   return result;

@@ -105,7 +105,7 @@ Scan FrameScanner::scan(std::string_view buffer, Frame* out) {
       at += head.value;
     }
     // Each value that is owed has at least one byte.
-    if (at + owed > kFrameMax) return malformed("larger than a frame may be");
+    if (at + owed > kFrameMax) return malformed("frame exceeds the size limit");
     while (depth > 0 && left_[depth] == 0) --depth;
   }
   stop(Scan::incomplete);
@@ -197,7 +197,7 @@ base::Error decode_error(std::string_view encoded) {
   std::string_view text;
   if (Reader(encoded).text(&text)) return {base::Code::faulted, std::string(text)};
   auto wire = decode<WireError>(encoded);
-  if (!wire) return {base::Code::faulted, "the server failed and said so in a form not understood"};
+  if (!wire) return {base::Code::faulted, "the server returned an error that cannot be decoded"};
   base::Error error(base::code_from_name(wire->code.value), std::move(wire->text.value));
   error.txnseq = wire->txnseq.value_or(0);
   error.retry_after_ms = wire->retry_after_ms.value_or(0);

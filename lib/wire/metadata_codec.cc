@@ -71,7 +71,7 @@ bool empty(const InnerNode& inner) {
 base::Result<const std::string*> need(const NodeLookup& lookup, const NodeHash& hash) {
   const auto* bytes = lookup(hash);
   if (bytes == nullptr)
-    return base::fail(base::Code::not_found, "METADATA: node " + base::to_hex(view(hash)) + " is not here");
+    return base::fail(base::Code::not_found, "METADATA: node " + base::to_hex(view(hash)) + " is missing");
   return bytes;
 }
 
@@ -103,7 +103,7 @@ class Decoding {
       TRY_ASSIGN(const auto* bytes, need(lookup_, hash));
       TRY_ASSIGN(const auto decoded, nodes::decode_inner(*bytes));
       if (decoded.number != number)
-        return base::fail(base::Code::malformed, "METADATA: an inner part stands in the wrong place");
+        return base::fail(base::Code::malformed, "METADATA: an inner node is at the wrong position");
       for (const auto& [place, leaf_hash] : decoded.leaves) now.leaves[place] = leaf_hash;
     }
     for (uint32_t i = 0; i < model::kInnerLeaves; i++)
@@ -116,8 +116,7 @@ class Decoding {
     if (hash == NodeHash{}) return base::ok();
     TRY_ASSIGN(const auto* bytes, need(lookup_, hash));
     TRY_ASSIGN(auto decoded, nodes::decode_leaf(*bytes));
-    if (decoded.number != number)
-      return base::fail(base::Code::malformed, "METADATA: a leaf stands in the wrong place");
+    if (decoded.number != number) return base::fail(base::Code::malformed, "METADATA: a leaf is at the wrong position");
     for (auto& p : decoded.partitions) partitions_.push_back(std::move(p));
     for (auto& e : decoded.ended) ended_.push_back(std::move(e));
     return base::ok();
@@ -161,7 +160,7 @@ NodeHash hash_of_node(std::string_view bytes) { return base::sha256(bytes); }
 base::Result<NodeHash> node_hash(std::string_view raw) {
   NodeHash h{};
   if (raw.size() != h.size())
-    return base::fail(base::Code::malformed, "a hash has 32 bytes, not " + std::to_string(raw.size()));
+    return base::fail(base::Code::malformed, "a hash must have 32 bytes, not " + std::to_string(raw.size()));
   std::copy(raw.begin(), raw.end(), h.begin());
   return h;
 }
@@ -284,23 +283,24 @@ std::string encode_whole_map(const Metadata& metadata) {
 base::Result<MetadataFile> decode_whole_map(std::string_view bytes) {
   Reader in(bytes);
   uint32_t count = 0;
-  if (!in.array(&count) || count == 0) return base::fail(base::Code::malformed, "not a map");
+  if (!in.array(&count) || count == 0) return base::fail(base::Code::malformed, "not a partition map");
   std::map<NodeHash, std::string> nodes;
   std::optional<NodeHash> root;
   for (uint32_t i = 0; i < count; i++) {
     std::string_view node;
-    if (!in.text(&node) || node.size() > kNodeMax) return base::fail(base::Code::malformed, "a map with a broken node");
+    if (!in.text(&node) || node.size() > kNodeMax)
+      return base::fail(base::Code::malformed, "the partition map has a malformed node");
     const auto hash = hash_of_node(node);
     if (!root) root = hash;
     nodes.emplace(hash, node);
   }
-  if (!in.done()) return base::fail(base::Code::malformed, "bytes behind the map");
+  if (!in.done()) return base::fail(base::Code::malformed, "trailing bytes after the partition map");
   auto file = decode_metadata(*root, [&](const NodeHash& h) {
     const auto it = nodes.find(h);
     return it != nodes.end() ? &it->second : nullptr;
   });
   if (!file && file.error().code == base::Code::not_found)
-    return base::fail(base::Code::malformed, "a map without all its nodes");
+    return base::fail(base::Code::malformed, "the partition map has missing nodes");
   return file;
 }
 

@@ -393,7 +393,7 @@ base::Result<Inner> decode_inner(std::string_view bytes) {
   in.mark(kInnerMark);
   in.number(&inner.number, kInnersMax - 1);
   inner.leaves = get_hashes(in, model::kInnerLeaves);
-  if (!in.finished() || inner.leaves.empty()) return malformed("inner part");
+  if (!in.finished() || inner.leaves.empty()) return malformed("inner node");
   return inner;
 }
 

@@ -14,7 +14,7 @@ base::Result<model::Operation> read_named(std::string_view name, std::string_vie
     if (!op) return base::fail(std::move(op).error().wrap(name));
     return model::Operation(std::move(*op));
   } else {
-    return base::fail(base::Code::invalid, "there is no operation " + base::escape(name.substr(0, 64)));
+    return base::fail(base::Code::invalid, "unknown operation " + base::escape(name.substr(0, 64)));
   }
 }
 
@@ -38,7 +38,7 @@ base::Result<std::vector<model::Operation>> decode_operations(std::string_view b
   if (!in.array(&count)) return base::fail(base::Code::malformed, "ops: not an array");
   if (count == 0 || count > model::kOperationsMax)
     return base::fail(base::Code::invalid,
-                      "ops: a transaction has 1 to " + std::to_string(model::kOperationsMax) + " operations");
+                      "ops: a transaction must have 1 to " + std::to_string(model::kOperationsMax) + " operations");
   std::vector<model::Operation> out;
   for (uint32_t i = 0; i < count; i++) {
     uint32_t pair = 0;
@@ -49,7 +49,7 @@ base::Result<std::vector<model::Operation>> decode_operations(std::string_view b
     if (!op) return base::fail(std::move(op).error().wrap("ops[" + std::to_string(i) + "]"));
     out.push_back(std::move(*op));
   }
-  if (!in.done()) return base::fail(base::Code::malformed, "ops: bytes behind the array");
+  if (!in.done()) return base::fail(base::Code::malformed, "ops: trailing bytes after the array");
   return out;
 }
 

@@ -57,11 +57,11 @@ base::Result<PipeBlockView> decode_pipe_block(std::string_view params) {
   TRY_ASSIGN(auto fields, decode<Fields>(params));
   auto header = decode_header(fields.block);
   if (!header) return base::fail(std::move(header).error().wrap("field block"));
-  if (!model::is_log_block(header->kind)) return base::fail(Code::malformed, "field block: no block of a log");
+  if (!model::is_log_block(header->kind)) return base::fail(Code::malformed, "field block: not a log block");
   const auto payload = fields.block.substr(kBlockHeaderSize);
   if (payload.size() != header->length)
-    return base::fail(Code::malformed, "field block: " + std::to_string(payload.size()) + " bytes behind a header of " +
-                                           std::to_string(header->length));
+    return base::fail(Code::malformed, "field block: payload has " + std::to_string(payload.size()) +
+                                           " bytes, but the header specifies " + std::to_string(header->length));
   return PipeBlockView{std::move(fields.message), *header, fields.block, payload};
 }
 

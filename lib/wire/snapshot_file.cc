@@ -36,8 +36,8 @@ void SnapshotParser::feed(std::string_view bytes) {
 
 bool SnapshotParser::begin() {
   if (pending_.size() < kStart) return false;
-  if (pending_.compare(0, 4, kSnapshotMagic) != 0) return fail("this is not one");
-  if (base::get_u32_be(pending_.data() + 4) != kSnapshotFormat) return fail("a format that this version does not know");
+  if (pending_.compare(0, 4, kSnapshotMagic) != 0) return fail("not a snapshot file");
+  if (base::get_u32_be(pending_.data() + 4) != kSnapshotFormat) return fail("unsupported format version");
   pending_.erase(0, kStart);
   begun_ = true;
   return true;
@@ -45,13 +45,13 @@ bool SnapshotParser::begin() {
 
 bool SnapshotParser::next(Item* out) {
   if (!status_ || (!begun_ && !begin())) return false;
-  if (last_) return pending_.empty() ? false : fail("bytes behind the last part");
+  if (last_) return pending_.empty() ? false : fail("trailing bytes after the last chunk");
   if (pending_.size() < kFrameHead) return false;
   const uint32_t length = base::get_u32_be(pending_.data());
   if (length > kSnapshotFrameMax) return fail("a part of " + std::to_string(length) + " bytes");
   if (pending_.size() < kFrameHead + length) return false;
   const auto body = std::string_view(pending_).substr(kFrameHead, length);
-  if (base::crc32c(body) != base::get_u32_be(pending_.data() + 4)) return fail("a checksum is wrong");
+  if (base::crc32c(body) != base::get_u32_be(pending_.data() + 4)) return fail("wrong checksum");
   if (!head_) {
     auto head = decode<SnapshotHead>(body);
     if (!head) return fail(head.error().text);
@@ -62,7 +62,7 @@ bool SnapshotParser::next(Item* out) {
     if (!part) return fail(part.error().text);
     const auto info = check_records(part->records);
     if (!info) return fail(info.error().text);
-    if (info->records != part->count) return fail("a part has not as many records as it says");
+    if (info->records != part->count) return fail("chunk has the wrong record count");
     last_ = part->last;
     *out = std::move(*part);
   }

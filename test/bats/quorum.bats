@@ -74,7 +74,7 @@ rpc() {
   assert_output --partial '"v"'
   run -1 rpc "$other" put '{"table":"q","key":"k","value":"v","hop":false}'
   assert_output --partial NOT_LEADER
-  assert_output --partial "$who leads"
+  assert_output --partial "$who is the leader"
   # Its own copy answers who asks for no more; who has seen more than it has is sent elsewhere.
   run -0 rpc "$other" get '{"table":"q","key":"k","level":6}'
   run -0 rpc "$other" get '{"table":"q","key":"k","level":5,"session":2}'
@@ -253,7 +253,7 @@ load_while() {
   lead=$(leader)
   other=$(follower)
   run -0 zkctl explain q a
-  assert_line "Reads and writes work, $lead leads."
+  assert_line "Reads and writes work, $lead is the leader."
   assert_line --regexp "$lead is available.* It says: leader of epoch [0-9]+ for [0-9.]+ s, serving, with a lease of [0-9]+ ms; its log ends at LSN 2, committed is 2"
   assert_line --regexp "$other is available.* It says: follower, epoch [0-9]+: $lead leads, and said how far the log is"
   server kill "$other"
@@ -262,10 +262,10 @@ load_while() {
   run -0 zkctl status
   assert_line --regexp "^ +q .*short of replicas"
   for server in p1 p2 p3; do [ "$server" = "$lead" ] || [ "$server" = "$other" ] || server kill "$server"; done
-  nobody() { zkctl explain q a | grep -q "^Nothing can be written, and reads work at level any alone; nobody leads it"; }
+  nobody() { zkctl explain q a | grep -q "^Writes fail, and reads work only at level any; it has no leader"; }
   wait_for 20 nobody
   run -0 zkctl status
-  assert_line --partial "without a majority of replicas: nobody leads it"
+  assert_line --partial "without a majority of replicas: it has no leader"
 }
 
 @test "a dropped quorum table is gone, and another one of its name begins empty" {

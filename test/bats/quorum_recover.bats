@@ -43,9 +43,9 @@ two_wiped() {
 @test "two of three are wiped: shown, planned, refused without the flag, applied, verified; the table serves again" {
   two_wiped
   run -2 show
-  assert_line --regexp "^$LEFT +(voter|leader) +votes +[0-9]+-6 .*the best log"
+  assert_line --regexp "^$LEFT +(voter|leader) +votes +[0-9]+-6 .*most up-to-date log"
   assert_line --regexp "^${GONE[0]} +missing .*down: not registered"
-  assert_line --partial "1 of 3 voters can elect; a majority is 2: nobody can lead."
+  assert_line --partial "1 of 3 voters are available; a majority is 2: no leader can be elected."
   run partc put q k6 v6 --timeout 2s
   [ "$status" != 0 ]
 
@@ -69,8 +69,8 @@ two_wiped() {
   assert_output v5
   run -0 partc put q k6 v6
   run -0 show
-  assert_line --partial "1 of 1 voters can elect"
-  assert_line --regexp '^Recovered with epoch [0-9]+ by .*loss: possible, behind LSN 6\.$'
+  assert_line --partial "1 of 1 voters are available"
+  assert_line --regexp '^Recovered with epoch [0-9]+ by .*loss: possible, after LSN 6\.$'
 
   # A second time it only looks; a plan for what is no more is refused.
   run -0 --separate-stderr zkctl quorum recover apply "$PLAN" --json
@@ -88,7 +88,7 @@ two_wiped() {
   quorum_up
   partc put q a 1
   run -0 show
-  assert_line --partial "3 of 3 voters can elect"
+  assert_line --partial "3 of 3 voters are available"
   run -4 plan
   assert_output --partial "3 of 3 voters are available, which is a majority"
   run -3 zkctl quorum show nothere a

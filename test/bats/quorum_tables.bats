@@ -56,7 +56,7 @@ force() { zkctl set "$1" - --force "${@:2}" >/dev/null; }
   run -0 --separate-stderr zkctl tree p --json
   assert_equal "$(jq -c '.tables[0].regions[0].government' <<<"$output")" null
   run -0 zkctl explain q a
-  assert_line --regexp '^Its government is that of epoch [1-9][0-9]*: (nobody|p[1-3]) leads; p[1-3], p[1-3], p[1-3] vote\.$'
+  assert_line --regexp '^Leader record of epoch [1-9][0-9]*: (no leader|p[1-3] is the leader); p[1-3], p[1-3], p[1-3] are the voters\.$'
 }
 
 # From here on nobody elects: what is written by hand stays.
@@ -71,11 +71,11 @@ force() { zkctl set "$1" - --force "${@:2}" >/dev/null; }
     run -0 zkctl fsck q --offline
   }
   government | sed 's/^epoch:.*/epoch: 0/' | force "$region/government"
-  fsck_says "epoch: 0 is none"
+  fsck_says "epoch: must be at least 1"
   government | sed 's,^\(voters: [^ ]*\) .*,\1,; s/^leader:.*/leader: /' | force "$region/government"
-  fsck_says "its voters are not those that the map names"
+  fsck_says "its voters do not match the partition map"
   government | sed "s/^leader:.*/leader: 00000000000000000000000000000001/" | force "$region/government"
-  fsck_says "leader: none of the voters"
+  fsck_says "leader: not one of the voters"
 
   force "$region/government/odd" --create <<<""
   run -2 zkctl fsck q --offline
@@ -91,7 +91,7 @@ force() { zkctl set "$1" - --force "${@:2}" >/dev/null; }
 
   force distribution/1_p/regions/1/government --create <<<"$was"
   run -2 zkctl fsck p --offline
-  assert_output --partial "a push table has no governments"
+  assert_output --partial "a push table has no leader records"
 }
 
 @test "a dropped quorum table leaves nothing" {

@@ -212,7 +212,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   local url
   for url in "file://$BATS_TEST_TMPDIR/typo" "file://$BATS_TEST_TMPDIR/no/such/place"; do
     run -3 splitter --coord "$url" status
-    assert_output --partial "there is no coordination service at $url"
+    assert_output --partial "no coordination service at $url"
     run -3 partc --coord "$url" status
     run -3 zkctl --coord "$url" tree
     run -78 partd run --coord "$url" --id p9 --data-dir "$BATS_TEST_TMPDIR/d" --socket "$BATS_TEST_TMPDIR/s"

@@ -26,7 +26,7 @@ setup() {
 
 @test "a cluster is made once" {
   run -3 zkctl tree
-  assert_output --partial "zkctl init makes one"
+  assert_output --partial "create it with zkctl init"
   run -0 zkctl init
   assert_output --regexp 'uuid +[0-9a-f]{32}'
   run -4 zkctl init
@@ -134,12 +134,12 @@ setup() {
   zkctl set nodes/info/p1 'number: seven' --create
   zkctl set tasks/op-1 'driver: nobody' --create
   run -2 zkctl fsck
-  assert_line --regexp '^/cantle/junk +belongs to nothing'
+  assert_line --regexp '^/cantle/junk +is not known to this version'
   assert_line --regexp '^/cantle/nodes/active/p1 +is not ephemeral'
   assert_line --regexp '^/cantle/nodes/info/p1 +number: no number'
   assert_line --regexp '^/cantle/tasks/op-1 +is not ephemeral'
   run -2 --separate-stderr zkctl fsck --json
-  assert_equal "$(jq -r 'select(.where == "/cantle/junk").finding' <<<"$output")" "belongs to nothing that this version knows"
+  assert_equal "$(jq -r 'select(.where == "/cantle/junk").finding' <<<"$output")" "is not known to this version"
 }
 
 @test "two servers of one number are found, and a number that no arrival has" {
@@ -147,8 +147,8 @@ setup() {
   zkctl set nodes/info/p1 'number: 7' --create
   zkctl set nodes/info/p2 'number: 7' --create
   run -2 zkctl fsck
-  assert_line --partial "has server number 7, as p1"
-  assert_line --partial "which no arrival of it has"
+  assert_line --partial "shares server number 7 with p1"
+  assert_line --partial "which matches none of its arrival entries"
 }
 
 @test "a dead server that nobody has heard of is not there" {

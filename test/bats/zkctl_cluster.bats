@@ -244,12 +244,12 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 
 @test "a server without a replpush beside it is named, by those that wait for it too" {
   attached() { zkctl explain p1 | grep -q "A replpush runs beside it"; }
-  missing() { zkctl status -x | grep -q "no replpush runs beside p1"; }
+  missing() { zkctl status -x | grep -q "replpush has not been running on p1"; }
   wait_for 30 attached
   server stop r1
   wait_for 30 missing
   run -0 zkctl explain p1
-  assert_line --regexp 'no replpush runs beside p1, for [0-9]+ s.*Start replpush there'
+  assert_line --regexp 'replpush has not been running on p1 for [0-9]+ s.*Start replpush there'
   run -0 partc status
   assert_line --regexp '^p1 .*no replpush beside it'
   run -0 --separate-stderr zkctl status --json

@@ -252,7 +252,7 @@ one_way_cuts() { # SECONDS
   before=$(written)
   acknowledged_since "$before"
   # The two that are left are a majority; the wiped one is replaced by another name.
-  zkctl quorum show q "#1" | grep -q "2 of 3 voters can elect"
+  zkctl quorum show q "#1" | grep -q "2 of 3 voters are available"
   unset "NET_PID[$victim]"
   # shellcheck disable=SC2086
   kill -INT $CLIENTS

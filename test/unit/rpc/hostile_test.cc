@@ -152,7 +152,7 @@ TEST_F(Hostile, what_is_no_frame_is_answered_malformed_and_closed) {
   }
   expect_rejected("GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP");
   expect_rejected(std::string("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", 11), "TLS hello");
-  expect_rejected(std::string("\x94\x01\x05\xc0\xc0", 5), "a response to nothing");
+  expect_rejected(std::string("\x94\x01\x05\xc0\xc0", 5), "unexpected response message");
   EXPECT_TRUE(call_sync(loop, bystander, "echo", {}, 5s)) << "others are not harmed";
   EXPECT_EQ(server->counters().malformed, 15u);
 }

@@ -339,7 +339,7 @@ TEST(Spill, a_value_that_is_not_what_was_written_is_neither_served_nor_applied) 
     segment[at + 77] ^= 1;
     EXPECT_EQ(s.get(1, "a"), std::string(2000, 'a'));
     if (served) {
-      EXPECT_TRUE(s.get(1, "b").starts_with("error journal: a value"));
+      EXPECT_TRUE(s.get(1, "b").starts_with("error journal: the value"));
       s.run();
     } else {
       s.settle();

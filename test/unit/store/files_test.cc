@@ -44,7 +44,7 @@ TEST(DataDir, who_holds_the_lock_is_named) {
   const auto second = disk.lock("id.lock");
   ASSERT_FALSE(second);
   EXPECT_EQ(second.error().code, Code::conflict);
-  EXPECT_NE(second.error().text.find("process " + std::to_string(::getpid()) + " uses this directory"),
+  EXPECT_NE(second.error().text.find("process " + std::to_string(::getpid()) + " is using this directory"),
             std::string::npos)
       << second.error().text;
 }

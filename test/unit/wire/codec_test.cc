@@ -175,12 +175,12 @@ TEST(Codec, what_is_wrong_is_malformed_and_named) {
             }),
        "field list[1].n: expected unsigned integer, not bool"},
       {"no map", map_of([](Writer& w) { w.array(0); }), "expected map, not array"},
-      {"cut short", std::string("\x81\xa3", 2), "cut short"},
-      {"trailing bytes", map_of([](Writer& w) { w.map(0), w.nil(); }), "bytes behind"},
+      {"cut short", std::string("\x81\xa3", 2), "truncated"},
+      {"trailing bytes", map_of([](Writer& w) { w.map(0), w.nil(); }), "trailing bytes"},
       {"a twofold key", with("table", [](Writer& w) { w.map(2), w.bin("k"), w.uint(1), w.bin("k"), w.uint(2); }),
        "twice"},
-      {"a value that is none", with("x", [](Writer& w) { w.raw("\xc1"); }), "broken"},
-      {"depth", with("x", [](Writer& w) { w.raw(std::string(20, '\x91') + "\x01"); }), "broken or nested"},
+      {"a value that is none", with("x", [](Writer& w) { w.raw("\xc1"); }), "value is malformed"},
+      {"depth", with("x", [](Writer& w) { w.raw(std::string(20, '\x91') + "\x01"); }), "malformed or nested"},
   };
   for (const auto& c : cases) {
     const auto result = decode<Everything>(c.bytes);

@@ -254,13 +254,13 @@ TEST(Pipe, what_is_no_block_is_refused) {
     return r ? std::string() : std::string(r.error().code == Code::malformed ? "malformed: " : "") + r.error().text;
   };
   EXPECT_NE(refused("", "").find("malformed: "), std::string::npos);
-  EXPECT_NE(refused(bytes.header, "").find("0 bytes behind"), std::string::npos);
+  EXPECT_NE(refused(bytes.header, "").find("payload has 0 bytes"), std::string::npos);
   EXPECT_NE(refused(bytes.header, bytes.payload + "x").find("malformed: "), std::string::npos);
   EXPECT_NE(refused(bytes.header.substr(1), bytes.payload).find("field block"), std::string::npos);
   auto flipped = bytes.header;
   flipped[20] = static_cast<char>(flipped[20] ^ 1);
   EXPECT_NE(refused(flipped, bytes.payload).find("checksum"), std::string::npos);
-  EXPECT_NE(refused(sealed(0, model::BlockKind::seal).header, "").find("no block of a log"), std::string::npos);
+  EXPECT_NE(refused(sealed(0, model::BlockKind::seal).header, "").find("not a log block"), std::string::npos);
   EXPECT_FALSE(decode_pipe_block("")) << "a message without a block";
   auto message = without_block();
   message.route.resize(model::kRouteMax + 1);
