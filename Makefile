@@ -1,6 +1,9 @@
 # cantle. `make help` lists the targets; README.md says the rest.
 #
 #   SAN=address,undefined | thread    build and test with sanitizers, in a directory of its own
+#   DEBUG=1                           unoptimised and quick to compile, in a directory of its own
+#   JOBS=n                            parallel compilers (default: nproc)
+#   UNITY=n                           source files per translation unit (1: compile each file alone)
 #   TESTING=1                         with crash points and mutants, in a directory of its own
 #   PREFIX=/usr/local SYSCONFDIR=/etc DESTDIR=    where `make install` puts things
 #   COORD=file|zk KEEP=1              for `make demo`
@@ -9,41 +12,49 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := all
 .DELETE_ON_ERROR:
+.SUFFIXES:
+JOBS ?= $(shell nproc)
+# Builds in parallel, after the prerequisites of the calling target have installed the packages.
+BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 
 # --- what it needs (Debian 12) ---------------------------------------------------------------
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
-  libcli11-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev
-RUN_DEPS := default-jre-headless libzookeeper-java libslf4j-java apt-utils procps util-linux jq
+  libcli11-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
+  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev
+ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
+RUN_DEPS := apt-utils procps util-linux jq
 TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-14-dev
-ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(TEST_DEPS)
+  libclang-rt-14-dev flake8 mypy git zsh
+ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 PEERS_DEPS := redis-server etcd-server libnghttp2-dev
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
 TESTING ?=
 comma := ,
-KIND := $(if $(SAN),$(subst $(comma),-,$(SAN)),release)$(if $(TESTING),-testing)
+KIND := $(if $(SAN),$(subst $(comma),-,$(SAN)),$(if $(DEBUG),debug,release))$(if $(TESTING),-testing)
 B := build/$(KIND)
 CCACHE := $(shell command -v ccache 2>/dev/null)
 # Sources are named relative to this directory: another clone finds what is cached.
 export CCACHE_NOHASHDIR := 1
+export CCACHE_DEPEND := 1
 CXX := g++
 VERSION := 0.1.0
-CXXFLAGS := -std=c++20 -O2 -g1 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
-  -fno-omit-frame-pointer -fstack-protector-strong -pthread
+OPT := $(if $(DEBUG),-O0,$(if $(SAN),-O1 -g1,-O2 -g1))
+CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
+  -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
-LDFLAGS := -pthread -fuse-ld=lld
-ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lcrypto -lxxhash $(ABSL_LIBS)
+LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
+ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_strings 2>/dev/null)
+LDLIBS := -luv -llmdb -lzookeeper_st -lcrypto -lxxhash -lmurmurhash -lcsv -lz $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
-ALLOCATOR := $(if $(SAN),,-ltcmalloc_minimal)
+ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
 CPPFLAGS += -DCANTLE_TESTING
 endif
 ifneq ($(SAN),)
-CXXFLAGS += -O1 -fsanitize=$(SAN) -fno-sanitize-recover=all
+CXXFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all
 # Linked in: as shared libraries the two do not share their settings, and what `undefined` finds goes to stderr only.
 LDFLAGS += -fsanitize=$(SAN) $(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan)
 endif
@@ -56,26 +67,44 @@ NEEDS_model := base
 NEEDS_wire := model base
 NEEDS_io := base
 NEEDS_proto := model base
+NEEDS_route := model base
 NEEDS_coord := io model base
 NEEDS_store := wire model base
 NEEDS_rpc := io wire model base
 NEEDS_daemon := coord rpc wire io model base
 NEEDS_meta := store coord wire io proto model base
-NEEDS_client := daemon coord rpc wire io proto model base
+NEEDS_client := daemon coord rpc wire io route proto model base
 # What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
 NEEDS_support := base
 archive = $(B)/lib$(1).a
 archives = $(foreach r,$(1) $(NEEDS_$(1)),$(call archive,$(r)))
-ALL_ARCHIVES := $(foreach r,client meta daemon store coord rpc wire io proto model base,$(if $(wildcard lib/$(r)/*.cc),$(call archive,$(r))))
+ALL_ARCHIVES := $(foreach r,client meta daemon store coord rpc wire io route proto model base,$(if $(wildcard lib/$(r)/*.cc),$(call archive,$(r))))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
+
+# The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
+# links them too, or one of their private names collides with a name in a header.
+UNITY ?= 16
+ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/live_page.cc lib/wire/block.cc
+GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard lib/*/*.cc cmd/*/*.cc test/*/*.cc test/unit/*/*.cc)))
+UNITY_DIR := build/unity$(UNITY)
+$(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
+	@mkdir -p $(@D)
+	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
+include $(UNITY_DIR)/units.mk
+objects = $(call obj,$(UNITS_$(1)))
+# Optimising these costs more time than it saves when they run.
+$(foreach d,test/unit test/conformance,$(B)/obj/$(d)/%.o $(B)/obj/$(UNITY_DIR)/$(d)/%.o): OPT += -O0
 
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 
-.PHONY: all deps peers-deps demo test test-build test-san fuzz tidy test-unit test-sim test-conformance test-bats test-faults test-long bench bench-peers lint fmt install clean help
-all: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) ## build every binary
+.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy test-unit test-sim test-conformance test-bats test-faults test-long bench bench-peers lint fmt install clean help
+all: ## build every binary
+	+@$(BUILD) programs
+programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
+	@:
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 20
@@ -103,11 +132,11 @@ peers-deps: deps
 # second wait for the first, whose result it then finds in the compiler's cache.
 $(B)/obj/%.o: %.cc
 	@mkdir -p $(@D)
-	@echo "  CXX   $<"
-	@flock $@.lock $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -MT $@ -MF $@.$$$$.d -c $< -o $@.$$$$.o && mv $@.$$$$.d $(@:.o=.d) && mv $@.$$$$.o $@
+	@echo "  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
+	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
 define room_rules
-$(call archive,$(1)): $(call obj,$(wildcard $(2)/*.cc))
+$(call archive,$(1)): $(call objects,$(2))
 	@mkdir -p $$(@D)
 	@rm -f $$@.$$$$$$$$ && ar rcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
 endef
@@ -117,7 +146,7 @@ $(eval $(call room_rules,support,test/support))
 link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
 define binary_rules
-$(B)/bin/$(1): $(call obj,$(wildcard cmd/$(1)/*.cc)) $(ALL_ARCHIVES)
+$(B)/bin/$(1): $(call objects,cmd/$(1)) $(ALL_ARCHIVES)
 	$$(call link,$$(ALLOCATOR))
 endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
@@ -127,30 +156,32 @@ $(B)/bin/cantle-local: cmd/cantle-local/cantle-local
 
 # One test program a room, so that a room is tested alone.
 define unit_rules
-$(B)/test/unit_$(1): $(call obj,$(wildcard test/unit/$(1)/*.cc)) $(call archives,$(1))
+$(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(call archives,$(1))
 	$$(call link,-lgtest_main -lgtest)
 endef
 $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # What of a shell has logic worth simulating is linked in.
-$(B)/test/sim: $(call obj,$(wildcard test/sim/*.cc) cmd/replpush/log_batch.cc) $(ALL_ARCHIVES) $(call archive,support)
+$(B)/test/sim: $(call objects,test/sim) $(call obj,cmd/replpush/log_batch.cc) $(ALL_ARCHIVES) $(call archive,support)
 	$(call link,-lgtest)
-$(B)/test/models: $(call obj,$(wildcard test/models/*.cc))
+$(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)
-$(B)/test/conformance: $(call obj,$(wildcard test/conformance/*.cc)) $(call archives,coord)
+$(B)/test/conformance: $(call objects,test/conformance) $(call archives,coord)
 	$(call link,-lgtest)
-$(B)/test/bench: $(call obj,$(wildcard test/bench/*.cc)) $(ALL_ARCHIVES)
+$(B)/test/bench: $(call objects,test/bench) $(ALL_ARCHIVES)
 	$(call link,$(ALLOCATOR))
 # Not among what `make test` builds: it needs packages of its own.
-$(B)/test/peers: $(call obj,$(wildcard test/peers/*.cc) test/bench/bench.cc test/bench/local_cluster.cc) $(ALL_ARCHIVES)
+$(B)/test/peers: $(call objects,test/peers) $(call obj,test/bench/bench.cc test/bench/local_cluster.cc) $(ALL_ARCHIVES)
 	$(call link,-lnghttp2 $(ALLOCATOR))
 
 # --- the demonstration -------------------------------------------------------------------------------
 COORD ?= file
 KEEP ?= 0
-demo: deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
-	@$(MAKE) --no-print-directory -j2 all
+demo-deps:
+	$(call install,$(BUILD_DEPS) $(RUN_DEPS) $(if $(filter zk,$(COORD)),$(ZK_DEPS)))
+demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
+	+@$(BUILD) programs
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
 
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
@@ -159,29 +190,29 @@ TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc)
 $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,support)
 	$(call link)
 
-test-build: all $(TEST_PROGRAMS) $(TEST_TOOLS)
+test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
 # Seeds of each simulation in `make test`.
 TEST_SEEDS := 2000
 test: deps ## everything but the long tests; ends with N passed, N failed, N skipped
-	@$(MAKE) --no-print-directory -j2 test-build
+	+@$(BUILD) test-build
 	@test/run.sh $(B) unit models conformance beside=sim:$(TEST_SEEDS) bats:'!slow' faults:'!slow'
 test-unit: deps ## unit tests alone
-	@$(MAKE) --no-print-directory -j2 $(UNIT_TESTS)
+	+@$(BUILD) $(UNIT_TESTS)
 	@test/run.sh $(B) unit
 test-sim: deps ## the simulation (SEEDS=n for more or fewer seeds)
-	@$(MAKE) --no-print-directory -j2 $(B)/test/sim
+	+@$(BUILD) $(B)/test/sim
 	@test/run.sh $(B) sim:$(or $(SEEDS),$(TEST_SEEDS))
 test-conformance: deps ## the coordination backends, ZooKeeper among them
-	@$(MAKE) --no-print-directory -j2 $(B)/test/conformance $(TEST_TOOLS)
+	+@$(BUILD) $(B)/test/conformance $(TEST_TOOLS)
 	@test/run.sh $(B) conformance
 test-bats: deps ## the binaries as an operator meets them
-	@$(MAKE) --no-print-directory -j2 all $(TEST_TOOLS)
+	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats faults:'!slow'
 # What catches mutants (test/sim/mutants.cc).
 MUTANT_TESTS := sim unit_proto unit_store
 test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
-	@$(MAKE) --no-print-directory -j2 test-build
-	@$(MAKE) --no-print-directory -j2 TESTING=1 all $(MUTANT_TESTS:%=build/release-testing/test/%)
+	+@$(BUILD) test-build
+	+@$(BUILD) TESTING=1 programs $(MUTANT_TESTS:%=build/release-testing/test/%)
 	@$(build_san)
 	@SUITE_TIMEOUT=14400 BATS_TEST_TIMEOUT=1800 test/run.sh $(B) models:long sim:100000 bats:slow faults:slow \
 	  build/release-testing mutants $(SAN_SUITES)
@@ -190,13 +221,13 @@ test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thre
 	@test/run.sh $(SAN_SUITES)
 # Sorts of sanitizers, and what is run with each: the simulation has one thread, so that a few seeds will do for `thread`.
 SANS := $(or $(SAN),address$(comma)undefined thread)
-build_san = for san in $(SANS); do $(MAKE) --no-print-directory -j2 SAN=$$san test-build; done
+build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
 SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),20,100) bats:san)
 bench: deps ## the figures, as ratios in one run
-	@$(MAKE) --no-print-directory -j2 all $(B)/test/bench
+	+@$(BUILD) programs $(B)/test/bench
 	@$(B)/test/bench
 bench-peers: peers-deps ## the figures of quorum tables beside etcd's and Redis's, which it installs, starts and stops
-	@$(MAKE) --no-print-directory -j2 all $(B)/test/peers
+	+@$(BUILD) programs $(B)/test/peers
 	@$(B)/test/peers
 
 # --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
@@ -215,7 +246,7 @@ build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FU
 	@mkdir -p $(@D)
 	@clang++ -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -o $@
 fuzz: deps ## run every fuzzer for FUZZ_SECONDS
-	@$(MAKE) --no-print-directory -j2 $(addprefix build/fuzz/bin/,$(FUZZERS))
+	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	@for f in $(FUZZERS); do mkdir -p build/fuzz/new/$$f; echo "  RUN   $$f"; \
 	  build/fuzz/bin/$$f -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1 build/fuzz/new/$$f test/fuzz/corpus/$${f#fuzz_} 2>build/fuzz/$$f.log \
 	    || { tail -40 build/fuzz/$$f.log; exit 1; }; grep -E 'number_of_executed_units' build/fuzz/$$f.log; done; echo "fuzz: ok"
@@ -230,7 +261,7 @@ lint: deps ## formatting, clang-tidy, shellcheck, man pages, layering
 	@test/lint/mutants.sh
 	@shellcheck -x $(SHELL_SOURCES)
 	@for p in man/*.[1-8]; do mandoc -T lint -W warning $$p; done
-	@$(MAKE) --no-print-directory -j2 tidy
+	+@$(BUILD) tidy
 	@echo "lint: ok"
 tidy: $(TIDY)
 build/tidy/%.ok: %.cc .clang-tidy

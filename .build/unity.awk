@@ -1,0 +1,86 @@
+# Groups the C++ sources of each directory into unity translation units, so that headers are parsed and templates are
+# instantiated once per group instead of once per file.
+#
+#   awk -v out=DIR -v limit=FILES -v alone='FILE...' -f unity.awk SOURCE...
+#
+# Writes DIR/<first file of the group>, only if its contents change, and prints `UNITS_<directory> += ...` for make.
+#
+# Grouping must not change what a name means. Two files share a group only if they have the same using-directives and
+# neither mentions a name that is private to the other. Private names are found by layout: clang-format puts
+# namespace-scope declarations in column 0. Headers are not read: a file whose private name collides with a name in a
+# header fails to compile, and needs another name or a place in `alone`.
+
+FNR == 1 { files[++count] = FILENAME; anonymous = 0 }
+/^namespace \{/ { anonymous = 1; next }
+/^\}  \/\/ namespace$/ { anonymous = 0 }
+/^using namespace / { if ($0 !~ /literals/) directives[FILENAME] = directives[FILENAME] $3; next }
+/^#include <CLI\// || /^#define / { single[FILENAME] = 1 }
+{
+  line = $0
+  gsub(/"([^"\\]|\\.)*"/, "", line)
+  sub(/\/\/.*/, "", line)
+  if (line ~ /^(static|constexpr|struct|class) |^using .*=/ || (anonymous && line ~ /^[A-Za-z[]/)) note_private(line)
+  note_mentions(line)
+}
+
+function note_private(text) {
+  if (text ~ /^(template|static_assert|TEST|TYPED_TEST|INSTANTIATE|namespace)/ || text ~ /^using [^=]*$/) return
+  while (gsub(/<[^<>]*>/, "", text)) continue
+  sub(/( final)?( : | ?[({=;]|\[[0-9]*\]).*/, "", text)
+  sub(/.*[ *&]/, "", text)
+  if (text !~ /^[A-Za-z_][A-Za-z0-9_]*$/) return
+  private[FILENAME] = private[FILENAME] " " text
+  mentions[FILENAME, text] = 1
+}
+
+# Unqualified calls, types and constants.
+function note_mentions(text, words, n) {
+  gsub(/(\.|->|::)[A-Za-z0-9_]+/, " ", text)
+  gsub(/\(/, "( ", text)
+  for (n = split(text, words, /[^A-Za-z0-9_(]+/); n > 0; n--)
+    if (sub(/\($/, "", words[n]) || words[n] ~ /^k?[A-Z]/) mentions[FILENAME, words[n]] = 1
+}
+
+function mentions_private(file, other, names, n) {
+  for (n = split(private[other], names, " "); n > 0; n--)
+    if ((file, names[n]) in mentions) return 1
+  return 0
+}
+
+function directory(file) {
+  sub(/\/[^\/]*$/, "", file)
+  return file
+}
+
+# A file is appended to its group, so it sees only the private names of the files before it.
+function fits(file, group, members, n) {
+  n = split(group, members, " ")
+  if (n >= limit || directory(file) != directory(members[1]) || directives[file] != directives[members[1]]) return 0
+  if (file in single || members[1] in single) return 0
+  for (; n > 0; n--)
+    if (mentions_private(file, members[n])) return 0
+  return 1
+}
+
+function emit(group, members, n, i, path, text, old, row) {
+  n = split(group, members, " ")
+  path = n == 1 ? members[1] : out "/" members[1]
+  print "UNITS_" directory(members[1]) " += " path
+  if (n == 1) return
+  for (i = 1; i <= n; i++) text = text "#include \"" members[i] "\"\n"
+  while ((getline row <path) > 0) old = old row "\n"
+  close(path)
+  if (old == text) return
+  system("mkdir -p " directory(path))
+  printf "%s", text >path
+  close(path)
+}
+
+END {
+  for (f = split(alone, listed, " "); f > 0; f--) single[listed[f]] = 1
+  for (f = 1; f <= count; f++) {
+    for (g = 1; g in groups && !fits(files[f], groups[g]); g++) continue
+    groups[g] = groups[g] " " files[f]
+  }
+  for (g = 1; g in groups; g++) emit(groups[g])
+}
