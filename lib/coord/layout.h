@@ -178,6 +178,8 @@ struct NodeInfo {
   std::string rack, host;
   uint32_t weight = 100;
   bool drain = false, dead = false, reserve = false;
+  bool timed_out = false;                     // `dead` was set by routegen watch, which may clear it again
+  bool rack_set = false, weight_set = false;  // by zkctl node set: partd does not overwrite the value when it starts
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 std::string info_text(const NodeInfo& info);

@@ -190,6 +190,9 @@ std::string info_text(const NodeInfo& info) {
   flag(info.drain, "drain");
   flag(info.dead, "dead");
   flag(info.reserve, "reserve");
+  flag(info.timed_out, "timed_out");
+  flag(info.rack_set, "rack_set");
+  flag(info.weight_set, "weight_set");
   return Lines()
       .add("role", role_name(info.role))
       .add("number", info.number.value)
@@ -214,6 +217,9 @@ base::Result<NodeInfo> parse_info(std::string_view text) {
   info.drain = words.has_word("drain");
   info.dead = words.has_word("dead");
   info.reserve = words.has_word("reserve");
+  info.timed_out = words.has_word("timed_out");
+  info.rack_set = words.has_word("rack_set");
+  info.weight_set = words.has_word("weight_set");
   return info;
 }
 
