@@ -5,6 +5,7 @@
 
 #include "lib/base/random.h"
 #include "lib/daemon/duration.h"
+#include "lib/route/place.h"
 
 namespace cantle::splitter {
 
@@ -16,26 +17,8 @@ constexpr base::Duration kLookAgain = std::chrono::milliseconds(200);
 }  // namespace
 
 std::vector<Move> moves_to(const model::Partition& partition, const std::vector<ServerId>& servers) {
-  std::vector<ServerId> missing;
-  for (const auto& server : servers)
-    if (model::find_assignment(partition, server) == nullptr) missing.push_back(server);
   std::vector<Move> moves;
-  const auto pair = [&](const model::Assignment& a, std::vector<ServerId>::iterator to) {
-    moves.push_back({a.server, *to});
-    missing.erase(to);
-  };
-  std::vector<const model::Assignment*> rest;
-  for (const auto& a : partition.assignments) {
-    if (std::find(servers.begin(), servers.end(), a.server) != servers.end()) continue;
-    const auto own =
-        a.slot < servers.size() ? std::find(missing.begin(), missing.end(), servers[a.slot]) : missing.end();
-    if (own != missing.end())
-      pair(a, own);
-    else
-      rest.push_back(&a);
-  }
-  for (const auto* a : rest)
-    if (!missing.empty()) pair(*a, missing.begin());
+  for (const auto& r : route::replacements(partition, servers)) moves.push_back({r.from, r.to});
   return moves;
 }
 

@@ -1,0 +1,75 @@
+#include "lib/route/place.h"
+
+#include <algorithm>
+#include <map>
+
+namespace cantle::route {
+
+using base::Code;
+
+namespace {
+
+// a / wa < b / wb without fractions.
+bool better(const Candidate& a, const Candidate& b) {
+  const auto load = [](const Candidate& x, const Candidate& other) {
+    return x.assignments * std::max<uint32_t>(other.weight, 1);
+  };
+  const auto la = load(a, b), lb = load(b, a);
+  if ((a.assignments == 0) != (b.assignments == 0)) return a.assignments == 0;
+  if (la != lb) return la < lb;
+  if (a.weight != b.weight) return a.weight > b.weight;
+  if (a.free_bytes != b.free_bytes) return a.free_bytes > b.free_bytes;
+  return a.id < b.id;
+}
+
+}  // namespace
+
+base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
+                                                 std::vector<std::string> racks_taken) {
+  std::erase_if(candidates, [](const Candidate& c) { return c.weight == 0; });
+  if (candidates.size() < count)
+    return base::fail(Code::unavailable, std::to_string(count) + " servers are needed, but only " +
+                                             std::to_string(candidates.size()) + " can take a replica; add servers");
+  std::sort(candidates.begin(), candidates.end(), better);
+  std::map<std::string, int> in_rack, on_host;
+  for (auto& rack : racks_taken) ++in_rack[std::move(rack)];
+  const auto crowding = [&](const Candidate& c) {
+    return std::pair(c.rack.empty() ? 0 : in_rack[c.rack], c.host.empty() ? 0 : on_host[c.host]);
+  };
+  std::vector<model::ServerId> chosen;
+  while (chosen.size() < count) {
+    const auto best = std::min_element(candidates.begin(), candidates.end(),
+                                       [&](const auto& a, const auto& b) { return crowding(a) < crowding(b); });
+    ++in_rack[best->rack];
+    ++on_host[best->host];
+    chosen.push_back(best->id);
+    candidates.erase(best);
+  }
+  return chosen;
+}
+
+std::vector<Replacement> replacements(const model::Partition& partition, const std::vector<model::ServerId>& servers) {
+  std::vector<model::ServerId> missing;
+  for (const auto& server : servers)
+    if (model::find_assignment(partition, server) == nullptr) missing.push_back(server);
+  std::vector<Replacement> moves;
+  const auto pair = [&](const model::Assignment& a, std::vector<model::ServerId>::iterator to) {
+    moves.push_back({a.server, *to});
+    missing.erase(to);
+  };
+  std::vector<const model::Assignment*> rest;
+  for (const auto& a : partition.assignments) {
+    if (std::find(servers.begin(), servers.end(), a.server) != servers.end()) continue;
+    const auto own =
+        a.slot < servers.size() ? std::find(missing.begin(), missing.end(), servers[a.slot]) : missing.end();
+    if (own != missing.end())
+      pair(a, own);
+    else
+      rest.push_back(&a);
+  }
+  for (const auto* a : rest)
+    if (!missing.empty()) pair(*a, missing.begin());
+  return moves;
+}
+
+}  // namespace cantle::route

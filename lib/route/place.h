@@ -1,0 +1,34 @@
+// Placement of a single partition, which considers the load from all tables. planner.h balances whole tables.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "lib/base/result.h"
+#include "lib/model/partition.h"
+
+namespace cantle::route {
+
+struct Candidate {
+  model::ServerId id;
+  std::string rack;       // empty: not shared with any other server
+  uint32_t weight = 100;  // 0: takes no new replicas
+  uint64_t assignments = 0;
+  uint64_t free_bytes = 0;  // 0: unknown
+  std::string host = {};    // empty: not shared with any other server
+};
+
+// Chooses `count` servers, spread over as many racks and then hosts as possible. Prefers empty servers, then the
+// fewest assignments per weight, then free space. `racks_taken` are the racks of the replicas that stay.
+// unavailable: too few candidates.
+base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
+                                                 std::vector<std::string> racks_taken = {});
+
+struct Replacement {
+  model::ServerId from, to;
+};
+// The moves that put the partition on `servers`, each in its listed slot where possible.
+std::vector<Replacement> replacements(const model::Partition& partition, const std::vector<model::ServerId>& servers);
+
+}  // namespace cantle::route
