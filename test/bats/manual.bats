@@ -1,0 +1,105 @@
+#!/usr/bin/env bats
+# The manual matches the programs, and its examples run.
+
+load ../lib/cluster
+
+setup() {
+  ROOT=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+  unset CANTLE_COORD CANTLE_CLUSTER CANTLE_LOCAL_DIR
+  cd "$BATS_TEST_TMPDIR" || return
+}
+
+teardown() { own_cluster_down; }
+
+# help_terms PROGRAM [SUBCOMMAND...]: prints the flags and subcommands in --help, recursively, one per line.
+help_terms() {
+  local help subcommand
+  help=$("$@" --help) || return
+  if [ "$1" = cantle-local ]; then
+    grep -oP -- '--[a-z][a-z-]*|^  \K[a-z][a-z-]*' <<<"$help"
+    return
+  fi
+  grep -oP '^ {2,8}\K-[-,\w]+' <<<"$help" | tr , '\n'
+  while read -r subcommand; do
+    echo "$subcommand"
+    help_terms "$@" "$subcommand" || return
+  done < <(sed -n '/^Subcommands:/,/^$/p' <<<"$help" | grep -oP '^  \K[a-z][a-z-]*')
+}
+
+# page_terms: prints the words that the mdoc on stdin marks up as flags or commands. Prose does not count.
+page_terms() {
+  awk '/^\./ {
+    sub(/^\./, "")
+    for (i = 1; i <= NF; i++) {
+      if ($i ~ /^[A-Z][a-z]$/) macro = $i
+      else if (macro == "Fl") print "-" $i
+      else if (macro == "Cm") print $i
+    }
+  }'
+}
+
+# undocumented PROGRAM PAGE: prints the terms in --help that are neither in PAGE nor among the global flags.
+undocumented() {
+  help_terms "$1" >help.terms || return
+  grep -q '^--' help.terms && grep -q '^[a-z]' help.terms || echo "(cannot parse --help)"
+  page_terms <"$2" >page.terms || return
+  sed -n '/^\.Ss Global flags/,/^\.Ss Further reading/p' "$ROOT/man/cantle.7" | page_terms >>page.terms
+  echo --list-crash-points >>page.terms # test builds only
+  comm -23 <(sort -u help.terms) <(sort -u page.terms)
+}
+
+# run_tutorial SECTION: runs the tutorial's commands except those in SECTION, with fewer records and a free port.
+# Every command must succeed, unless a comment gives its exit status.
+run_tutorial() {
+  cat >tutorial.sh <<'END'
+set -euxo pipefail
+trap '[ $? = 0 ] || { tail -n 20 log/* || :; kill -KILL $(jobs -pr); exit 1; }' EXIT
+trap 'exit 1' TERM INT
+END
+  awk -v skip=".Ss $1" '/^\.S[sh] / { section = $0 } /^\.Ed/ { code = 0 } code && section != skip; /^\.Bd/ { code = 1 }' \
+    "$ROOT/man/cantle-tutorial.7" |
+    sed -E -e 's/\\e/\\/g' -e 's/^records=.*/records=1000/' -e "s/^port=.*/port=$(free_port)/" \
+      -e 's/^(.*)# exit status ([0-9]+)$/rc=0; \1|| rc=$?; ((rc == \2))/' >>tutorial.sh
+  TMPDIR=$BATS_TEST_TMPDIR run timeout 240 bash tutorial.sh 3>&-
+  assert_success
+  assert_line new
+  assert_line 'visits: 2'
+}
+
+@test "every subcommand and flag in --help is in the program's manual page" {
+  local directory program
+  for directory in "$ROOT"/cmd/*; do
+    program=${directory##*/}
+    undocumented "$program" "$ROOT/man/$program".[18] >missing
+    sed "s/^/$program: /" missing >>report
+  done
+  assert_equal "$(<report)" ''
+}
+
+@test "a nested subcommand or flag that is missing from a page is detected" {
+  sed 's/ -stay//; s/ recover//' "$ROOT/man/zkctl.8" >page
+  run -0 undocumented zkctl page
+  assert_line -- --stay
+  assert_line recover
+}
+
+@test "the README's example runs" {
+  # shellcheck disable=SC2034  # read by own_cluster_down
+  CLUSTER_DIR=$PWD/cantle-local.d
+  awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Example"' "$ROOT/README.md" >example.sh
+  run bash -eu example.sh
+  assert_success
+  assert_line --regexp '2024-001.*apples'
+  assert_line --regexp '2025-001.*pears'
+}
+
+@test "the tutorial runs with embedded coordination" {
+  run_tutorial 'ZooKeeper coordination'
+}
+
+@test "the tutorial runs with ZooKeeper" {
+  # shellcheck source=test/lib/zk.sh
+  source "$ROOT/test/lib/zk.sh"
+  zk_have || skip "needs Java and ZooKeeper"
+  run_tutorial 'Embedded coordination'
+}
