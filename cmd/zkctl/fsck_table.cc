@@ -61,7 +61,7 @@ void Fsck::check_map(const TableEntry& table, const model::Metadata& map) {
   for (const auto& p : map.partitions)
     for (const auto& a : p.assignments)
       if (const auto it = nodes_.find(a.server); it == nodes_.end() || (!it->second.info && !it->second.active))
-        found(where, "region " + to_string(p.region) + " is assigned to " + a.server.name + ", which nobody knows");
+        found(where, "region " + to_string(p.region) + " is assigned to unknown server " + a.server.name);
 }
 
 void Fsck::check_metadata_servers(const TableEntry& table) {

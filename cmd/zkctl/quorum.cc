@@ -42,7 +42,8 @@ base::Result<std::string> read_text(const std::string& path, size_t most) {
   for (ssize_t n; (n = ::read(fd, buffer, sizeof buffer)) != 0;) {
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) status = fail(base::errno_error(path, errno));
-    if (n > 0 && all.size() + static_cast<size_t>(n) > most) status = fail(Code::too_large, path + " is too long");
+    if (n > 0 && all.size() + static_cast<size_t>(n) > most)
+      status = fail(Code::too_large, path + " is too long (limit " + std::to_string(most) + " bytes)");
     if (!status) break;
     all.append(buffer, static_cast<size_t>(n));
   }

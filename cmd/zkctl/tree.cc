@@ -222,7 +222,7 @@ base::Result<int> tree(Tool& tool, const TreeFlags& flags) {
   TRY_ASSIGN(auto tables, tool.tables());
   if (!flags.table.empty()) {
     std::erase_if(tables, [&](const auto& t) { return t.name != flags.table; });
-    if (tables.empty()) return base::fail(base::Code::no_such_table, "there is no table " + flags.table);
+    if (tables.empty()) return base::fail(base::Code::no_such_table, "table " + flags.table + " does not exist");
   }
   TRY_ASSIGN(const auto nodes, tool.nodes());
   TRY_ASSIGN(const auto tasks, values_under(*session, tool.at().tasks()));

@@ -288,7 +288,8 @@ void FileSession::read(std::string path, Seen what, Watch watch, std::function<R
                        Done<T> done) {
   auto valid = validate_path(path);
   if (valid && watch && watched_bytes() + path.size() > kWatchBytesMax)
-    valid = fail(Code::invalid, "too many watches in one session");
+    valid = fail(Code::invalid,
+                 "too many watches in one session (limit " + std::to_string(kWatchBytesMax) + " bytes of paths)");
   if (!valid) return answer<T>(std::move(done), fail(valid.error()));
   Request request;
   request.answer = [this, done](std::optional<Error> error) { answer<T>(done, fail(*error)); };

@@ -181,7 +181,8 @@ base::Result<CopyReport> parse_report(std::string_view text) {
     if (!r.epochs.empty() && (e.epoch <= r.epochs.back().epoch || e.first <= r.epochs.back().first))
       return fail(Code::invalid, "epochs: not ascending");
     if (e.first.value == 0 || e.first > r.end.lsn) return fail(Code::invalid, "epochs: outside the log");
-    if (r.epochs.size() == model::kEpochStartsMax) return fail(Code::invalid, "epochs: too many");
+    if (r.epochs.size() == model::kEpochStartsMax)
+      return fail(Code::invalid, "epochs: too many (limit " + std::to_string(model::kEpochStartsMax) + ")");
     r.epochs.push_back(e);
   }
   return r;
@@ -196,7 +197,9 @@ base::Result<std::vector<CopyReport>> parse_reports(std::string_view text) {
     const auto one = text.substr(0, gap);
     text.remove_prefix(gap == text.npos ? text.size() : gap + 2);
     if (one.find_first_not_of(" \n") == one.npos) continue;
-    if (all.size() == model::kCopyReportsMax) return fail(Code::invalid, "more reports than a partition can have");
+    if (all.size() == model::kCopyReportsMax)
+      return fail(Code::invalid,
+                  "too many reports for one partition (limit " + std::to_string(model::kCopyReportsMax) + ")");
     TRY_ASSIGN(auto report, parse_report(one));
     all.push_back(std::move(report));
   }
@@ -260,14 +263,16 @@ base::Status parse_stay(std::string_view text, RecoveryPlan& plan) {
     plan.stay.push_back(std::move(c));
   }
   if (plan.voters.empty() || plan.voters.size() > model::kVotersMax)
-    return fail(Code::invalid, "stay: " + std::to_string(plan.voters.size()) + " of them");
+    return fail(Code::invalid, "stay: expected 1 to " + std::to_string(model::kVotersMax) + " servers, not " +
+                                   std::to_string(plan.voters.size()));
   return base::ok();
 }
 
 }  // namespace
 
 base::Result<RecoveryPlan> parse_recovery_plan(std::string_view text) {
-  if (text.size() > kRecoveryPlanMax) return fail(Code::too_large, "too long for a plan");
+  if (text.size() > kRecoveryPlanMax)
+    return fail(Code::too_large, "the plan is too large (limit " + std::to_string(kRecoveryPlanMax) + " bytes)");
   const auto lines = Lines::parse(text);
   if (lines.get("cantle-recovery-plan") != "1")
     return fail(Code::invalid, "not a recovery plan; create one with zkctl quorum recover plan");
@@ -325,7 +330,8 @@ base::Result<model::Recovered> parse_recovered(std::string_view text) {
     TRY_ASSIGN(v.slot, number<uint32_t>("voters", parts[0]));
     TRY_ASSIGN(v.server, server(parts[1]));
     TRY_ASSIGN(v.assignment, model::parse_id<model::AssignmentId>(parts[2]));
-    if (r.voters.size() == model::kVotersMax) return fail(Code::invalid, "voters: too many");
+    if (r.voters.size() == model::kVotersMax)
+      return fail(Code::invalid, "voters: too many (limit " + std::to_string(model::kVotersMax) + ")");
     r.voters.push_back(std::move(v));
   }
   TRY_ASSIGN(r.loss, need_loss(lines));

@@ -351,7 +351,8 @@ void ZkSession::read(const std::string& path, Watch watch, std::function<Send(st
                      Convert<T> convert, Done<T> done) {
   auto valid = validate_path(path);
   if (valid && watch && watch_bytes_ + path.size() > kWatchBytesMax)
-    valid = fail(Code::invalid, "too many watches in one session");
+    valid = fail(Code::invalid,
+                 "too many watches in one session (limit " + std::to_string(kWatchBytesMax) + " bytes of paths)");
   if (!valid) return answer<T>(std::move(done), fail(valid.error()));
   auto request = make<T>(false, path, std::move(convert), std::move(done));
   const auto id = watch ? next_watch_++ : 0;

@@ -19,7 +19,7 @@ base::Result<Address> parse_local(std::string_view path) {
     return base::fail(base::Code::invalid, "socket path contains a NUL byte");
   if (path.size() > kSocketPathMax)
     return base::fail(base::Code::invalid, "socket path " + std::string(path) + " has " + std::to_string(path.size()) +
-                                               " bytes; at most " + std::to_string(kSocketPathMax) + " are possible");
+                                               " bytes; the limit is " + std::to_string(kSocketPathMax));
   Address address;
   address.kind = Address::Kind::local;
   address.path = path;

@@ -100,7 +100,7 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
       address(std::move(a)),
       options(std::move(o)),
       backoff(options.backoff_min),
-      connect_timer(l, [this] { lost(not_sent("no connection to " + to_string(address) + " in time")); }),
+      connect_timer(l, [this] { lost(not_sent("timed out connecting to " + to_string(address))); }),
       backoff_timer(l, [this] { rested(); }),
       expiry(l, [this] { expire(); }),
       trimmer(l, [this] { trim(); }) {}
@@ -114,9 +114,10 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   const auto backlog = (conn ? conn->unsent() : 0) + queue_bytes;
   const auto size = params.size() + (tail ? tail->size() : 0);
   if (waiting.size() >= options.inflight_max || backlog + size > options.output_max)
-    return refuse({base::Code::overloaded, "too many calls wait for " + to_string(address)});
+    return refuse({base::Code::overloaded, "too many pending calls to " + to_string(address) + "; retry later"});
   if (size + method.size() + 32 > wire::kFrameMax)
-    return refuse({base::Code::too_large, "a request of " + std::to_string(size) + " bytes"});
+    return refuse({base::Code::too_large, "request has " + std::to_string(size) + " bytes; the frame limit is " +
+                                              std::to_string(wire::kFrameMax)});
   if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(address)));
   if (state == State::idle) begin();
 
@@ -366,9 +367,9 @@ void Peer::Core::expire() {
     if (closed) return;
     // Once written it can no longer be called back.
     if (entry.written)
-      entry.done(base::fail(base::Code::outcome_unknown, "no answer from " + to_string(address) + " in time"));
+      entry.done(base::fail(base::Code::outcome_unknown, "timed out waiting for a reply from " + to_string(address)));
     else
-      entry.done(base::fail(not_sent("no connection to " + to_string(address) + " in time")));
+      entry.done(base::fail(not_sent("timed out connecting to " + to_string(address))));
   }
 }
 

@@ -156,7 +156,9 @@ base::Result<std::vector<model::Block>> Engine::Impl::read_gap(const model::Part
       at = point_of(h);
       bytes += block.payload.size();
       if (bytes > model::kGapBytesMax || blocks.size() >= model::kGapBlocksMax)
-        return base::fail(Code::too_large, "more is missing than is given at once");
+        return base::fail(Code::too_large, "the gap is too large to repair (limit " +
+                                               std::to_string(model::kGapBlocksMax) + " blocks or " +
+                                               std::to_string(model::kGapBytesMax) + " bytes)");
       blocks.push_back(std::move(block));
     }
   }

@@ -48,7 +48,8 @@ OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, boo
 base::Result<Engine::Pin> Engine::Impl::pin_now(const model::PartitionId& partition) {
   TRY_ASSIGN(const Log* log, readable(partition));
   if (*pins >= kPinsMax) {
-    base::Error full(Code::overloaded, "as many scans hold a state of their own as may");
+    base::Error full(Code::overloaded, "too many consistent scans open on this server (limit " +
+                                           std::to_string(kPinsMax) + "); retry later");
     full.retry_after_ms = kPinRetryMs;
     return base::fail(full);
   }

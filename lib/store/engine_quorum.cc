@@ -151,7 +151,8 @@ base::Result<LogPoint> Engine::Impl::take(const model::PartitionId& partition, c
   if (before_of(h) != log->end)
     return base::fail(Code::diverged, "the block does not follow the last block in the log");
   if (log->quorum->tail.size() + log->quorum->flying.size() >= kTailBlocksMax)
-    return base::fail(later(Code::overloaded, "too many blocks that are not committed"));
+    return base::fail(later(Code::overloaded,
+                            "too many uncommitted blocks (limit " + std::to_string(kTailBlocksMax) + "); retry later"));
   add_log_block(live.find(partition)->second, h, std::move(payload), std::move(done), sync);
   return log->end;
 }

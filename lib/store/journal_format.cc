@@ -67,8 +67,7 @@ base::Result<Frame> decode_frame(std::string_view bytes, uint64_t segment, uint6
   std::memcpy(&r, bytes.data(), sizeof r);
   if (r.magic != kFrameMagic) return fail(Code::corrupt, "frame: wrong magic");
   if (r.crc != crc_of(r)) return fail(Code::corrupt, "frame: wrong checksum");
-  if (r.format != kFrameFormat)
-    return fail(Code::corrupt, "frame: format " + std::to_string(r.format) + " is not known here");
+  if (r.format != kFrameFormat) return fail(Code::corrupt, "frame: unsupported format " + std::to_string(r.format));
   if (r.segment != segment || r.offset != offset) return fail(Code::corrupt, "frame: wrong segment or offset");
   auto header = wire::decode_header(bytes.substr(sizeof r));
   if (!header) return fail(Code::corrupt, header.error().text);

@@ -174,7 +174,8 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
 
 base::Status check_limits(const BlockHeader& h) {
   if (h.length > model::kBlockMax)
-    return base::fail(Code::malformed, "block header: payload of " + std::to_string(h.length) + " bytes");
+    return base::fail(Code::malformed, "block header: payload has " + std::to_string(h.length) +
+                                           " bytes; the limit is " + std::to_string(model::kBlockMax));
   if (model::is_log_block(h.kind) || model::is_mended(h.kind)) {
     if (h.first.value == 0) return base::fail(Code::malformed, "block header: a log block without an LSN");
     if (h.records == 0 || h.records > UINT64_MAX - h.first.value)
@@ -222,9 +223,9 @@ base::Result<BlockHeader> decode_header(std::string_view bytes) {
   if (r.magic != kBlockMagic) return base::fail(Code::malformed, "block header: wrong magic");
   if (r.header_crc != crc_of(r)) return base::fail(Code::malformed, "block header: wrong checksum");
   if (r.format != kBlockFormat)
-    return base::fail(Code::malformed, "block header: format " + std::to_string(r.format) + " is not known here");
+    return base::fail(Code::malformed, "block header: unsupported format " + std::to_string(r.format));
   if (!known(r.kind) || r.zero0 != 0)
-    return base::fail(Code::malformed, "block header: kind " + std::to_string(r.kind) + " is not known here");
+    return base::fail(Code::malformed, "block header: unknown kind " + std::to_string(r.kind));
   BlockHeader h;
   h.kind = static_cast<BlockKind>(r.kind);
   std::memcpy(h.partition.bytes.data(), r.partition, 16);

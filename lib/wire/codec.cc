@@ -41,7 +41,8 @@ base::Error Decoder::error() const {
 
 bool FieldFinder::open(Decoder& d) {
   if (!d.in.map(&left_)) return d.wrong("map");
-  if (left_ > kFieldsMax) return d.bad("too many fields: " + std::to_string(left_));
+  if (left_ > kFieldsMax)
+    return d.bad("too many fields: " + std::to_string(left_) + "; the limit is " + std::to_string(kFieldsMax));
   return true;
 }
 

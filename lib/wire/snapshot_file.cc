@@ -48,7 +48,8 @@ bool SnapshotParser::next(Item* out) {
   if (last_) return pending_.empty() ? false : fail("trailing bytes after the last chunk");
   if (pending_.size() < kFrameHead) return false;
   const uint32_t length = base::get_u32_be(pending_.data());
-  if (length > kSnapshotFrameMax) return fail("a part of " + std::to_string(length) + " bytes");
+  if (length > kSnapshotFrameMax)
+    return fail("chunk has " + std::to_string(length) + " bytes; the limit is " + std::to_string(kSnapshotFrameMax));
   if (pending_.size() < kFrameHead + length) return false;
   const auto body = std::string_view(pending_).substr(kFrameHead, length);
   if (base::crc32c(body) != base::get_u32_be(pending_.data() + 4)) return fail("wrong checksum");

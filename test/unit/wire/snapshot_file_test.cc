@@ -66,7 +66,7 @@ TEST(SnapshotFile, claims_of_huge_parts_and_trailing_bytes_are_refused) {
   std::string bytes;
   append_snapshot_head(bytes, {});
   bytes += std::string("\x7f\xff\xff\xff\x00\x00\x00\x00", 8);
-  EXPECT_NE(parse(bytes, 4096).find("a part of"), std::string::npos);
+  EXPECT_NE(parse(bytes, 4096).find("chunk has 2147483647 bytes"), std::string::npos);
   EXPECT_NE(parse(sample() + "x", 4096).find("after the last chunk"), std::string::npos);
 }
 
