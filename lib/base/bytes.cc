@@ -99,12 +99,12 @@ std::string to_hex(std::string_view bytes) {
 }
 
 Result<std::string> from_hex(std::string_view hex) {
-  if (hex.size() % 2 != 0) return fail(Code::invalid, "hex string of odd length");
+  if (hex.size() % 2 != 0) return fail(Code::invalid, "odd number of hex digits");
   std::string out;
   out.reserve(hex.size() / 2);
   for (size_t i = 0; i < hex.size(); i += 2) {
     const int high = nibble(hex[i]), low = nibble(hex[i + 1]);
-    if (high < 0 || low < 0) return fail(Code::invalid, "not a hex digit at " + std::to_string(i));
+    if (high < 0 || low < 0) return fail(Code::invalid, "invalid hex digit at offset " + std::to_string(i));
     out += static_cast<char>(high << 4 | low);
   }
   return out;
@@ -135,7 +135,7 @@ Result<std::string> unescape(std::string_view text) {
     }
     const int high = i + 2 < text.size() ? nibble(text[i + 1]) : -1;
     const int low = i + 2 < text.size() ? nibble(text[i + 2]) : -1;
-    if (high < 0 || low < 0) return fail(Code::invalid, "bad %XX escape at " + std::to_string(i));
+    if (high < 0 || low < 0) return fail(Code::invalid, "invalid %XX escape at offset " + std::to_string(i));
     out += static_cast<char>(high << 4 | low);
     i += 2;
   }

@@ -7,7 +7,9 @@
 #include <cstdlib>
 #include <ctime>
 
+#include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/printable.h"
 
 namespace cantle::base {
 namespace {
@@ -22,22 +24,17 @@ bool plain(std::string_view value) {
 }
 
 void append_quoted(std::string& line, std::string_view value) {
-  static constexpr char kHex[] = "0123456789abcdef";
-  line += '"';
-  for (const unsigned char c : value) {
-    if (c == '"' || c == '\\') {
-      line += '\\';
-      line += static_cast<char>(c);
-    } else if (c == '\n') {
-      line += "\\n";
-    } else if (c < ' ' || c == 0x7f) {
-      line += "\\x";
-      line += kHex[c >> 4];
-      line += kHex[c & 15];
-    } else {
-      line += static_cast<char>(c);
-    }
+  std::string escaped;
+  for (const char c : value) {
+    if (c == '"' || c == '\\') escaped += '\\';
+    escaped += c;
   }
+  line += '"';
+  line += replace_unprintable(escaped, [](std::string_view bytes, unsigned code) {
+    std::string hex;
+    for (size_t i = 0; i < bytes.size(); ++i) hex.append("\\x").append(to_hex(bytes.substr(i, 1)));
+    return code == '\n' ? "\\n" : hex;
+  });
   line += '"';
 }
 

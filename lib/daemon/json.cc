@@ -1,23 +1,22 @@
 #include "lib/daemon/json.h"
 
+#include <openssl/evp.h>
+#include <rapidjson/stringbuffer.h>
+#include <rapidjson/writer.h>
+
 #include <cmath>
 #include <cstdio>
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/printable.h"
 #include "lib/base/utf8.h"
 
 namespace cantle::daemon {
 std::string to_base64(std::string_view bytes) {
-  static constexpr char kDigits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    const size_t n = bytes.size() - i < 3 ? bytes.size() - i : 3;
-    uint32_t group = 0;
-    for (size_t k = 0; k < 3; ++k) group = group << 8 | (k < n ? static_cast<unsigned char>(bytes[i + k]) : 0u);
-    for (size_t k = 0; k < 4; ++k) out += k <= n ? kDigits[group >> (18 - 6 * k) & 63] : '=';
-  }
+  std::string out((bytes.size() + 2) / 3 * 4, '\0');
+  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()), reinterpret_cast<const unsigned char*>(bytes.data()),
+                  static_cast<int>(bytes.size()));
   return out;
 }
 
@@ -87,33 +86,15 @@ Json& Json::bytes(std::string_view name, std::string_view v) {
 }
 
 void Json::quote(std::string_view v) {
-  static constexpr char kHex[] = "0123456789abcdef";
-  out_ += '"';
-  for (size_t i = 0; i < v.size();) {
-    const auto n = base::utf8_sequence(v, i);
-    const auto c = static_cast<unsigned char>(v[i]);
-    if (n == 0) {
-      out_ += "\\ufffd";
-      ++i;
-      continue;
-    }
-    if (c == '"' || c == '\\') {
-      out_ += '\\';
-      out_ += static_cast<char>(c);
-    } else if (c == '\n') {
-      out_ += "\\n";
-    } else if (c == '\t') {
-      out_ += "\\t";
-    } else if (c < 0x20 || c == 0x7f) {
-      out_ += "\\u00";
-      out_ += kHex[c >> 4];
-      out_ += kHex[c & 15];
-    } else {
-      out_ += v.substr(i, n);
-    }
-    i += n;
-  }
-  out_ += '"';
+  rapidjson::StringBuffer quoted;
+  rapidjson::Writer<rapidjson::StringBuffer>(quoted).String(v.empty() ? "" : v.data(),
+                                                            static_cast<rapidjson::SizeType>(v.size()));
+  // JSON allows DEL and C1 control characters in strings, but a terminal would act on them.
+  out_ += base::replace_unprintable({quoted.GetString(), quoted.GetSize()}, [](std::string_view, unsigned code) {
+    char escape[16];
+    std::snprintf(escape, sizeof escape, "\\u%04x", code);
+    return std::string(escape);
+  });
 }
 
 }  // namespace cantle::daemon

@@ -4,11 +4,14 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <clocale>
 #include <cstdio>
 #include <cstdlib>
+#include <cwchar>
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/printable.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 
@@ -17,7 +20,16 @@ namespace {
 
 std::string* g_capture = nullptr;
 
+constexpr size_t kValueCharactersShown = 60;
+
+bool on_terminal() {
+  static const bool terminal = ::isatty(STDOUT_FILENO) == 1;
+  return terminal && g_capture == nullptr;
+}
+
 void write_stdout(std::string_view text) {
+  std::string safe;
+  if (on_terminal()) text = safe = base::printable(text, "\n\t");
   if (g_capture) {
     g_capture->append(text);
     return;
@@ -57,9 +69,17 @@ std::string tsv(std::string_view text) {
   return out;
 }
 
-// Characters, not bytes, so that columns of UTF-8 text align.
-size_t width(std::string_view text) {
-  return static_cast<size_t>(std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; }));
+// Terminal columns, so that UTF-8 text aligns. Without the C.UTF-8 locale each character counts as one column.
+size_t width(const std::string& text) {
+  const size_t characters = std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; });
+  if (characters == text.size()) return characters;
+  static const locale_t utf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  const locale_t previous = ::uselocale(utf8);
+  std::wstring wide(characters, L'\0');
+  const bool converted = std::mbstowcs(wide.data(), text.c_str(), wide.size()) == characters;
+  const int columns = converted ? ::wcswidth(wide.data(), wide.size()) : -1;
+  ::uselocale(previous);
+  return columns < 0 ? characters : static_cast<size_t>(columns);
 }
 
 template <class... F>
@@ -84,7 +104,24 @@ std::string tsv_cell(const Cell& cell) {
   return missing(cell) ? "" : tsv(cell.plain());
 }
 
-std::string table_cell(const Cell& cell) { return missing(cell) ? "-" : cell.plain(); }
+std::string table_cell(const Cell& cell) {
+  const auto* bytes = std::get_if<Bytes>(&cell.value());
+  if (bytes == nullptr) return missing(cell) ? "-" : base::printable(cell.plain(), "\t");
+  std::string text;
+  for (const char c : bytes->value) {
+    text += c;
+    if (c == '%') text += "25";
+  }
+  return base::printable(text);
+}
+
+void shorten(Cell& cell) {
+  const auto* bytes = std::get_if<Bytes>(&cell.value());
+  if (bytes == nullptr) return;
+  const auto head = base::first_characters(bytes->value, kValueCharactersShown);
+  if (head.size() < bytes->value.size())
+    cell = Bytes{std::string(head) + "... (" + std::to_string(bytes->value.size()) + " bytes)"};
+}
 
 std::string padded(const std::string& text, size_t to, bool right) {
   const auto w = width(text);
@@ -99,7 +136,8 @@ base::Result<Format> parse_format(std::string_view word) {
   if (word == "json") return Format::json;
   if (word == "tsv") return Format::tsv;
   if (word == "name") return Format::name;
-  return base::fail(base::Code::usage, "output form '" + std::string(word) + "': one of table, json, tsv, name");
+  return base::fail(base::Code::usage,
+                    "unknown output format " + base::excerpt(word) + "; use table, json, tsv or name");
 }
 
 std::string Cell::plain() const {
@@ -128,7 +166,11 @@ void Printer::row(std::vector<Cell> cells) {
   CHECK(cells.size() == columns_.size());
   ++count_;
   switch (format_) {
-    case Format::table: waiting_.push_back(std::move(cells)); return;
+    case Format::table:
+      for (size_t i = 0; i < cells.size(); ++i)
+        if (on_terminal() && columns_[i] == "value") shorten(cells[i]);
+      waiting_.push_back(std::move(cells));
+      return;
     case Format::json: {
       Json j;
       j.object();
@@ -140,7 +182,7 @@ void Printer::row(std::vector<Cell> cells) {
       for (size_t i = 0; i < cells.size(); ++i) line += (i == 0 ? "" : "\t") + tsv_cell(cells[i]);
       return print_line(line);
     }
-    case Format::name: return print_line(cells.front().plain());
+    case Format::name: return print_line(on_terminal() ? table_cell(cells.front()) : cells.front().plain());
   }
 }
 
