@@ -4,6 +4,9 @@
 #include <array>
 #include <cstdlib>
 
+#include "lib/base/printable.h"
+#include "lib/daemon/text_input.h"
+
 namespace cantle::daemon {
 namespace {
 
@@ -42,6 +45,39 @@ std::string value_of(const CLI::Option& option) {
   return text;
 }
 
+std::vector<ConfigLine> read_settings(std::istream& input) {
+  TextInput file([&]() -> base::Result<std::string> {
+    std::string bytes(4096, '\0');
+    bytes.resize(input.read(bytes.data(), static_cast<std::streamsize>(bytes.size())).gcount());
+    if (input.bad()) return base::fail(base::errno_error("cannot read", errno));
+    return bytes;
+  });
+  const auto text = file.read_all(kConfigBytesMax);
+  if (!text) throw CLI::ConfigError(text.error().text);
+  auto settings = parse_config(*text);
+  if (!settings) throw CLI::ConfigError(settings.error().text);
+  return std::move(*settings);
+}
+
+[[noreturn]] void refuse_setting(const ConfigLine& setting, const std::string& why) {
+  throw CLI::ConfigError("line " + std::to_string(setting.line) + ": " + why);
+}
+
+// Adds a setting to those of its scope. Only a list may be given in several parts.
+void add_setting(std::map<const CLI::Option*, ConfigLine>& scope, const CLI::Option& option, ConfigLine setting) {
+  const bool list = option.get_items_expected_max() > 1;
+  if (setting.bare && option.get_expected_min() == 0) setting.values.emplace_back("true");
+  if (setting.values.empty() && (setting.bare || !list))
+    refuse_setting(setting, setting.name + " has no value; expected name = value");
+  if (setting.values.size() > 1 && !list)
+    refuse_setting(setting, setting.name + " takes one value; put it in quotes if it contains spaces or commas");
+  const auto [at, added] = scope.emplace(&option, setting);
+  auto& earlier = at->second;
+  if (added || earlier.values == setting.values) return;
+  if (!list) refuse_setting(setting, setting.name + " is already set on line " + std::to_string(earlier.line));
+  earlier.values.insert(earlier.values.end(), setting.values.begin(), setting.values.end());
+}
+
 }  // namespace
 
 std::string variable_of(std::string_view option) {
@@ -51,29 +87,40 @@ std::string variable_of(std::string_view option) {
 }
 
 std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const {
-  auto all = CLI::ConfigTOML::from_config(input);
-  std::vector<CLI::ConfigItem> kept;
-  for (auto& item : all)
-    if (keep(item)) kept.push_back(std::move(item));
-  return kept;
+  std::map<const CLI::Option*, ConfigLine> own, shared;
+  for (auto& setting : read_settings(input)) {
+    const std::string section = setting.sections.empty() ? "" : setting.sections.front();
+    if (section == program_)
+      setting.sections.erase(setting.sections.begin());
+    else if (among(kPrograms, section))
+      continue;
+    if (const auto* option = option_of(setting)) add_setting(section == program_ ? own : shared, *option, setting);
+  }
+  own.merge(shared);  // the program's section overrides the top of the file
+  std::vector<CLI::ConfigItem> items;
+  for (const auto& [option, setting] : own) {
+    if (!option->get_envname().empty() && set_in_environment(option->get_envname())) continue;
+    if (setting.sections.empty()) {
+      taken_.insert(setting.name);
+      lines_[setting.name] = setting.line;
+    }
+    items.push_back({setting.sections, setting.name, setting.values});
+  }
+  return items;
 }
 
-// Whether CLI11 should see the item; what it then does not know it refuses.
-bool ConfigFile::keep(CLI::ConfigItem& item) const {
-  if (item.name == "++" || item.name == "--") return false;  // begin and end of a section
-  if (!item.parents.empty()) {
-    const auto section = item.parents.front();
-    if (section == program_)
-      item.parents.erase(item.parents.begin());
-    else if (among(kPrograms, section))
-      return false;
+// Null for a shared setting that this program does not have. Throws for an unknown one.
+const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
+  const CLI::App* app = &app_;
+  for (const auto& section : setting.sections) {
+    const auto named = app->get_subcommands([&](const CLI::App* sub) { return sub->get_name() == section; });
+    if (named.empty()) refuse_setting(setting, "unknown section " + base::excerpt(section));
+    app = named.front();
   }
-  if (!item.parents.empty()) return true;
-  const auto* option = app_.get_option_no_throw("--" + item.name);
-  if (option == nullptr) return !among(kSharedKeys, item.name);
-  if (!option->get_envname().empty() && set_in_environment(option->get_envname())) return false;
-  taken_.insert(item.name);
-  return true;
+  const auto* option = app->get_option_no_throw("--" + setting.name);
+  if (option != nullptr && option->get_configurable()) return option;
+  if (setting.sections.empty() && among(kSharedKeys, setting.name)) return nullptr;
+  refuse_setting(setting, "unknown setting " + base::excerpt(setting.name) + "; see cantle.conf(5)");
 }
 
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,

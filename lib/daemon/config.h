@@ -5,11 +5,13 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "lib/daemon/config_syntax.h"
 #include "lib/daemon/output.h"
 
 namespace cantle::daemon {
@@ -24,13 +26,16 @@ class ConfigFile final : public CLI::ConfigTOML {
 
   // Options that got their value from the file.
   const std::set<std::string>& taken() const { return taken_; }
+  // The line that set an option in taken().
+  uint64_t line_of(const std::string& name) const { return lines_.at(name); }
 
  private:
-  bool keep(CLI::ConfigItem& item) const;
+  const CLI::Option* option_of(const ConfigLine& setting) const;
 
   CLI::App& app_;
   std::string program_;
   mutable std::set<std::string> taken_;
+  mutable std::map<std::string, uint64_t> lines_;
 };
 
 // The verb `config`: every setting, its value, and whence it came.

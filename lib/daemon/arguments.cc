@@ -1,0 +1,128 @@
+#include "lib/daemon/arguments.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <cmath>
+#include <cstdlib>
+
+#include "lib/base/printable.h"
+
+namespace cantle::daemon {
+namespace {
+
+// Prefixed to a value so that CLI11 sees no syntax in it. Every option removes it before converting the value.
+constexpr char kDataMark = '\x01';
+constexpr const char* kDashHint = "; put -- before arguments that start with a dash";
+
+// Rewrites an integer in plain decimal and returns an error text, if any. Text with a unit is left to the option.
+template <class Integer>
+std::string normalize_integer(std::string& text) {
+  const bool hex = text.starts_with("0x") || text.starts_with("0X");
+  const size_t skip = hex ? 2 : std::min(text.find_first_not_of(" \t+"), text.size());
+  const char *begin = text.data() + skip, *end = text.data() + text.size();
+  Integer value = 0;
+  const auto parsed = std::from_chars(begin, end, value, hex ? 16 : 10);
+  if (parsed.ec == std::errc::result_out_of_range || (std::is_unsigned_v<Integer> && *begin == '-'))
+    return base::excerpt(text) + " is out of range";
+  if (parsed.ec != std::errc()) return base::excerpt(text) + " is not an integer";
+  if (parsed.ptr == end) text = std::to_string(value);
+  return "";
+}
+
+void add_value_filters(CLI::App& app) {
+  constexpr const char* kFilterName = "data";
+  for (auto* option : app.get_options()) {
+    if (option->get_items_expected_max() == 0) continue;
+    const auto type = option->get_type_name();
+    const auto filter = [type = type.substr(0, type.find(':'))](std::string& value) -> std::string {
+      if (value.starts_with(kDataMark)) value.erase(0, 1);
+      if (type == "INT") return normalize_integer<int64_t>(value);
+      if (type == "UINT") return normalize_integer<uint64_t>(value);
+      if (type == "FLOAT" && (value.empty() || std::isnan(std::strtod(value.c_str(), nullptr))))
+        return base::excerpt(value) + " is not a number";
+      return "";
+    };
+    option->transform(CLI::Validator(filter, "", kFilterName));
+  }
+  for (auto* sub : app.get_subcommands([](CLI::App*) { return true; })) add_value_filters(*sub);
+}
+
+const CLI::Option* option_in_scope(const CLI::App* app, const std::string& name) {
+  for (; app != nullptr; app = app->get_parent())
+    if (const auto* option = app->get_option_no_throw(name)) return option;
+  return nullptr;
+}
+
+// An option with a delimiter is a list by definition and keeps CLI11's list syntax.
+std::string mark_value(const CLI::Option& option, const std::string& value) {
+  return option.get_delimiter() == '\0' ? kDataMark + value : value;
+}
+
+bool is_option_word(const std::string& word) {
+  std::string name, value;
+  return CLI::detail::split_long(word, name, value) ||
+         (CLI::detail::split_short(word, name, value) && std::isdigit(static_cast<unsigned char>(word[1])) == 0);
+}
+
+// Finds the option that a word such as "--name=value" or "-rf" ends with, and where its attached value starts.
+std::pair<const CLI::Option*, size_t> split_option(const CLI::App* app, const std::string& word) {
+  constexpr auto kNone = std::string::npos;
+  if (word.starts_with("--")) {
+    const size_t equals = word.find('=');
+    return {option_in_scope(app, word.substr(0, equals)), equals == kNone ? kNone : equals + 1};
+  }
+  for (size_t i = 1;; ++i) {
+    const auto* option = option_in_scope(app, {'-', word[i]});
+    if (option == nullptr || (word.size() > 2 && (word[i] == 'h' || word[i] == 'V'))) return {nullptr, kNone};
+    if (i + 1 == word.size()) return {option, kNone};
+    if (option->get_items_expected_max() > 0) return {option, i + 1};
+  }
+}
+
+std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::string>& arguments) {
+  std::vector<std::string> marked;
+  bool only_data = false, in_list = false;
+  const bool help = std::find(arguments.begin(), arguments.end(), "--help") != arguments.end();
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    const auto& word = arguments[i];
+    const auto subcommands = app->get_subcommands([](const CLI::App* s) { return !s->get_name().empty(); });
+    if (!only_data && word == "--") {
+      only_data = subcommands.empty();
+      if (in_list || !only_data) marked.push_back(word);  // it also ends the values of a list option
+    } else if (only_data || !is_option_word(word)) {
+      for (const auto* sub : subcommands)
+        if (sub->check_name(word)) app = sub, in_list = false;
+      marked.push_back(subcommands.empty() ? kDataMark + word : word);
+    } else if (const auto [option, value_at] = split_option(app, word); option != nullptr) {
+      in_list = option->get_allow_extra_args();
+      const bool takes_value = option->get_items_expected_min() > 0, attached = value_at != std::string::npos;
+      marked.push_back(takes_value && attached ? word.substr(0, value_at) + mark_value(*option, word.substr(value_at))
+                                               : word);
+      if (takes_value && !attached && i + 1 < arguments.size()) marked.push_back(mark_value(*option, arguments[++i]));
+    } else if (help || !subcommands.empty()) {
+      marked.push_back(word);  // CLI11 prints the help or reports the wrong subcommand
+    } else {
+      throw CLI::ParseError("unknown option " + base::excerpt(word) + kDashHint, CLI::ExitCodes::ExtrasError);
+    }
+  }
+  return marked;
+}
+
+}  // namespace
+
+void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
+  add_value_filters(app);
+  auto marked = mark_data(&app, arguments);
+  std::reverse(marked.begin(), marked.end());  // CLI11 consumes them from the back
+  try {
+    app.parse(marked);
+  } catch (const CLI::ExtrasError& error) {
+    std::string text = error.what();
+    std::erase(text, kDataMark);
+    throw CLI::ParseError(text, CLI::ExitCodes::ExtrasError);
+  }
+}
+
+}  // namespace cantle::daemon

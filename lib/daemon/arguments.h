@@ -1,0 +1,19 @@
+// Parses a command line with CLI11 so that values reach the program unchanged. Internal to lib/daemon.
+//
+// On its own, CLI11 2.1 splits "[a,b]" into a list, treats "++" as syntax, ignores "--" once a list has an element,
+// takes the next argument for "--flag=", reads "-hello" as -h, and converts "010" as octal.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace CLI {
+class App;
+}
+
+namespace cantle::daemon {
+
+// `arguments` excludes the program name. Throws CLI::ParseError, as App::parse does.
+void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments);
+
+}  // namespace cantle::daemon

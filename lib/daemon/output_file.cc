@@ -1,0 +1,97 @@
+#include "lib/daemon/output_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+
+#include "lib/base/random.h"
+
+namespace cantle::daemon {
+namespace {
+
+bool names_descriptor(const std::string& path) { return path.starts_with("/proc/") || path.starts_with("/dev/fd/"); }
+
+// Unlike realpath(3), this also follows a link whose target does not exist yet.
+std::filesystem::path follow_links(std::filesystem::path path) {
+  constexpr int kLinksMax = 40;
+  for (int i = 0; i < kLinksMax && !names_descriptor(path); ++i) {
+    std::error_code not_a_link;
+    const auto target = std::filesystem::read_symlink(path, not_a_link);
+    if (not_a_link) break;
+    path = path.parent_path() / target;
+  }
+  return path;
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<OutputFile>> OutputFile::open(const std::string& path) {
+  const auto failure = [&] { return base::fail(base::errno_error("cannot write " + path, errno)); };
+  std::unique_ptr<OutputFile> file(new OutputFile());
+  const auto target = follow_links(path);
+  struct stat old {};
+  const bool exists = ::stat(path.c_str(), &old) == 0;
+  if (exists ? ::access(path.c_str(), W_OK) != 0 : errno != ENOENT) return failure();
+  if (exists && (!S_ISREG(old.st_mode) || names_descriptor(target))) {
+    file->fd_ = ::open(path.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC);
+    if (file->fd_ < 0) return failure();
+    return file;
+  }
+  file->target_ = target;
+  file->directory_ = target.has_parent_path() ? target.parent_path() : ".";
+  file->temporary_ = file->directory_ + "/.cantle-" + std::to_string(base::SystemRandom().below(UINT64_MAX));
+  const mode_t mode = exists ? 0600 : 0644;
+  // An unnamed file leaves nothing behind if the process is killed. Not every file system supports it.
+  file->fd_ = ::open(file->directory_.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, mode);
+  if (file->fd_ < 0) {
+    file->fd_ = ::open(file->temporary_.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, mode);
+    if (file->fd_ < 0)
+      return base::fail(base::errno_error("cannot write " + path + ": cannot create a file in its directory", errno));
+    file->temporary_exists_ = true;
+  }
+  if (exists) {
+    if (::fchown(file->fd_, old.st_uid, old.st_gid) != 0) (void)!::fchown(file->fd_, ::geteuid(), old.st_gid);
+    ::fchmod(file->fd_, old.st_mode & 0777);  // fails only on file systems without modes
+  }
+  return file;
+}
+
+OutputFile::~OutputFile() {
+  if (fd_ >= 0) ::close(fd_);
+  if (temporary_exists_) ::unlink(temporary_.c_str());
+}
+
+base::Status OutputFile::commit() {
+  if (target_.empty()) return base::ok();
+  const auto failure = [&] { return base::fail(base::errno_error("cannot replace " + target_, errno)); };
+  if (::fsync(fd_) != 0) return failure();
+  const auto self = "/proc/self/fd/" + std::to_string(fd_);
+  if (!temporary_exists_ && ::linkat(AT_FDCWD, self.c_str(), AT_FDCWD, temporary_.c_str(), AT_SYMLINK_FOLLOW) != 0)
+    return failure();
+  temporary_exists_ = true;
+  if (std::rename(temporary_.c_str(), target_.c_str()) != 0) return failure();
+  temporary_exists_ = false;
+  base::Status status = base::ok();
+  if (const int directory = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); directory >= 0) {
+    if (::fsync(directory) != 0 && errno != EINVAL) status = failure();
+    ::close(directory);
+  }
+  target_.clear();
+  return status;
+}
+
+base::Status replace_file(const std::string& path, std::string_view content) {
+  TRY_ASSIGN(const auto file, OutputFile::open(path));
+  while (!content.empty()) {
+    const auto n = ::write(file->fd(), content.data(), content.size());
+    if (n < 0 && errno != EINTR) return base::fail(base::errno_error("cannot write " + path, errno));
+    if (n > 0) content.remove_prefix(static_cast<size_t>(n));
+  }
+  return file->commit();
+}
+
+}  // namespace cantle::daemon
