@@ -29,7 +29,7 @@ base::Result<Workload> parse_workload(const std::string& word) {
   if (word == "get") return Workload::get;
   if (word == "mixed") return Workload::mixed;
   if (word == "incr") return Workload::incr;
-  return base::fail(Code::usage, "workload '" + word + "' is none of put, get, mixed, incr");
+  return base::fail(Code::usage, "unknown workload '" + word + "'; use put, get, mixed or incr");
 }
 
 struct Plan {
@@ -71,15 +71,15 @@ base::Result<Plan> plan_of(const BenchFlags& flags) {
   plan.rate = flags.rate;
   plan.keep_going = flags.keep_going;
   const size_t digits = std::to_string(plan.records).size();
-  if (plan.records == 0) return base::fail(Code::usage, "--records: at least 1");
+  if (plan.records == 0) return base::fail(Code::usage, "--records must be at least 1");
   if (plan.key_size < digits + 1 || plan.key_size > model::kKeyMax)
-    return base::fail(Code::usage,
-                      "--key-size: " + std::to_string(digits + 1) + " to " + std::to_string(model::kKeyMax));
+    return base::fail(
+        Code::usage, "--key-size must be from " + std::to_string(digits + 1) + " to " + std::to_string(model::kKeyMax));
   if (plan.value_size > model::kValueMax)
-    return base::fail(Code::usage, "--value-size: at most " + std::to_string(model::kValueMax));
+    return base::fail(Code::usage, "--value-size must be at most " + std::to_string(model::kValueMax));
   if (flags.connections == 0 || flags.connections > kConnectionsMax || flags.in_flight == 0 ||
       flags.in_flight > kInFlightMax)
-    return base::fail(Code::usage, "--connections and --in-flight: 1 to 1024");
+    return base::fail(Code::usage, "--connections and --in-flight must be from 1 to 1024");
   return plan;
 }
 
@@ -159,7 +159,7 @@ class History {
     if (auto s = stream_.write(j.str() + "\n"); !s && !failed_) failed_ = s.error();
     if (auto s = stream_.flush(); !s && !failed_) failed_ = s.error();
   }
-  base::Status close() { return failed_ ? base::Status(base::fail(*failed_)) : base::ok(); }
+  base::Status close() { return failed_ ? base::Status(base::fail(*failed_)) : stream_.flush(); }
 
  private:
   explicit History(Stream stream) : stream_(std::move(stream)) {}
@@ -321,7 +321,7 @@ class Bench {
 
 // Reads without a server, in this thread.
 base::Result<int> bench_direct(Tool& tool, const BenchFlags& flags, const Plan& plan) {
-  if (plan.workload != Workload::get) return base::fail(Code::usage, "--direct reads only: bench get");
+  if (plan.workload != Workload::get) return base::fail(Code::usage, "--direct applies only to bench get");
   TRY_ASSIGN(auto direct, Direct::open(tool, flags.table, flags.direct));
   base::SeededRandom random(plan.seed);
   Result r;

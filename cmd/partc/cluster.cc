@@ -79,7 +79,7 @@ base::Result<int> route(Tool& tool, const RouteFlags& flags) {
   TRY_ASSIGN(auto* c, tool.client());
   daemon::Printer out(tool.flags().format, {"region", "partition", "state", "min_txnseq", "servers"});
   if (!flags.key.empty()) {
-    TRY_ASSIGN(const auto key, parse_key(flags.key, flags.hex));
+    TRY_ASSIGN(const auto key, parse_key(flags.key, flags));
     const auto* partition = map->find(key);
     if (!partition) return base::fail(Code::corrupt, "the map has no partition for the key");
     print_partition(out, tool.flags().format, *map, *partition, c->servers());
@@ -162,7 +162,7 @@ bool print_server(daemon::Printer& out, const model::ServerId& server, bool live
     }
   std::string note = s->read_only.empty() ? "" : "read-only: " + s->read_only;
   if (s->pusher == "missing")
-    note += (note.empty() ? "" : "; ") + ("no replpush beside it for " + std::to_string(s->pusher_ms / 1000) + " s");
+    note += (note.empty() ? "" : "; ") + ("replpush not connected for " + std::to_string(s->pusher_ms / 1000) + " s");
   if (s->coord != "connected") note += (note.empty() ? "" : "; ") + ("coordination service: " + s->coord);
   out.row({server.name, s->ready ? "ready" : "starting", s->incarnation.value, s->tables.size(), partitions, serving,
            static_cast<double>(s->uptime_ms) / 1000, note});
@@ -185,8 +185,9 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto servers, tool.partition_servers());
   for (const auto& server : servers) {
     const auto* entry = c->servers().find(server);
-    const auto answer = entry ? ask(*c, server, flags.table, timeout)
-                              : base::Result<std::string>(base::fail(Code::unavailable, "it is not registered"));
+    const auto answer = entry
+                            ? ask(*c, server, flags.table, timeout)
+                            : base::Result<std::string>(base::fail(Code::unavailable, "the server is not registered"));
     const auto reply = answer ? wire::decode<model::StatusReply>(*answer)
                               : base::Result<model::StatusReply>(base::fail(answer.error()));
     all_ready = print_server(out, server, entry != nullptr && entry->live, reply) && all_ready;

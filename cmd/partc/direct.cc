@@ -34,7 +34,7 @@ base::Result<model::GetReply> Direct::get(const std::string& key) {
   TRY_ASSIGN(const auto tenure, reader_->find(table_, key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, key));
-  if (!found || found->deleted) return base::fail(Code::not_found, "there is no record " + base::escape(key));
+  if (!found || found->deleted) return base::fail(Code::not_found, "no such key: " + base::escape(key));
   model::GetReply reply;
   reply.value = found->value;
   reply.version = found->version;

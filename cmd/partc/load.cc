@@ -1,9 +1,13 @@
 // load: an input into a table, with figures.
 #include "lib/client/load.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <csignal>
 #include <cstdio>
 
+#include "cmd/partc/duplicates.h"
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
@@ -16,7 +20,7 @@ namespace cantle::partc {
 
 namespace {
 
-std::string progress_line(const client::LoadFigures& f, const client::Client& client, uint64_t size,
+std::string progress_line(const client::LoadFigures& f, const client::Client& client, uint64_t size, uint64_t parsed,
                           base::Instant now) {
   std::string line = "load: " + std::to_string(f.acknowledged) + " records, " +
                      size_text(static_cast<double>(f.bytes)) + ", " +
@@ -25,7 +29,9 @@ std::string progress_line(const client::LoadFigures& f, const client::Client& cl
   if (f.rejected > 0) line += ", " + std::to_string(f.rejected) + " rejected";
   if (const auto& retries = client.counts().retries; retries > 0) line += ", " + std::to_string(retries) + " retries";
   if (size > 0 && f.bytes > 0 && f.input_bytes > 0) {
-    const double left = static_cast<double>(size) / static_cast<double>(f.bytes) - 1;
+    const double acknowledged_input =
+        static_cast<double>(f.input_bytes) * static_cast<double>(f.acknowledged) / static_cast<double>(parsed);
+    const double left = static_cast<double>(size) / acknowledged_input - 1;
     if (left > 0)
       line += ", " + duration_text(base::Duration(static_cast<int64_t>(f.seconds(now) * left * 1e9))) + " left";
   }
@@ -33,7 +39,7 @@ std::string progress_line(const client::LoadFigures& f, const client::Client& cl
 }
 
 void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& f, const client::Client& client,
-                   const base::WallMs gap_end_ms) {
+                   const base::WallMs gap_end_ms, uint64_t duplicates) {
   const bool gap = f.longest_gap.count() > 0;
   const auto now = f.ended;
   const auto ms = [](base::Duration d) { return static_cast<double>(d.count()) / 1e6; };
@@ -49,7 +55,25 @@ void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& 
                                       {"latency_ms_p99", ms(f.latency.quantile(0.99))},
                                       {"latency_ms_max", ms(f.latency.max())},
                                       {"longest_gap_ms", ms(f.longest_gap)},
-                                      {"longest_gap_end_unix_ms", gap ? daemon::Cell(gap_end_ms) : daemon::Missing{}}});
+                                      {"longest_gap_end_unix_ms", gap ? daemon::Cell(gap_end_ms) : daemon::Missing{}},
+                                      {"duplicates", duplicates}});
+}
+
+// Parses a regular file once without storing it, so that an ambiguous or truncated file stores nothing. A pipe cannot
+// be read twice. If the input starts with invalid records only, the loader will refuse it and say why.
+base::Status check_file(const LoadFlags& flags) {
+  struct stat file {};
+  const bool from_stdin = flags.file == "-";
+  const int found = from_stdin ? ::fstat(STDIN_FILENO, &file) : ::stat(flags.file.c_str(), &file);
+  if (found != 0 || !S_ISREG(file.st_mode) || flags.keep_going) return base::ok();
+  const off_t position = from_stdin ? ::lseek(STDIN_FILENO, 0, SEEK_CUR) : 0;
+  uint64_t valid = 0, rejected = 0;
+  const auto status = read_records(
+      flags.file, flags,
+      {.entry = [&](client::Entry&&) { ++valid; }, .rejected = [&](client::Rejected&&) { ++rejected; }},
+      [&] { return valid == 0 && rejected >= client::kHopeless ? base::fail(base::Code::cancelled, "") : base::ok(); });
+  if (from_stdin) ::lseek(STDIN_FILENO, position, SEEK_SET);
+  return status || status.error().code == base::Code::cancelled ? base::ok() : status;
 }
 
 }  // namespace
@@ -64,13 +88,17 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   options.rate = flags.rate;
   options.keep_going = flags.keep_going;
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
+  TRY_ASSIGN(auto input_options, parser_options(flags));
+  input_options.check_format = !flags.keep_going;
+  TRY(check_file(flags));
   TRY_ASSIGN(auto gap_log, GapLog::open(flags.gap_log, tool.loop()));
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   auto& loop = tool.loop();
 
   std::unique_ptr<client::InputFeed> feed;
   std::optional<base::Status> result;
-  uint64_t shown = 0;
+  uint64_t shown = 0, parsed = 0;
+  Duplicates duplicates;
   Progress progress(flags.progress);
   client::LoadHooks hooks;
   hooks.hungry = [&] { feed->more(); };
@@ -79,29 +107,34 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   hooks.rejected = [&](const client::Rejected& r) {
     if (++shown > flags.show_rejected) return;
     progress.end();
-    std::fprintf(stderr, "partc: line %llu rejected: %s\n", static_cast<unsigned long long>(r.line), r.why.c_str());
+    warn("line " + std::to_string(r.line) + " rejected: " + r.why);
   };
   client::Loader loader(*c, options, std::move(hooks));
-  TRY_ASSIGN(feed, client::InputFeed::open(loop, flags.file, format, {.key_field = flags.key_field},
-                                           [&](client::InputFeed::Portion&& p) { loader.add(std::move(p)); }));
+  const auto add = [&](client::InputFeed::Portion&& portion) {
+    parsed += portion.entries.size();
+    for (const auto& entry : portion.entries) duplicates.add(entry);
+    loader.add(std::move(portion));
+  };
+  TRY_ASSIGN(feed, client::InputFeed::open(loop, flags.file, format, input_options, add));
   // Ctrl-C: what is under way is waited for, so that the figures are true.
   io::Signal interrupted(loop, SIGINT, [&] {
-    loader.stop({base::Code::cancelled, "interrupted: what was acknowledged is in the table"});
+    loader.stop({base::Code::cancelled, "interrupted; the acknowledged records are stored"});
   });
   loader.start();
   while (!loop.run_for(std::chrono::milliseconds(200), [&] { return result.has_value(); }))
     if (const auto now = loop.now(); progress.due(now))
-      progress.show(progress_line(loader.figures(), *c, feed->size(), now));
+      progress.show(progress_line(loader.figures(), *c, feed->size(), parsed, now));
   progress.end();
 
   const auto& f = loader.figures();
   if (loader.hopeless())
-    return base::fail(result->error().code,
-                      result->error().text + another_format(format) + " (--keep-going loads what can be read)");
+    return base::fail(
+        result->error().code,
+        result->error().text + "; check --format and --key-field, or use --keep-going to load the valid records");
   if (!*result && f.acknowledged == 0) return base::fail(result->error());  // there is nothing to measure
-  if (f.rejected > flags.show_rejected)
-    std::fprintf(stderr, "partc: %llu rejected in all\n", static_cast<unsigned long long>(f.rejected));
-  print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end));
+  if (f.rejected > flags.show_rejected) warn(std::to_string(f.rejected) + " records rejected in total");
+  if (*result && duplicates.count() > 0 && tool.flags().format != daemon::Format::json) warn(duplicates.warning());
+  print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end), duplicates.count());
   if (gap_log) TRY(gap_log->close());
   if (!*result) return base::fail(result->error());
   return f.rejected > 0 ? daemon::kExitFailed : daemon::kExitDone;

@@ -22,7 +22,7 @@ class Verbs {
   base::Result<int> run() {
     for (auto& [sub, run] : runs_)
       if (sub->parsed()) return run();
-    return base::fail(base::Code::usage, "a verb is required (partc --help)");
+    return base::fail(base::Code::usage, "a subcommand is required; try --help");
   }
 
  private:
@@ -34,21 +34,36 @@ class Verbs {
 void add_table(CLI::App* sub, CommonFlags& f) { sub->add_option("table", f.table, "Table")->required(); }
 void add_timeout(CLI::App* sub, CommonFlags& f, const char* preset) {
   f.timeout = preset;
-  sub->add_option("--timeout", f.timeout, "How long to try (250ms, 5s, 2m)")->capture_default_str();
+  sub->add_option("--timeout", f.timeout, "Time limit, including retries (250ms, 5s, 2m)")->capture_default_str();
 }
 void add_level(CLI::App* sub, CommonFlags& f, const char* preset) {
   f.level = preset;
-  sub->add_option("--level", f.level, "How many replicas must confirm: one, majority, all")->capture_default_str();
+  sub->add_option("--level", f.level, "Replicas that must acknowledge a write: one, majority or all")
+      ->capture_default_str();
 }
 void add_read_level(CLI::App* sub, CommonFlags& f) {
   f.level = "majority";
-  sub->add_option(
-         "--level", f.level,
-         "Whose answer counts: one, majority, all; of a quorum table: linearizable (as majority), session, any")
+  sub->add_option("--level", f.level,
+                  "Read consistency: one, majority or all; for quorum tables linearizable, session or any")
       ->capture_default_str();
 }
 void add_hex(CLI::App* sub, CommonFlags& f) {
-  sub->add_flag("--hex", f.hex, "Keys are given in hexadecimal (else %XX stands for a byte)");
+  auto* hex = sub->add_flag("--hex", f.hex, "Read keys as hexadecimal");
+  sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
+}
+void add_input(CLI::App* sub, InputFlags& f) {
+  sub->add_option("--format", f.format, "Input format: auto, jsonl, json, csv, tsv or deb822")->capture_default_str();
+  sub->add_option("--key-field", f.key_field,
+                  "Field or column that holds the key; the whole object or row is the value");
+  sub->add_option("--value-field", f.value_field, "With --key-field: store only this field or column");
+  sub->add_option("--delimiter", f.delimiter, "CSV delimiter: one character, or tab (default: detect)");
+  auto* header = sub->add_flag("--header", f.header, "Treat the first row as column headings");
+  sub->add_flag("--no-header", f.no_header, "Treat the first row as data; columns are named 1, 2, ...")
+      ->excludes(header);
+  sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields: backslash, quotes or none");
+  sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
+  sub->add_option("--encoding", f.encoding,
+                  "Input encoding, such as windows-1252, or binary (default: detect Unicode)");
 }
 
 struct AllFlags {
@@ -59,7 +74,7 @@ struct AllFlags {
   CasFlags cas;
   AppendFlags append;
   IncrFlags incr;
-  ScanFlags scan;
+  ScanFlags scan, count;
   DumpFlags dump;
   LoadFlags load;
   VerifyFlags verify;
@@ -70,11 +85,11 @@ struct AllFlags {
 };
 
 void add_record_verbs(Verbs& verbs, AllFlags& f) {
-  auto* get = verbs.add("get", "Print the value of a key, or the records of several", f.get, partc::get);
+  auto* get = verbs.add("get", "Print the value of one key, or the records of several keys", f.get, partc::get);
   add_table(get, f.get);
-  get->add_option("key", f.get.keys, "Keys; - for the lines of stdin")->required();
-  get->add_flag("--raw", f.get.raw, "Print the value and no newline behind it");
-  get->add_option("--direct", f.get.direct, "Read the data directory of a server on this host, without the server");
+  get->add_option("key", f.get.keys, "Keys; - reads them from stdin, one per line")->required();
+  get->add_flag("--raw", f.get.raw, "Print the value without adding a newline");
+  get->add_option("--direct", f.get.direct, "Read this local data directory instead of asking a server");
   add_read_level(get, f.get);
   add_timeout(get, f.get, "10s");
   add_hex(get, f.get);
@@ -91,30 +106,32 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
 
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
   add_table(remove, f.remove);
-  remove->add_option("key", f.remove.keys, "Keys; - for the lines of stdin")->required();
+  auto* keys = remove->add_option("key", f.remove.keys, "Keys; - reads them from stdin, one per line");
+  remove->add_option("--prefix", f.remove.prefix, "Delete all keys with this prefix and print their number")
+      ->excludes(keys);
   add_level(remove, f.remove, "majority");
   add_timeout(remove, f.remove, "10s");
   add_hex(remove, f.remove);
-  remove->footer("example: partc scan orders --prefix 2023- --keys-only -o name | partc delete orders -");
+  remove->footer("example: partc delete orders --prefix 2023-");
 
-  auto* batch = verbs.add("batch", "Write several records of one partition, all or nothing", f.batch, partc::batch);
+  auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
   add_table(batch, f.batch);
-  batch->add_option("file", f.batch.file, "Input; - for stdin")->capture_default_str();
-  batch->add_option("--format", f.batch.format, "jsonl, tsv or deb822")->capture_default_str();
+  batch->add_option("file", f.batch.file, "Input file; - for stdin")->capture_default_str();
+  add_input(batch, f.batch);
   add_level(batch, f.batch, "majority");
   add_timeout(batch, f.batch, "10s");
   batch->footer("example: printf 'a\\t1\\nb\\t2\\n' | partc batch orders --format tsv");
 }
 
 void add_update_verbs(Verbs& verbs, AllFlags& f) {
-  auto* cas = verbs.add("cas", "Write or delete a record if it is as expected (quorum tables)", f.cas, partc::cas);
+  auto* cas = verbs.add("cas", "Write or delete a record if a condition holds (quorum tables)", f.cas, partc::cas);
   add_table(cas, f.cas);
   cas->add_option("key", f.cas.key, "Key")->required();
   auto* value = cas->add_option("value", f.cas.value, "New value; - for stdin");
-  auto* expect = cas->add_option_group("expect", "What is expected: one of");
+  auto* expect = cas->add_option_group("expect", "Condition");
   auto* expected = expect->add_option("--expect-value", f.cas.expect_value, "The key has this value");
-  expect->add_option("--expect-version", f.cas.expect_version, "The key has this version, as get -o json prints it");
-  expect->add_flag("--expect-absent", f.cas.expect_absent, "The key is not there");
+  expect->add_option("--expect-version", f.cas.expect_version, "The key has this version, as printed by get --json");
+  expect->add_flag("--expect-absent", f.cas.expect_absent, "The key does not exist");
   expect->require_option(1);
   cas->add_flag("--delete", f.cas.remove, "Delete the key instead of writing a value")->excludes(value);
   add_timeout(cas, f.cas, "10s");
@@ -124,23 +141,22 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
     f.cas.has_expect_value = expected->count() > 0;
   });
   cas->footer(
-      "Exit status 4: it was not as expected; what is there stands on stderr.\n"
+      "Exits with status 4 and prints the current record on stderr if the condition fails.\n"
       "example: partc cas locks printer host-7 --expect-absent");
 
-  auto* append = verbs.add("append", "Add bytes to the end of a value, print its new length (quorum tables)", f.append,
-                           partc::append);
+  auto* append =
+      verbs.add("append", "Append to a value and print its new length (quorum tables)", f.append, partc::append);
   add_table(append, f.append);
-  append->add_option("key", f.append.key, "Key; one that is not there has an empty value")->required();
-  append->add_option("value", f.append.value, "What is added; - for stdin")->required();
+  append->add_option("key", f.append.key, "Key; a missing key counts as empty")->required();
+  append->add_option("value", f.append.value, "Bytes to append; - for stdin")->required();
   add_timeout(append, f.append, "10s");
   add_hex(append, f.append);
   append->footer("example: partc append logs 2024-001 'shipped;'");
 
-  auto* incr =
-      verbs.add("incr", "Add to a value that is a decimal number, print the sum (quorum tables)", f.incr, partc::incr);
+  auto* incr = verbs.add("incr", "Increment a decimal value and print the result (quorum tables)", f.incr, partc::incr);
   add_table(incr, f.incr);
-  incr->add_option("key", f.incr.key, "Key; one that is not there has 0")->required();
-  incr->add_option("--by", f.incr.by, "What is added; below 0 it is taken off")->capture_default_str();
+  incr->add_option("key", f.incr.key, "Key; a missing key counts as 0")->required();
+  incr->add_option("--by", f.incr.by, "Amount to add; may be negative")->capture_default_str();
   add_timeout(incr, f.incr, "10s");
   add_hex(incr, f.incr);
   incr->footer("example: partc incr counters visits --by=-2");
@@ -148,73 +164,76 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
 
 void add_range(CLI::App* sub, ScanFlags& f) {
   add_table(sub, f);
-  sub->add_option("--prefix", f.prefix, "Only keys that begin so");
-  sub->add_flag("--reverse", f.reverse, "From the last key down");
-  sub->add_option("--limit", f.limit, "At most so many records (0: all)")->capture_default_str();
-  sub->add_flag("--consistent", f.consistent, "Of a quorum table: one state of each partition, whose LSN is said");
-  sub->add_option("--direct", f.direct, "Read the data directory of a server on this host, without the server");
+  sub->add_option("--prefix", f.prefix, "Select only keys with this prefix");
+  sub->add_option("--limit", f.limit, "Maximum number of records (0: no limit)")->capture_default_str();
+  sub->add_flag("--consistent", f.consistent, "Read one snapshot per partition and report its LSN (quorum tables)");
+  sub->add_option("--direct", f.direct, "Read this local data directory instead of asking a server");
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
   add_hex(sub, f);
 }
 
 void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
-  auto* scan = verbs.add("scan", "Print the records of a range", f.scan, partc::scan);
+  auto* scan = verbs.add("scan", "Print the records in a key range", f.scan, partc::scan);
   add_range(scan, f.scan);
+  scan->add_flag("--reverse", f.scan.reverse, "Read in reverse order");
   scan->add_option("begin", f.scan.begin, "First key");
-  scan->add_option("end", f.scan.end, "First key that is not printed any more");
-  scan->add_flag("--keys-only", f.scan.keys_only, "No values");
+  scan->add_option("end", f.scan.end, "End key (exclusive)");
+  scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
   scan->footer("example: partc scan packages bash bat --keys-only");
+
+  auto* count = verbs.add("count", "Print the number of records in a table or range", f.count, partc::count_records);
+  add_range(count, f.count);
+  count->add_option("begin", f.count.begin, "First key");
+  count->add_option("end", f.count.end, "End key (exclusive)");
+  count->footer("example: partc count packages --prefix lib");
 
   auto* dump = verbs.add("dump", "Write all records to a file or stdout", f.dump, partc::dump);
   add_range(dump, f.dump);
-  dump->add_option("file", f.dump.file, "Output; - for stdout")->capture_default_str();
+  dump->add_flag("--reverse", f.dump.reverse, "Read in reverse order");
+  dump->add_option("file", f.dump.file, "Output file, replaced atomically; - for stdout")->capture_default_str();
   dump->add_option("--begin", f.dump.begin, "First key");
-  dump->add_option("--end", f.dump.end, "First key that is not written any more");
-  dump->add_option("--format", f.dump.format, "jsonl, tsv or deb822")->capture_default_str();
-  dump->add_flag("--progress", f.dump.progress, "Say how far it is, also where stderr is no terminal");
+  dump->add_option("--end", f.dump.end, "End key (exclusive)");
+  dump->add_option("--format", f.dump.format, "Output format: jsonl, tsv or deb822")->capture_default_str();
+  dump->add_flag("--progress", f.dump.progress, "Show progress even if stderr is not a terminal");
   dump->footer("example: partc dump packages packages.jsonl");
 
-  auto* load = verbs.add("load", "Write the records of a file or stdin into a table", f.load, partc::load);
+  auto* load = verbs.add("load", "Load records from a file or stdin into a table", f.load, partc::load);
   add_table(load, f.load);
-  load->add_option("file", f.load.file, "Input; - for stdin")->capture_default_str();
-  load->add_option("--format", f.load.format, "jsonl, tsv or deb822")->capture_default_str();
-  load->add_option("--key-field", f.load.key_field,
-                   "deb822: the field that is the key (Package); jsonl: the same, the line is the value");
-  load->add_option("--rate", f.load.rate, "Records a second (0: as fast as it can)")
+  load->add_option("file", f.load.file, "Input file; - for stdin")->capture_default_str();
+  add_input(load, f.load);
+  load->add_option("--rate", f.load.rate, "Records per second (0: no limit)")
       ->capture_default_str()
       ->check(CLI::NonNegativeNumber);
-  load->add_option("--window", f.load.window, "Records under way at most")
+  load->add_option("--window", f.load.window, "Maximum number of records in flight")
       ->capture_default_str()
       ->check(CLI::Range(1, 100000));
-  load->add_option("--batch", f.load.batch, "Records in one request at most")
+  load->add_option("--batch", f.load.batch, "Maximum number of records per request")
       ->capture_default_str()
       ->check(CLI::Range(1, 10000));
   load->add_option("--gap-log", f.load.gap_log,
-                   "Write each gap between acknowledgements to this file (when it ended, its length; microseconds)");
-  load->add_option("--show-rejected", f.load.show_rejected, "Rejected records to name on stderr")
+                   "Log gaps between acknowledgements to this file (end time and length, in microseconds)");
+  load->add_option("--show-rejected", f.load.show_rejected, "Maximum number of rejected records to report")
       ->capture_default_str();
-  load->add_flag("--keep-going", f.load.keep_going,
-                 "Also where none of the first 100 entries can be read (another --format?)");
-  load->add_flag("--progress", f.load.progress, "Say how far it is, also where stderr is no terminal");
+  load->add_flag("--keep-going", f.load.keep_going, "Load the valid records without checking the file first");
+  load->add_flag("--progress", f.load.progress, "Show progress even if stderr is not a terminal");
   add_level(load, f.load, "majority");
   add_timeout(load, f.load, "60s");
-  load->footer("example: apt-cache dumpavail | partc load packages --format deb822");
+  load->footer("example: partc load products products.csv --key-field id");
 
-  auto* verify = verbs.add("verify", "Compare the replicas of a table with each other, and with an input", f.verify,
+  auto* verify = verbs.add("verify", "Compare the replicas of a table with each other and with an input file", f.verify,
                            partc::verify);
   add_table(verify, f.verify);
   verify->add_option("--against", f.verify.against,
-                     "The input that was loaded: every record must be there, and no other");
-  verify->add_option("--format", f.verify.format, "jsonl, tsv or deb822")->capture_default_str();
-  verify->add_option("--key-field", f.verify.key_field, "As for load");
-  verify->add_option("--show-differences", f.verify.show_differences, "Differences to name on stderr")
+                     "Check that the table holds exactly the records in this file; - for stdin");
+  add_input(verify, f.verify);
+  verify->add_option("--show-differences", f.verify.show_differences, "Maximum number of differences to report")
       ->capture_default_str();
-  verify->add_flag("--progress", f.verify.progress, "Say what it waits for, also where stderr is no terminal");
+  verify->add_flag("--progress", f.verify.progress, "Show progress even if stderr is not a terminal");
   add_timeout(verify, f.verify, "60s");
   verify->footer(
-      "Waits until the replicas agree, at most --timeout. Exit status 2: differences; 75: not all replicas could be\n"
-      "compared, because a server is down or catches up.\n"
+      "Waits up to --timeout for the replicas to agree. Exits with status 2 if there are differences,\n"
+      "or 75 if a server is down or catching up.\n"
       "example: partc verify packages --against packages.deb822 --format deb822");
 }
 
@@ -224,21 +243,20 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(hash, f.hash, "30s");
   hash->footer("example: partc hash packages");
 
-  auto* route = verbs.add("route", "Print the partitions of a table and their servers, or those of one key", f.route,
-                          partc::route);
+  auto* route = verbs.add("route", "Print the partitions and servers of a table or a key", f.route, partc::route);
   add_table(route, f.route);
   route->add_option("key", f.route.key, "Key");
   add_timeout(route, f.route, "10s");
   add_hex(route, f.route);
   route->footer("example: partc route packages bash");
 
-  auto* status = verbs.add("status", "Print how the partition servers are", f.status, partc::status);
-  status->add_option("table", f.status.table, "Only of this table");
-  status->add_option("--server", f.status.server, "Everything one server says");
+  auto* status = verbs.add("status", "Print the status of the partition servers", f.status, partc::status);
+  status->add_option("table", f.status.table, "Report only this table");
+  status->add_option("--server", f.status.server, "Print the full status of this server");
   status->add_option("--at", f.status.at,
-                     "Ask any daemon at this address (host:port, unix:/path) without the coordination service");
-  status->add_flag("--ready", f.status.ready, "Exit status 0 if it is ready to serve, else 75; for scripts");
-  status->add_option("--wait", f.status.wait, "With --ready and --at: wait so long for it to become so")
+                     "Query the daemon at this address (host:port, unix:/path) without the coordination service");
+  status->add_flag("--ready", f.status.ready, "Exit with status 0 if the server is ready, otherwise 75");
+  status->add_option("--wait", f.status.wait, "With --ready and --at: how long to wait for the server")
       ->needs("--ready")
       ->needs("--at")
       ->capture_default_str();
@@ -248,27 +266,28 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
 
 void add_bench_verb(Verbs& verbs, AllFlags& f) {
   auto& b = f.bench;
-  auto* bench = verbs.add("bench", "Write or read in closed loops, and measure", b, partc::bench);
+  auto* bench = verbs.add("bench", "Measure throughput and latency with a closed-loop workload", b, partc::bench);
   bench->add_option("workload", b.workload, "put, get, mixed or incr")->required();
   add_table(bench, b);
-  bench->add_option("--connections", b.connections, "Clients, each with connections of its own")->capture_default_str();
-  bench->add_option("--in-flight", b.in_flight, "Requests under way of each client")->capture_default_str();
-  bench->add_option("--records", b.records, "Keys: k0… to this many")->capture_default_str();
-  bench->add_option("--count", b.count, "Requests in all (0: as many as --duration allows)")->capture_default_str();
-  bench->add_option("--duration", b.duration, "How long, without --count")->capture_default_str();
-  bench->add_option("--key-size", b.key_size, "Bytes of a key")->capture_default_str();
-  bench->add_option("--value-size", b.value_size, "Bytes of a value")->capture_default_str();
-  bench->add_option("--read-share", b.read_share, "mixed: share of reads")
+  bench->add_option("--connections", b.connections, "Number of clients, each with its own connections")
+      ->capture_default_str();
+  bench->add_option("--in-flight", b.in_flight, "Concurrent requests per client")->capture_default_str();
+  bench->add_option("--records", b.records, "Number of distinct keys")->capture_default_str();
+  bench->add_option("--count", b.count, "Total number of requests (0: run for --duration)")->capture_default_str();
+  bench->add_option("--duration", b.duration, "Run time, if --count is not set")->capture_default_str();
+  bench->add_option("--key-size", b.key_size, "Key size in bytes")->capture_default_str();
+  bench->add_option("--value-size", b.value_size, "Value size in bytes")->capture_default_str();
+  bench->add_option("--read-share", b.read_share, "Fraction of reads in the mixed workload")
       ->capture_default_str()
       ->check(CLI::Range(0.0, 1.0));
-  bench->add_option("--rate", b.rate, "Requests a second in all (0: no limit)")
+  bench->add_option("--rate", b.rate, "Total requests per second (0: no limit)")
       ->capture_default_str()
       ->check(CLI::NonNegativeNumber);
-  bench->add_option("--seed", b.seed, "Of the random keys, and a part of the values")->capture_default_str();
-  bench->add_option("--direct", b.direct, "get: read this data directory of this host, without a server");
+  bench->add_option("--seed", b.seed, "Random seed; also written into the values")->capture_default_str();
+  bench->add_option("--direct", b.direct, "Read this local data directory instead of asking a server (get only)");
   bench->add_option("--history", b.history, "Write each request and its outcome to this file, as JSON lines");
-  bench->add_option("--gap-log", b.gap_log, "Write each gap between acknowledgements to this file, as for load");
-  bench->add_flag("--keep-going", b.keep_going, "A failure is counted and does not end the run");
+  bench->add_option("--gap-log", b.gap_log, "Log gaps between acknowledgements to this file, as load does");
+  bench->add_flag("--keep-going", b.keep_going, "Count failed requests and continue");
   add_read_level(bench, b);
   add_timeout(bench, b, "10s");
   bench->footer("example: partc bench put orders --connections 16 --in-flight 16 --duration 30s");
@@ -277,7 +296,7 @@ void add_bench_verb(Verbs& verbs, AllFlags& f) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("Talk to a cantle cluster: read, write, load, verify, measure.");
+  CLI::App app("Read, write, load and verify records in a cantle cluster.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);

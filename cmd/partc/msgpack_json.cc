@@ -80,7 +80,7 @@ base::Result<std::string> msgpack_to_json(std::string_view bytes) {
   wire::Reader in(bytes);
   daemon::Json out;
   if (!convert(in, out, 0) || !in.done())
-    return base::fail(base::Code::malformed, "the answer is not readable MessagePack");
+    return base::fail(base::Code::malformed, "the response is not valid MessagePack");
   return out.str();
 }
 

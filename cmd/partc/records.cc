@@ -1,12 +1,10 @@
 // get, put, delete, batch.
-#include <cstdio>
-
 #include "cmd/partc/direct.h"
+#include "cmd/partc/pipeline.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
-#include "lib/client/input_feed.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 
@@ -27,30 +25,34 @@ base::Result<Common> parse_common(const CommonFlags& flags) {
   return common;
 }
 
-base::Result<std::vector<std::string>> parse_keys(const std::vector<std::string>& arguments, bool hex) {
-  TRY_ASSIGN(const auto words, daemon::expand_dash(arguments));
-  std::vector<std::string> keys;
-  for (const auto& word : words) {
-    TRY_ASSIGN(auto key, parse_key(word, hex));
-    keys.push_back(std::move(key));
+using TakeValue = std::function<base::Status(size_t, const base::Result<model::GetReply>&)>;
+
+base::Status get_each(Tool& tool, const GetFlags& flags, const Common& common, const std::vector<std::string>& keys,
+                      const TakeValue& take) {
+  if (!flags.direct.empty()) {
+    TRY_ASSIGN(const auto direct, Direct::open(tool, flags.table, flags.direct));
+    for (size_t i = 0; i < keys.size(); ++i) TRY(take(i, direct->get(keys[i])));
+    return base::ok();
   }
-  return keys;
+  TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+  const auto send = [&](size_t i, client::Done<model::GetReply> done) {
+    c->get(flags.table, keys[i], {.level = common.level, .timeout = common.timeout}, std::move(done));
+  };
+  return pipeline<model::GetReply>(tool.loop(), common.timeout, keys.size(), send, take);
 }
 
-base::Result<model::GetReply> get_one(Tool& tool, client::Client& client, const GetFlags& flags, const Common& common,
-                                      const std::string& key) {
-  return client::await<model::GetReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::GetReply> done) {
-    client.get(flags.table, key, {.level = common.level, .timeout = common.timeout}, std::move(done));
-  });
+base::Error key_not_found(base::Error error, const GetFlags& flags, const std::string& key) {
+  if (!flags.literal && flags.keys.front().find('%') != std::string::npos)
+    error.text += "; %XX was read as an escape, use --literal if it is part of the key";
+  return std::move(error).wrap("table " + flags.table + ", key " + base::escape(key));
 }
 
 // One value as it is, for people and scripts: `partc get t k >file`.
-base::Result<int> print_value(const model::GetReply& reply, bool raw) {
+base::Status print_value(const model::GetReply& reply, bool raw) {
   TRY_ASSIGN(auto out, Stream::open("-"));
   TRY(out.write(reply.value));
   if (!raw && !reply.value.ends_with('\n')) TRY(out.write("\n"));
-  TRY(out.flush());
-  return daemon::kExitDone;
+  return out.flush();
 }
 
 void say_version(Tool& tool, const std::string& key, const model::WriteReply& reply) {
@@ -61,26 +63,44 @@ void say_version(Tool& tool, const std::string& key, const model::WriteReply& re
                                              {"txnseq", reply.txnseq.value}});
 }
 
+// All or nothing: one invalid record fails the batch.
+base::Result<std::vector<model::BatchOp>> read_batch(const BatchFlags& flags) {
+  std::vector<model::BatchOp> ops;
+  size_t bytes = 0;
+  base::Status status = base::ok();
+  const auto refuse = [&](Code code, uint64_t line, const std::string& why) {
+    if (status) status = base::fail(code, "line " + std::to_string(line) + ": " + why);
+  };
+  const auto add = [&](client::Entry&& e) {
+    bytes += e.key.size() + e.value.size();
+    if (ops.size() == model::kBatchRecordsMax || bytes > model::kBatchBytesMax)
+      return refuse(Code::too_large, e.line,
+                    "the batch exceeds the limit of " + std::to_string(model::kBatchRecordsMax) + " records or " +
+                        std::to_string(model::kBatchBytesMax) + " bytes; use partc load");
+    ops.push_back(
+        {.op = e.deleted ? model::Op::del : model::Op::put, .key = std::move(e.key), .value = std::move(e.value)});
+  };
+  const auto reject = [&](client::Rejected&& r) { refuse(Code::invalid, r.line, r.why); };
+  const auto read = read_records(flags.file, flags, {.entry = add, .rejected = reject}, [&] { return status; });
+  // A missing file exits with status 1 here; 3 means that the table is missing.
+  if (!read)
+    return base::fail(read.error().code == Code::not_found ? Code::io_error : read.error().code, read.error().text);
+  return ops;
+}
+
 }  // namespace
 
 base::Result<int> get(Tool& tool, const GetFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(const auto keys, parse_keys(flags.keys, flags.hex));
-  std::function<base::Result<model::GetReply>(const std::string&)> read;
-  std::unique_ptr<Direct> direct;
-  if (!flags.direct.empty()) {
-    TRY_ASSIGN(direct, Direct::open(tool, flags.table, flags.direct));
-    read = [&](const std::string& key) { return direct->get(key); };
-  } else {
-    TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
-    read = [&, c](const std::string& key) { return get_one(tool, *c, flags, common, key); };
-  }
+  TRY_ASSIGN(const auto keys, read_keys(flags.keys, flags));
   if (keys.size() == 1 && (flags.raw || tool.flags().format == daemon::Format::table)) {
-    auto reply = read(keys.front());
-    if (!reply && reply.error().code == Code::not_found)
-      return base::fail(std::move(reply).error().wrap("table " + flags.table + ", key " + base::escape(keys.front())));
-    if (!reply) return base::fail(reply.error());
-    return print_value(*reply, flags.raw);
+    const auto print = [&](size_t, const base::Result<model::GetReply>& reply) -> base::Status {
+      if (reply) return print_value(*reply, flags.raw);
+      const auto& error = reply.error();
+      return base::fail(error.code == Code::not_found ? key_not_found(error, flags, keys.front()) : error);
+    };
+    TRY(get_each(tool, flags, common, keys, print));
+    return daemon::kExitDone;
   }
   int status = daemon::kExitDone;
   // Not the leader's answer, perhaps: it says how old it may be.
@@ -88,24 +108,26 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
   std::vector<std::string> columns{"key", "value", "version"};
   if (aged) columns.insert(columns.end(), {"lsn", "lag_ms"});
   daemon::Printer out(tool.flags().format, columns);
-  for (const auto& key : keys) {
-    const auto reply = read(key);
+  const auto add_row = [&](size_t i, const base::Result<model::GetReply>& reply) -> base::Status {
+    const auto& key = keys[i];
     if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
     if (!reply) {
-      std::fprintf(stderr, "partc: %s: %s\n", base::escape(key).c_str(), to_string(reply.error()).c_str());
+      warn(base::escape(key) + ": " + to_string(reply.error()));
       status = daemon::kExitNotThere;
-      continue;
+      return base::ok();
     }
     std::vector<daemon::Cell> row{daemon::Bytes{key}, daemon::Bytes{reply->value}, to_string(reply->version)};
     if (aged) row.insert(row.end(), {reply->lsn.value_or(0), reply->lag_ms.value_or(0)});
-    out.row(row);
-  }
+    out.row(std::move(row));
+    return base::ok();
+  };
+  TRY(get_each(tool, flags, common, keys, add_row));
   return status;
 }
 
 base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(auto key, parse_key(flags.key, flags.hex));
+  TRY_ASSIGN(auto key, parse_key(flags.key, flags));
   TRY_ASSIGN(auto value, parse_value(flags.value));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   TRY_ASSIGN(
@@ -118,47 +140,28 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
 }
 
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
+  // An empty prefix is usually an unset shell variable, and would delete the whole table.
+  if (flags.keys.empty() && flags.prefix.empty())
+    return base::fail(Code::usage, "delete requires keys or a non-empty --prefix");
+  if (flags.keys.empty()) return remove_prefix(tool, flags);
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(const auto keys, parse_keys(flags.keys, flags.hex));
+  TRY_ASSIGN(const auto keys, read_keys(flags.keys, flags));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
-  for (const auto& key : keys) {
-    auto reply = client::await<model::WriteReply>(
-        tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
-          c->remove(flags.table, key, {.level = common.level, .timeout = common.timeout}, std::move(done));
-        });
-    if (!reply) return base::fail(std::move(reply).error().wrap("deleting " + base::escape(key)));
-    say_version(tool, key, *reply);
-  }
+  const auto send = [&](size_t i, client::Done<model::WriteReply> done) {
+    c->remove(flags.table, keys[i], {.level = common.level, .timeout = common.timeout}, std::move(done));
+  };
+  const auto take = [&](size_t i, const base::Result<model::WriteReply>& reply) -> base::Status {
+    if (!reply) return base::fail(base::Error(reply.error()).wrap("deleting " + base::escape(keys[i])));
+    say_version(tool, keys[i], *reply);
+    return base::ok();
+  };
+  TRY(pipeline<model::WriteReply>(tool.loop(), common.timeout, keys.size(), send, take));
   return daemon::kExitDone;
 }
 
 base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(const auto format, client::parse_format(flags.format));
-  std::vector<model::BatchOp> ops;
-  std::optional<base::Error> wrong;
-  TRY_ASSIGN(auto parser, client::make_parser(format, {},
-                                              {.entry =
-                                                   [&](client::Entry&& e) {
-                                                     ops.push_back({.op = e.deleted ? model::Op::del : model::Op::put,
-                                                                    .key = std::move(e.key),
-                                                                    .value = std::move(e.value)});
-                                                   },
-                                               .rejected =
-                                                   [&](client::Rejected&& r) {
-                                                     if (!wrong)
-                                                       wrong.emplace(Code::invalid,
-                                                                     "line " + std::to_string(r.line) + ": " + r.why);
-                                                   }}));
-  std::string text;
-  if (flags.file == "-") {
-    TRY_ASSIGN(text, read_all_of_stdin(2 * model::kBlockMax));
-  } else {
-    TRY_ASSIGN(text, read_file(flags.file, 2 * model::kBlockMax));
-  }
-  parser->feed(text);
-  parser->finish();
-  if (wrong) return base::fail(*wrong);  // all or nothing
+  TRY_ASSIGN(auto ops, read_batch(flags));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   const size_t count = ops.size();
   TRY_ASSIGN(

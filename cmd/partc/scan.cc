@@ -1,4 +1,4 @@
-// scan, dump: all records of a range, page after page.
+// scan, count, dump, delete --prefix: all records of a range, page after page.
 #include <cstdio>
 
 #include "cmd/partc/direct.h"
@@ -9,6 +9,7 @@
 #include "lib/client/format.h"
 #include "lib/client/pages.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
 
 namespace cantle::partc {
@@ -22,12 +23,12 @@ base::Result<model::ScanRequest> request_of(const ScanFlags& flags) {
   request.keys_only = flags.keys_only;
   request.consistent = flags.consistent;
   TRY_ASSIGN(request.level, parse_level(flags.level));
-  TRY_ASSIGN(request.begin, parse_key(flags.begin, flags.hex));
-  TRY_ASSIGN(request.end, parse_key(flags.end, flags.hex));
+  TRY_ASSIGN(request.begin, parse_key(flags.begin, flags));
+  TRY_ASSIGN(request.end, parse_key(flags.end, flags));
   if (flags.prefix.empty()) return request;
   if (!flags.begin.empty() || !flags.end.empty())
-    return base::fail(base::Code::usage, "--prefix and a range exclude each other");
-  TRY_ASSIGN(request.begin, parse_key(flags.prefix, flags.hex));
+    return base::fail(base::Code::usage, "--prefix cannot be combined with a key range");
+  TRY_ASSIGN(request.begin, parse_key(flags.prefix, flags));
   request.end = client::after_prefix(request.begin);
   return request;
 }
@@ -53,7 +54,7 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
   client::PageSource pages;
   std::unique_ptr<Direct> direct;
   if (!flags.direct.empty() && flags.consistent)
-    return base::fail(base::Code::usage, "--consistent asks servers: it excludes --direct");
+    return base::fail(base::Code::usage, "--consistent cannot be combined with --direct");
   if (!flags.direct.empty()) {
     TRY_ASSIGN(direct, Direct::open(tool, flags.table, flags.direct));
     pages = [&](const model::ScanRequest& page) { return direct->scan(page); };
@@ -63,6 +64,28 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
     if (flags.consistent) pages = naming(std::move(pages));
   }
   return client::walk(pages, std::move(request), flags.limit, each);
+}
+
+// deb822 has no place for the key, so the value must be one stanza that has the key as the value of a field.
+base::Status check_stanza(const model::ScanRecord& record) {
+  bool has_key = false, has_blank_line = false;
+  for (std::string_view rest = record.value; !rest.empty();) {
+    const auto line = rest.substr(0, rest.find('\n'));
+    rest.remove_prefix(std::min(line.size() + 1, rest.size()));
+    has_blank_line = has_blank_line || daemon::trim_blanks(line).empty();
+    const size_t colon = line.find(':');
+    has_key = has_key || (colon != std::string_view::npos && line.find_first_of(" \t#") != 0 &&
+                          daemon::trim_blanks(line.substr(colon + 1)) == record.key);
+  }
+  if (has_key && !has_blank_line) return base::ok();
+  return base::fail(base::Code::invalid, "key " + base::escape(record.key) +
+                                             ": the value is not a deb822 stanza that contains its key, so the dump "
+                                             "could not be loaded; use --format jsonl");
+}
+
+void print_count(Tool& tool, const char* name, uint64_t count) {
+  if (tool.flags().format == daemon::Format::table) return daemon::print_line(std::to_string(count));
+  daemon::print_object(tool.flags().format, {{name, count}});
 }
 
 }  // namespace
@@ -84,7 +107,54 @@ base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
   return daemon::kExitDone;
 }
 
+base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
+  auto keys = flags;
+  keys.keys_only = true;
+  uint64_t records = 0;
+  TRY(walk(tool, keys, [&](const model::ScanRecord&) {
+    ++records;
+    return base::Result<bool>(true);
+  }));
+  print_count(tool, "records", records);
+  return daemon::kExitDone;
+}
+
+base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
+  constexpr size_t kKeysPerBatch = 1000;
+  client::WriteOptions options{.may_divide = true};
+  TRY_ASSIGN(options.level, parse_level(flags.level));
+  TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
+  std::vector<model::BatchOp> ops;
+  uint64_t deleted = 0;
+  const auto send = [&]() -> base::Status {
+    TRY(client::await<model::WriteReply>(tool.loop(), options.timeout + kSlack,
+                                         [&](auto done) { c->batch(flags.table, ops, options, std::move(done)); }));
+    deleted += ops.size();
+    ops.clear();
+    return base::ok();
+  };
+  ScanFlags keys;
+  static_cast<CommonFlags&>(keys) = flags;
+  if (keys.level.empty()) keys.level = "majority";  // a table's weaker read level could miss keys
+  keys.prefix = flags.prefix;
+  keys.keys_only = true;
+  auto status = walk(tool, keys, [&](const model::ScanRecord& r) -> base::Result<bool> {
+    ops.push_back({.op = model::Op::del, .key = r.key, .value = {}});
+    if (ops.size() == kKeysPerBatch) TRY(send());
+    return true;
+  });
+  if (status && !ops.empty()) status = send();
+  if (!status && deleted > 0)
+    status.error().text += "; at least " + std::to_string(deleted) + " records were deleted, run the command again";
+  TRY(status);
+  print_count(tool, "deleted", deleted);
+  return daemon::kExitDone;
+}
+
 base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
+  if (flags.format != "jsonl" && flags.format != "tsv" && flags.format != "deb822")
+    return base::fail(base::Code::usage, "--format must be jsonl, tsv or deb822 for a dump");
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
   TRY_ASSIGN(auto out, Stream::open(flags.file));
   Progress progress(flags.progress);
@@ -97,6 +167,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
            size_text(static_cast<double>(out.bytes()) / seconds) + "/s";
   };
   const auto each = [&](const model::ScanRecord& r) -> base::Result<bool> {
+    if (format == client::Format::deb822) TRY(check_stanza(r));
     text.clear();
     client::write_entry(format, r.key, r.value, &text);
     TRY(out.write(text));

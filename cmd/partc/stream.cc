@@ -1,45 +1,59 @@
 #include "cmd/partc/stream.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
 #include <utility>
 
+#include "lib/base/printable.h"
+
 namespace cantle::partc {
 
 constexpr size_t kBuffer = size_t{256} << 10;
 
 base::Result<Stream> Stream::open(const std::string& path) {
-  if (path == "-" || path.empty()) return Stream(STDOUT_FILENO);
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-  if (fd < 0) return base::fail(base::errno_error("opening " + path, errno));
-  return Stream(fd);
+  if (path == "-" || path.empty()) return Stream(nullptr);
+  TRY_ASSIGN(auto file, daemon::OutputFile::open(path));
+  return Stream(std::move(file));
 }
 
+Stream::Stream(std::unique_ptr<daemon::OutputFile> file)
+    : file_(std::move(file)), fd_(file_ ? file_->fd() : STDOUT_FILENO), terminal_(::isatty(fd_) == 1) {}
+
 Stream::Stream(Stream&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)), buffer_(std::move(other.buffer_)), gone_(other.gone_), bytes_(other.bytes_) {}
+    : file_(std::move(other.file_)),
+      fd_(std::exchange(other.fd_, -1)),
+      terminal_(other.terminal_),
+      buffer_(std::move(other.buffer_)),
+      gone_(other.gone_),
+      bytes_(other.bytes_) {}
 
 Stream::~Stream() {
-  if (fd_ < 0) return;
-  static_cast<void>(flush());
-  if (fd_ != STDOUT_FILENO) ::close(fd_);
+  if (fd_ >= 0) static_cast<void>(drain());
 }
 
 base::Status Stream::write(std::string_view bytes) {
   bytes_ += bytes.size();
-  buffer_ += bytes;
-  return buffer_.size() < kBuffer ? base::ok() : flush();
+  if (terminal_)
+    buffer_ += base::printable(bytes, "\n\t");
+  else
+    buffer_ += bytes;
+  return buffer_.size() < kBuffer ? base::ok() : drain();
 }
 
 base::Status Stream::flush() {
+  TRY(drain());
+  return file_ ? file_->commit() : base::ok();
+}
+
+base::Status Stream::drain() {
   std::string_view left = buffer_;
   while (!left.empty() && !gone_) {
     const ssize_t n = ::write(fd_, left.data(), left.size());
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && errno == EPIPE) gone_ = true;
-    if (n < 0 && errno != EPIPE) return base::fail(base::errno_error("writing the output", errno));
+    if (n < 0 && errno != EPIPE) return base::fail(base::errno_error("cannot write the output", errno));
     if (n > 0) left.remove_prefix(static_cast<size_t>(n));
   }
   buffer_.clear();

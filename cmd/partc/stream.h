@@ -1,4 +1,7 @@
 // Stream: bytes to stdout or a file, through a buffer; a reader that has gone is not an error of ours.
+//
+// A file keeps its old content until the first flush(), which replaces it atomically. A terminal receives no control
+// characters other than newline and tab.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +10,7 @@
 
 #include "lib/base/result.h"
 #include "lib/base/time.h"
+#include "lib/daemon/output_file.h"
 
 namespace cantle::partc {
 
@@ -25,8 +29,12 @@ class Stream {
   uint64_t bytes() const { return bytes_; }
 
  private:
-  explicit Stream(int fd) : fd_(fd) {}
+  explicit Stream(std::unique_ptr<daemon::OutputFile> file);
+  base::Status drain();
+
+  std::unique_ptr<daemon::OutputFile> file_;  // null for stdout
   int fd_;
+  bool terminal_;
   std::string buffer_;
   bool gone_ = false;
   uint64_t bytes_ = 0;

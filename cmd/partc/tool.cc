@@ -1,12 +1,12 @@
 #include "cmd/partc/tool.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
 
 #include "lib/base/bytes.h"
+#include "lib/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/md_maps.h"
 #include "lib/client/route_maps.h"
@@ -44,8 +44,7 @@ base::Status Tool::connect() {
   const coord::Layout layout(flags_.cluster);
   auto node = session->get(layout.format());
   if (!node && node.error().code == Code::not_found)
-    return base::fail(Code::not_found,
-                      "there is no cluster " + flags_.cluster + " at " + url + " (zkctl init makes one)");
+    return base::fail(Code::not_found, "no cluster " + flags_.cluster + " at " + url + "; create it with zkctl init");
   if (!node) return base::fail(node.error());
   TRY_ASSIGN(const auto format, coord::parse_format(node->value));
   parts_->identity.cluster = format.cluster;
@@ -66,7 +65,7 @@ base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
     bool known = false;
     parts_->servers->refresh([&] { known = true; });
     parts_->loop.run_for(std::chrono::seconds(10), [&] { return known; });
-    if (!known) return base::fail(Code::unavailable, "the coordination service does not answer");
+    if (!known) return base::fail(Code::unavailable, "the coordination service is not responding");
   }
   return parts_->client.get();
 }
@@ -103,13 +102,16 @@ base::Result<model::Level> parse_level(const std::string& word) {
   using model::Level;
   for (const auto level : {Level::one, Level::majority, Level::all, Level::linearizable, Level::session, Level::any})
     if (word == to_string(level)) return level;
-  return base::fail(Code::usage,
-                    "level '" + word + "' is none of one, majority, all, nor, of a read, linearizable, session, any");
+  return base::fail(Code::usage, "unknown level " + base::excerpt(word) +
+                                     "; use one, majority or all, or for reads linearizable, session or any");
 }
 
-base::Result<std::string> parse_key(const std::string& text, bool hex) {
-  auto key = hex ? base::from_hex(text) : base::unescape(text);
-  if (!key) return base::fail(Code::usage, "key '" + text + "': " + key.error().text);
+base::Result<std::string> parse_key(const std::string& text, const CommonFlags& flags) {
+  if (flags.literal) return text;
+  auto key = flags.hex ? base::from_hex(text) : base::unescape(text);
+  if (!key)
+    return base::fail(Code::usage, "key " + base::excerpt(text) + ": " + key.error().text +
+                                       (flags.hex ? "" : "; write % as %25, or use --literal"));
   return key;
 }
 
@@ -126,10 +128,11 @@ base::Result<std::string> read_all(int fd, const std::string& what, size_t limit
   while (true) {
     const ssize_t n = ::read(fd, all.data() + used, all.size() - used);
     if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return base::fail(base::errno_error("reading " + what, errno));
+    if (n < 0) return base::fail(base::errno_error("cannot read " + what, errno));
     if (n == 0) break;
     used += static_cast<size_t>(n);
-    if (used > limit) return base::fail(Code::too_large, what + " has more than " + std::to_string(limit) + " bytes");
+    if (used > limit)
+      return base::fail(Code::too_large, what + " exceeds the limit of " + std::to_string(limit) + " bytes");
     if (used == all.size()) all.resize(2 * all.size());
   }
   all.resize(used);
@@ -140,22 +143,7 @@ base::Result<std::string> read_all(int fd, const std::string& what, size_t limit
 
 base::Result<std::string> read_all_of_stdin(size_t limit) { return read_all(STDIN_FILENO, "stdin", limit); }
 
-base::Result<std::string> read_file(const std::string& path, size_t limit) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return base::fail(base::errno_error("opening " + path, errno));
-  auto all = read_all(fd, path, limit);
-  ::close(fd);
-  return all;
-}
-
-std::string another_format(client::Format format) {
-  switch (format) {
-    case client::Format::jsonl: return " as jsonl, the default --format; is this deb822 or tsv?";
-    case client::Format::tsv: return " as tsv; is this jsonl or deb822?";
-    case client::Format::deb822: return " as deb822; is this jsonl or tsv?";
-  }
-  return "";
-}
+void warn(std::string_view text) { std::fprintf(stderr, "partc: %s\n", base::printable(text).c_str()); }
 
 std::string size_text(double bytes) {
   const char* const units[] = {"B", "kB", "MB", "GB", "TB"};

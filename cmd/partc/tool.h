@@ -22,7 +22,8 @@ struct CommonFlags {
   std::string table;
   std::string level = "majority";
   std::string timeout = "10s";
-  bool hex = false;  // keys on the command line are hexadecimal
+  bool hex = false;      // keys on the command line are hexadecimal
+  bool literal = false;  // keys on the command line have no %XX escapes
 };
 
 class Tool {
@@ -50,13 +51,12 @@ class Tool {
 };
 
 base::Result<model::Level> parse_level(const std::string& word);
-// A key from the command line: %XX stands for a byte, or with `hex` two digits for each.
-base::Result<std::string> parse_key(const std::string& text, bool hex);
+// A key from the command line: %XX stands for a byte, unless `hex` or `literal` is set.
+base::Result<std::string> parse_key(const std::string& text, const CommonFlags& flags);
 base::Result<std::string> parse_value(const std::string& text);  // as it is; "-": all of stdin
 base::Result<std::string> read_all_of_stdin(size_t limit);       // too_large: over the limit
-base::Result<std::string> read_file(const std::string& path, size_t limit);
-// " as tsv; is this jsonl or deb822?": behind what says that nothing could be read.
-std::string another_format(client::Format format);
+// Reports a problem that does not end the command, as one printable line on stderr.
+void warn(std::string_view text);
 // "12.3 MB", "1.2 s": for people.
 std::string size_text(double bytes);
 std::string duration_text(base::Duration d);

@@ -22,7 +22,7 @@ struct Update {
 
   static base::Result<Update> of(Tool& tool, const CommonFlags& flags, const std::string& key) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-    TRY_ASSIGN(auto bytes, parse_key(key, flags.hex));
+    TRY_ASSIGN(auto bytes, parse_key(key, flags));
     TRY_ASSIGN(auto* client, tool.client({.deadline = timeout}));
     return Update{tool, *client, std::move(bytes), {.timeout = timeout}};
   }
@@ -68,17 +68,17 @@ std::string what_is_there(const Update& u, const std::string& table) {
         u.client.get(table, u.key, {.level = model::Level::linearizable, .timeout = u.options.timeout},
                      std::move(done));
       });
-  if (!now && now.error().code == Code::not_found) return "now it is not there";
-  if (!now) return "what it is now cannot be read: " + to_string(now.error());
+  if (!now && now.error().code == Code::not_found) return "the key does not exist now";
+  if (!now) return "cannot read the current value: " + to_string(now.error());
   const auto shown = base::escape(std::string_view(now->value).substr(0, kShownMax));
-  return "now it has version " + to_string(now->version) + " and the value " + shown +
+  return "the current version is " + to_string(now->version) + " and the value is " + shown +
          (now->value.size() > kShownMax ? "… (" + std::to_string(now->value.size()) + " bytes)" : "");
 }
 
 }  // namespace
 
 base::Result<int> cas(Tool& tool, const CasFlags& flags) {
-  if (flags.has_value == flags.remove) return base::fail(Code::usage, "cas: a value, or --delete");
+  if (flags.has_value == flags.remove) return base::fail(Code::usage, "cas requires either a value or --delete");
   TRY_ASSIGN(const auto expect, parse_expect(flags));
   std::optional<std::string> value;
   if (!flags.remove) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partc/input.h"
 #include "cmd/partc/tool.h"
 
 namespace cantle::partc {
@@ -24,11 +25,12 @@ base::Result<int> put(Tool& tool, const PutFlags& flags);
 
 struct DeleteFlags : CommonFlags {
   std::vector<std::string> keys;
+  std::string prefix;
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
-struct BatchFlags : CommonFlags {
-  std::string file = "-", format = "jsonl";
+struct BatchFlags : CommonFlags, InputFlags {
+  std::string file = "-";
 };
 base::Result<int> batch(Tool& tool, const BatchFlags& flags);
 
@@ -57,6 +59,8 @@ struct ScanFlags : CommonFlags {
   uint64_t limit = 0;
 };
 base::Result<int> scan(Tool& tool, const ScanFlags& flags);
+base::Result<int> count_records(Tool& tool, const ScanFlags& flags);
+base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags);
 
 struct DumpFlags : ScanFlags {
   std::string file = "-", format = "jsonl";
@@ -65,8 +69,8 @@ struct DumpFlags : ScanFlags {
 base::Result<int> dump(Tool& tool, const DumpFlags& flags);
 
 // --- load.cc
-struct LoadFlags : CommonFlags {
-  std::string file = "-", format = "jsonl", key_field, gap_log;
+struct LoadFlags : CommonFlags, InputFlags {
+  std::string file = "-", gap_log;
   double rate = 0;
   uint64_t window = 2048, batch = 64;
   uint64_t show_rejected = 20;
@@ -75,8 +79,8 @@ struct LoadFlags : CommonFlags {
 base::Result<int> load(Tool& tool, const LoadFlags& flags);
 
 // --- verify.cc
-struct VerifyFlags : CommonFlags {
-  std::string against, format = "jsonl", key_field;
+struct VerifyFlags : CommonFlags, InputFlags {
+  std::string against;
   uint64_t show_differences = 20;
   bool progress = false;
 };

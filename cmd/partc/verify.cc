@@ -2,7 +2,6 @@
 #include "lib/client/verify.h"
 
 #include <cstdio>
-#include <fstream>
 
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
@@ -26,7 +25,7 @@ struct Findings {
 
   uint64_t all() const { return disagreeing + missing + extra + differing; }
   void say(const std::string& text) {
-    if (++shown <= show) std::fprintf(stderr, "partc: %s\n", text.c_str());
+    if (++shown <= show) warn(text);
   }
   const char* verdict() const { return all() > 0 ? "different" : not_compared > 0 ? "incomplete" : "same"; }
   int exit() const {
@@ -59,7 +58,7 @@ class Waiting {
   void silent(const std::vector<model::ServerId>& servers) {
     std::string text;
     for (const auto& server : servers) text += (text.empty() ? "" : ", ") + server.name;
-    say("no answer yet from " + text);
+    say("no response yet from " + text);
   }
   void end() { progress_.end(); }
 
@@ -106,23 +105,15 @@ base::Status check_replicas(Tool& tool, client::Client& client, const VerifyFlag
 }
 
 base::Status read_expected(const VerifyFlags& flags, client::Expected* expected, Findings* findings) {
-  TRY_ASSIGN(const auto format, client::parse_format(flags.format));
-  TRY_ASSIGN(auto parser, client::make_parser(format, {.key_field = flags.key_field},
-                                              {.entry = [&](client::Entry&& e) { expected->add(e); },
-                                               .rejected = [&](client::Rejected&&) { ++findings->rejected; }}));
-  std::ifstream file(flags.against, std::ios::binary);
-  if (!file) return base::fail(Code::not_found, "cannot open " + flags.against);
-  std::string buffer(size_t{1} << 20, '\0');
-  while (file) {
-    file.read(buffer.data(), static_cast<std::streamsize>(buffer.size()));
-    parser->feed(std::string_view(buffer).substr(0, static_cast<size_t>(file.gcount())));
-  }
-  if (file.bad()) return base::fail(Code::io_error, "reading " + flags.against + " failed");
-  parser->finish();
+  client::Rejected first;
+  const auto reject = [&](client::Rejected&& r) {
+    if (++findings->rejected == 1) first = std::move(r);
+  };
+  TRY(read_records(flags.against, flags, {.entry = [&](client::Entry&& e) { expected->add(e); }, .rejected = reject}));
   findings->expected = expected->size();
   if (findings->expected == 0 && findings->rejected > 0)
-    return base::fail(Code::invalid, "none of the " + std::to_string(findings->rejected) + " entries of " +
-                                         flags.against + " can be read" + another_format(format));
+    return base::fail(Code::invalid,
+                      flags.against + " has no valid record; line " + std::to_string(first.line) + ": " + first.why);
   return base::ok();
 }
 
@@ -132,7 +123,7 @@ void count(const Difference& d, Findings* findings) {
   switch (d.kind) {
     case Difference::Kind::missing: ++findings->missing; return findings->say("missing: " + key + line);
     case Difference::Kind::extra: ++findings->extra; return findings->say("not in the input: " + key);
-    case Difference::Kind::value: ++findings->differing; return findings->say("another value: " + key + line);
+    case Difference::Kind::value: ++findings->differing; return findings->say("different value: " + key + line);
   }
 }
 
@@ -204,7 +195,7 @@ base::Result<int> hash(Tool& tool, const CommonFlags& flags) {
       out.row({p.region.value, to_string(p.interval), r.assignment.server.name, r.held->records, r.held->tombstones,
                r.held->bytes, base::to_hex(r.held->hash), r.held->serving, daemon::Missing{}});
     }
-  if (!answered) return base::fail(Code::unavailable, "no server answered");
+  if (!answered) return base::fail(Code::unavailable, "no server responded; check partc status");
   return daemon::kExitDone;
 }
 

@@ -1,9 +1,12 @@
 // Formats: records as text, the way `partc load` and `dump` read and write them.
 //
 //   jsonl   {"key": "…", "value": "…"} a line; bytes that are not UTF-8 in base64 as "key_b64", "value_b64"
-//           (which count where both are there, so that what --json printed can be loaded); a delete is
+//           (which must agree where both are there, so that what --json printed can be loaded); a delete is
 //           {"key": "…", "deleted": true}. With a key field: any object a line, key = that field, value = the line.
 //   tsv     key TAB value; \t \n \r \\ stand for a tab, a newline, a carriage return and a backslash
+//           With a key field: as csv, delimited by tabs.
+//   json    an array or a sequence of the objects of jsonl, in any layout (input only)
+//   csv     a header and rows; key = the key field's column, value = the row as a JSON object (input only)
 //   deb822  stanzas, parted by empty lines; key = the field Package (or the key field), value = the bytes of the
 //           stanza, each line with its newline
 //
@@ -14,13 +17,15 @@
 //
 // Invariants
 //   * Every line (deb822: stanza) ends up in exactly one call of entry or rejected; empty lines in none.
-//   * An entry's key has 1 to kKeyMax bytes, its value at most kValueMax; memory stays below kLineMax + kValueMax.
+//     If the input as a whole is ambiguous or malformed, error() is set and the rest is ignored.
+//   * An entry's key has 1 to kKeyMax bytes, its value at most kValueMax; memory is a small multiple of kLineMax.
 //   * write_entry and a parser of the same format give back the same bytes (deb822: if the value was a stanza).
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -29,7 +34,7 @@
 
 namespace cantle::client {
 
-enum class Format : uint8_t { jsonl, tsv, deb822 };
+enum class Format : uint8_t { jsonl, tsv, deb822, json, csv, automatic };
 base::Result<Format> parse_format(std::string_view name);
 
 constexpr size_t kLineMax = 8 * model::kValueMax;  // a value of escapes only, and then some
@@ -50,43 +55,79 @@ struct Sink {
   std::function<void(Rejected&&)> rejected;
 };
 
+// How a CSV or TSV field contains a delimiter or a newline.
+enum class Escapes : uint8_t { backslash, quotes, none };
+
+struct ParserOptions {
+  std::string key_field;             // empty: jsonl and tsv as above, deb822 "Package"
+  std::string value_field{};         // store this field instead of the whole row or object
+  char delimiter = 0;                // 0: detect it
+  std::optional<bool> header{};      // default: yes, except for two-column tsv
+  std::optional<Escapes> escapes{};  // default: quotes, except for two-column tsv
+  uint64_t skip_lines = 0;
+  std::string encoding{};     // for daemon::TextInput, which decodes a file before it is parsed
+  bool check_format = false;  // a first line in another format is an error, not only a rejected record
+  bool inferred = false;      // the user did not name the format, so its defaults cannot settle an ambiguity
+};
+
+constexpr const char* kNotUtf8 = "not valid UTF-8; name the encoding, for example --encoding windows-1252";
+
 class Parser {
  public:
   virtual ~Parser() = default;
-  void feed(std::string_view bytes);
-  void finish();  // the end of the input; nothing may be fed after it
+  virtual void feed(std::string_view bytes);
+  virtual void finish();  // the end of the input; nothing may be fed after it
+  virtual const std::optional<base::Error>& error() const { return error_; }
 
  protected:
-  explicit Parser(Sink sink) : sink_(std::move(sink)) {}
+  explicit Parser(Sink sink, ParserOptions options = {}) : sink_(std::move(sink)), options_(std::move(options)) {}
   // One line without its newline; `ended` says whether it had one.
   virtual void line(std::string_view text, bool ended) = 0;
+  // Called instead of line(), as soon as a line exceeds kLineMax.
+  virtual void long_line(uint64_t at, std::string why) { reject(at, std::move(why)); }
   virtual void end() {}
 
+  const ParserOptions& options() const { return options_; }
   uint64_t line_number() const { return line_; }
   // Hands the entry on, or rejects it for its sizes.
   void emit(Entry&& entry);
-  void reject(uint64_t at, std::string why) { sink_.rejected({at, std::move(why)}); }
+  void reject(uint64_t at, std::string why);
+  // Rejects the current line because it belongs to another format; see ParserOptions::check_format.
+  void reject_format(std::string why);
+  // Sets error(). The first error is kept.
+  void stop(uint64_t at, const std::string& why, base::Code code = base::Code::invalid);
 
  private:
   void take_line(std::string_view text, bool ended);
 
   Sink sink_;
-  std::string part_;  // of a line whose newline has not come
+  const ParserOptions options_;
+  std::optional<base::Error> error_;
+  bool at_start_ = true;  // nothing was emitted or rejected yet
+  std::string part_;      // of a line whose newline has not come
   bool too_long_ = false;
   uint64_t line_ = 0;
 };
 
-struct ParserOptions {
-  std::string key_field;  // empty: jsonl and tsv as above, deb822 "Package"
-};
-// tsv takes no key field: invalid.
+// usage: the format does not take one of the options.
 base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink);
 
+// Only for jsonl, tsv and deb822.
 void write_entry(Format format, std::string_view key, std::string_view value, std::string* out);
 
-// Each make_parser_… is in the file of its format.
+// Shorthands for make_parser.
 std::unique_ptr<Parser> make_jsonl_parser(std::string key_field, Sink sink);
 std::unique_ptr<Parser> make_tsv_parser(Sink sink);
 std::unique_ptr<Parser> make_deb822_parser(std::string key_field, Sink sink);
+
+// Each is defined in the file of its format.
+namespace detail {
+std::unique_ptr<Parser> jsonl_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> json_array_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> tsv_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> csv_rows_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> deb822_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> detecting_parser(const ParserOptions& options, Sink sink);
+}  // namespace detail
 
 }  // namespace cantle::client

@@ -1,9 +1,14 @@
-#include "lib/client/format.h"
+#include <strings.h>
+
+#include <utility>
+
+#include "lib/base/printable.h"
+#include "lib/base/utf8.h"
+#include "lib/client/format_row.h"
+#include "lib/daemon/text_input.h"
 
 namespace cantle::client {
-namespace {
 
-// False for a backslash that stands before none of t n r \.
 bool unescape_tsv(std::string_view text, std::string* out) {
   for (size_t i = 0; i < text.size(); ++i) {
     if (text[i] != '\\') {
@@ -22,27 +27,66 @@ bool unescape_tsv(std::string_view text, std::string* out) {
   return true;
 }
 
+namespace {
+
+bool is_usual_heading(const std::string& word) {
+  return ::strcasecmp(word.c_str(), "key") == 0 || ::strcasecmp(word.c_str(), "id") == 0;
+}
+
 class TsvParser final : public Parser {
  public:
-  explicit TsvParser(Sink sink) : Parser(std::move(sink)) {}
+  TsvParser(const ParserOptions& options, Sink sink) : Parser(std::move(sink), options) {}
 
  private:
   void line(std::string_view text, bool) override {
-    if (text.empty()) return;
     const size_t tab = text.find('\t');
-    if (tab == std::string_view::npos) return reject(line_number(), "there is no tab between key and value");
-    if (text.find('\t', tab + 1) != std::string_view::npos)
-      return reject(line_number(), "there is a second tab (in a value it is written \\t)");
+    // Spaces before a tab are a key.
+    if ((tab == 0 || tab == std::string_view::npos) && daemon::trim_blanks(text).empty()) return;
+    const bool first = std::exchange(first_, false);
+    if (tab == std::string_view::npos) {
+      if (first && (options().inferred || options().header.value_or(false)))
+        return stop(line_number(), "no tab between key and value; use --skip-lines to skip a title");
+      return reject(line_number(), "no tab between key and value; check --format");
+    }
+    const auto key = text.substr(0, tab), value = text.substr(tab + 1);
+    if (value.find('\t') != std::string_view::npos)
+      return reject_format(
+          "more than two columns; choose the key with --key-field NAME or --no-header --key-field NUMBER (to copy a "
+          "table, use partc dump)");
+    if (first && options().header.value_or(false)) return;
+    if (options().inferred) check_unambiguous(text, key, value, first);
+    if (error()) return;
+    if (options().escapes == Escapes::none || text.find('\\') == std::string_view::npos)
+      return emit({.key = std::string(key), .value = std::string(value), .line = line_number()});
     Entry entry;
     entry.line = line_number();
-    if (!unescape_tsv(text.substr(0, tab), &entry.key) || !unescape_tsv(text.substr(tab + 1), &entry.value))
-      return reject(line_number(), "a backslash stands before none of t, n, r and backslash");
+    if (!unescape_tsv(key, &entry.key) || !unescape_tsv(value, &entry.value)) return reject(line_number(), kBadEscape);
     emit(std::move(entry));
   }
+
+  void check_unambiguous(std::string_view text, std::string_view key, std::string_view value, bool first) {
+    if (first && !options().header && is_usual_heading(std::string(key)))
+      stop(line_number(), base::excerpt(key) + " may be a column heading; use --header or --no-header");
+    if (!base::is_utf8(text)) stop(line_number(), std::string(kNotUtf8) + ", or use --format tsv for binary data");
+    if (options().escapes) return;
+    if (text.find('\\') != std::string_view::npos)
+      stop(line_number(), "a backslash may be an escape or data; use --format tsv for a dump, or --escapes none");
+    if (key.starts_with('"') || value.starts_with('"'))
+      stop(line_number(), "quotes may be spreadsheet quoting or data; use --escapes quotes or --escapes none");
+  }
+
+  bool first_ = true;
 };
 
 }  // namespace
 
-std::unique_ptr<Parser> make_tsv_parser(Sink sink) { return std::make_unique<TsvParser>(std::move(sink)); }
+std::unique_ptr<Parser> detail::tsv_parser(const ParserOptions& options, Sink sink) {
+  if (options.key_field.empty() && options.escapes != Escapes::quotes)
+    return std::make_unique<TsvParser>(options, std::move(sink));
+  auto rows = options;
+  rows.delimiter = '\t';
+  if (rows.key_field.empty()) rows.header = rows.header.value_or(false);
+  return csv_rows_parser(rows, std::move(sink));
+}
 
 }  // namespace cantle::client

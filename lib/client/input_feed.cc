@@ -1,9 +1,7 @@
 #include "lib/client/input_feed.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -16,6 +14,8 @@
 
 namespace cantle::client {
 
+constexpr size_t kPortionMemory = size_t{16} << 20;
+
 struct InputFeed::Core {
   Core(io::Loop& l, OnPortion f) : loop(l), on_portion(std::move(f)) {}
   ~Core() {
@@ -26,21 +26,24 @@ struct InputFeed::Core {
     room.notify_all();
     if (stop_fd >= 0) ::eventfd_write(stop_fd, 1);
     if (thread.joinable()) thread.join();
-    if (fd > 0) ::close(fd);
     if (stop_fd >= 0) ::close(stop_fd);
   }
 
   void run();                           // the thread
-  long read_some(std::string* buffer);  // 0: the end or told to stop; -errno
-  bool hand_over(Portion&& portion);    // false: told to stop
+  base::Status wait_for_input(int fd);  // cancelled: told to stop
+  bool hand_over();                     // false: told to stop
   void deliver();                       // on the loop
 
   io::Loop& loop;
   OnPortion on_portion;
   std::unique_ptr<Parser> parser;
-  Portion filling;  // the thread's
-  int fd = -1, stop_fd = -1;
-  uint64_t size = 0;
+  Portion filling;                // the thread's
+  size_t parsed = 0, filled = 0;  // of `filling`: bytes of input, and bytes in memory
+  std::optional<daemon::TextInput> input;
+  std::string name;
+  int stop_fd = -1;
+  // A pipe gets this long to fill the first portion, so that errors in it are found before anything is stored.
+  std::chrono::nanoseconds patience = std::chrono::milliseconds(250);
 
   std::mutex mutex;
   std::condition_variable room;
@@ -55,16 +58,20 @@ base::Result<std::unique_ptr<InputFeed>> InputFeed::open(io::Loop& loop, const s
                                                          const ParserOptions& options, OnPortion on_portion) {
   auto core = std::make_unique<Core>(loop, std::move(on_portion));
   auto* c = core.get();
-  TRY_ASSIGN(c->parser, make_parser(format, options,
-                                    {.entry = [c](Entry&& e) { c->filling.entries.push_back(std::move(e)); },
-                                     .rejected = [c](Rejected&& r) { c->filling.rejected.push_back(std::move(r)); }}));
-  c->fd = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (c->fd < 0) {
-    if (errno == ENOENT) return base::fail(base::Code::not_found, "there is no file " + path);
-    return base::fail(base::errno_error("opening " + path, errno));
-  }
-  struct stat st {};
-  if (::fstat(c->fd, &st) == 0 && S_ISREG(st.st_mode)) c->size = static_cast<uint64_t>(st.st_size);
+  const auto on_entry = [c](Entry&& e) {
+    // Short CSV rows under a long header grow a lot, so the size of the input alone does not bound a portion.
+    c->filled += sizeof e + e.value.size();
+    c->filling.entries.push_back(std::move(e));
+    if (c->filled >= kPortionMemory) c->hand_over();
+  };
+  const auto on_rejected = [c](Rejected&& r) {
+    c->filled += sizeof r + r.why.size();
+    c->filling.rejected.push_back(std::move(r));
+    if (c->filled >= kPortionMemory) c->hand_over();
+  };
+  TRY_ASSIGN(c->parser, make_parser(format, options, {.entry = on_entry, .rejected = on_rejected}));
+  TRY_ASSIGN(c->input, daemon::TextInput::open(path, options.encoding, [c](int fd) { return c->wait_for_input(fd); }));
+  c->name = daemon::input_name(path);
   c->stop_fd = ::eventfd(0, EFD_CLOEXEC);
   if (c->stop_fd < 0) return base::fail(base::errno_error("eventfd", errno));
   c->thread = std::thread([c] { c->run(); });
@@ -74,7 +81,7 @@ base::Result<std::unique_ptr<InputFeed>> InputFeed::open(io::Loop& loop, const s
 InputFeed::InputFeed(std::unique_ptr<Core> core) : core_(std::move(core)) {}
 InputFeed::~InputFeed() { *core_->alive = false; }
 
-uint64_t InputFeed::size() const { return core_->size; }
+uint64_t InputFeed::size() const { return core_->input->size(); }
 
 void InputFeed::more() {
   {
@@ -99,7 +106,11 @@ void InputFeed::Core::deliver() {
   on_portion(std::move(portion));
 }
 
-bool InputFeed::Core::hand_over(Portion&& portion) {
+bool InputFeed::Core::hand_over() {
+  Portion portion = std::exchange(filling, {});
+  portion.bytes_read = input->bytes_read();
+  parsed = filled = 0;
+  patience = {};
   {
     std::unique_lock lock(mutex);
     room.wait(lock, [this] { return stopping || ready.size() < kPortionsAhead; });
@@ -112,38 +123,44 @@ bool InputFeed::Core::hand_over(Portion&& portion) {
   return true;
 }
 
-long InputFeed::Core::read_some(std::string* buffer) {
+base::Status InputFeed::Core::wait_for_input(int fd) {
+  using std::chrono::steady_clock;
   while (true) {
     pollfd fds[2] = {{fd, POLLIN, 0}, {stop_fd, POLLIN, 0}};
-    if (::poll(fds, 2, -1) < 0 && errno != EINTR) return -errno;
-    if (fds[1].revents != 0) return 0;
-    const ssize_t n = ::read(fd, buffer->data(), buffer->size());
-    if (n >= 0) return n;
-    if (errno != EINTR && errno != EAGAIN) return -errno;
+    const auto begun = steady_clock::now();
+    const int events = ::poll(fds, 2, filled == 0 ? -1 : static_cast<int>(base::to_ms(patience)));
+    if (events < 0 && errno != EINTR) return base::fail(base::errno_error("cannot read", errno));
+    if (filled > 0) patience -= std::min(patience, steady_clock::now() - begun);
+    if (fds[1].revents != 0) return base::fail(base::Code::cancelled, "reading was cancelled");
+    if (events > 0) return base::ok();
+    // A slow input is handed on as it comes.
+    if (events == 0) hand_over();
   }
 }
 
 void InputFeed::Core::run() {
-  std::string buffer(size_t{256} << 10, '\0');
-  uint64_t total = 0, in_portion = 0;
+  const auto status = parse_input(*input, *parser, [this](size_t bytes) -> base::Status {
+    if (parsed >= kPortionBytes && !hand_over()) return base::fail(base::Code::cancelled, "reading was cancelled");
+    parsed += bytes;
+    return base::ok();
+  });
+  if (!status) filling.error = base::Error(status.error()).wrap(name);
+  filling.last = true;
+  hand_over();
+}
+
+base::Status parse_input(daemon::TextInput& input, Parser& parser,
+                         const std::function<base::Status(size_t)>& before_parse) {
   while (true) {
-    const long n = read_some(&buffer);
-    if (n > 0) {
-      parser->feed(std::string_view(buffer).substr(0, static_cast<size_t>(n)));
-      total += static_cast<uint64_t>(n);
-      in_portion += static_cast<uint64_t>(n);
-      // A slow input is handed on as it comes.
-      if (in_portion < kPortionBytes && n == static_cast<long>(buffer.size())) continue;
+    TRY_ASSIGN(const auto text, input.read());
+    if (text.empty()) {
+      parser.finish();
     } else {
-      if (n < 0) filling.error = base::errno_error("reading the input", static_cast<int>(-n));
-      if (n == 0) parser->finish();
-      filling.last = true;
+      if (before_parse) TRY(before_parse(text.size()));
+      parser.feed(text);
     }
-    Portion portion = std::exchange(filling, {});
-    portion.bytes_read = total;
-    in_portion = 0;
-    const bool last = portion.last;
-    if (!hand_over(std::move(portion)) || last) return;
+    if (parser.error()) return base::fail(*parser.error());
+    if (text.empty()) return base::ok();
   }
 }
 

@@ -18,6 +18,7 @@
 
 #include "lib/base/result.h"
 #include "lib/client/format.h"
+#include "lib/daemon/text_input.h"
 
 namespace cantle::io {
 class Loop;
@@ -28,6 +29,10 @@ namespace cantle::client {
 constexpr size_t kPortionBytes = size_t{1} << 20;  // of input
 constexpr size_t kPortionsAhead = 4;
 
+// Parses all of an input on the calling thread. `before_parse` gets the size of each piece and may end the input.
+base::Status parse_input(daemon::TextInput& input, Parser& parser,
+                         const std::function<base::Status(size_t)>& before_parse = {});
+
 class InputFeed {
  public:
   struct Portion {
@@ -35,7 +40,7 @@ class InputFeed {
     std::vector<Rejected> rejected;
     uint64_t bytes_read = 0;  // of the input, so far
     bool last = false;
-    std::optional<base::Error> error;  // reading failed; this portion is the last
+    std::optional<base::Error> error;  // reading or parsing failed; this portion is the last
   };
   using OnPortion = std::function<void(Portion&&)>;
 

@@ -15,6 +15,7 @@ namespace cantle::client {
 struct JsonMember {
   enum class Kind : uint8_t { string, number, boolean, null, nested } kind = Kind::null;
   std::string name, text;
+  std::string json{};  // the source text of an object or an array
 };
 constexpr int kJsonDepthMax = 64;
 // The members of the one object that `text` is, in order; invalid says what is wrong and at which byte.

@@ -77,7 +77,7 @@ bool Loader::reject(std::vector<Rejected>&& rejected, bool more) {
   hopeless_ = !read_any_ && held_back_.size() >= kHopeless;
   if (hopeless_) {
     hooks_.rejected(held_back_.front());
-    stop({Code::invalid, "none of the first " + std::to_string(held_back_.size()) + " entries can be read"});
+    stop({Code::invalid, "none of the first " + std::to_string(held_back_.size()) + " records is valid"});
     return false;
   }
   if (read_any_ || !more)

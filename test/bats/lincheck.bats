@@ -97,7 +97,7 @@ value is neither text nor null|$(op append 3 4 '"value":1,')
 value is no whole number that fits|$(op incr 3 4 '"value":"9223372036854775808",')
 expect is missing|$(op cas 3 4 '"value":"a",')
 result of a cas is none of true, false, null|$(op cas 3 4 '"value":"a","expect":null,"result":"a",')
-key_b64 is not base64: the length is no multiple of four|$(op del 3 4 '"key_b64":"x",')
+key_b64 is not base64: the length is not a multiple of four|$(op del 3 4 '"key_b64":"x",')
 key stands there twice|$(op del 3 4 '"key":"x",')
 END
   printf '{}' >"$H"

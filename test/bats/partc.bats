@@ -31,7 +31,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
     assert_output "$level"
   done
   run -64 partc put t k v --level most
-  assert_output --partial "none of one, majority, all"
+  assert_output --partial "use one, majority or all"
 }
 
 @test "values are bytes, from the command line or stdin, and come back as they were" {
@@ -142,11 +142,11 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_equal "${#lines[@]}" 1
 
   records "$BATS_TEST_TMPDIR/in" 250
-  run -1 partc load t "$BATS_TEST_TMPDIR/in"
+  run -1 partc load t "$BATS_TEST_TMPDIR/in" --format jsonl
   assert_equal "${#lines[@]}" 2
   assert_line --index 0 --partial "line 1 rejected: not JSON"
-  assert_line --index 1 --partial "as jsonl, the default --format; is this deb822 or tsv? (--keep-going"
-  run -1 partc load t "$BATS_TEST_TMPDIR/in" --keep-going --show-rejected 1
+  assert_line --index 1 --partial "check --format and --key-field, or use --keep-going"
+  run -1 partc load t "$BATS_TEST_TMPDIR/in" --format jsonl --keep-going --show-rejected 1
   assert_line --regexp '^rejected +250'
   assert_line --regexp '^longest_gap_end_unix_ms +-$'
   # One that can be read, and it is the input that is bad, not the format.
@@ -165,7 +165,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   local ended=0
   wait "$SPAWN_PID" || ended=$?
   assert_equal "$ended" 75
-  assert_file_contains "$BATS_TEST_TMPDIR/log" "interrupted: what was acknowledged is in the table"
+  assert_file_contains "$BATS_TEST_TMPDIR/log" "interrupted; the acknowledged records are stored"
   assert_file_contains "$BATS_TEST_TMPDIR/log" "^records "
 }
 
@@ -213,10 +213,10 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   partc put v b other
   partc delete v c
   partc put v d new
-  run -1 partc verify v --against "$BATS_TEST_TMPDIR/in"
-  assert_output --partial "none of the 3 entries of $BATS_TEST_TMPDIR/in can be read as jsonl, the default --format"
+  run -1 partc verify v --against "$BATS_TEST_TMPDIR/in" --format jsonl
+  assert_output --partial "$BATS_TEST_TMPDIR/in has no valid record; line 1: not JSON"
   run -2 partc verify v --against "$BATS_TEST_TMPDIR/in" --format tsv
-  assert_line --partial "another value: b (line 2)"
+  assert_line --partial "different value: b (line 2)"
   assert_line --partial "missing: c (line 3)"
   assert_line --partial "not in the input: d"
   assert_line --regexp 'verdict +different'
@@ -301,7 +301,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_output --partial "example:"
   run -0 partc --version
   run -3 env CANTLE_CLUSTER=other partc get t k
-  assert_output --partial "there is no cluster other"
+  assert_output --partial "no cluster other"
   run -64 env -u CANTLE_COORD partc get t k
   assert_output --partial coord
 }

@@ -1,14 +1,19 @@
-// What `partc load` reads: jsonl, tsv and deb822.
+// What `partc load` reads: every format, with and without decoding.
 //
 // What holds whatever comes: the same entries and refusals however it is cut, every entry within the limits, and what
-// was taken is written and read again the same. The first byte says the format.
+// was taken is written and read again the same. The first byte says the format; one of 0x80 and above selects
+// options for the whole input layer instead.
 #include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "lib/base/check.h"
+#include "lib/base/printable.h"
 #include "lib/client/format.h"
+#include "lib/client/json.h"
+#include "lib/daemon/config_syntax.h"
+#include "lib/daemon/text_input.h"
 
 namespace {
 
@@ -17,16 +22,51 @@ using namespace cantle::client;
 struct Read {
   std::vector<Entry> entries;
   std::vector<Rejected> rejected;
+  std::optional<cantle::base::Error> error;
 };
 
-Read read(Format format, std::string_view bytes, size_t step) {
+Read read(Format format, std::string_view bytes, size_t step, const ParserOptions& options = {}) {
   Read out;
-  const auto parser = *make_parser(format, {},
+  const auto parser = *make_parser(format, options,
                                    {.entry = [&](Entry&& e) { out.entries.push_back(std::move(e)); },
                                     .rejected = [&](Rejected&& r) { out.rejected.push_back(std::move(r)); }});
   for (size_t at = 0; at < bytes.size(); at += step) parser->feed(bytes.substr(at, step));
   parser->finish();
+  out.error = parser->error();
   return out;
+}
+
+// Decoding, format inference and the configuration syntax. Each bit of `choice` sets one option.
+void check_input_layer(uint8_t choice, std::string_view bytes) {
+  constexpr size_t kTextMax = size_t{1} << 20;
+  const auto decode = [bytes](size_t step) {
+    const auto source = [rest = bytes, step]() mutable -> cantle::base::Result<std::string> {
+      std::string head(rest.substr(0, step));
+      rest.remove_prefix(head.size());
+      return head;
+    };
+    return cantle::daemon::TextInput(source).read_all(kTextMax);
+  };
+  const auto text = decode(bytes.size()), again = decode(5);
+  CHECK(text.has_value() == again.has_value());
+  if (!text) return;
+  CHECK(*text == *again);
+  const auto settings = cantle::daemon::parse_config(*text);
+  CHECK(settings || settings.error().text.starts_with("line "));
+
+  ParserOptions options;
+  if (choice & 4) options.key_field = choice & 8 ? "1" : "id";
+  if (choice & 8) options.header = false;
+  if (choice & 48) options.escapes = static_cast<Escapes>((choice >> 4 & 3) - 1);
+  options.check_format = (choice & 64) != 0;
+  constexpr Format kFormats[] = {Format::automatic, Format::csv, Format::tsv, Format::json};
+  const auto format = kFormats[choice & 3];
+  if (!make_parser(format, options, {})) return;
+  const auto whole = read(format, *text, kTextMax, options), pieces = read(format, *text, 5, options);
+  CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected && whole.error == pieces.error);
+  for (const auto& r : whole.rejected) CHECK(cantle::base::printable(r.why) == r.why);
+  if (format != Format::automatic && !options.key_field.empty())
+    for (const auto& e : whole.entries) CHECK(parse_json_object(e.value).has_value());
 }
 
 }  // namespace
@@ -35,6 +75,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size < 2) return 0;
   const auto format = data[0] == 'j' ? Format::jsonl : data[0] == 't' ? Format::tsv : Format::deb822;
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
+  if (data[0] >= 0x80) return check_input_layer(data[0], bytes), 0;
   const auto whole = read(format, bytes, bytes.size());
   const auto pieces = read(format, bytes, 5);
   CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected);

@@ -51,10 +51,10 @@ TEST(Deb822, what_cannot_be_a_record_is_rejected_with_its_line_and_the_rest_is_r
       read(Format::deb822, "Foo: 1\n Package: no\n\nPackage: big\nD: " + big +
                                "\nE: 1\n\nPackage:\nA: b\n\nPackage: " + std::string(481, 'k') + "\n\nPackage: ok\n");
   ASSERT_EQ(r.rejected.size(), 4u);
-  EXPECT_EQ(r.rejected[0], (Rejected{1, "the stanza has no field Package"}));
+  EXPECT_EQ(r.rejected[0], (Rejected{1, "the stanza has no field Package; check --key-field and --format"}));
   EXPECT_EQ(r.rejected[1].line, 4u);
-  EXPECT_EQ(r.rejected[2], (Rejected{8, "the stanza has no field Package"}));
-  EXPECT_EQ(r.rejected[3], (Rejected{11, "the key has 481 bytes, over 480"}));
+  EXPECT_EQ(r.rejected[2], (Rejected{8, "the stanza has no field Package; check --key-field and --format"}));
+  EXPECT_EQ(r.rejected[3], (Rejected{11, "the key has 481 bytes; the limit is 480"}));
   EXPECT_EQ(r.entries, (std::vector<Entry>{entry("ok", "Package: ok\n", 13)}));
 }
 
@@ -88,7 +88,7 @@ TEST(Jsonl, what_is_not_a_record_is_rejected_and_says_why) {
       "nonsense",
       "[]",
       "{",
-      "{\"key\":1,\"value\":\"x\"}",
+      "{\"key\":true,\"value\":\"x\"}",
       "{\"key\":\"a\"}",
       "{\"value\":\"a\"}",
       "{\"key\":\"a\",\"value\":\"b\"} x",

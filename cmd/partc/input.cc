@@ -1,0 +1,65 @@
+#include "cmd/partc/input.h"
+
+#include "lib/base/printable.h"
+#include "lib/client/input_feed.h"
+#include "lib/daemon/text_input.h"
+#include "lib/wire/client_request.h"
+
+namespace cantle::partc {
+
+constexpr size_t kKeyLineMax = 3 * model::kKeyMax;  // every byte as %XX
+constexpr size_t kListedKeysMax = 8'000'000;
+constexpr size_t kKeyListBytesMax = size_t{256} << 20;
+
+base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
+  client::ParserOptions options{.key_field = flags.key_field,
+                                .value_field = flags.value_field,
+                                .skip_lines = flags.skip_lines,
+                                .encoding = flags.encoding,
+                                .check_format = true};
+  const std::string delimiter = flags.delimiter == "tab" || flags.delimiter == "\\t" ? "\t" : flags.delimiter;
+  if (delimiter.size() > 1 || delimiter.find_first_of("\"\r\n") != std::string::npos)
+    return base::fail(base::Code::usage,
+                      "--delimiter must be 'tab' or one ASCII character other than a quote or newline");
+  if (!delimiter.empty()) options.delimiter = delimiter.front();
+  if (flags.header || flags.no_header) options.header = flags.header;
+  if (flags.escapes == "backslash") options.escapes = client::Escapes::backslash;
+  if (flags.escapes == "quotes") options.escapes = client::Escapes::quotes;
+  if (flags.escapes == "none") options.escapes = client::Escapes::none;
+  if (!flags.escapes.empty() && !options.escapes)
+    return base::fail(base::Code::usage,
+                      "--escapes must be backslash, quotes or none, not " + base::excerpt(flags.escapes));
+  return options;
+}
+
+base::Status read_records(const std::string& path, const InputFlags& flags, client::Sink sink,
+                          const std::function<base::Status()>& check) {
+  TRY_ASSIGN(const auto format, client::parse_format(flags.format));
+  TRY_ASSIGN(const auto options, parser_options(flags));
+  TRY_ASSIGN(const auto parser, client::make_parser(format, options, std::move(sink)));
+  TRY_ASSIGN(auto input, daemon::TextInput::open(path, options.encoding));
+  auto status = client::parse_input(input, *parser, [&](size_t) { return check ? check() : base::ok(); });
+  if (status && check) status = check();
+  if (!status) return base::fail(std::move(status).error().wrap(daemon::input_name(path)));
+  return status;
+}
+
+base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags) {
+  std::vector<std::string> keys;
+  size_t bytes = 0;
+  const auto add = [&](std::string_view text) -> base::Status {
+    TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
+    TRY(wire::check_key(key));
+    bytes += key.size();
+    if (keys.size() == kListedKeysMax || bytes > kKeyListBytesMax)
+      return base::fail(base::Code::too_large, "the key list exceeds the limit of " + std::to_string(kListedKeysMax) +
+                                                   " keys or " + std::to_string(kKeyListBytesMax) + " bytes; split it");
+    keys.push_back(std::move(key));
+    return base::ok();
+  };
+  for (const auto& argument : arguments)
+    TRY(argument == "-" ? daemon::read_lines("-", kKeyLineMax, add) : add(argument));
+  return keys;
+}
+
+}  // namespace cantle::partc

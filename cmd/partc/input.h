@@ -1,0 +1,28 @@
+// The input options shared by load, batch and verify, and key lists.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cmd/partc/tool.h"
+
+namespace cantle::partc {
+
+struct InputFlags {
+  std::string format = "auto", key_field, value_field, delimiter, escapes, encoding;
+  bool header = false, no_header = false;
+  uint64_t skip_lines = 0;
+};
+
+base::Result<client::ParserOptions> parser_options(const InputFlags& flags);
+
+// Parses a whole file, or stdin for "-". `check` runs between pieces and may end the input with an error.
+base::Status read_records(const std::string& path, const InputFlags& flags, client::Sink sink,
+                          const std::function<base::Status()>& check = {});
+
+// Decodes and validates key arguments; "-" stands for the lines of stdin. All keys are read before any is used, so
+// a bad list deletes nothing.
+base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags);
+
+}  // namespace cantle::partc

@@ -1,0 +1,157 @@
+#!/usr/bin/env bats
+# Input files, output files and terminals. test/unit/client/input_test.cc covers the details of each format.
+# bats file_tags=san
+load ../lib/cluster
+
+setup_file() { cluster_up --servers 1 --mdservers 1; }
+teardown_file() { cluster_down; }
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  T=t$BATS_TEST_NUMBER
+  create "$T" push
+}
+teardown() { cluster_diagnose; }
+
+create() { zkctl table create "$1" --keyspace range --replication "$2" --replicas 1 "${@:3}"; }
+holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
+as_windows() { sed 's/$/\r/' | iconv -f UTF-8 -t UTF-16; }
+on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
+
+@test "load, batch and verify read a compressed UTF-16 spreadsheet export" {
+  printf 'Stock\n\nid;name\n1;"Köln; 😀"\n' | as_windows | gzip >stock
+  for subcommand in load batch; do
+    run -0 partc "$subcommand" "$T" stock --key-field id
+    holds $'1\t{"id":"1","name":"Köln; 😀"}'
+    run -0 partc verify "$T" --against - --key-field id <stock
+    partc delete "$T" 1
+  done
+}
+
+@test "the input flags reach the parser" {
+  printf 'x:y\nC\\new:K\xf6ln\n' | partc load "$T" --skip-lines 1 --no-header --key-field 2 --value-field 1 \
+    --delimiter : --escapes none --encoding latin1
+  printf 'key\tvalue\na\t"say ""hi"""\n' | partc load "$T" --header --escapes quotes
+  holds $'Köln\tC\\\\new\na\tsay "hi"'
+  run -64 partc load "$T" /dev/null --format jsonl --header
+  run -64 partc load "$T" /dev/null --delimiter ab
+  run -64 partc load "$T" /dev/null --escapes some
+}
+
+@test "an ambiguous, truncated or wrong-format file stores nothing" {
+  printf 'a\t1\nb\tC:\\temp\n' >paths
+  run -1 partc load "$T" paths
+  assert_output --regexp 'paths: line 2: .*--escapes none'
+  printf '[\n{"id":1},\n{"id":2}\n]\n' >array
+  run -1 partc load "$T" array --key-field id --format jsonl
+  assert_output --regexp 'array: line 1: .*--format json'
+  gzip <array | head -c -4 >short
+  run -1 partc load "$T" short --key-field id
+  assert_output --partial truncated
+  records large 30000 100
+  printf 'last\tC:\\temp\n' >>large
+  run -1 partc load "$T" large
+  assert_output --partial 'line 30001'
+  holds ""
+}
+
+@test "records from a slow pipe are stored before it closes" {
+  { echo '{"key":"a","value":"1"}' && wait_for 20 partc get "$T" a >&2 && touch seen; } | partc load "$T"
+  assert_file_exists seen
+}
+
+@test "load reports repeated keys" {
+  printf '{"id":"a","n":1}\n{"id":"a","n":2}\n' >twice
+  run -0 partc load "$T" twice --key-field id
+  assert_line --regexp "1 record replaced .*line 2, key 'a'"
+  assert_line --regexp '^duplicates +1$'
+  holds $'a\t{"id":"a","n":2}'
+}
+
+@test "oversized input is refused without reading it all" {
+  run -1 partc get "$T" - </dev/zero
+  assert_output --regexp 'stdin: line 1: .*TOO_LARGE'
+  run -1 partc load "$T" /dev/zero --format tsv
+  assert_output --partial TOO_LARGE
+  run -1 partc batch "$T" < <(yes $'a\t1')
+  assert_output --partial TOO_LARGE
+}
+
+@test "key lists keep their order, and a bad list deletes nothing" {
+  records all 1000
+  partc load "$T" all
+  cut -f1 all | tac | sed G | as_windows >keys
+  assert_equal "$(partc get "$T" - -o tsv <keys | cut -f1,2)" "$(tac all)"
+  run -64 partc delete "$T" - <<<$'k0000001\n100%'
+  assert_output --regexp 'line 2: .*--literal'
+  assert_equal "$(partc count "$T")" 1000
+  partc delete "$T" - <keys
+  holds ""
+}
+
+@test "--literal turns percent escapes off" {
+  partc load "$T" <<<$'/a%20b\tx'
+  run -3 partc get "$T" /a%20b
+  assert_output --partial --literal
+  assert_equal "$(partc get "$T" /a%20b --literal)" x
+  partc put "$T" 100% y --literal
+  partc delete "$T" --prefix /a% --literal
+  holds $'100%\ty'
+}
+
+@test "count and delete --prefix cross partitions" {
+  records all 2500
+  echo k0001500 >points
+  for kind in push quorum; do
+    create "$kind" "$kind" --points points
+    partc load "$kind" all
+    assert_equal "$(partc count "$kind" --json)" '{"records":2500}'
+    assert_equal "$(partc count "$kind" k0001490 k0001510)" 20
+    run -64 partc delete "$kind" --prefix ''
+    run -64 partc delete "$kind" a --prefix k
+    assert_equal "$(partc delete "$kind" --prefix k0001)" 1000
+    assert_equal "$(partc count "$kind" --prefix k0001)" 0
+    assert_equal "$(partc delete "$kind" --prefix k --json)" '{"deleted":1500}'
+  done
+}
+
+@test "a failed command keeps the previous output file" {
+  mkdir out
+  echo earlier >out/file
+  partc put "$T" a 1
+  run -3 partc dump missing out/file
+  run -3 partc dump missing out/new
+  run -3 partc load missing /dev/null --gap-log out/file
+  run -3 partc bench put missing --history out/file
+  run -1 partc dump "$T" out/file --format deb822
+  assert_output --partial 'use --format jsonl'
+  assert_equal "$(cat out/file) $(ls -A out)" "earlier file"
+}
+
+@test "dump keeps the mode and symbolic links, and writes to pipes" {
+  partc put "$T" a 1
+  install -m 640 /dev/null real
+  ln -s real link
+  partc dump "$T" link --format tsv
+  assert_equal "$(readlink link) $(stat -c %a real) $(cat real)" $'real 640 a\t1'
+  assert_equal "$(partc dump "$T" /dev/stdout --format tsv)" $'a\t1'
+  run -1 partc load "$T" --format tsv < <(partc scan "$T" -o tsv)
+  assert_output --partial 'partc dump'
+}
+
+@test "a terminal gets UTF-8 text, short values and no control characters" {
+  partc put "$T" Köln Grüße
+  partc put "$T" long "$(printf 'ü%.0s' {1..200})"
+  partc put "$T" red $'\e[31m\r\xc2\x9b\x7f'
+  run -0 on_terminal partc scan "$T"
+  assert_line --regexp '^Köln +Grüße '
+  assert_line --partial 'ü... (400 bytes)'
+  run -0 partc scan "$T"
+  assert_line --regexp '^Köln +Grüße '
+  refute_output --partial '400 bytes'
+  for command in "get $T red" "get $T red --raw" "scan $T -o "{table,tsv,json} "dump $T --format "{tsv,jsonl}; do
+    run -0 on_terminal partc "$command"
+    assert_output --partial '[31m'
+    refute_output --regexp $'\e|\r|\xc2\x9b|\x7f'
+  done
+  assert_equal "$(partc get "$T" red)" $'\e[31m\r\xc2\x9b\x7f'
+}
