@@ -3,6 +3,7 @@
 
 #include "cmd/partd/quorum.h"
 #include "lib/base/check.h"
+#include "lib/model/default_levels.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -274,11 +275,13 @@ void Quorum::get(const wire::GetView& request, std::string_view params, rpc::Res
     return elsewhere(*where.partition, "get", params, where.txnseq, request.hop, request.deadline(),
                      std::move(responder));
   const auto& r = *find(where.partition->id);
-  const auto may = may_answer(r, request.level, request.session);
+  const auto level =
+      request.has_level ? request.level : model::default_read_level(*tables_.installed(request.table), request.level);
+  const auto may = may_answer(r, level, request.session);
   if (!may)
     return refuse_read(r.partition, may.error(), "get", params, where.txnseq, request.hop, request.deadline(),
                        responder);
-  const Answering a{r.assignment, model::is_linearizable(request.level), visible(r), *may, std::move(responder)};
+  const Answering a{r.assignment, model::is_linearizable(level), visible(r), *may, std::move(responder)};
   if (!hooks_.get_on_loop())
     return engine_.get_async(r.partition, request.key,
                              [this, alive = alive_, a](base::Result<std::optional<store::Engine::Fetched>> found) {

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "lib/model/default_levels.h"
 #include "lib/proto/quorum_read.h"
 #include "lib/wire/codec.h"
 
@@ -95,10 +96,11 @@ void Service::serve_get(const rpc::Call& call, rpc::Responder responder) {
 
 void Service::get(std::string_view params, rpc::Responder responder, bool parked) {
   if (!machine_) return responder.fail({Code::unavailable, "starting"});
-  const auto request = wire::decode_get(params);
+  auto request = wire::decode_get(params);
   if (!request) return responder.fail(request.error());
   counts_.gets++;
-  if (const auto map = quorum_->tables().installed(request->table); map && !map->dropped) {
+  const auto map = installed(request->table);
+  if (map && !map->dropped && map->replication == model::Replication::quorum) {
     if (parked || request->txnseq <= map->txnseq) return quorum_->get(*request, params, std::move(responder));
     auto kept = std::make_shared<Raw>(params);
     return park(
@@ -108,7 +110,8 @@ void Service::get(std::string_view params, rpc::Responder responder, bool parked
           responder.fail({Code::unavailable, "the map that the request names did not come in time"});
         });
   }
-  if (!model::is_push_level(request->level) && machine_->installed(request->table))
+  if (!request->has_level && map) request->level = model::default_read_level(*map, model::Level::one);
+  if (!model::is_push_level(request->level) && map && !map->dropped)
     return responder.fail(quorum_level(request->level));
   const auto where = machine_->where(request->table, request->key, request->txnseq, request->hop);
   switch (where.kind) {
@@ -260,8 +263,7 @@ namespace {
 base::Status check_scan(const model::ScanRequest& r) {
   if (r.begin.size() > model::kKeyMax + 1 || r.end.size() > model::kKeyMax + 1)
     return base::fail(Code::too_large, "a bound longer than any key");
-  if (r.level < model::Level::one || r.level > model::Level::any)
-    return base::fail(Code::invalid, "level is 1 (one) to 6 (any)");
+  if (r.level > model::Level::any) return base::fail(Code::invalid, "level is 1 (one) to 6 (any)");
   return base::ok();
 }
 
@@ -335,12 +337,15 @@ void Service::scan(std::string_view params, rpc::Responder responder, bool parke
   plan.start = std::move(*start);
   const base::Duration deadline = std::chrono::milliseconds(
       limited(r.deadline_ms == 0 ? model::kDeadlineDefaultMs : r.deadline_ms, model::kDeadlineMaxMs));
-  if (const auto map = quorum_->tables().installed(r.table); map && !map->dropped) {
+  const auto map = installed(r.table);
+  if (r.level == model::Level::unspecified && map)
+    plan.request.level = model::default_read_level(*map, model::Level::one);
+  if (map && !map->dropped && map->replication == model::Replication::quorum) {
     const bool has_map = parked || r.txnseq <= map->txnseq;
     return scan_quorum(std::move(plan), params, std::move(responder), has_map);
   }
-  if (r.consistent && machine_->installed(r.table)) return responder.fail(no_states());
-  if (!model::is_push_level(r.level) && machine_->installed(r.table)) return responder.fail(quorum_level(r.level));
+  if (r.consistent && map && !map->dropped) return responder.fail(no_states());
+  if (!model::is_push_level(r.level) && map && !map->dropped) return responder.fail(quorum_level(r.level));
   const auto where = machine_->where_scan(r.table, plan.start, r.txnseq, r.hop);
   if (where.kind == push::Where::Kind::forward)
     return forward(where.to, "scan", params, where.txnseq, deadline, std::move(responder));

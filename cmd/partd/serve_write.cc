@@ -1,4 +1,5 @@
 #include "cmd/partd/service.h"
+#include "lib/model/default_levels.h"
 
 namespace cantle::partd {
 
@@ -66,7 +67,7 @@ void Service::write(wire::WriteRequest& request, std::string_view method, Decode
   asked.keys = request.keys;
   asked.bytes = request.bytes;
   asked.txnseq = request.txnseq;
-  asked.level = request.level;
+  asked.level = request.has_level || !map ? request.level : model::default_write_level(*map);
   asked.deadline = loop_.now() + request.deadline();
   asked.hop = request.hop;
   asked.version = request.version;

@@ -117,10 +117,9 @@ class GetFlow final : public Flow {
  public:
   GetFlow(Client& client, const std::string& table, std::string key, const ReadOptions& options,
           Done<model::GetReply> done)
-      : Flow(client, table, Purpose::read, options.timeout), done_(std::move(done)) {
+      : Flow(client, table, Purpose::read, options.timeout), level_(options.level), done_(std::move(done)) {
     request_.table = table;
     request_.key = std::move(key);
-    request_.level = options.level;
     request_.hop = false;
   }
 
@@ -131,11 +130,13 @@ class GetFlow final : public Flow {
     return partition;
   }
   uint64_t spread() const override { return base::hash128(request_.key).low; }
-  bool needs_leader() const override { return model::is_linearizable(request_.level); }
+  model::Level level() const { return read_level(level_, model::Level::majority); }
+  bool needs_leader() const override { return model::is_linearizable(level()); }
   std::string_view method() const override { return "get"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;
     request_.deadline_ms = deadline_ms;
+    request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
     return wire::encode(request_);
   }
@@ -154,6 +155,7 @@ class GetFlow final : public Flow {
     done_(base::fail(error));
   }
 
+  const model::Level level_;
   model::GetRequest request_;
   Done<model::GetReply> done_;
 };
@@ -161,7 +163,10 @@ class GetFlow final : public Flow {
 class ScanFlow final : public Flow {
  public:
   ScanFlow(Client& client, model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done)
-      : Flow(client, request.table, Purpose::read, timeout), request_(std::move(request)), done_(std::move(done)) {
+      : Flow(client, request.table, Purpose::read, timeout),
+        level_(request.level),
+        request_(std::move(request)),
+        done_(std::move(done)) {
     // The state that a consistent scan goes on in is at one server, whoever leads by now.
     const auto cursor = model::decode_cursor(request_.cursor);
     request_.hop = cursor && cursor->kept != 0;
@@ -180,11 +185,13 @@ class ScanFlow final : public Flow {
   }
   // Scans of one range stay with one server, so that pages follow each other.
   uint64_t spread() const override { return base::hash128(request_.begin).low; }
-  bool needs_leader() const override { return model::is_linearizable(request_.level); }
+  model::Level level() const { return read_level(level_, model::Level::one); }
+  bool needs_leader() const override { return model::is_linearizable(level()); }
   std::string_view method() const override { return "scan"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;
     request_.deadline_ms = deadline_ms;
+    request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
     return wire::encode(request_);
   }
@@ -196,6 +203,7 @@ class ScanFlow final : public Flow {
   }
   void failed(const base::Error& error) override { done_(base::fail(error)); }
 
+  const model::Level level_;
   model::ScanRequest request_;
   Done<model::ScanReply> done_;
 };

@@ -64,7 +64,7 @@ struct ClientOptions {
 };
 
 struct WriteOptions {
-  model::Level level = model::Level::majority;
+  model::Level level = model::Level::unspecified;
   base::Duration timeout{0};  // 0: ClientOptions::retry.deadline
   bool may_divide = false;    // batch: a batch that spans partitions goes in parts, each atomic by itself
 };
@@ -72,7 +72,7 @@ struct UpdateOptions {
   base::Duration timeout{0};
 };
 struct ReadOptions {
-  model::Level level = model::Level::majority;
+  model::Level level = model::Level::unspecified;
   base::Duration timeout{0};
 };
 

@@ -12,6 +12,18 @@ using base::Code;
 
 namespace {
 
+// A request encoded without its level, so that the server applies the table's current write_level even if this
+// client's cached map is older.
+template <class Request>
+struct WithoutLevel : Request {
+  template <class Visitor>
+  void each_field(Visitor&& visitor) const {
+    Request::each_field([&]<class Field>(const char* name, const Field& field) {
+      if constexpr (!std::is_same_v<Field, model::Level>) visitor(name, field);
+    });
+  }
+};
+
 class BatchFlow final : public WriteFlow {
  public:
   BatchFlow(Client& client, const std::string& table, std::vector<model::BatchOp> ops, const WriteOptions& options,
@@ -76,6 +88,8 @@ class BatchFlow final : public WriteFlow {
 
   template <class Request>
   std::string fill(Request request, model::TxnSeq txnseq, uint32_t deadline_ms) {
+    if (options_.level == model::Level::unspecified)
+      return complete(WithoutLevel<Request>{std::move(request)}, txnseq, deadline_ms);
     request.level = options_.level;
     return complete(std::move(request), txnseq, deadline_ms);
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/model/default_levels.h"
 
 namespace cantle::client {
 
@@ -39,6 +40,10 @@ class Flow : public std::enable_shared_from_this<Flow> {
   std::optional<uint64_t> session_token() const;
   void saw_lsn(uint64_t lsn);
   bool of_quorum() const { return of_quorum_; }  // the table of the last attempt
+  // `requested`, or the default of the current attempt's table if that is unspecified.
+  model::Level read_level(model::Level requested, model::Level push_default) const {
+    return requested == model::Level::unspecified ? model::default_read_level(*map_, push_default) : requested;
+  }
   void attempt(const MapPtr& map);
 
   Client& client_;

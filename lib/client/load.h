@@ -29,7 +29,7 @@ constexpr uint64_t kHopeless = 100;
 
 struct LoadOptions {
   std::string table;
-  model::Level level = model::Level::majority;
+  model::Level level = model::Level::unspecified;
   base::Duration timeout = std::chrono::seconds(60);  // of one write, all its attempts together
   size_t window = 2048;                               // records under way
   WriteQueue::Limits group;                           // one request

@@ -26,6 +26,7 @@ const Partition* last_below(const Metadata& map, std::string_view bound) {
 
 std::string_view to_string(Level level) {
   switch (level) {
+    case Level::unspecified: return "default";
     case Level::one: return "one";
     case Level::majority: return "majority";
     case Level::all: return "all";

@@ -36,6 +36,7 @@ namespace cantle::model {
 // where majority and all mean linearizable, and one means any; a write there is on a majority, whichever of one and
 // majority was asked for.
 enum class Level : uint8_t {
+  unspecified = 0,  // use the table's default (default_levels.h)
   one = 1,
   majority = 2,
   all = 3,
@@ -196,7 +197,7 @@ struct ScanRequest {
   uint32_t limit = 0;  // records in the answer; 0: kScanRecordsMax
   uint32_t bytes = 0;  // of keys and values in the answer; 0: kScanBytesMax; one record always fits
   std::string cursor;  // of the answer before; empty: start
-  Level level = Level::one;
+  Level level = Level::unspecified;
   bool keys_only = false;
   TxnSeq txnseq;
   bool hop = true;

@@ -31,6 +31,13 @@ void Draft::ended(EndedPartition ended) {
   file.ended.insert(std::upper_bound(file.ended.begin(), file.ended.end(), ended, order), std::move(ended));
 }
 
+// Checked when the option is set rather than in validate(), so that a table that already has it still loads.
+static base::Status check_option_applies(Replication replication, std::string_view name, std::string_view value) {
+  if (replication == Replication::quorum && name == "write_level" && value == "all")
+    return refused("options", "write_level=all needs a push table: a quorum table always commits on a majority");
+  return base::ok();
+}
+
 base::Status apply(Draft& draft, const ops::CreateTable& op) {
   auto& file = draft.file;
   if (op.keyspace != Keyspace::range) return refused("supported", "this version has range tables only");
@@ -41,6 +48,7 @@ base::Status apply(Draft& draft, const ops::CreateTable& op) {
   file.keyspace = op.keyspace;
   file.replication = op.replication;
   file.replicas = op.replicas;
+  for (const auto& [name, value] : op.options) TRY(check_option_applies(op.replication, name, value));
   file.options = op.options;
   file.next_region = {1};
   std::vector<Partition> all;
@@ -77,6 +85,7 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 
 base::Status apply(Draft& draft, const ops::SetOption& op) {
   TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
+  TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
   if (op.value)
     draft.file.options[op.name] = *op.value;
   else

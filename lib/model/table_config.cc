@@ -154,7 +154,7 @@ constexpr std::array<std::string_view, 3> kWriteLevels = {"one", "majority", "al
 constexpr std::array<std::string_view, 2> kPipelines = {"chain", "star"};
 constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
 constexpr std::array kOptions = {
-    OptionRule{"read_level", "one", "default consistency level for reads", kReadLevels},
+    OptionRule{"read_level", "majority", "default consistency level for reads", kReadLevels},
     OptionRule{"pipeline", "chain",
                "how a quorum table replicates blocks: along a chain, or from the leader to each follower", kPipelines},
     OptionRule{"write_level", "majority", "default consistency level for writes", kWriteLevels},

@@ -68,6 +68,7 @@ bool common(RequestCommon& c, std::string_view name, Reader& in, bool* ok) {
       if (name == "level") {
         uint32_t v = 0;
         *ok = number(in, &v);
+        c.has_level = true;
         c.level = v >= 1 && v <= 6 ? static_cast<model::Level>(v) : model::Level{};
         return true;
       }

@@ -23,6 +23,7 @@ struct RequestCommon {
   model::Level level = model::Level::one;
   bool hop = true;
   uint32_t deadline_ms = 0;
+  bool has_level = false;  // false: the server replaces `level` with the table's default
 
   base::Duration deadline() const {
     const auto ms = deadline_ms == 0 ? model::kDeadlineDefaultMs : std::min(deadline_ms, model::kDeadlineMaxMs);
