@@ -26,15 +26,13 @@ void Service::read_live() {
     return;
   }
   live_reading_ = true;
-  session_->children(
-      layout_.active(), [this] { read_live(); },
-      [this](base::Result<coord::Children> children) {
-        if (!children) {
-          live_reading_ = false;
-          return;
-        }
-        servers_->refresh([this] { live_came(); });
-      });
+  live_watch_.children(*session_, layout_.active(), [this](base::Result<coord::Children> children) {
+    if (!children) {
+      live_reading_ = false;
+      return;
+    }
+    servers_->refresh([this] { live_came(); });
+  });
 }
 
 void Service::live_came() {
@@ -130,13 +128,11 @@ void Service::read_tables() {
     return;
   }
   tables_reading_ = true;
-  session_->children(
-      layout_.distributions(), [this] { read_tables(); },
-      [this](base::Result<coord::Children> children) {
-        tables_reading_ = false;
-        if (children) tables_came(children->names);
-        if (std::exchange(tables_again_, false)) read_tables();
-      });
+  tables_watch_.children(*session_, layout_.distributions(), [this](base::Result<coord::Children> children) {
+    tables_reading_ = false;
+    if (children) tables_came(children->names);
+    if (std::exchange(tables_again_, false)) read_tables();
+  });
 }
 
 void Service::tables_came(const std::vector<std::string>& names) {

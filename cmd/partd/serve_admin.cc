@@ -199,6 +199,7 @@ model::StatusReply Service::status(const std::string& table) {
               {"requests_waiting", requests_.size()},
               {"requests_parked", parked_count_},
               {"batches_waiting", machine.batches},
+              {"coord_watches", session_->watch_count()},
               {"connections", server_.connections()},
               {"requests", rpc.requests},
               {"malformed", rpc.malformed},

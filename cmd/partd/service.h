@@ -43,6 +43,7 @@
 #include "lib/client/servers.h"
 #include "lib/coord/registration.h"
 #include "lib/coord/timers.h"
+#include "lib/coord/watch_set.h"
 #include "lib/daemon/sockets.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
@@ -323,6 +324,7 @@ class Service {
   model::ClusterUuid cluster_;
   bool checking_cluster_ = false, active_readonly_ = false, known_name_ = false;
 
+  coord::WatchSet live_watch_{[this] { read_live(); }}, tables_watch_{[this] { read_tables(); }};
   std::map<std::string, Followed> tables_;
   std::map<model::ServerId, model::Incarnation> live_told_;  // to the pusher
   bool tables_known_ = false, live_known_ = false, live_reading_ = false, live_again_ = false, tables_reading_ = false,

@@ -39,21 +39,16 @@ void CoordServers::begin() {
   stale_ = failed_ = false;
   next_.clear();
   // The watch only says that the next refresh is worth its while (a hint, S33).
-  session_.children(
-      layout_.active(),
-      [this, alive = alive_] {
-        if (*alive) stale_ = true;
-      },
-      [this, alive = alive_](base::Result<coord::Children> children) {
-        if (!*alive) return;
-        if (!children) {
-          failed_ = true;
-          return finish();
-        }
-        reads_left_ = children->names.size();
-        for (const auto& name : children->names) read(name);
-        if (children->names.empty()) finish();
-      });
+  watch_.children(session_, layout_.active(), [this, alive = alive_](base::Result<coord::Children> children) {
+    if (!*alive) return;
+    if (!children) {
+      failed_ = true;
+      return finish();
+    }
+    reads_left_ = children->names.size();
+    for (const auto& name : children->names) read(name);
+    if (children->names.empty()) finish();
+  });
 }
 
 void CoordServers::read(const std::string& name) {

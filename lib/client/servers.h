@@ -18,6 +18,7 @@
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
+#include "lib/coord/watch_set.h"
 #include "lib/io/address.h"
 #include "lib/io/timer.h"
 
@@ -66,6 +67,7 @@ class CoordServers final : public Servers {
   size_t reads_left_ = 0;
   bool running_ = false, stale_ = true, failed_ = false;
   base::Instant last_;
+  coord::WatchSet watch_{[this] { stale_ = true; }};
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

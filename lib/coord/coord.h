@@ -128,6 +128,8 @@ class Session {
   // because in a partition nobody tells a session that it expired.
   virtual base::Instant last_confirmed() const = 0;
   virtual base::Duration timeout() const = 0;  // as granted by the service
+  // Watches that are set and have not fired; 0 if the backend does not count them.
+  virtual size_t watch_count() const { return 0; }
 };
 
 struct Options {

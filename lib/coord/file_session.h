@@ -47,6 +47,7 @@ class FileSession final : public Session {
   bool connected() const override { return connected_; }
   uint64_t session_id() const override { return last_id_; }
   base::Instant last_confirmed() const override { return last_confirmed_; }
+  size_t watch_count() const override { return watches_.size(); }
   base::Duration timeout() const override { return timeout_; }
 
  private:

@@ -46,6 +46,7 @@ class ZkSession final : public Session, private LinkOwner {
   bool connected() const override { return online_; }
   uint64_t session_id() const override { return last_id_; }
   base::Instant last_confirmed() const override { return last_confirmed_; }
+  size_t watch_count() const override { return watches_.size(); }
   base::Duration timeout() const override { return granted_; }
 
  private:
