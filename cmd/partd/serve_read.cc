@@ -14,6 +14,7 @@ using base::Code;
 
 namespace {
 
+constexpr uint32_t kScanPageGrowth = 32;
 constexpr uint32_t kReadsBetweenLooks = 32;
 constexpr uint32_t kLoopScanMax = 64;  // records that a scan may take on the loop; longer ones go to the read threads
 
@@ -512,12 +513,17 @@ void Service::scan_one(const ScanPlan& plan, rpc::Responder responder) {
 void Service::scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder) {
   const auto reads = machine_->plan_read(where, plan.request.table, plan.request.level);
   if (!reads) return responder.fail(reads.error());
+  scan_replicas(plan, *reads, plan.range, std::move(responder));
+}
+
+void Service::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, const store::ScanRange& window,
+                            rpc::Responder responder) {
   using State = Asking<proto::QuorumScan>;
   const auto bytes = static_cast<uint32_t>(plan.range.bytes_max);
   auto state =
-      std::make_shared<State>(proto::QuorumScan(reads->needed, plan.range.reverse, plan.range.records_max, bytes),
-                              std::move(responder), reads->asks.size() + (reads->here ? 1 : 0));
-  const auto take = [state, plan](uint32_t slot, base::Result<model::PushScanReply> page) {
+      std::make_shared<State>(proto::QuorumScan(reads.needed, plan.range.reverse, plan.range.records_max, bytes),
+                              std::move(responder), reads.asks.size() + (reads.here ? 1 : 0));
+  const auto take = [this, state, plan, reads, window](uint32_t slot, base::Result<model::PushScanReply> page) {
     state->left--;
     if (!page)
       state->refused(page.error());
@@ -526,19 +532,26 @@ void Service::scan_many(const ScanPlan& plan, const push::Where& where, rpc::Res
     if (!state->decided()) return;
     if (!state->quorum.done()) return state->responder.fail(state->too_few());
     const auto result = state->quorum.result();
+    const bool can_grow = window.records_max < model::kScanRecordsMax || window.bytes_max < model::kScanBytesMax;
+    if (can_grow && state->quorum.needs_larger_pages(result)) {
+      auto larger = window;
+      larger.records_max = std::min(window.records_max * kScanPageGrowth, model::kScanRecordsMax);
+      larger.bytes_max = std::min<size_t>(window.bytes_max * kScanPageGrowth, model::kScanBytesMax);
+      return scan_replicas(plan, reads, larger, state->responder);
+    }
     ScanAnswer answer(plan.request.keys_only);
     for (const auto& r : result.records) answer.add(r.key, r.value, r.version);
     state->responder.ok(answer.finish(plan.cursor(result.more, result.resume, {}), {}, plan.txnseq));
   };
-  if (reads->here)
-    read_page(reads->log, plan.range,
-              [take, slot = reads->own_slot](base::Result<model::PushScanReply> page) { take(slot, std::move(page)); });
+  if (reads.here)
+    read_page(reads.log, window,
+              [take, slot = reads.own_slot](base::Result<model::PushScanReply> page) { take(slot, std::move(page)); });
   model::PushScan ask;
   ask.range = {plan.range.from, plan.range.to};
   ask.reverse = plan.range.reverse;
-  ask.limit = plan.range.records_max;
-  ask.bytes = bytes;
-  for (const auto& a : reads->asks) {
+  ask.limit = window.records_max;
+  ask.bytes = static_cast<uint32_t>(window.bytes_max);
+  for (const auto& a : reads.asks) {
     ask.envelope = a.envelope;
     links_->call(a.to, "push.scan", wire::encode(ask), kReadTimeout,
                  [take, slot = a.slot](base::Result<std::string_view> answer) {

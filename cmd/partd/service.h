@@ -237,6 +237,9 @@ class Service {
   void scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map);
   static void fit(ScanPlan& plan, const model::Interval& interval);
   void scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder);
+  // `window` is the plan's range with the page size to request from each replica.
+  void scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, const store::ScanRange& window,
+                     rpc::Responder responder);
   void read_page(const model::PartitionId& log, store::ScanRange range,
                  std::function<void(base::Result<model::PushScanReply>)> done);
   void forward(const model::ServerId& to, std::string_view method, std::string_view params, model::TxnSeq txnseq,

@@ -1,5 +1,6 @@
 #include "lib/proto/quorum_read.h"
 
+#include <algorithm>
 #include <map>
 #include <string_view>
 
@@ -66,6 +67,17 @@ QuorumScan::Page QuorumScan::result() const {
     }
   }
   return out;
+}
+
+bool QuorumScan::needs_larger_pages(const Page& merged) const {
+  if (!merged.more || merged.records.size() * 2 >= limit_) return false;
+  size_t bytes = 0;
+  for (const auto& r : merged.records) bytes += r.key.size() + r.value.size();
+  return bytes * 2 < bytes_ && std::any_of(pages_.begin(), pages_.end(), [](const auto& page) {
+           const size_t deleted =
+               std::count_if(page.entries.begin(), page.entries.end(), [](const auto& e) { return e.deleted; });
+           return deleted * 2 > page.entries.size();
+         });
 }
 
 }  // namespace cantle::proto

@@ -48,6 +48,9 @@ class QuorumScan {
     std::string resume;  // as PushScanReply
   };
   Page result() const;
+  // True if tombstones used up most of the replicas' pages and left `merged` less than half full. The caller should
+  // repeat the read with larger pages, or a small limit would cost the client one round trip per tombstone.
+  bool needs_larger_pages(const Page& merged) const;
 
  private:
   uint32_t needed_;
