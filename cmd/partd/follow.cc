@@ -136,8 +136,15 @@ void Service::read_tables() {
 }
 
 void Service::tables_came(const std::vector<std::string>& names) {
+  std::set<std::string> listed;
   for (const auto& name : names)
-    if (const auto d = coord::parse_distribution(name)) follow(d->table, d->keyspace);
+    if (const auto d = coord::parse_distribution(name)) {
+      listed.insert(d->table);
+      follow(d->table, d->keyspace);
+    }
+  // Stop polling for removed tables.
+  std::erase_if(tables_,
+                [&](const auto& t) { return !listed.contains(t.first) && (t.second.gone || !t.second.follower); });
   tables_known_ = true;
   ask_about_dropped();
   for (auto it = parked_.begin(); it != parked_.end();) {
@@ -163,6 +170,7 @@ void Service::follow(const std::string& table, model::Keyspace keyspace) {
 }
 
 void Service::map_came(const std::string& table, std::shared_ptr<const model::Metadata> map) {
+  const bool recreated = tables_[table].had_map && tables_[table].uuid != map->table;
   if (auto& t = tables_[table]; t.uuid != map->table) {  // dropped and made again: another table, which begins at 1
     t.uuid = map->table;
     t.observed_wanted = t.observed_done = {};
@@ -173,6 +181,7 @@ void Service::map_came(const std::string& table, std::shared_ptr<const model::Me
   else
     quorum_->map_came(table, std::move(map));
   tables_[table].had_map = true;
+  if (recreated) ask_about_dropped();
   links_->want(partners());
   unpark(table);
 }
@@ -191,17 +200,20 @@ void Service::read_map(const std::string& table,
 void Service::hint(const std::string& table, model::TxnSeq at_least) {
   auto it = tables_.find(table);
   if (it == tables_.end()) return read_tables();
-  if (it->second.follower) it->second.follower->hint(at_least);
+  // A recreated table counts from 1 again, so the follower must not compare `at_least` with the old map.
+  if (it->second.follower) it->second.follower->hint(it->second.gone ? model::TxnSeq{} : at_least);
 }
 
 // Copies of tables that nobody knows any more: were they dropped while this server was away?
 void Service::ask_about_dropped() {
   std::set<model::TableUuid> unknown;
   std::set<model::TableUuid> known;
-  for (const auto& name : machine_->tables())
-    if (const auto map = machine_->installed(name); map && !tables_[name].gone) known.insert(map->table);
-  for (const auto& name : quorum_->tables().tables())
-    if (const auto map = quorum_->tables().installed(name); map && !tables_[name].gone) known.insert(map->table);
+  const auto classify = [&](const std::string& name, const model::TableUuid& uuid) {
+    const auto t = tables_.find(name);
+    (t != tables_.end() && !t->second.gone && t->second.uuid == uuid ? known : unknown).insert(uuid);
+  };
+  for (const auto& name : machine_->tables()) classify(name, machine_->installed(name)->table);
+  for (const auto& name : quorum_->tables().tables()) classify(name, quorum_->tables().installed(name)->table);
   for (const auto& held : machine_->held())
     if (!known.contains(held.table_uuid)) unknown.insert(held.table_uuid);
   for (const auto& uuid : quorum_->tables().uuids())
@@ -224,23 +236,28 @@ void Service::perform(push::Index& e) {
   });
 }
 
-void Service::perform(push::PublishObserved& e) {
-  tables_[e.table].observed_wanted = e.txnseq;
-  publish_observed(e.table);
+void Service::perform(push::PublishObserved& e) { set_observed(e.table, e.txnseq); }
+
+void Service::set_observed(const std::string& table, model::TxnSeq txnseq) {
+  const auto map = installed(table);
+  if (!map || txnseq > map->txnseq) return;  // a late report about a dropped table with the same name
+  tables_[table].observed_wanted = txnseq;
+  publish_observed(table);
 }
 
 // Conditional on the version read, so that a request of an older life that is still under way changes nothing (S34).
 void Service::publish_observed(const std::string& table) {
   auto& t = tables_[table];
-  if (t.publishing || t.observed_done >= t.observed_wanted) return;
+  if (t.publishing || t.gone || !t.follower || t.observed_done >= t.observed_wanted) return;
   t.publishing = true;
   const auto path = layout_.observed(coord::distribution(t.keyspace, table), self_);
   const auto txnseq = t.observed_wanted;
   const auto text = coord::observed_text({.txnseq = txnseq, .incarnation = dir_->identity().incarnation});
-  const auto written = [this, table, txnseq](const base::Error* error) {
+  const auto written = [this, table, txnseq, uuid = t.uuid](const base::Error* error) {
     CRASH_POINT("partd.observed");
     auto& at = tables_[table];
     at.publishing = false;
+    if (at.uuid != uuid) return publish_observed(table);
     if (error != nullptr && error->code == Code::not_found) return;  // the table is gone, and nobody waits for this
     if (error != nullptr) return observed_failed(table, to_string(*error));
     at.observed_done = txnseq;

@@ -30,6 +30,7 @@ Quorum::Quorum(const QuorumParts& parts, Self self, QuorumHooks hooks)
       tables_(std::move(self)),
       beacons_(self_, incarnation_, parts.loop.refresh_now()),
       governments_(session_, layout_),
+      drop_fence_(session_, layout_),
       timer_(parts.loop, [this] { turn(); }),
       hand_over_timer_(parts.loop, [this] { hand_over_more(); }),
       old_timer_(parts.loop, [this] { read_old(); }) {}
@@ -109,7 +110,7 @@ void Quorum::perform(Begin& e) {
              {"commit", log->commit.value},
              {"promised", log->promised.value}});
   r->machine = std::make_unique<proto::QuorumReplica>(self, beacons_, *r);
-  listen(r->distribution);
+  listen(r->distribution, r->table);
   by_assignment_[r->assignment] = r.get();
   by_region_[{r->distribution, r->region}] = r->assignment;
   wake_at(*r, {});
@@ -343,8 +344,8 @@ void Quorum::news() {
 
 // --- the coordination service ----------------------------------------------------------------------
 
-void Quorum::listen(const std::string& distribution) {
-  if (!listening_.insert(distribution).second) return;
+void Quorum::listen(const std::string& distribution, const model::TableUuid& table) {
+  if (std::exchange(listening_[distribution], table) == table) return;  // a recreated table has a new bell
   governments_.listen(distribution, [this, distribution](const coord::Ring& ring) { rung(distribution, ring); });
 }
 

@@ -32,6 +32,7 @@
 #include <utility>
 #include <variant>
 
+#include "cmd/partd/drop_fence.h"
 #include "cmd/partd/links.h"
 #include "lib/coord/governments.h"
 #include "lib/io/loop.h"
@@ -223,7 +224,7 @@ class Quorum {
   void wake_at(Replica& r, base::Instant next);
   void tick_due();
   void news();
-  void listen(const std::string& distribution);
+  void listen(const std::string& distribution, const model::TableUuid& table);
   void rung(const std::string& distribution, const coord::Ring& ring);
   bool may_stand(const std::string& distribution, model::Region region, const model::LogToken& vote);
   base::Instant at() { return loop_.now(); }
@@ -336,8 +337,9 @@ class Quorum {
   proto::QuorumTables tables_;
   proto::Beacons beacons_;
   coord::Governments governments_;
-  std::set<std::string> listening_;    // distributions
-  proto::quorum::KeptRoom kept_room_;  // of all replicas
+  DropFence drop_fence_;
+  std::map<std::string, model::TableUuid> listening_;  // by distribution
+  proto::quorum::KeptRoom kept_room_;                  // of all replicas
   std::unordered_map<model::PartitionId, std::unique_ptr<Replica>> replicas_;
   std::unordered_map<model::AssignmentId, Replica*> by_assignment_;
   std::map<std::pair<std::string, model::Region>, model::AssignmentId> by_region_;  // of a distribution

@@ -43,12 +43,15 @@ void Quorum::perform(Replica& r, election::ReadGovernment& e) {
 
 void Quorum::perform(Replica& r, election::SwapGovernment& e) {
   CRASH_POINT("partd.before_government");
-  governments_.swap(r.distribution, r.region, e.version, e.to,
-                    [this, id = r.assignment, number = e.number](const base::Result<int32_t>& done) {
-                      CRASH_POINT("partd.government");
-                      const election::Swapped in{number, proto::swap_result(done), done.value_or(0)};
-                      run(id, [&](Replica& to, Out& out) { to.machine->elect(at(), in, out); });
-                    });
+  const auto swapped = [this, id = r.assignment, number = e.number](const base::Result<int32_t>& done) {
+    CRASH_POINT("partd.government");
+    const election::Swapped in{number, proto::swap_result(done), done.value_or(0)};
+    run(id, [&](Replica& to, Out& out) { to.machine->elect(at(), in, out); });
+  };
+  drop_fence_.check(r.table, [this, d = r.distribution, region = r.region, e, swapped](const base::Status& exists) {
+    if (!exists) return swapped(base::fail(exists.error()));
+    governments_.swap(d, region, e.version, e.to, swapped);
+  });
 }
 
 void Quorum::perform(Replica& r, election::Seal& e) {

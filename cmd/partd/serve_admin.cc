@@ -114,6 +114,8 @@ void Service::serve_status(const rpc::Call& call, rpc::Responder responder) {
   const auto request = wire::decode<model::StatusRequest>(call.params);
   if (!request) return responder.fail(request.error());
   if (!machine_) return responder.fail({Code::unavailable, "starting"});
+  // zkctl table create polls this; look for the new map now rather than at the next poll.
+  if (const auto t = tables_.find(request->table); t != tables_.end() && t->second.gone) hint(request->table, {});
   responder.ok(wire::encode(status(request->table)));
 }
 

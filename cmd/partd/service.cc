@@ -254,10 +254,7 @@ void Service::make_quorum(const std::vector<store::Tenure>& tenures) {
     state_.quorum_seen = seen;
     remember();
   };
-  hooks.observed = [this](const std::string& table, model::TxnSeq txnseq) {
-    tables_[table].observed_wanted = txnseq;
-    publish_observed(table);
-  };
+  hooks.observed = [this](const std::string& table, model::TxnSeq txnseq) { set_observed(table, txnseq); };
   hooks.forward = [this](const model::ServerId& to, std::string_view method, std::string_view params,
                          model::TxnSeq txnseq, base::Duration timeout, rpc::Responder responder) {
     forward(to, method, params, txnseq, timeout, std::move(responder));
@@ -287,7 +284,9 @@ void Service::make_quorum(const std::vector<store::Tenure>& tenures) {
 std::shared_ptr<const model::Metadata> Service::installed(std::string_view table) const {
   const auto map = machine_->installed(table), other = quorum_->tables().installed(table);
   if (map == nullptr || other == nullptr) return map != nullptr ? map : other;
-  return map->dropped ? other : map;  // one name, dropped and made again as the other sort
+  // The table was dropped and recreated with the other replication mode.
+  const auto current = tables_.find(std::string(table));
+  return current != tables_.end() && current->second.uuid == map->table ? map : other;
 }
 
 std::set<model::ServerId> Service::partners() const {

@@ -164,6 +164,7 @@ class Service {
   void read_map(const std::string& table,
                 std::function<void(base::Result<std::shared_ptr<const model::Metadata>>)> done);
   void ask_about_dropped();
+  void set_observed(const std::string& table, model::TxnSeq txnseq);
   void publish_observed(const std::string& table);
   void observed_failed(const std::string& table, const std::string& why);
   void read_positions();

@@ -153,6 +153,20 @@ base::Status wait_until_served(Tool& tool, const std::string& table, const std::
   }
 }
 
+// A dropped table keeps its name until its live servers have released their replicas, usually well under a second.
+base::Status wait_for_free_name(Tool& tool, const std::string& name, base::Duration timeout) {
+  const auto deadline = tool.loop().refresh_now() + timeout;
+  for (;;) {
+    const auto table = tool.table(name);
+    if (!table && table.error().code == Code::no_such_table) return base::ok();
+    if (!table) return fail(table.error());
+    if (!table->config->dropped) return fail(Code::exists, "table " + name + " already exists");
+    if (tool.loop().refresh_now() >= deadline)
+      return fail(Code::exists, "dropped table " + name + " is still being removed; check zkctl status and retry");
+    tool.loop().run_for(std::chrono::milliseconds(20), [] { return false; });
+  }
+}
+
 // By default all that live keep a new table's map. When most of those there are do not, that is not what anybody wants.
 base::Status enough_metadata_servers(Tool& tool) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
@@ -178,9 +192,7 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
   if (auto valid = model::validate_table_name(flags.name); !valid) return fail(Code::usage, valid.error().text);
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
-  TRY_ASSIGN(const auto tables, tool.tables());
-  for (const auto& table : tables)
-    if (table.name == flags.name) return fail(Code::exists, "table " + flags.name + " already exists");
+  TRY(wait_for_free_name(tool, flags.name, timeout));
   if (metadata_servers.empty()) TRY(enough_metadata_servers(tool));
   TRY_ASSIGN(const auto servers, choose_servers(tool, flags, timeout));
   TRY_ASSIGN(const auto op, make_operation(tool, flags, servers));

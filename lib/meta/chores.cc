@@ -309,9 +309,23 @@ void Chores::sweep_rings(TableAgent& agent, Table& table) {
 // --- dropped tables -----------------------------------------------------------------------------------------
 
 void Chores::remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
-  if (table.removing || now() < table.next_sweep) return;
-  table.next_sweep = now() + kSweepEndedEvery;
+  if (table.removing || now() < table.next_removal) return;
+  table.next_removal = now() + kRemoveDroppedEvery;
   table.removing = true;
+  // Both reads must be fresh: a server counts as down only if it had no session after the drop, and another metadata
+  // server may already have released the name for a new table.
+  host_.refresh_nodes([this, alive = std::weak_ptr<bool>(alive_), name = agent.name(), map](bool nodes_read) {
+    if (!alive.lock() || find(name) == nullptr) return;
+    find(name)->agent->read_config([this, alive, name, map, nodes_read](const proto::ConfigAnswer& answer) {
+      auto* t = alive.lock() ? find(name) : nullptr;
+      if (t == nullptr) return;
+      t->removing = nodes_read && answer && *answer && (*answer)->config.table_uuid == map->table;
+      if (t->removing) remove_if_released(*t->agent, map);
+    });
+  });
+}
+
+void Chores::remove_if_released(TableAgent& agent, const std::shared_ptr<const model::Metadata>& map) {
   read_observed(host_, agent.distribution(),
                 [this, alive = std::weak_ptr<bool>(alive_), name = agent.name(),
                  map](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
@@ -327,6 +341,7 @@ void Chores::remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<con
                   for (const auto& server : assigned) {
                     const auto info = infos.find(server);
                     if (info != infos.end() && info->second.dead) continue;
+                    if (!host_.nodes().partds.contains(server)) continue;
                     const auto it = observed->find(server);
                     if (it == observed->end() || it->second < map->txnseq)
                       return;  // it has not put its copies aside yet

@@ -6,7 +6,7 @@
 //   * removes nodes of regions that ended or were aborted a day ago
 //   * removes rings of the bell that everybody has heard
 //   * removes TableConfig and all under it once every assigned server has observed that the table was dropped, or is
-//   dead
+//   down or dead; such a server learns of the drop from /dropped/<uuid> when it returns
 //
 // Whoever does a chore twice, or two at a time, does no harm: each is conditional or repeats what is so already.
 // Threads: the loop's. Ownership: the host outlives it.
@@ -26,6 +26,7 @@ constexpr base::Duration kUndrivenFor = std::chrono::seconds(5);
 constexpr base::Duration kDriveEvery = std::chrono::seconds(1);
 constexpr base::Duration kMaybeOurs = std::chrono::seconds(30);  // and the time for which a session can be cut off
 constexpr base::Duration kSweepEndedEvery = std::chrono::seconds(3);
+constexpr base::Duration kRemoveDroppedEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kRegionsEvery = std::chrono::minutes(10);
 constexpr base::Duration kRegionsKept = std::chrono::hours(24);
 constexpr size_t kDrivenAtOnce = 64;  // operations of one table
@@ -60,7 +61,7 @@ class Chores {
   struct Table {
     TableAgent* agent = nullptr;  // while the table is in tables_: forget() comes before it dies
     std::map<model::AttemptId, Watched> operations;
-    base::Instant next_drive, next_sweep, next_regions, next_rings;
+    base::Instant next_drive, next_sweep, next_regions, next_rings, next_removal;
     bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;
     std::map<model::Region, base::Instant> unused_since;  // regions that METADATA does not know
     std::string heard;                                    // the last ring there was at the look before
@@ -84,6 +85,7 @@ class Chores {
   void sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
   void sweep_rings(TableAgent& agent, Table& table);
   void remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
+  void remove_if_released(TableAgent& agent, const std::shared_ptr<const model::Metadata>& map);
   void remove_table(TableAgent& agent);
   void remove_last(const std::string& distribution, std::function<void()> done);
   // Removes what is under `path`, then `path`; children first.

@@ -65,4 +65,10 @@ const Partition* find_neighbour(const Metadata& metadata, const Partition& mergi
 // needed for it (lib/proto/push_fill.h).
 bool being_filled(const Metadata& metadata, const Interval& interval);
 
+// A stand-in for the final map of a table that was dropped and removed while this server was disconnected.
+inline std::shared_ptr<const Metadata> marked_dropped(Metadata map) {
+  map.dropped = true;
+  return std::make_shared<const Metadata>(std::move(map));
+}
+
 }  // namespace cantle::model

@@ -87,7 +87,11 @@ void PushServer::Impl::drop_table(Table& t) {
 }
 
 void PushServer::Impl::on(const TableDropped& in) {
-  if (Table* t = table(in.table)) return drop_table(*t);
+  if (Table* t = table(in.table)) {
+    drop_table(*t);
+    if (t->map && !t->map->dropped) t->map = model::marked_dropped(*t->map);
+    return;
+  }
   for (auto& [own, c] : copies)
     if (c->held.table == in.table) drop(*c, "table dropped");
 }

@@ -565,6 +565,10 @@ QuorumTables::Out QuorumTables::table_dropped(const model::TableUuid& uuid) {
   Out out;
   changed();
   drop_table(uuid, out);
+  if (const auto t = tables_.find(uuid); t != tables_.end() && t->second.map && !t->second.map->dropped) {
+    t->second.map = model::marked_dropped(*t->second.map);
+    t->second.observed = true;  // the table's znodes are gone, and its name may already be in use again
+  }
   return out;
 }
 

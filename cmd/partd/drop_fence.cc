@@ -1,0 +1,34 @@
+#include "cmd/partd/drop_fence.h"
+
+#include <utility>
+
+namespace cantle::partd {
+
+void DropFence::check(const model::TableUuid& table, coord::Done<base::Nothing> done) {
+  auto& state = tables_[table];
+  if (session_.connected() && state.confirmed_session == session_.session_id()) return done(base::ok());
+  state.waiting.push_back(std::move(done));
+  if (state.waiting.size() > 1) return;
+  session_.sync(layout_.dropped(), [this, table, alive = std::weak_ptr(alive_)](const base::Status& synced) {
+    if (alive.expired()) return;
+    if (!synced) return finish(table, false);
+    session_.exists(layout_.dropped(table), nullptr,
+                    [this, table, alive, session = session_.session_id()](const base::Result<coord::Stat>& marker) {
+                      if (alive.expired()) return;
+                      const bool same_session = session_.connected() && session_.session_id() == session;
+                      finish(table, same_session && !marker && marker.error().code == base::Code::not_found);
+                    });
+  });
+}
+
+void DropFence::finish(const model::TableUuid& table, bool confirmed) {
+  auto& state = tables_[table];
+  base::Status status = base::ok();
+  if (confirmed)
+    state.confirmed_session = session_.session_id();
+  else
+    status = base::fail(base::Code::unavailable, "cannot confirm that the table still exists");
+  for (const auto& done : std::exchange(state.waiting, {})) done(status);
+}
+
+}  // namespace cantle::partd

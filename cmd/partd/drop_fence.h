@@ -1,0 +1,39 @@
+// DropFence: keeps a server that missed a table drop from writing to a new table with the same name.
+//
+// Leader records are stored under the table's name, and the name is released without waiting for servers that have
+// lost their coordination session. A server therefore confirms, once per session and table, that the table was not
+// dropped before it changes one of its leader records.
+//
+// Threads: the loop's. Ownership: the session outlives it; pending callbacks are dropped on destruction.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "lib/coord/coord.h"
+#include "lib/coord/layout.h"
+
+namespace cantle::partd {
+
+class DropFence {
+ public:
+  DropFence(coord::Session& session, coord::Layout layout) : session_(session), layout_(std::move(layout)) {}
+
+  // Succeeds inside the call if this session has already confirmed the table. Fails with `unavailable`.
+  void check(const model::TableUuid& table, coord::Done<base::Nothing> done);
+
+ private:
+  struct Table {
+    uint64_t confirmed_session = 0;
+    std::vector<coord::Done<base::Nothing>> waiting;
+  };
+  void finish(const model::TableUuid& table, bool confirmed);
+
+  coord::Session& session_;
+  coord::Layout layout_;
+  std::map<model::TableUuid, Table> tables_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cantle::partd
