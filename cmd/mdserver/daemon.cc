@@ -57,8 +57,8 @@ base::Status Daemon::open_disk() {
   if (!has_id && has_files)
     return base::fail(Code::identity,
                       config_.own.data_dir +
-                          ": there are METADATA files, but no `id` file: restore it; or give this server a new, "
-                          "empty data directory and have it join again (zkctl md leave, then join)");
+                          ": found METADATA files but no `id` file; restore it, or give this server a new, "
+                          "empty data directory and add it again (zkctl md leave, then join)");
   return base::ok();
 }
 
@@ -112,8 +112,8 @@ void Daemon::read_format() {
   session_->get(layout_.format(), nullptr, [this, alive = std::weak_ptr<bool>(alive_)](base::Result<coord::Node> node) {
     if (!alive.lock()) return;
     if (!node && node.error().code == Code::not_found)
-      return fail(base::Error(Code::identity, "there is no cluster " + config_.cluster + " at " + config_.coord +
-                                                  ": zkctl init makes one"));
+      return fail(base::Error(
+          Code::identity, "no cluster " + config_.cluster + " at " + config_.coord + "; create it with zkctl init"));
     if (!node) {
       timers_.after(kFormatRetry, [this, alive] {
         if (alive.lock()) read_format();
@@ -228,7 +228,7 @@ std::string Daemon::status_line() const {
   for (const auto& t : tables) current += t.current ? 1 : 0, regressed += t.regressed ? 1 : 0;
   std::string line = std::to_string(tables.size()) + " tables, " + std::to_string(current) + " current";
   if (regressed != 0) line += ", " + std::to_string(regressed) + " REGRESSED";
-  if (!session_->connected()) line += ", coordination service away";
+  if (!session_->connected()) line += ", coordination service unreachable";
   return line;
 }
 

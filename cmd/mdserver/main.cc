@@ -25,21 +25,21 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config confi
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("Stores and changes the metadata of tables.");
+  CLI::App app("Store, serve and update the partition maps of tables.");
   app.footer(
       "Example:\n  mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;
   mdserver::Config config;
   daemon::add_global_flags(app, flags);
   daemon::add_daemon_flags(app, config.own);
-  app.add_option("--rack", config.rack, "Where this server stands");
-  app.add_option("--session-ms", config.session_ms, "Session timeout asked of the coordination service")
+  app.add_option("--rack", config.rack, "Rack name, shown by zkctl");
+  app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
       ->check(CLI::Range(500, 60000))
       ->capture_default_str();
-  auto* run = app.add_subcommand("run", "Serve until told to stop");
+  auto* run = app.add_subcommand("run", "Run the daemon");
   app.require_subcommand(1);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     if (run->parsed()) return serve(flags, config);
-    return base::fail(base::Code::usage, "a verb is required (mdserver --help)");
+    return base::fail(base::Code::usage, "a subcommand is required; see mdserver --help");
   });
 }

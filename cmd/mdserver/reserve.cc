@@ -35,7 +35,7 @@ bool Reserve::release() {
   const auto size = (*file)->size();
   if (!size || *size == 0 || !(*file)->truncate(0)) return false;
   held_ = 0;
-  base::log(base::Level::error, "disk-full", {{"text", "the space held back for metadata is in use: make room"}});
+  base::log(base::Level::error, "disk-full", {{"text", "using the space reserved for metadata; free some disk space"}});
   return true;
 }
 

@@ -192,8 +192,8 @@ void Service::perform(push::Create& e) {
   // A copy whose split nobody remembers would be one that METADATA does not explain, once the split is aborted.
   if (unremembered_) remember();
   if (unremembered_)
-    return input(
-        push::Created{e.copy.partition, base::fail(Code::no_space, "what it is a copy of cannot be remembered")});
+    return input(push::Created{
+        e.copy.partition, base::fail(Code::no_space, "cannot save the replica's state file; free some disk space")});
   base::log(base::Level::notice, "begin",
             {{"table", e.table},
              {"partition", to_string(e.copy.partition)},
@@ -220,7 +220,7 @@ void Service::perform(push::Divide& e) {
     input(push::Divided{parent, std::move(s)});
   };
   const auto point = engine_->divide(e.parent, e.attempt, e.point, child(e.low), child(e.high), done);
-  if (!point) fail(base::Error(point.error()).wrap("dividing partition " + to_string(e.parent)));
+  if (!point) fail(base::Error(point.error()).wrap("splitting partition " + to_string(e.parent)));
 }
 
 void Service::perform(push::Merge& e) {

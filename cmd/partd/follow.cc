@@ -110,12 +110,11 @@ void Service::check_tables(std::vector<std::string> tables, std::function<void(b
         if (map && !(*map)->dropped)
           for (const auto& p : (*map)->partitions)
             if (holds(p, self_))
-              return answer(base::fail(
-                  Code::identity,
-                  "METADATA of table " + table + " says that server " + self_.name + " holds partition " +
-                      to_string(p.id) +
-                      ", and this data directory is new. Bring the old one back; if it is lost: zkctl node replace " +
-                      self_.name + " NEW"));
+              return answer(base::fail(Code::identity, "the partition map of table " + table + " says that server " +
+                                                           self_.name + " holds partition " + to_string(p.id) +
+                                                           ", but this data directory is new. Restore the old "
+                                                           "directory or, if it is lost, run zkctl node replace " +
+                                                           self_.name + " NEW"));
         check_tables(tables, answer);
       });
 }

@@ -15,7 +15,7 @@ base::Result<KeptScans::Kept*> KeptScans::find(uint64_t number, const std::strin
   const auto it = kept_.find(number);
   if (it == kept_.end() || it->second.table != table)
     return base::fail(base::Code::snapshot_too_old,
-                      "the state that the scan began in is not kept any more: begin it again, in smaller ranges");
+                      "the scan's snapshot has expired; restart the scan with a smaller range");
   it->second.used = now;
   return &it->second;
 }

@@ -38,8 +38,9 @@ rpc::Peer* Links::peer(const model::ServerId& server) {
 void Links::call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
                  rpc::Peer::Done done) {
   if (auto* p = peer(to)) return p->call(method, params, timeout, std::move(done));
-  loop_.defer(
-      [to, done = std::move(done)] { done(base::fail(base::Code::unavailable, "no address of server " + to.name)); });
+  loop_.defer([to, done = std::move(done)] {
+    done(base::fail(base::Code::unavailable, "no known address for server " + to.name));
+  });
 }
 
 void Links::notify(const model::ServerId& to, std::string_view method, std::string_view params) {

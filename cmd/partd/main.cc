@@ -44,25 +44,25 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config config) 
 }
 
 void add_run_flags(CLI::App& app, partd::Config& config) {
-  app.add_option("--rack", config.rack, "Where this server stands: no two replicas of a partition in one rack");
-  app.add_option("--weight", config.weight, "Its share of the data, against the others'")
+  app.add_option("--rack", config.rack, "Rack name; replicas of a partition are placed in different racks");
+  app.add_option("--weight", config.weight, "Share of the data relative to other servers")
       ->check(CLI::Range(1, 100000))
       ->capture_default_str();
-  app.add_option("--overlay-mib", config.overlay_mib, "Memory for records not yet in the index")
+  app.add_option("--overlay-mib", config.overlay_mib, "Memtable size: memory for records not yet in the index")
       ->check(CLI::Range(1, 65536))
       ->capture_default_str();
-  app.add_option("--retention-hours", config.retention_hours,
-                 "How long the journal is kept for replicas that have not confirmed")
+  app.add_option("--retention-hours", config.retention_hours, "How long to keep the journal for lagging replicas")
       ->check(CLI::Range(0, 8760))
       ->capture_default_str();
-  app.add_option("--retention-mib", config.retention_mib, "And how much of it; 0: a tenth of the disk, 64 GiB at most")
+  app.add_option("--retention-mib", config.retention_mib,
+                 "Journal size to keep for lagging replicas; 0: 10% of the disk, up to 64 GiB")
       ->capture_default_str();
-  app.add_option("--index-dir", config.index_dir, "Directory of the index; default: index in the data directory");
-  app.add_option("--pusher", config.pusher, "Unix socket of the replpush beside it, to be woken there too");
-  app.add_option("--read-threads", config.read_threads, "Threads for reads that wait for the disk")
+  app.add_option("--index-dir", config.index_dir, "Index directory; default: DATA-DIR/index");
+  app.add_option("--pusher", config.pusher, "Unix socket of this server's replpush, for wake-up notifications");
+  app.add_option("--read-threads", config.read_threads, "Number of threads for disk reads")
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
-  app.add_option("--session-ms", config.session_ms, "Session timeout asked of the coordination service")
+  app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
       ->check(CLI::Range(500, 60000))
       ->capture_default_str();
 }
@@ -70,7 +70,7 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("Hold partition replicas: journal, index, client requests.");
+  CLI::App app("Store partition replicas and serve client requests.");
   app.footer("Example:\n  partd run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;
   partd::Config config;
@@ -79,31 +79,31 @@ int main(int argc, char** argv) {
   daemon::add_daemon_flags(app, config.own);
   add_run_flags(app, config);
   app.require_subcommand(1);
-  auto* run = app.add_subcommand("run", "Serve until told to stop");
+  auto* run = app.add_subcommand("run", "Run the daemon");
   run->footer("example: partd run --id p1 --data-dir /var/lib/cantle/p1 --coord file:///var/lib/cantle/coord");
   const auto verb = [&](const char* name, const char* says, const char* example) {
     auto* sub = app.add_subcommand(name, says);
     sub->footer(std::string("example: ") + example);
     return sub;
   };
-  auto* hash =
-      verb("hash", "Count and hash the records of each copy in the index", "partd hash --data-dir /var/lib/cantle/p1");
-  auto* verify = verb("verify", "Check journal, root blocks and index of a data directory",
+  auto* hash = verb("hash", "Count and hash the records of each replica in the index",
+                    "partd hash --data-dir /var/lib/cantle/p1");
+  auto* verify = verb("verify", "Check the journal, superblocks and index of a data directory",
                       "partd verify --data-dir /var/lib/cantle/p1");
   auto* dump = verb("dump-journal", "List the blocks of the journal",
                     "partd dump-journal --data-dir /var/lib/cantle/p1 --records");
-  auto* snapshot = verb("snapshot", "Write a copy of one partition's records to stdout",
+  auto* snapshot = verb("snapshot", "Write a snapshot of one partition to stdout",
                         "partd snapshot --data-dir /var/lib/cantle/p1 --partition 3f2a >FILE");
-  auto* report = verb("report", "Say how far the logs of quorum tables go on a stopped server, for zkctl quorum",
+  auto* report = verb("report", "Print the quorum log positions of a stopped server, for zkctl quorum",
                       "partd report --data-dir /var/lib/cantle/p1 --partition 3f2a >FILE");
-  auto* restore = verb("restore", "Put the records of a snapshot on stdin back into a partition of a stopped server",
+  auto* restore = verb("restore", "Restore a snapshot from stdin into a partition of a stopped server",
                        "partd restore --data-dir /var/lib/cantle/p1 --partition 3f2a <FILE");
   for (auto* sub : {hash, dump, report, snapshot, restore})
-    sub->add_option("--partition", offline.partition, "At least four digits of a partition's id");
-  dump->add_flag("--records", offline.records, "Their records too, a line each");
+    sub->add_option("--partition", offline.partition, "Partition ID (at least four digits)");
+  dump->add_flag("--records", offline.records, "Also list the records, one per line");
   snapshot->get_option("--partition")->required();
   restore->get_option("--partition")->required();
-  snapshot->add_option("--after", offline.after, "Resume behind this key (%XX for unprintable bytes)");
+  snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     if (run->parsed()) return serve(flags, config);
     if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
@@ -116,6 +116,6 @@ int main(int argc, char** argv) {
     if (report->parsed()) return partd::report(offline);
     if (snapshot->parsed()) return partd::snapshot(offline);
     if (restore->parsed()) return partd::restore(offline);
-    return base::fail(base::Code::usage, "a verb is required (partd --help)");
+    return base::fail(base::Code::usage, "a subcommand is required; see partd --help");
   });
 }

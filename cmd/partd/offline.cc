@@ -42,10 +42,12 @@ base::Result<store::Tenure> only(const Offline& what, const std::vector<store::T
   const store::Tenure* found = nullptr;
   for (const auto& t : tenures) {
     if (!named(what, t.id) || t.state != store::TenureState::live) continue;
-    if (found != nullptr) return base::fail(Code::usage, "more than one partition begins with " + what.partition);
+    if (found != nullptr) return base::fail(Code::usage, "more than one partition ID starts with " + what.partition);
     found = &t;
   }
-  if (found == nullptr) return base::fail(Code::not_found, "no partition here begins with " + what.partition);
+  if (found == nullptr)
+    return base::fail(Code::not_found,
+                      "no partition in this data directory has an ID that starts with " + what.partition);
   return *found;
 }
 
@@ -162,7 +164,7 @@ class Restoring {
 
   base::Status take(const wire::SnapshotParser::Item& item) {
     if (const auto* head = std::get_if<wire::SnapshotHead>(&item)) {
-      if (head->table != tenure_.table) return base::fail(Code::conflict, "the snapshot is of another table");
+      if (head->table != tenure_.table) return base::fail(Code::conflict, "the snapshot belongs to another table");
       return base::ok();
     }
     const auto& part = std::get<wire::SnapshotPart>(item);
@@ -206,7 +208,7 @@ class Restoring {
   }
   base::Status wait(const std::function<bool()>& done) {
     if (!loop_.run_for(kRestoreLimit, [&] { return done() || !error_; }))
-      return base::fail(Code::unavailable, "the journal makes no progress");
+      return base::fail(Code::unavailable, "timed out writing to the journal; check the disk");
     return error_;
   }
 
@@ -233,14 +235,15 @@ base::Status read_snapshot(Restoring& into) {
   }
   TRY(into.finish());
   if (!parser.complete())
-    return base::fail(Code::malformed, "the snapshot ends too early; what was read of it is restored");
+    return base::fail(Code::malformed, "the snapshot is truncated; the records read so far were restored");
   return base::ok();
 }
 
 }  // namespace
 
 base::Result<int> restore(const Offline& what) {
-  if (::isatty(STDIN_FILENO) != 0) return base::fail(Code::usage, "stdin is a terminal: a snapshot is read from there");
+  if (::isatty(STDIN_FILENO) != 0)
+    return base::fail(Code::usage, "stdin is a terminal: redirect it from a snapshot file");
   io::Loop loop;
   store::RealDisk disk(what.data_dir);
   TRY_ASSIGN(const auto known, store::DataDir::read(disk));

@@ -62,7 +62,7 @@ base::Status scan(store::Disk& disk, std::function<base::Status(const store::Fra
   TRY_ASSIGN(const auto segments, store::list_segments(disk));
   what.durable = std::max(page ? (*page)->read().durable.sequence : 0, applied);
   if (segments.empty()) {
-    if (what.durable > 1) damage({{}, {0, 0, what.durable}, "the journal is gone"}, std::nullopt);
+    if (what.durable > 1) damage({{}, {0, 0, what.durable}, "the journal is missing"}, std::nullopt);
     return base::ok();
   }
   what.start = {segments.front(), 0, 0};
@@ -100,7 +100,7 @@ void verify_roots(store::Disk& disk, Findings& findings) {
   // Before the first checkpoint there is none.
   const auto bytes = disk.read_whole(store::kRootPath, 2 * store::kRootSlot);
   if (bytes && bytes->find_first_not_of('\0') != std::string::npos)
-    findings.add(std::string(store::kRootPath), "neither root block is good");
+    findings.add(std::string(store::kRootPath), "both superblocks are damaged");
 }
 
 // Frames, checksums, records, and each log's chain.
@@ -115,7 +115,7 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
     if (!model::is_log_block(h.kind)) return base::ok();
     const auto where = "journal " + to_string(f.at);
     if (h.kind != model::BlockKind::data) {
-      if (h.records != 1) findings.add(where, "a block without records of more than one LSN");
+      if (h.records != 1) findings.add(where, "a block without records spans more than one LSN");
     } else if (auto ok = wire::check_records(payload); !ok)
       findings.add(where, ok.error().text);
     else if (ok->records != h.records)
@@ -123,7 +123,7 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
                               std::to_string(ok->records));
     if (auto it = ends.find(h.partition);
         it != ends.end() && (it->second.lsn != h.prev_lsn || it->second.crc != h.prev_crc))
-      findings.add(where, "the log of partition " + to_string(h.partition) + " does not chain: LSN " +
+      findings.add(where, "the log of partition " + to_string(h.partition) + " is not contiguous: LSN " +
                               to_string(h.first) + " follows " + to_string(it->second.lsn));
     ends[h.partition] = point_of(h);
     return base::ok();
@@ -177,12 +177,12 @@ base::Status verify_index(const Offline& what, bool compare, Findings& findings,
         end != ends.end() && t.applied.lsn > std::max(end->second.lsn, t.log_start.lsn))
       findings.add(where,
                    "applied LSN " + to_string(t.applied.lsn) + " is past the journal's " + to_string(end->second.lsn));
-    if (!t.whole) findings.add(where, "records may be missing: it has to be compared with every replica");
+    if (!t.whole) findings.add(where, "records may be missing: this replica must be compared with all others");
     auto sum = content_of(**reader, t.id);
     if (!sum)
       findings.add(where, sum.error().text);
     else if (compare && !unknown.contains(t.id) && !(*sum == kept[t.id]))
-      findings.add(where, "its records do not add up to the sums kept with it");
+      findings.add(where, "the records do not match the stored checksums");
   }
   return base::ok();
 }
@@ -200,8 +200,8 @@ base::Result<int> verify(const Offline& what) {
   TRY(verify_journal(disk, findings, ends));
   TRY(verify_index(what, lock.has_value(), findings, lock ? ends : std::map<model::PartitionId, model::LogPoint>{}));
   if (findings.count() == 0 && what.format == daemon::Format::table)
-    daemon::print_line("server " + identity.server.name + ": nothing found" +
-                       (lock ? "" : " (it runs: sums were not compared)"));
+    daemon::print_line("server " + identity.server.name + ": no problems found" +
+                       (lock ? "" : " (checksums were not compared because the server is running)"));
   return findings.count() == 0 ? 0 : 2;
 }
 
@@ -356,7 +356,8 @@ base::Result<int> report(const Offline& what) {
   TRY_ASSIGN(const auto identity, store::DataDir::read(disk));
   const auto lock = disk.lock("id.lock");
   if (!lock)
-    return base::fail(base::Code::conflict, "a server runs on " + what.data_dir + ": zkctl quorum show asks it itself");
+    return base::fail(base::Code::conflict,
+                      "a server is running on " + what.data_dir + "; use zkctl quorum show to query it");
   TRY_ASSIGN(auto lying, lying_logs(what, identity));
   auto& logs = lying.logs;
   const auto frame = [&](const store::Frame& f, std::string_view) -> base::Status {

@@ -91,7 +91,7 @@ void Service::serve_route(const rpc::Call& call, rpc::Responder responder) {
   const bool push = newest && newest->replication == model::Replication::push;
   const auto map = request->full && push ? machine_->settled(request->table) : newest;
   if (!map || map->dropped) {
-    if (newest && !map) return responder.fail({Code::unavailable, "the map is not shown yet"});
+    if (newest && !map) return responder.fail({Code::unavailable, "the partition map is not published yet; retry"});
     return responder.fail({Code::no_such_table, "no table '" + request->table + "'"});
   }
   if (request->txnseq > map->txnseq) hint(request->table, request->txnseq);
@@ -263,7 +263,8 @@ void Service::serve_hash(const rpc::Call& call, rpc::Responder responder) {
       copies.push_back(std::move(c));
   state->left = copies.size();
   if (copies.empty()) {
-    if (!request->partition.none()) return state->responder.fail({Code::not_found, "the partition is not held here"});
+    if (!request->partition.none())
+      return state->responder.fail({Code::not_found, "this server has no replica of the partition"});
     return state->responder.ok(wire::encode(state->reply));
   }
   for (const auto& c : copies)
@@ -294,11 +295,12 @@ void Service::serve_sample(const rpc::Call& call, rpc::Responder responder) {
   const auto request = wire::decode<model::SampleRequest>(call.params);
   if (!request) return responder.fail(request.error());
   if (request->points == 0 || request->points > model::kSamplePointsMax)
-    return responder.fail({Code::invalid, "points is 1 to " + std::to_string(model::kSamplePointsMax)});
+    return responder.fail({Code::invalid, "points must be 1 to " + std::to_string(model::kSamplePointsMax)});
   if (!machine_) return responder.fail({Code::unavailable, "starting"});
   if (!know(request->table, call, responder, &Service::serve_sample)) return;
   const auto partition = request->partition;
-  if (!engine_->find(partition)) return responder.fail({Code::not_found, "the partition is not held here"});
+  if (!engine_->find(partition))
+    return responder.fail({Code::not_found, "this server has no replica of the partition"});
   // What is still in memory alone is sampled too.
   engine_->drain([this, alive = alive_, partition, points = request->points, responder](base::Status drained) {
     if (!*alive) return;
@@ -369,7 +371,7 @@ void Service::serve_view(const rpc::Call& call, rpc::Responder responder) {
   const auto request = wire::decode<model::MoverViewRequest>(call.params);
   if (!request) return responder.fail(request.error());
   if (!machine_) return responder.fail({Code::unavailable, "starting"});
-  if (!live_known_) return responder.fail({Code::unavailable, "starting: who is alive is not known yet"});
+  if (!live_known_) return responder.fail({Code::unavailable, "starting: the list of live servers is not loaded yet"});
   if (call.caller.local) pusher_connections_.insert(call.caller.connection);
   pusher_asked_ = loop_.now();
   model::MoverView view;

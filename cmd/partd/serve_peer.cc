@@ -30,8 +30,8 @@ base::Result<push::RecordsSeen> look_at(std::string_view records, uint32_t count
   }
   TRY(in.status());
   if (seen.count != count)
-    return base::fail(Code::malformed,
-                      "the message says " + std::to_string(count) + " records and has " + std::to_string(seen.count));
+    return base::fail(Code::malformed, "the message declares " + std::to_string(count) + " records but contains " +
+                                           std::to_string(seen.count));
   return seen;
 }
 
@@ -121,7 +121,8 @@ void Service::serve_bulk_block(const rpc::Call& call, rpc::Responder responder) 
   auto message = decode<model::BulkBlock>(call, responder);
   if (!message) return;
   if (message->kind == model::BulkKind::snapshot) return serve_snapshot(message, std::move(responder));
-  if (message->kind != model::BulkKind::log) return responder.fail({Code::invalid, "kind is 1 (log) or 2 (snapshot)"});
+  if (message->kind != model::BulkKind::log)
+    return responder.fail({Code::invalid, "kind must be 1 (log) or 2 (snapshot)"});
   received(message, push::Purpose::bulk, responder, [this, message, responder] {
     if (const auto admission = machine_->admit(message->envelope, push::Purpose::bulk);
         message->count > 0 && admission.kind == push::Admission::Kind::ok) {
@@ -158,7 +159,7 @@ void Service::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Res
     const auto seen = look_at(message->records, message->count);
     if (!seen) return responder.fail(seen.error());
     const auto tenure = engine_->find(log);
-    if (!tenure) return responder.fail({Code::unavailable, "no such copy"});
+    if (!tenure) return responder.fail({Code::unavailable, "no such replica"});
     if (seen->count > 0 && (!tenure->interval.contains(seen->first_key) || !tenure->interval.contains(seen->last_key)))
       return responder.fail({Code::invalid, "a key is outside the partition"});
     if (proto::too_far_ahead(seen->newest, loop_.wall_ms()))

@@ -108,7 +108,7 @@ void Service::get(std::string_view params, rpc::Responder responder, bool parked
         Raw(request->table), request->txnseq, loop_.now() + request->deadline(), kept->size(),
         [this, kept, responder] { get(*kept, responder, true); },
         [responder] {
-          responder.fail({Code::unavailable, "the map that the request names did not come in time"});
+          responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
         });
   }
   if (!request->has_level && map) request->level = model::default_read_level(*map, model::Level::one);
@@ -263,13 +263,14 @@ namespace {
 
 base::Status check_scan(const model::ScanRequest& r) {
   if (r.begin.size() > model::kKeyMax + 1 || r.end.size() > model::kKeyMax + 1)
-    return base::fail(Code::too_large, "a bound longer than any key");
-  if (r.level > model::Level::any) return base::fail(Code::invalid, "level is 1 (one) to 6 (any)");
+    return base::fail(Code::too_large,
+                      "scan bound is longer than the key limit of " + std::to_string(model::kKeyMax) + " bytes");
+  if (r.level > model::Level::any) return base::fail(Code::invalid, "level must be 1 (one) to 6 (any)");
   return base::ok();
 }
 
 base::Error no_states() {
-  return {Code::invalid, "a consistent scan is for quorum tables: the replicas of a push table have no common state"};
+  return {Code::invalid, "a consistent scan is for quorum tables: push replicas have no common snapshot"};
 }
 
 uint32_t limited(uint32_t asked, uint32_t most) { return asked == 0 ? most : std::min(asked, most); }
@@ -400,7 +401,7 @@ void Service::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder
         plan.request.table, plan.request.txnseq, deadline, kept->size(),
         [this, kept, responder] { scan(*kept, responder, true); },
         [responder] {
-          responder.fail({Code::unavailable, "the map that the request names did not come in time"});
+          responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
         });
   }
   if (const auto cursor = model::decode_cursor(plan.request.cursor);
@@ -431,7 +432,7 @@ void Service::scan_anew(ScanPlan plan, rpc::Responder responder) {
                      responder](base::Result<store::Engine::Pin> pin) mutable {
     if (!*alive) return;
     if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
-      return responder.fail({Code::unavailable, "the partition is not served here any more"});
+      return responder.fail({Code::unavailable, "this server no longer serves the partition; retry"});
     if (!pin) return responder.fail(pin.error());
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
@@ -455,8 +456,8 @@ void Service::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::str
     if (plan.request.hop && links_->up(cursor.server))
       return forward(cursor.server, "scan", params, plan.request.txnseq, timeout, std::move(responder));
     return responder.fail(
-        {Code::snapshot_too_old, "the state that the scan goes on in is kept by " + cursor.server.name +
-                                     (plan.request.hop ? ", which is not within reach: begin it again" : "")});
+        {Code::snapshot_too_old, "the scan's snapshot is on server " + cursor.server.name +
+                                     (plan.request.hop ? ", which is unreachable; restart the scan" : "")});
   }
   const auto kept = kept_scans_.find(cursor.kept, plan.request.table, loop_.now());
   if (!kept) return responder.fail(kept.error());

@@ -48,7 +48,7 @@ void Service::write(wire::WriteRequest& request, std::string_view method, Decode
         responder.fail({Code::no_such_table, "no table '" + table + "'"});
       });
     return park(table, request.txnseq, deadline, params->size(), again, [responder] {
-      responder.fail({Code::unavailable, "the map that the request names did not come in time"});
+      responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
     });
   }
   counts_.writes++;

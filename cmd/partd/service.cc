@@ -146,8 +146,8 @@ void Service::check_cluster() {
   session_->get(layout_.format(), nullptr, [this](base::Result<coord::Node> node) {
     checking_cluster_ = false;
     if (!node && node.error().code == Code::not_found)
-      return fail({Code::identity,
-                   "there is no cluster '" + config_.cluster + "' at " + config_.coord + ": zkctl init makes one"});
+      return fail(
+          {Code::identity, "no cluster '" + config_.cluster + "' at " + config_.coord + "; create it with zkctl init"});
     if (!node)
       return timers_.after(kRetryEvery, [this, alive = alive_] {
         if (*alive && session_->connected()) check_cluster();
@@ -372,10 +372,10 @@ std::string Service::status_line() const {
   const auto s = machine_->status();
   std::string line = ready_ ? "serving" : s.caught_up ? "starting" : "catching up";
   const auto copies = machine_->copies().size() + quorum_->tables().held();
-  line += ", " + std::to_string(tables_.size()) + " tables, " + std::to_string(copies) + " copies";
+  line += ", " + std::to_string(tables_.size()) + " tables, " + std::to_string(copies) + " replicas";
   if (const auto leading = quorum_->leading(); leading > 0) line += ", leading " + std::to_string(leading);
   if (!s.read_only.empty()) line += ", read-only: " + s.read_only;
-  if (!session_->connected()) line += ", coordination service away";
+  if (!session_->connected()) line += ", coordination service unreachable";
   return line;
 }
 

@@ -45,9 +45,9 @@ class Story {
 
 std::string what_state_allows(model::PartitionState state) {
   switch (state) {
-    case model::PartitionState::creating: return "It is being created: neither read nor written yet.";
+    case model::PartitionState::creating: return "It is being created and does not accept reads or writes yet.";
     case model::PartitionState::active: return "It is active.";
-    case model::PartitionState::splitting: return "It is being split; until that is done it answers reads.";
+    case model::PartitionState::splitting: return "It is being split and serves reads until the split finishes.";
     case model::PartitionState::merging: return "It is being merged with its neighbour.";
   }
   return "";
@@ -56,10 +56,10 @@ std::string what_state_allows(model::PartitionState state) {
 std::string what_assignment_means(model::AssignmentState state) {
   switch (state) {
     case model::AssignmentState::proposed:
-      return "proposed: it takes writes, and is filled once every writer knows of it";
-    case model::AssignmentState::initializing: return "initializing: it takes writes and is being filled";
-    case model::AssignmentState::available: return "available: it has everything";
-    case model::AssignmentState::leaving: return "leaving: replaced, it answers reads until the replacement is final";
+      return "proposed: accepts writes; backfill starts once every writer has the new map";
+    case model::AssignmentState::initializing: return "initializing: accepts writes and is being backfilled";
+    case model::AssignmentState::available: return "available: fully backfilled";
+    case model::AssignmentState::leaving: return "leaving: serves reads until its replacement is final";
   }
   return "";
 }
@@ -74,16 +74,15 @@ std::string replica_says(const model::StatusPartition& held) {
     text += " of epoch " + to_string(q.epoch) + " for " + seconds(q.since_ms) + ", " + held.state;
     text += q.lease_ms > 0 ? ", with a lease of " + std::to_string(q.lease_ms) + " ms" : ", without a lease";
   } else if (!q.leader.name.empty()) {
-    text += ", epoch " + to_string(q.epoch) + ": " + q.leader.name + " leads, and said how far the log is " +
+    text += ", epoch " + to_string(q.epoch) + ": " + q.leader.name + " is the leader, last heartbeat " +
             seconds(q.heard_ms) + " ago";
   } else {
-    text += ", epoch " + to_string(q.epoch) + ": it knows of no leader, and " + q.doing;
+    text += ", epoch " + to_string(q.epoch) + ": no known leader; election state: " + q.doing;
   }
-  if (held.role == "leader" && q.doing != "leads") text += "; it " + q.doing;
-  if (held.state == "rebuilding")
-    text += "; a snapshot is being pulled, as its log ends before what the leader can send";
-  text += "; its log ends at LSN " + to_string(held.end.lsn) + ", committed is " + to_string(q.commit) +
-          ", the index has applied " + to_string(held.applied);
+  if (held.role == "leader" && q.doing != "leads") text += "; election state: " + q.doing;
+  if (held.state == "rebuilding") text += "; fetching a snapshot because the leader no longer has the log it needs";
+  text += "; its log ends at LSN " + to_string(held.end.lsn) + ", commit LSN " + to_string(q.commit) +
+          ", applied LSN " + to_string(held.applied);
   for (const auto& other : q.replicas) {
     text += "; " + other.server.name + " " + other.state;
     if (other.acked < held.end.lsn && other.state != "waiting" && other.state != "opening")
@@ -101,22 +100,22 @@ std::string server_says(const base::Result<model::StatusReply>& status, const mo
     for (const auto& held : t.partitions) {
       if (held.id != p.id || held.assignment != a.id) continue;
       if (held.quorum) return text + replica_says(held);
-      text += held.state + ", its log ends at LSN " + to_string(held.end.lsn) + ", the index has applied " +
-              to_string(held.applied);
-      if (t.observed.value) text += ", its writes under maps older than " + to_string(t.observed) + " have ended";
+      text +=
+          held.state + ", its log ends at LSN " + to_string(held.end.lsn) + ", applied LSN " + to_string(held.applied);
+      if (t.observed.value) text += ", writes under maps older than txnseq " + to_string(t.observed) + " have finished";
       return text;
     }
-  return text + "it does not hold it yet";
+  return text + "replica not created yet";
 }
 
 // In a quorum table only the leader writes, and only voters count.
 std::string what_replica_means(model::AssignmentState state) {
   switch (state) {
-    case model::AssignmentState::proposed: return "proposed: it is about to be filled";
+    case model::AssignmentState::proposed: return "proposed: waiting for backfill";
     case model::AssignmentState::initializing:
-      return "initializing: the leader fills it, and gives it a vote when it has everything that is committed";
-    case model::AssignmentState::available: return "available: it is to vote";
-    case model::AssignmentState::leaving: return "leaving: another has its vote";
+      return "initializing: being backfilled by the leader; becomes a voter once caught up";
+    case model::AssignmentState::available: return "available: assigned as a voter";
+    case model::AssignmentState::leaving: return "leaving: replaced as a voter";
   }
   return "";
 }
@@ -127,7 +126,7 @@ void tell_assignment(Story& story, const model::Metadata& map, const model::Part
   const std::string line = "  slot " + std::to_string(a.slot) + ": " + a.server.name + " ";
   const std::string since = ", since txnseq " + to_string(a.since);
   const auto away = [&](const std::string& how) {
-    story.say(line + how + "; the map has it as " + std::string(name_of(a.state)) + since + ".");
+    story.say(line + how + "; its replica state is " + std::string(name_of(a.state)) + since + ".");
   };
   const auto it = nodes.find(a.server);
   const auto said = partds.find(a.server);
@@ -141,7 +140,7 @@ void tell_assignment(Story& story, const model::Metadata& map, const model::Part
     story.say(
         line + "is " +
         (map.replication == model::Replication::quorum ? what_replica_means(a.state) : what_assignment_means(a.state)) +
-        since + ". It says: " + server_says(said->second, p, a) + ".");
+        since + ". Status: " + server_says(said->second, p, a) + ".");
 }
 
 base::Status tell_government(Tool& tool, Story& story, const model::Metadata& map, model::Region region) {
@@ -158,17 +157,17 @@ void tell_pushers(Story& story, const model::Partition& p, const Partds& partds)
     const auto said = partds.find(a.server);
     if (said == partds.end() || !said->second) continue;
     if (const auto text = pusher_trouble(*said->second); !text.empty())
-      story.say("  Note: " + text + ": what others lack and " + a.server.name + " has is not brought to them.");
+      story.say("  Note: " + text + ": lagging replicas cannot catch up from " + a.server.name + ".");
   }
 }
 
 void tell_operation(Story& story, const OpEntry& op, const proto::World& world) {
-  story.say("A " + op.what + " " + op.detail + " is under way, attempt " + to_string(op.attempt) + ", phase " +
+  story.say("A " + op.what + " " + op.detail + " is in progress, operation ID " + to_string(op.attempt) + ", phase " +
             op.phase + ", since txnseq " + to_string(op.since) + ".");
   story.say("  " + next_step(op, world) + ".");
   story.say(op.driver.empty()
-                ? "  Nobody drives it now; the first live metadata server of the table takes it after 5 s."
-                : "  It is driven by " + op.driver + ".");
+                ? "  No process is running it; the table's first live metadata server takes over after 5 s."
+                : "  It is run by " + op.driver + ".");
 }
 
 void tell_child(Story& story, const char* name, const model::Partition& parent, const model::Child& child,
@@ -177,9 +176,9 @@ void tell_child(Story& story, const char* name, const model::Partition& parent, 
     std::string line = std::string("  ") + name + " child, region " + to_string(child.region) + ": on";
     const auto has = proto::holders_of(parent, child, world);
     for (const auto& a : child.assignments)
-      line += " " + a.server.name +
-              (std::find(has.begin(), has.end(), a.id) != has.end() ? " (is known to have the cut)" : "");
-    story.say(line + "; its log will go on from the parent's, behind the cut.");
+      line +=
+          " " + a.server.name + (std::find(has.begin(), has.end(), a.id) != has.end() ? " (has the split marker)" : "");
+    story.say(line + "; its log continues from the parent's after the split marker.");
     return;
   }
   const auto ready = proto::ready_of(parent, child, world);
@@ -187,7 +186,7 @@ void tell_child(Story& story, const char* name, const model::Partition& parent, 
   for (const auto& a : child.assignments) {
     const bool is_ready = std::find(ready.begin(), ready.end(), a.id) != ready.end();
     line += " " + a.server.name +
-            (a.source.none() ? " (to be filled, " + std::string(name_of(a.state)) + ")" : " (has it already)") +
+            (a.source.none() ? " (needs backfill, " + std::string(name_of(a.state)) + ")" : " (has the data)") +
             (is_ready ? " ready;" : " not ready;");
   }
   story.say(line.substr(0, line.size() - 1) + ".");
@@ -198,8 +197,8 @@ void tell_target(Story& story, const model::Merge& merge, const proto::World& wo
   std::string line = "  It will be region " + to_string(merge.target.region) + ":";
   const bool quorum = world.map->replication == model::Replication::quorum;
   const auto ready = quorum ? proto::holders_of_both(merge, world) : proto::observed_merge(merge, world);
-  const std::string yes = quorum ? " has both cuts;" : " has observed the merge;";
-  const std::string no = quorum ? " is not known to have both cuts;" : " has not observed the merge;";
+  const std::string yes = quorum ? " has both merge markers;" : " has observed the merge;";
+  const std::string no = quorum ? " is not known to have both merge markers;" : " has not observed the merge;";
   for (const auto& a : merge.target.assignments) {
     const bool has = std::find(ready.begin(), ready.end(), a.id) != ready.end();
     line += " " + a.server.name + (has ? yes : no);
@@ -222,7 +221,7 @@ base::Result<int> tell_partition(Tool& tool, const Found& found, const std::stri
   TRY_ASSIGN(const auto nodes, tool.nodes());
   TRY_ASSIGN(const auto world, world_of(tool, found.map->name, timeout));
   const auto* now = world.map->find(p.id);  // the newest map may have ended it meanwhile
-  if (!now) return fail(Code::conflict, "partition " + to_string(p.id) + " has just been split or merged: ask again");
+  if (!now) return fail(Code::conflict, "partition " + to_string(p.id) + " was just split or merged; retry");
   Story story("partition", to_string(p.id));
   if (!about.empty()) story.say(about);
   story.say("Partition " + to_string(now->id) + " is region " + to_string(now->region) + " of table " +
@@ -230,8 +229,8 @@ base::Result<int> tell_partition(Tool& tool, const Found& found, const std::stri
   const auto partds = ask_partds(tool, nodes, timeout);
   const auto reach = reach_of(*world.map, *now, nodes, partds);
   story.say(in_words(reach));
-  story.say(what_state_allows(now->state) + " Maps older than txnseq " + to_string(now->min_txnseq) +
-            " are sent back.");
+  story.say(what_state_allows(now->state) + " Requests routed with a map older than txnseq " +
+            to_string(now->min_txnseq) + " are rejected.");
   for (const auto& a : now->assignments) tell_assignment(story, *world.map, *now, a, nodes, partds);
   story.say(std::to_string(reach.live) + " of " + std::to_string(reach.slots) + " replicas serve; a majority is " +
             std::to_string(reach.slots / 2 + 1) + ".");
@@ -251,10 +250,10 @@ int tell_merged(Tool& tool, const model::Metadata& map, const model::EndedPartit
     regions += (regions.empty() ? "" : " and ") + to_string(x->region);
   const auto* target = map.find(e.into);
   return Story("operation", to_string(e.attempt))
-      .say("Attempt " + to_string(e.attempt) + " merged region " + regions + " of table " + map.name + " into " +
+      .say("Operation " + to_string(e.attempt) + " merged region " + regions + " of table " + map.name + " into " +
            (target ? "region " + to_string(target->region) : "partition " + to_string(e.into)) +
-           "; it was finished in txnseq " + to_string(e.at) + ".")
-      .say("It is remembered until every server that held the two has joined its copies.")
+           "; it finished in txnseq " + to_string(e.at) + ".")
+      .say("It stays in the partition map until every server has merged its replicas.")
       .print(tool.format());
 }
 
@@ -264,7 +263,7 @@ base::Result<int> tell_attempt(Tool& tool, const model::AttemptId& attempt, base
     if (op.attempt != attempt) continue;
     TRY_ASSIGN(const auto world, world_of(tool, op.table, timeout));
     Story story("operation", to_string(attempt));
-    story.say("Attempt " + to_string(attempt) + " is a " + op.what + " of region " + to_string(op.region) +
+    story.say("Operation " + to_string(attempt) + " is a " + op.what + " of region " + to_string(op.region) +
               " of table " + op.table + ".");
     tell_operation(story, op, world);
     const auto* p = world.map->find(op.partition);
@@ -277,13 +276,13 @@ base::Result<int> tell_attempt(Tool& tool, const model::AttemptId& attempt, base
       if (e.attempt != attempt) continue;
       if (e.was_merged()) return tell_merged(tool, *map, e);
       return Story("operation", to_string(attempt))
-          .say("Attempt " + to_string(attempt) + " split region " + to_string(e.region) + " of table " + map->name +
-               " at \"" + base::escape(e.point) + "\"; it was finished in txnseq " + to_string(e.at) + ".")
-          .say("It is remembered until every server that held the parent has divided its copy.")
+          .say("Operation " + to_string(attempt) + " split region " + to_string(e.region) + " of table " + map->name +
+               " at \"" + base::escape(e.point) + "\"; it finished in txnseq " + to_string(e.at) + ".")
+          .say("It stays in the partition map until every server has split its replica.")
           .print(tool.format());
     }
-  return fail(Code::not_found, "nothing is known of " + to_string(attempt) +
-                                   " now: no partition has this id, and no operation under it is under way");
+  return fail(Code::not_found,
+              "unknown ID " + to_string(attempt) + ": it matches no partition or operation in progress");
 }
 
 // A partition that the map names no more: its region is remembered for as long as the table is there.
@@ -300,10 +299,10 @@ base::Result<std::optional<int>> tell_former(Tool& tool, const model::PartitionI
                 std::string(coord::region_state_name(node->state)) + ".");
       if (node->has_children)
         story.say("It was split at \"" + base::escape(node->split) + "\" into regions " + to_string(node->left) +
-                  " and " + to_string(node->right) + ". zkctl tree " + t.name + " shows what became of them.");
+                  " and " + to_string(node->right) + ". zkctl tree " + t.name + " shows their current state.");
       if (node->has_target && node->state == coord::RegionState::merged)
         story.say("It was merged into region " + to_string(node->into) + ". zkctl tree " + t.name +
-                  " shows what became of that.");
+                  " shows its current state.");
       return std::optional(story.print(tool.format()));
     }
   }
@@ -325,20 +324,19 @@ base::Result<int> tell_ended(Tool& tool, const model::Metadata& map, const model
     if (it == world.observed.end() || it->second < e.at) waits.push_back(a.server);
   }
   if (!waits.empty())
-    story.say("It is remembered for " + join(waits, ", ") + ", which may still have to " +
-              (e.was_merged() ? "join" : "divide") + " a copy of it.");
+    story.say("It stays in the partition map for " + join(waits, ", ") + ", which may still have to " +
+              (e.was_merged() ? "merge" : "split") + " a replica.");
   return story.print(tool.format());
 }
 
 base::Result<int> tell_task(Tool& tool, const std::string& name, const coord::Node& node) {
   const auto task = coord::parse_task(node.value);
   Story story("task", name);
-  if (!task)
-    return story.say("Task " + name + " says nothing that can be read: " + task.error().text).print(tool.format());
+  if (!task) return story.say("Task " + name + " cannot be parsed: " + task.error().text).print(tool.format());
   return story
       .say("Task " + name + (task->what.empty() ? "" : ", " + task->what) +
            (task->table.empty() ? "" : " of table " + task->table) + ", is held by " + task->driver + ".")
-      .say("It is free again when that process lets go or its session ends.")
+      .say("It is released when that process finishes or its session ends.")
       .print(tool.format());
 }
 
@@ -355,11 +353,11 @@ void tell_waiting(Tool& tool, Story& story, const model::StatusReply& status, ba
     else if (const auto text = pusher_trouble(*said); !text.empty())
       trouble.push_back(text);
   }
-  story.say("It is not ready: it waits until it has caught up with the live replicas" +
+  story.say("It is not ready: it is catching up with the live replicas" +
             (from.empty() ? "" : ", on " + join(from, ", ")) + ".");
   std::string text;
   for (const auto& t : trouble) text += (text.empty() ? "" : "; ") + t;
-  if (!text.empty()) story.say("Nobody brings it what it lacks from there: " + text + ". Start replpush there.");
+  if (!text.empty()) story.say("It cannot catch up: " + text + ". Start replpush there.");
 }
 
 base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration timeout) {
@@ -379,10 +377,10 @@ base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration 
   if (!status) return story.say("It does not answer: " + status.error().text + ".").print(tool.format());
   if (status->ready) story.say("It is ready.");
   if (!status->ready) tell_waiting(tool, story, *status, timeout);
-  if (status->pusher == "attached") story.say("A replpush runs beside it.");
+  if (status->pusher == "attached") story.say("Its replpush is running.");
   if (const auto text = pusher_trouble(*status); !text.empty())
-    story.say("Note: " + text + ": what others lack and it has is not brought to them. Start replpush there.");
-  if (!status->read_only.empty()) story.say("It takes no writes: " + status->read_only + ".");
+    story.say("Note: " + text + ": lagging replicas cannot catch up from this server. Start replpush there.");
+  if (!status->read_only.empty()) story.say("It is read-only: " + status->read_only + ".");
   for (const auto& t : status->tables)
     for (const auto& p : t.partitions)
       story.say("  " + t.name + ", region " + to_string(p.region) + ": " +
@@ -404,10 +402,10 @@ base::Status tell_reach(Tool& tool, Story& story, const model::Metadata& map, ba
       lines.push_back("  region " + to_string(p.region) + " " + to_string(p.interval) + ": " + in_words(reach));
   }
   const auto count = map.partitions.size();
-  story.say(whole == count  ? "All of it can be read and written at every level."
-            : none == count ? "It is unavailable: none of it can be read or written."
+  story.say(whole == count  ? "All partitions accept reads and writes at every consistency level."
+            : none == count ? "The table is unavailable: no partition accepts reads or writes."
             : none > 0      ? std::to_string(none) + " of its partitions are unavailable:"
-                            : "Not everything works in " + std::to_string(count - whole) + " of its partitions:");
+                            : std::to_string(count - whole) + " of its partitions are degraded:");
   for (auto& line : lines) story.say(std::move(line));
   return base::ok();
 }
@@ -418,7 +416,7 @@ base::Result<int> tell_table(Tool& tool, const std::string& name, base::Duration
   if (table.config->dropped)
     return story
         .say("Table " + name + " was dropped in txnseq " + to_string(table.config->metadata_txnseq) +
-             "; its servers are letting go of it.")
+             "; its servers are deleting their replicas.")
         .print(tool.format());
   TRY_ASSIGN(const auto world, world_of(tool, name, timeout));
   story.say("Table " + name + " has " + std::to_string(world.map->partitions.size()) + " partitions of " +
@@ -428,7 +426,7 @@ base::Result<int> tell_table(Tool& tool, const std::string& name, base::Duration
   bool any = false;
   for (const auto& op : operations)
     if (op.table == name) tell_operation(story.say("Region " + to_string(op.region) + ":"), op, world), any = true;
-  if (!any) story.say("No split, no merge and no replacement is under way in it.");
+  if (!any) story.say("No split, merge or move is in progress.");
   return story.print(tool.format());
 }
 
@@ -456,7 +454,7 @@ base::Result<int> explain_word(Tool& tool, std::string word, base::Duration time
   if (const auto it = nodes.find(ServerId{word}); it != nodes.end()) return tell_server(tool, it->second, timeout);
   const auto told = tell_table(tool, word, timeout);
   if (!told && told.error().code == Code::no_such_table)
-    return fail(Code::not_found, word + " names no partition, operation, task, server or table");
+    return fail(Code::not_found, word + " is not a known partition, operation, task, server or table");
   return told;
 }
 

@@ -65,8 +65,7 @@ void find_problems(Overview& o) {
   for (const auto& [id, n] : o.nodes) {
     if (!n.live() && n.info && !n.info->dead) problem(id.name + " is down");
     if (n.live() && n.info && n.info->dead)
-      problem(id.name +
-              " is marked dead and is registered: stop it; a server that was given up comes back under a new id");
+      problem(id.name + " is marked dead but still registered: stop it, and add it again under a new ID");
   }
   for (const auto& [id, status] : o.partds) {
     if (!status) {
@@ -74,17 +73,17 @@ void find_problems(Overview& o) {
       continue;
     }
     if (!status->read_only.empty()) problem(id.name + " is read-only: " + status->read_only);
-    if (!status->ready) problem(id.name + " is not ready: it catches up");
+    if (!status->ready) problem(id.name + " is not ready: it is catching up");
     if (const auto text = pusher_trouble(*status); !text.empty())
-      problem(text + ": what others lack and it has is not brought to them");
-    if (status->coord != "connected") problem(id.name + " is cut off from the coordination service");
+      problem(text + ": lagging replicas cannot catch up from this server");
+    if (status->coord != "connected") problem(id.name + " cannot reach the coordination service");
   }
   for (const auto& t : o.tables) {
     const auto name = t.entry.name.empty() ? t.entry.distribution : t.entry.name;
     if (!t.entry.config)
       problem("table " + name + ": " + t.entry.damage);
     else if (!t.map && !t.entry.config->dropped)
-      problem("table " + name + ": no metadata server gives its map: " + t.error);
+      problem("table " + name + ": cannot fetch the partition map: " + t.error);
     if (!t.entry.config) continue;
     std::string why;
     for (const auto& w : t.why) why += (why.empty() ? ": " : ", ") + w;
@@ -94,7 +93,7 @@ void find_problems(Overview& o) {
       problem("table " + name + ": " + count_text(t.short_of_majority - t.unavailable, "partition") +
               " without a majority of replicas" + why);
     if (t.short_of_replica)
-      problem("table " + name + ": " + count_text(t.short_of_replica, "partition") + " short of a replica");
+      problem("table " + name + ": " + count_text(t.short_of_replica, "partition") + " missing a replica");
     if (t.entry.config->dropped) continue;
     size_t live = 0;
     for (const auto& m : t.entry.config->metadata_servers) {
@@ -102,7 +101,7 @@ void find_problems(Overview& o) {
       live += it != o.nodes.end() && it->second.live();
     }
     if (live < model::majority(*t.entry.config))
-      problem("table " + name + ": no majority of its metadata servers lives");
+      problem("table " + name + ": fewer than a majority of its metadata servers are up");
   }
 }
 
@@ -229,7 +228,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   if (!o.operations.empty()) daemon::print_line("operations");
   for (const auto& op : o.operations)
     daemon::print_line("  " + op.what + " " + op.table + " region " + to_string(op.region) + " " + op.detail + "  " +
-                       op.phase + "  " + to_string(op.attempt) + (op.driver.empty() ? "" : "  driven by " + op.driver));
+                       op.phase + "  " + to_string(op.attempt) + (op.driver.empty() ? "" : "  run by " + op.driver));
   daemon::print_line(o.problems.empty() ? "all is well" : "problems");
   for (const auto& p : o.problems) daemon::print_line("  " + p);
   return exit;

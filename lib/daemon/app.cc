@@ -86,10 +86,12 @@ std::string wrong_verb(const CLI::App& app, const std::vector<std::string>& argu
     const auto named = at->get_subcommands([&](const CLI::App* s) { return s->get_name() == word; });
     const auto* sub = named.empty() ? nullptr : named.front();
     if (sub == nullptr)
-      return at->get_require_subcommand_min() > 0 ? "there is no verb '" + word + "'; verbs: " + verbs_of(*at) : "";
+      return at->get_require_subcommand_min() > 0
+                 ? "unknown subcommand '" + word + "'; expected one of: " + verbs_of(*at)
+                 : "";
     at = sub;
   }
-  return at->get_require_subcommand_min() > 0 ? "a verb is required: " + verbs_of(*at) : "";
+  return at->get_require_subcommand_min() > 0 ? "a subcommand is required: " + verbs_of(*at) : "";
 }
 
 // What went wrong with the command line, or with the file.
@@ -105,15 +107,15 @@ base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, con
   // CLI11 does not say whence a bad value came; the file wins only where the command line said nothing.
   for (const auto& name : file.taken()) in_file = in_file || text.find("--" + name) != std::string::npos;
   if (!in_file) return {base::Code::usage, text + "; try --help"};
-  if (text.rfind(kUnknownKey, 0) == 0) text = "no setting is called " + text.substr(kUnknownKey.size());
+  if (text.rfind(kUnknownKey, 0) == 0) text = "unknown setting " + text.substr(kUnknownKey.size());
   return {base::Code::identity, "configuration " + flags.config + ": " + text};
 }
 
 base::Status apply(GlobalFlags& flags) {
   base::Level level{};
   if (!base::parse_level(flags.log_level, &level))
-    return base::fail(base::Code::usage,
-                      "log level '" + flags.log_level + "': one of panic, fatal, error, warn, notice, info, debug");
+    return base::fail(base::Code::usage, "log level '" + flags.log_level +
+                                             "' must be one of panic, fatal, error, warn, notice, info, debug");
   base::set_log_level(level);
   TRY_ASSIGN(flags.format, parse_format(flags.json ? "json" : flags.output));
   return base::ok();
@@ -133,10 +135,10 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   app.name(program);
   app.set_version_flag("-V,--version", program + " " + CANTLE_VERSION);
   bool crash_points = false;
-  auto* list = app.add_flag("--list-crash-points", crash_points, "Print the crash points that this build has");
+  auto* list = app.add_flag("--list-crash-points", crash_points, "List the crash points in this build");
   list->configurable(false);
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
-  auto* config_verb = app.add_subcommand("config", "Print the settings in force, and whence each came");
+  auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
   allow_globals_anywhere(app);
   give_variables(app);
   app.allow_config_extras(CLI::config_extras_mode::error);

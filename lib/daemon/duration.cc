@@ -14,7 +14,7 @@ base::Result<base::Duration> parse_duration(const std::string& text) {
                          : unit == "h"                 ? 3600
                                                        : -1;
   if (error != std::errc{} || seconds < 0 || !(number >= 0) || number * seconds > 1e7)
-    return base::fail(base::Code::usage, "'" + text + "' is no duration (250ms, 5s, 2m, 1h)");
+    return base::fail(base::Code::usage, "'" + text + "' is not a valid duration (examples: 250ms, 5s, 2m, 1h)");
   return base::Duration(static_cast<int64_t>(number * seconds * 1e9));
 }
 

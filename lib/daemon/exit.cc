@@ -8,7 +8,7 @@ constexpr const char* kUnsafeDetail = "unsafe";
 }  // namespace
 
 base::Error unsafe(std::string what, std::string flag) {
-  base::Error error(base::Code::condition_failed, std::move(what) + "; " + std::move(flag) + " does it all the same");
+  base::Error error(base::Code::condition_failed, std::move(what) + "; pass " + std::move(flag) + " to proceed");
   error.detail = kUnsafeDetail;
   return error;
 }

@@ -29,21 +29,22 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
   app.add_option("--coord", flags.coord, "Coordination service: zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
   app.add_option("--cluster", flags.cluster, "Name of the cluster")->capture_default_str();
   app.add_option("--token-file", flags.token_file, "File with the cluster's shared secret");
-  app.add_option("--log-level", flags.log_level, "panic, fatal, error, warn, notice, info or debug")
+  app.add_option("--log-level", flags.log_level, "Log level: panic, fatal, error, warn, notice, info or debug")
       ->capture_default_str();
-  app.add_option("-o,--output", flags.output, "table, json, tsv or name")
+  app.add_option("-o,--output", flags.output, "Output format")
       ->check(CLI::IsMember({"table", "json", "tsv", "name"}))
       ->capture_default_str();
-  app.add_flag("--json", flags.json, "The same as -o json");
+  app.add_flag("--json", flags.json, "Same as -o json; errors on stderr are JSON too");
 }
 
 void add_daemon_flags(CLI::App& app, DaemonFlags& flags) {
   app.add_option("--id", flags.id, "Name of this server: [a-z0-9][a-z0-9_.-]*");
   app.add_option("--data-dir", flags.data_dir, "Data directory");
-  app.add_option("--listen", flags.listen, "host:port to listen on, numeric; several with commas")->delimiter(',');
-  app.add_option("--advertise", flags.advertise, "host:port at which others reach this server");
+  app.add_option("--listen", flags.listen, "Numeric host:port to listen on; separate several with commas")
+      ->delimiter(',');
+  app.add_option("--advertise", flags.advertise, "Numeric host:port that clients and other servers connect to");
   app.add_option("--socket", flags.socket, "Path of the Unix socket");
-  app.add_option("--drain-seconds", flags.drain_seconds, "How long a stop waits for what is in hand")
+  app.add_option("--drain-seconds", flags.drain_seconds, "Maximum time to wait for requests in progress on shutdown")
       ->capture_default_str();
 }
 
@@ -51,10 +52,9 @@ base::Result<std::string> need_coord(const GlobalFlags& flags) {
   if (flags.coord.starts_with("zk://") || flags.coord.starts_with("file://")) return flags.coord;
   if (!flags.coord.empty())
     return base::fail(base::Code::usage,
-                      "coordination service '" + flags.coord + "': zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
-  return base::fail(
-      base::Code::usage,
-      "no coordination service: give --coord URL, or CANTLE_COORD, or `coord = \"…\"` in " + flags.config);
+                      "coordination service '" + flags.coord + "' must be zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
+  return base::fail(base::Code::usage,
+                    "no coordination service: set --coord URL, CANTLE_COORD, or `coord = \"…\"` in " + flags.config);
 }
 
 base::Result<std::string> read_token(const GlobalFlags& flags) {

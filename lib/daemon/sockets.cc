@@ -63,7 +63,7 @@ base::Status listen_configured(rpc::Server& server, const DaemonFlags& flags, co
   TRY_ASSIGN(const auto local,
              io::parse_address(path.rfind("unix:", 0) == 0 || path[0] == '/' ? path : "unix:" + path));
   if (local.kind != io::Address::Kind::local)
-    return base::fail(base::Code::usage, "--socket wants a path, not " + path);
+    return base::fail(base::Code::usage, "--socket must be a path, not " + path);
   return server.listen(local);
 }
 

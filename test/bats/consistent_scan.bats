@@ -93,7 +93,7 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   wait_for 10 keeps "$(leader)" 1
   wait_for 30 keeps "$(leader)" 0
   end_scan
-  grep -q 'the state that the scan began in is not kept any more.*SNAPSHOT_TOO_OLD' "$BATS_TEST_TMPDIR/scan.err"
+  grep -q 'snapshot has expired.*SNAPSHOT_TOO_OLD' "$BATS_TEST_TMPDIR/scan.err"
   zkctl table create p --keyspace range --replication push --replicas 1
   wait_for 10 partc put p a 1
   run -1 partc scan p --consistent

@@ -57,7 +57,7 @@ END
   for program in "${PROGRAMS[@]}"; do
     echo 'no-such-setting = 1' >"$CANTLE_CONFIG"
     run -78 "$program" config
-    assert_output --partial "no setting is called no-such-setting"
+    assert_output --partial "unknown setting no-such-setting"
     run -0 "$program" --help
     run -78 "$program" config --config "$DIR/missing"
     printf '[nobody]\nid = 1\n' >"$CANTLE_CONFIG"

@@ -254,8 +254,8 @@ load_while() {
   other=$(follower)
   run -0 zkctl explain q a
   assert_line "Reads and writes work, $lead is the leader."
-  assert_line --regexp "$lead is available.* It says: leader of epoch [0-9]+ for [0-9.]+ s, serving, with a lease of [0-9]+ ms; its log ends at LSN 2, committed is 2"
-  assert_line --regexp "$other is available.* It says: follower, epoch [0-9]+: $lead leads, and said how far the log is"
+  assert_line --regexp "$lead is available.* Status: leader of epoch [0-9]+ for [0-9.]+ s, serving, with a lease of [0-9]+ ms; its log ends at LSN 2, commit LSN 2"
+  assert_line --regexp "$other is available.* Status: follower, epoch [0-9]+: $lead is the leader, last heartbeat"
   server kill "$other"
   behind() { zkctl explain q a | grep -q "; $other waiting ("; }
   wait_for 20 behind

@@ -60,7 +60,7 @@ two_wiped() {
   # It is named before it happens, and nothing happens without the flag.
   run -5 zkctl quorum recover apply "$PLAN"
   assert_output --partial "after LSN 6 are LOST"
-  assert_output --partial "--accept-loss does it all the same"
+  assert_output --partial "pass --accept-loss to proceed"
   assert_equal "$(figure '.majority, .recovered' | paste -sd' ')" "false null"
 
   run -0 --separate-stderr zkctl quorum recover apply "$PLAN" --accept-loss --json
@@ -148,7 +148,7 @@ two_wiped() {
   run -69 plan --report "$BATS_TEST_TMPDIR/report" --stay "$first"
   assert_output --partial "start partd on that data directory first"
   run -4 partd report --data-dir "$CLUSTER_DIR/$left"
-  assert_output --partial "a server runs on"
+  assert_output --partial "a server is running on"
   run -0 zkctl quorum recover apply "$PLAN"
   run -0 partc get q a
   assert_output 1

@@ -87,11 +87,11 @@ setup() {
   run -64 zkctl --coord http://x ls
   assert_output --partial "zk://"
   run -64 zkctl frob
-  assert_output --partial "there is no verb 'frob'; verbs: init, tree,"
+  assert_output --partial "unknown subcommand 'frob'; expected one of: init, tree,"
   run -64 zkctl --coord file:///x table frob
-  assert_output --partial "there is no verb 'frob'; verbs: create, list,"
+  assert_output --partial "unknown subcommand 'frob'; expected one of: create, list,"
   run -64 zkctl table
-  assert_output --partial "a verb is required: create, list,"
+  assert_output --partial "a subcommand is required: create, list,"
   run -78 zkctl --config /nonexistent/none ls
   assert_output --partial "configuration /nonexistent/none was not readable"
   run -0 zkctl --help

@@ -82,11 +82,11 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl explain ex "#$(partc route ex -o name)"
   assert_line --partial "$id"
   run -0 zkctl explain ex
-  assert_line "All of it can be read and written at every level."
-  assert_line "No split, no merge and no replacement is under way in it."
+  assert_line "All partitions accept reads and writes at every consistency level."
+  assert_line "No split, merge or move is in progress."
   run -0 zkctl explain p1
   assert_line "It is ready."
-  assert_line "A replpush runs beside it."
+  assert_line "Its replpush is running."
   run -0 zkctl explain m1
   assert_line --partial "metadata server"
   run -0 --separate-stderr zkctl explain ex a --json
@@ -197,7 +197,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl wait node:p3:gone --timeout 20s
   run -2 zkctl status -x
   assert_line "p3 is down"
-  assert_line --partial "short of a replica"
+  assert_line --partial "missing a replica"
   refute_line --partial "table st: 1 partition without a majority"
   run -0 zkctl status
   assert_line --regexp '^ +p3 +partd +down'
@@ -206,7 +206,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl explain st a
   assert_line "Reads and writes work at one and majority: p3 is down."
   assert_line "2 of 3 replicas serve; a majority is 2."
-  assert_line --regexp 'slot [0-2]: p3 is down: .*; the map has it as available'
+  assert_line --regexp 'slot [0-2]: p3 is down: .*; its replica state is available'
 
   server kill p2
   run -0 zkctl explain st
@@ -218,10 +218,10 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 
   server kill p1
   run -0 zkctl explain st
-  assert_line "It is unavailable: none of it can be read or written."
+  assert_line "The table is unavailable: no partition accepts reads or writes."
   run -0 zkctl explain st a
   assert_line --partial "It is unavailable: neither reads nor writes work"
-  refute_line --partial "It says"
+  refute_line --partial "Status:"
   run -0 zkctl status
   assert_line --regexp '^ +st .* unavailable$'
   run -75 partc verify st --timeout 100ms # nothing could be compared
@@ -243,7 +243,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 }
 
 @test "a server without a replpush beside it is named, by those that wait for it too" {
-  attached() { zkctl explain p1 | grep -q "A replpush runs beside it"; }
+  attached() { zkctl explain p1 | grep -q "Its replpush is running"; }
   missing() { zkctl status -x | grep -q "replpush has not been running on p1"; }
   wait_for 30 attached
   server stop r1
