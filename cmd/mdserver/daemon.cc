@@ -77,7 +77,7 @@ base::Status Daemon::open_identity(const model::ClusterUuid& cluster) {
   return base::ok();
 }
 
-base::Status Daemon::run() {
+base::Status Daemon::run(std::function<base::Status()> reload) {
   TRY(open_disk());
   auto session = coord::open(
       loop_,
@@ -92,9 +92,10 @@ base::Status Daemon::run() {
                                 if (!server_) return done();
                                 server_->drain(std::chrono::seconds(config_.own.drain_seconds), done);
                               },
-                          .reload = nullptr,
+                          .reload = std::move(reload),
                           .status = [this] { return status_line(); },
-                          .healthy = nullptr});
+                          .healthy = nullptr,
+                          .drain_limit = std::chrono::seconds(config_.own.drain_seconds)});
   const auto known = store::DataDir::read(disk_);
   if (known) {
     // Later starts know their cluster, and go on though the coordination service is away.
@@ -190,17 +191,36 @@ void Daemon::register_self() {
   write_info();
 }
 
-// nodes/info is for people and for placing, which passes over metadata servers: made once, never fought over.
+void Daemon::set_rack(std::string rack) {
+  config_.rack = std::move(rack);
+  if (registration_) write_info();
+}
+
+// Publishes rack and host in nodes/info, keeping any flags that an operator has set there. Retries until it succeeds.
 void Daemon::write_info() {
-  coord::NodeInfo info;
-  info.role = coord::Role::mdserver;
-  info.rack = config_.rack;
-  info.host = host_name();
-  session_->create(layout_.info(dir_->identity().server), info_text(info), coord::CreateMode::persistent,
-                   [](base::Result<std::string> made) {
-                     if (!made && made.error().code != Code::exists)
-                       base::log(Level::info, "info-not-written", {{"error", to_string(made.error())}});
-                   });
+  const auto path = layout_.info(dir_->identity().server);
+  const auto retry_on_error = [this, alive = std::weak_ptr<bool>(alive_)](const auto& result) {
+    if (result) return;
+    base::log(Level::info, "info-not-written", {{"error", to_string(result.error())}});
+    timers_.after(kFormatRetry, [this, alive] {
+      if (alive.lock()) write_info();
+    });
+  };
+  session_->get(path, nullptr, [this, path, retry_on_error](const base::Result<coord::Node>& node) {
+    if (!node && node.error().code != Code::not_found) return retry_on_error(node);
+    coord::NodeInfo info;
+    info.role = coord::Role::mdserver;
+    if (node) {
+      const auto stored = coord::parse_info(node->value);
+      if (!stored || stored->role != info.role) return;  // damaged, or another server's: not ours to overwrite
+      info = *stored;
+    }
+    info.rack = config_.rack;
+    info.host = host_name();
+    const auto text = info_text(info);
+    if (!node) return session_->create(path, text, coord::CreateMode::persistent, retry_on_error);
+    if (text != node->value) session_->set(path, text, node->stat.version, retry_on_error);
+  });
 }
 
 void Daemon::on_event(coord::Event event) {

@@ -26,7 +26,8 @@ class Daemon {
   explicit Daemon(Config config);
   ~Daemon();
   // Serves until told to stop.
-  base::Status run();
+  base::Status run(std::function<base::Status()> reload = nullptr);
+  void set_rack(std::string rack);
 
  private:
   base::Status open_disk();

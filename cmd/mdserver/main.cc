@@ -8,7 +8,7 @@ namespace {
 
 using namespace cantle;
 
-base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config config) {
+base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& config) {
   TRY_ASSIGN(config.coord, daemon::need_coord(flags));
   TRY_ASSIGN(config.token, daemon::read_token(flags));
   config.cluster = flags.cluster;
@@ -17,8 +17,13 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config confi
   if (auto valid = model::validate_server_id(config.own.id); !valid)
     return base::fail(base::Code::usage, "--id: " + valid.error().text);
   if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
-  mdserver::Daemon daemon(std::move(config));
-  TRY(daemon.run());
+  mdserver::Daemon daemon(config);
+  const auto reload = [&]() -> base::Status {
+    TRY(flags.reload({"rack"}));
+    daemon.set_rack(config.rack);
+    return base::ok();
+  };
+  TRY(daemon.run(reload));
   return daemon::kExitDone;
 }
 

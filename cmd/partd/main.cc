@@ -22,19 +22,28 @@ base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
   if (auto valid = model::validate_server_id(config.own.id); !valid)
     return base::fail(base::Code::usage, "--id: " + valid.error().text);
   if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
+  if (!config.pusher.empty() && !io::parse_address(config.pusher)) {
+    config.pusher = "unix:" + config.pusher;  // a relative path, as with --socket
+    if (const auto address = io::parse_address(config.pusher); !address)
+      return base::fail(base::Code::usage, "--pusher: " + address.error().text);
+  }
   if (::mkdir(config.own.data_dir.c_str(), 0750) != 0 && errno != EEXIST)
     return base::fail(base::errno_error("data directory " + config.own.data_dir, errno));
   return base::ok();
 }
 
-base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config config) {
+base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config) {
   TRY(check(config, flags));
   io::Loop loop;
   partd::Service service(loop, config);
   TRY(service.open());
+  const auto reload = [&]() -> base::Status {
+    TRY(flags.reload({"rack", "weight"}));
+    return service.set_placement(config.rack, config.weight);
+  };
   daemon::Supervisor life(loop, {.name = "partd " + config.own.id,
                                  .drain = [&](auto done) { service.drain(std::move(done)); },
-                                 .reload = nullptr,
+                                 .reload = reload,
                                  .status = [&] { return service.status_line(); },
                                  .healthy = [&] { return service.healthy(); },
                                  .drain_limit = std::chrono::seconds(config.own.drain_seconds)});

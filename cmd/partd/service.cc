@@ -197,9 +197,19 @@ void Service::enroll() {
   enrollment_ =
       std::make_unique<Enrollment>(loop_, *session_, layout_, spec, [this](base::Result<Enrollment::Answer> answer) {
         if (!answer) return fail(answer.error());
-        enrolled(*answer);
+        if (!machine_) enrolled(*answer);
       });
   enrollment_->begin();
+}
+
+base::Status Service::set_placement(const std::string& rack, uint32_t weight) {
+  if (rack == config_.rack && weight == config_.weight) return base::ok();
+  if (!machine_)
+    return base::fail(Code::unavailable, "cannot change rack or weight during startup; reload again later");
+  config_.rack = rack;
+  config_.weight = weight;
+  enroll();
+  return base::ok();
 }
 
 void Service::enrolled(const Enrollment::Answer& answer) {

@@ -86,6 +86,8 @@ class Service {
   base::Status open();
   void start(std::function<void()> on_ready, std::function<void(base::Error)> on_fail);
   void drain(std::function<void()> done);
+  // Publishes a new rack and weight in the background. unavailable: the server has not joined the cluster yet.
+  base::Status set_placement(const std::string& rack, uint32_t weight);
   std::string status_line() const;
   bool healthy() const;
 

@@ -55,6 +55,7 @@ base::Result<int> serve(const Flags& flags) {
     server.stop_accepting();
     service.stop(std::move(done));
   };
+  about.reload = [&] { return flags.global.reload({}); };
   about.status = [&] { return service.status_line(); };
   about.drain_limit = std::chrono::seconds(flags.own.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
@@ -83,6 +84,7 @@ int main(int argc, char** argv) {
   Flags f;
   daemon::add_global_flags(app, f.global);
   daemon::add_daemon_flags(app, f.own);
+  app.get_option("--advertise")->group("");  // accepted as a setting shared with partd; replpush registers no address
   app.add_option("--partd", f.config.partd,
                  "Unix socket of the partition server; default: looked up in the coordination service");
   app.add_option("--index-dir", f.config.index_dir,

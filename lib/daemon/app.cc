@@ -10,6 +10,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/reload.h"
 
 namespace cantle::daemon {
 namespace {
@@ -174,7 +175,14 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     print_config(app, *file, arguments, flags.format);
     return kExitDone;
   }
+  Reloader reloader(app, flags.config, arguments);
+  flags.reload = [&](std::set<std::string> options) -> base::Status {
+    options.insert("log-level");
+    TRY(reloader.reload(options));
+    return apply(flags);
+  };
   const auto result = body();
+  flags.reload = nullptr;
   return result ? *result : refuse(result.error());
 }
 

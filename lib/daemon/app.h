@@ -24,6 +24,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,9 @@ struct GlobalFlags {
   bool json = false;
   Format format = Format::table;  // of --output and --json
   std::string token_file;         // holds the cluster's shared secret; empty: none
+  // Set by run() while its body runs; call it from Life::reload. Re-reads the configuration file, applies log-level,
+  // and updates the variables bound to the named options, which the caller applies on success.
+  std::function<base::Status(std::set<std::string> options)> reload{};
 };
 
 struct DaemonFlags {

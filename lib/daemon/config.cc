@@ -123,6 +123,10 @@ const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
   refuse_setting(setting, "unknown setting " + base::excerpt(setting.name) + "; see cantle.conf(5)");
 }
 
+bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments) {
+  return on_command_line(option, arguments) || set_in_environment(option.get_envname());
+}
+
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format) {
   const auto* config = app.get_config_ptr();

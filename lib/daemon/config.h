@@ -38,6 +38,9 @@ class ConfigFile final : public CLI::ConfigTOML {
   mutable std::map<std::string, uint64_t> lines_;
 };
 
+// True if the option was set on the command line or in the environment.
+bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments);
+
 // The verb `config`: every setting, its value, and whence it came.
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format);

@@ -96,6 +96,8 @@ base::Result<Listening> listen_all(rpc::Server& server, const DaemonFlags& flags
   Listening result;
   for (const auto& address : server.addresses()) note(result, address);
   if (!flags.advertise.empty()) result.tcp = flags.advertise;
+  if (const auto address = io::parse_address(flags.advertise); !flags.advertise.empty() && !address)
+    base::log(base::Level::error, "advertise", {{"error", "other hosts cannot connect: " + address.error().text}});
   return result;
 }
 
