@@ -10,6 +10,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/reload.h"
 
 namespace cantle::daemon {
@@ -141,6 +142,11 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
   auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
   allow_globals_anywhere(app);
+  if (!arguments.empty() && arguments[0] == "__complete") {
+    print_completions(app, {arguments.begin() + 1, arguments.end()});
+    return kExitDone;
+  }
+  if (asks_for_help(arguments)) show_inherited_options(app);
   give_variables(app);
   app.allow_config_extras(CLI::config_extras_mode::error);
   const auto file = std::make_shared<ConfigFile>(app, program);

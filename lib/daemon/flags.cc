@@ -29,7 +29,8 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
   app.add_option("--coord", flags.coord, "Coordination service: zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
   app.add_option("--cluster", flags.cluster, "Name of the cluster")->capture_default_str();
   app.add_option("--token-file", flags.token_file, "File with the cluster's shared secret");
-  app.add_option("--log-level", flags.log_level, "Log level: panic, fatal, error, warn, notice, info or debug")
+  app.add_option("--log-level", flags.log_level, "Log level")
+      ->type_name("TEXT:{panic,fatal,error,warn,notice,info,debug}")
       ->capture_default_str();
   app.add_option("-o,--output", flags.output, "Output format")
       ->check(CLI::IsMember({"table", "json", "tsv", "name"}))
