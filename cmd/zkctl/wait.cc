@@ -134,10 +134,8 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
       if (!why.empty()) break;
     }
     if (why.empty()) return daemon::kExitDone;
-    if (tool.loop().refresh_now() >= deadline) {
-      std::fprintf(stderr, "zkctl: timed out after %s: %s\n", flags.timeout.c_str(), why.c_str());
-      return daemon::kExitTemporary;
-    }
+    if (tool.loop().refresh_now() >= deadline)
+      return fail(Code::cancelled, "timed out after " + flags.timeout + ": " + why);
     tool.loop().run_for(kLookEvery, [] { return false; });
   }
 }

@@ -11,6 +11,7 @@
 #include "lib/base/testing.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
+#include "lib/daemon/json.h"
 #include "lib/daemon/reload.h"
 
 namespace cantle::daemon {
@@ -113,6 +114,24 @@ base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, con
   return {base::Code::identity, "configuration " + flags.config + ": " + text};
 }
 
+// Also works after a usage error, when CLI11 has stopped before reading all arguments, the file or the environment.
+bool wants_json(const CLI::App& app, const std::vector<std::string>& arguments) {
+  const auto setting = [&](const std::string& name) -> std::string {
+    const auto* option = app.get_option_no_throw("--" + name);
+    if (option != nullptr && option->count() > 0) return option->results().back();
+    const char* value = std::getenv(variable_of(name).c_str());
+    return value != nullptr ? value : "";
+  };
+  for (size_t i = 0; i < arguments.size() && arguments[i] != "--"; ++i) {
+    const auto& word = arguments[i];
+    if (word == "--json" || word == "-ojson" || word == "--output=json") return true;
+    if (word == "json" && i > 0 && (arguments[i - 1] == "-o" || arguments[i - 1] == "--output")) return true;
+  }
+  bool json = false;
+  return setting("output") == "json" ||
+         (!setting("json").empty() && CLI::detail::lexical_cast(setting("json"), json) && json);
+}
+
 base::Status apply(GlobalFlags& flags) {
   base::Level level{};
   if (!base::parse_level(flags.log_level, &level))
@@ -125,12 +144,22 @@ base::Status apply(GlobalFlags& flags) {
 
 }  // namespace
 
+void print_error(const std::string& program, const base::Error& error, Format format) {
+  if (format != Format::json) return say(program, error);
+  Json json;
+  json.object().member("program", program).member("code", base::code_name(error.code)).member("error", error.text);
+  if (!error.detail.empty()) json.member("detail", error.detail);
+  if (error.retry_after_ms != 0) json.member("retry_after_ms", error.retry_after_ms);
+  const auto line = json.end().str() + "\n";
+  (void)!::write(STDERR_FILENO, line.data(), line.size());
+}
+
 int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& body) {
   prepare_process();
   const auto program = base_name(argc > 0 ? argv[0] : nullptr);
   const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
   const auto refuse = [&](const base::Error& error) {
-    say(program, error);
+    print_error(program, error, wants_json(app, arguments) ? Format::json : Format::table);
     return exit_status(error);
   };
 

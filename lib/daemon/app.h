@@ -70,6 +70,9 @@ void add_daemon_flags(CLI::App& app, DaemonFlags& flags);
 using Body = std::function<base::Result<int>()>;
 int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& body);
 
+// Prints one error line on stderr, as run() does. For errors that do not end the program.
+void print_error(const std::string& program, const base::Error& error, Format format);
+
 // The URL, or `usage` with what to do.
 base::Result<std::string> need_coord(const GlobalFlags& flags);
 // The secret in token_file, without the newline; empty when there is none. identity: cannot be read.
