@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "cmd/zkctl/explain_fields.h"
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
@@ -24,12 +25,13 @@ namespace {
 // The sentences, printed as lines, or as one JSON object.
 class Story {
  public:
-  Story(std::string kind, std::string id) : kind_(std::move(kind)), id_(std::move(id)) {}
+  Story(const std::string& kind, const std::string& id) { fields_.object().member("kind", kind).member("id", id); }
+  daemon::Json& fields() { return fields_; }
   Story& say(std::string sentence) { return lines_.push_back(std::move(sentence)), *this; }
   int print(daemon::Format format) const {
     if (format == daemon::Format::json) {
-      daemon::Json j;
-      j.object().member("kind", kind_).member("id", id_).key("explanation").array();
+      auto j = fields_;
+      j.key("explanation").array();
       for (const auto& line : lines_) j.text(line);
       daemon::print_line(j.end().end().str());
     } else {
@@ -39,7 +41,7 @@ class Story {
   }
 
  private:
-  std::string kind_, id_;
+  daemon::Json fields_;
   std::vector<std::string> lines_;
 };
 
@@ -228,6 +230,7 @@ base::Result<int> tell_partition(Tool& tool, const Found& found, const std::stri
             found.map->name + " and holds " + to_string(now->interval) + ".");
   const auto partds = ask_partds(tool, nodes, timeout);
   const auto reach = reach_of(*world.map, *now, nodes, partds);
+  add_partition_fields(story.fields(), *world.map, *now, nodes, partds);
   story.say(in_words(reach));
   story.say(what_state_allows(now->state) + " Requests routed with a map older than txnseq " +
             to_string(now->min_txnseq) + " are rejected.");
@@ -263,6 +266,7 @@ base::Result<int> tell_attempt(Tool& tool, const model::AttemptId& attempt, base
     if (op.attempt != attempt) continue;
     TRY_ASSIGN(const auto world, world_of(tool, op.table, timeout));
     Story story("operation", to_string(attempt));
+    add_operation_fields(story.fields(), op);
     story.say("Operation " + to_string(attempt) + " is a " + op.what + " of region " + to_string(op.region) +
               " of table " + op.table + ".");
     tell_operation(story, op, world);
@@ -365,6 +369,7 @@ base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration 
   const bool partd = (node.active ? node.active->role
                       : node.info ? node.info->role
                                   : coord::Role::partd) == coord::Role::partd;
+  story.fields().member("role", partd ? "partd" : "mdserver").member("live", node.live());
   std::string line = node.id.name + " is a " + (partd ? "partition" : "metadata") + " server";
   if (!node.live()) {
     story.say(line + (node.info && node.info->dead ? ", marked dead."
@@ -375,6 +380,7 @@ base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration 
   if (!partd) return story.print(tool.format());
   const auto status = tool.status_of(node.id, "", timeout);
   if (!status) return story.say("It does not answer: " + status.error().text + ".").print(tool.format());
+  add_server_fields(story.fields(), *status);
   if (status->ready) story.say("It is ready.");
   if (!status->ready) tell_waiting(tool, story, *status, timeout);
   if (status->pusher == "attached") story.say("Its replpush is running.");
@@ -394,13 +400,19 @@ base::Status tell_reach(Tool& tool, Story& story, const model::Metadata& map, ba
   const auto partds = ask_partds(tool, nodes, timeout);
   size_t whole = 0, none = 0;
   std::vector<std::string> lines;
+  auto& json = story.fields().key("partitions").array();
   for (const auto& p : map.partitions) {
+    if (tool.format() == daemon::Format::json) {
+      add_partition_fields(json.object(), map, p, nodes, partds);
+      json.end();
+    }
     const auto reach = reach_of(map, p, nodes, partds);
     whole += reach.reads == model::Level::all && reach.writes == model::Level::all;
     none += reach.none();
     if (!reach.why.empty())
       lines.push_back("  region " + to_string(p.region) + " " + to_string(p.interval) + ": " + in_words(reach));
   }
+  json.end();
   const auto count = map.partitions.size();
   story.say(whole == count  ? "All partitions accept reads and writes at every consistency level."
             : none == count ? "The table is unavailable: no partition accepts reads or writes."
@@ -413,6 +425,10 @@ base::Status tell_reach(Tool& tool, Story& story, const model::Metadata& map, ba
 base::Result<int> tell_table(Tool& tool, const std::string& name, base::Duration timeout) {
   TRY_ASSIGN(const auto table, tool.table(name));
   Story story("table", name);
+  story.fields()
+      .member("replication", to_string(table.config->replication))
+      .member("txnseq", table.config->metadata_txnseq.value)
+      .member("dropped", table.config->dropped);
   if (table.config->dropped)
     return story
         .say("Table " + name + " was dropped in txnseq " + to_string(table.config->metadata_txnseq) +
