@@ -1,9 +1,12 @@
 #include "cmd/zkctl/reach.h"
 
 #include <algorithm>
+#include <list>
 #include <set>
 
 #include "lib/proto/push_plan.h"
+#include "lib/rpc/peer.h"
+#include "lib/wire/codec.h"
 
 namespace cantle::zkctl {
 
@@ -89,9 +92,30 @@ bool is_partd(const NodeEntry& n) {
 }
 
 Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout) {
+  // All servers are asked at once, so that any number of hung servers costs one timeout.
   Partds partds;
-  for (const auto& [id, n] : nodes)
-    if (n.live() && is_partd(n)) partds.emplace(id, tool.status_of(id, "", timeout));
+  size_t pending = 0;
+  std::list<rpc::Peer> peers;
+  const auto connected = tool.servers();  // also loads the identity
+  rpc::PeerOptions options;
+  options.identity = tool.identity();
+  for (const auto& [id, n] : nodes) {
+    if (!n.live() || !is_partd(n)) continue;
+    auto& status = partds.emplace(id, base::fail(base::Code::unavailable, "timed out")).first->second;
+    const auto address = client::ServerEntry{.id = id, .active = *n.active}.address();
+    if (!connected || !address) {
+      status = base::fail(connected ? address.error() : connected.error());
+      continue;
+    }
+    ++pending;
+    peers.emplace_back(tool.loop(), *address, options)
+        .call("status", wire::encode(model::StatusRequest{}), timeout,
+              [&](const base::Result<std::string_view>& reply) {
+                status = reply ? wire::decode<model::StatusReply>(*reply) : base::fail(reply.error());
+                --pending;
+              });
+  }
+  tool.loop().run_for(timeout + std::chrono::seconds(1), [&] { return pending == 0; });
   return partds;
 }
 

@@ -60,6 +60,13 @@ const char* state_of(const TableSummary& t) {
 
 std::string count_text(size_t n, const char* what) { return std::to_string(n) + " " + what + (n == 1 ? "" : "s"); }
 
+size_t live_metadata_servers(const model::TableConfig& config, const Nodes& nodes) {
+  return std::count_if(config.metadata_servers.begin(), config.metadata_servers.end(), [&](const auto& server) {
+    const auto it = nodes.find(server);
+    return it != nodes.end() && it->second.live();
+  });
+}
+
 void find_problems(Overview& o) {
   const auto problem = [&](std::string text) { o.problems.push_back(std::move(text)); };
   for (const auto& [id, n] : o.nodes) {
@@ -95,35 +102,57 @@ void find_problems(Overview& o) {
     if (t.short_of_replica)
       problem("table " + name + ": " + count_text(t.short_of_replica, "partition") + " missing a replica");
     if (t.entry.config->dropped) continue;
-    size_t live = 0;
-    for (const auto& m : t.entry.config->metadata_servers) {
-      const auto it = o.nodes.find(m);
-      live += it != o.nodes.end() && it->second.live();
-    }
-    if (live < model::majority(*t.entry.config))
+    if (live_metadata_servers(*t.entry.config, o.nodes) < model::majority(*t.entry.config))
       problem("table " + name + ": fewer than a majority of its metadata servers are up");
   }
 }
 
+struct MapRequests {
+  std::vector<TableSummary> tables;
+  size_t pending = 0;
+};
+
+// Requests the maps of all tables at once; the replies arrive while the loop runs.
+base::Result<std::shared_ptr<MapRequests>> request_maps(Tool& tool, const Nodes& nodes, base::Duration timeout) {
+  TRY_ASSIGN(auto entries, tool.tables());
+  TRY_ASSIGN(auto* md, tool.md());
+  auto requests = std::make_shared<MapRequests>();
+  requests->tables.resize(entries.size());
+  for (size_t i = 0; i < entries.size(); ++i) {
+    auto& t = requests->tables[i];
+    t.entry = std::move(entries[i]);
+    if (!t.entry.config || t.entry.config->dropped) continue;
+    if (live_metadata_servers(*t.entry.config, nodes) == 0) {
+      t.error = "all its metadata servers are down";
+      continue;
+    }
+    t.error = "timed out";
+    ++requests->pending;
+    md->get(t.entry.name, {}, timeout, [requests, &t](const base::Result<MapPtr>& map) {
+      --requests->pending;
+      t.map = map.value_or(nullptr);
+      t.error = map ? "" : to_string(map.error());
+    });
+  }
+  return requests;
+}
+
 base::Result<Overview> look(Tool& tool, base::Duration timeout) {
   Overview o;
+  TRY(tool.coord(true, timeout));
   TRY_ASSIGN(o.format, tool.cluster());
   TRY_ASSIGN(o.nodes, tool.nodes());
+  TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
   o.partds = ask_partds(tool, o.nodes, timeout);
-  TRY_ASSIGN(auto entries, tool.tables());
-  for (auto& entry : entries) {
-    TableSummary t;
-    t.entry = std::move(entry);
-    if (t.entry.config && !t.entry.config->dropped) {
-      auto map = tool.map(t.entry.name, timeout);
-      if (map)
-        t.map = *map, look_at_partitions(t, o.nodes, o.partds);
-      else
-        t.error = to_string(map.error());
-    }
-    o.tables.push_back(std::move(t));
+  tool.loop().run_for(timeout, [&] { return requests->pending == 0; });
+  o.tables = requests->tables;
+  std::vector<MapPtr> maps;
+  for (auto& t : o.tables) {
+    if (!t.map) continue;
+    look_at_partitions(t, o.nodes, o.partds);
+    maps.push_back(t.map);
   }
-  if (auto operations = all_operations(tool, timeout)) o.operations = std::move(*operations);
+  if (auto operations = operations_in(tool, maps)) o.operations = std::move(*operations);
   find_problems(o);
   return o;
 }

@@ -57,7 +57,7 @@ class Tool {
 
   // Connected; the cluster need not be there.
   // `must_exist` false makes an embedded coordination service where there is none.
-  base::Result<coord::SyncSession*> coord(bool must_exist = true);
+  base::Result<coord::SyncSession*> coord(bool must_exist = true, base::Duration timeout = std::chrono::seconds(10));
   // Connected, and there is a cluster. not_found: there is none.
   base::Result<coord::Format> cluster();
   base::Result<client::MdClient*> md();

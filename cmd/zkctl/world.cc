@@ -60,13 +60,15 @@ std::vector<OpEntry> operations_of(const model::Metadata& map) {
 }
 
 base::Result<std::vector<OpEntry>> all_operations(Tool& tool, base::Duration timeout) {
+  TRY_ASSIGN(const auto maps, tool.maps(timeout));
+  return operations_in(tool, maps);
+}
+
+base::Result<std::vector<OpEntry>> operations_in(Tool& tool, const std::vector<MapPtr>& maps) {
   std::vector<OpEntry> all;
-  TRY_ASSIGN(const auto tables, tool.tables());
   TRY_ASSIGN(auto* session, tool.coord());
   TRY_ASSIGN(const auto tasks, values_under(*session, tool.at().tasks()));
-  for (const auto& t : tables) {
-    if (!t.config || t.config->dropped) continue;
-    TRY_ASSIGN(const auto map, tool.map(t.name, timeout));
+  for (const auto& map : maps) {
     for (auto& op : operations_of(*map)) {
       const auto task = tasks.find("op-" + to_string(op.attempt));
       if (task != tasks.end())

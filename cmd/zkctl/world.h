@@ -28,6 +28,8 @@ struct OpEntry {
   std::string driver;  // who holds the task; empty: nobody
 };
 std::vector<OpEntry> operations_of(const model::Metadata& map);
+// The operations in these maps, with their drivers.
+base::Result<std::vector<OpEntry>> operations_in(Tool& tool, const std::vector<MapPtr>& maps);
 // Of all tables that are not dropped, with their drivers.
 base::Result<std::vector<OpEntry>> all_operations(Tool& tool, base::Duration timeout);
 
