@@ -1,0 +1,95 @@
+#!/usr/bin/env bats
+# Command-line behaviour that all programs share: JSON errors, subcommand help and shell completion.
+load ../lib/cluster
+
+PROGRAMS=(mdserver partd replpush splitter zkctl partc)
+COMPLETION=$BATS_TEST_DIRNAME/../../etc/completion
+
+setup() {
+  export CANTLE_CONFIG=$BATS_TEST_TMPDIR/conf
+  : >"$CANTLE_CONFIG"
+}
+
+# json_error STATUS CODE COMMAND…: the command prints one JSON error on stderr and nothing else.
+json_error() {
+  run "-$1" --separate-stderr "${@:3}"
+  assert_output ""
+  run -0 jq -r 'select(.error != "") | .program + " " + .code' <<<"${stderr:?}"
+  assert_output "$3 $2"
+}
+
+bash_completes() { # LINE
+  # shellcheck source=etc/completion/cantle.bash
+  source "$COMPLETION/cantle.bash"
+  COMP_LINE=$1 COMP_POINT=${#1} _cantle "${1%% *}"
+  echo "${COMPREPLY[*]}"
+}
+
+@test "usage and configuration errors are JSON with --json" {
+  local program
+  for program in "${PROGRAMS[@]}"; do
+    json_error 64 USAGE "$program" $'no"such\nsubcommand' --json
+    json_error 64 USAGE "$program" config --no-such-flag -o json
+    CANTLE_OUTPUT=json json_error 78 IDENTITY "$program" config --config "$BATS_TEST_TMPDIR/missing"
+  done
+  json_error 64 USAGE cantle-local $'no"such\\\nsubcommand' --json
+}
+
+@test "run-time errors are JSON with --json, or with json set in the file" {
+  export CANTLE_COORD=file://$BATS_TEST_TMPDIR/coord
+  zkctl init
+  json_error 3 NO_SUCH_TABLE zkctl table show t --json
+  json_error 3 NO_SUCH_TABLE splitter split t 1 --json
+  json_error 3 NO_SUCH_TABLE partc put t k v --json
+  json_error 75 CANCELLED zkctl wait table:t:exists --timeout 10ms --json
+  json_error 75 CANCELLED replpush once --id p1 --data-dir "$BATS_TEST_TMPDIR" --timeout 10ms --json
+  echo 'json = true' >"$CANTLE_CONFIG"
+  json_error 3 NO_SUCH_TABLE zkctl table show t
+}
+
+@test "run --help lists every option of each daemon" {
+  local program flag
+  for program in mdserver partd replpush; do
+    run -0 "$program" run --help
+    assert_output --partial --data-dir
+    for flag in $("$program" --help | grep -oE -- '--[a-z-]+'); do assert_output --partial -- "$flag"; done
+  done
+}
+
+@test "bash completes subcommands, flags and values" {
+  local program
+  echo 'broken = 1' >"$CANTLE_CONFIG"
+  for program in "${PROGRAMS[@]}"; do
+    assert_equal "$(bash_completes "$program conf")" config
+    assert_equal "$(bash_completes "$program config -o ")" "json name table tsv"
+  done
+  assert_equal "$(bash_completes "zkctl --coord file:///c --cluster node table dr")" drop
+  assert_equal "$(bash_completes "zkctl table drop t --acc")" --accept-loss
+  assert_equal "$(bash_completes "partd run --overl")" --overlay-mib
+  assert_equal "$(bash_completes "partd run --log-level=d")" debug
+  assert_equal "$(bash_completes "partc get t -- --r")" ""
+  assert_equal "$(bash_completes "cantle-local st")" "status stop start"
+  assert_equal "$(bash_completes "cantle-local down --p")" --purge
+}
+
+@test "an interactive zsh completes subcommands, flags and values" {
+  command -v zsh >/dev/null || skip "no zsh"
+  run -0 timeout 60 zsh -f -s "$COMPLETION" "$BATS_TEST_TMPDIR/line" <<'END'
+zmodload zsh/zpty
+zpty shell zsh -f -i
+zpty -w shell "bindkey -e; fpath=($1 \$fpath); autoload compinit; compinit -u -D; echo \$((6 * 7))ready"
+zpty -r shell seen '*42ready*'
+zpty -w shell $'zkctl tab\tdr\t--acc\t--output=j\t\C-aecho \C-e'" >$2; echo \$((6 * 7))done"
+zpty -r shell seen '*42done*'
+zpty -d shell
+END
+  assert_equal "$(<"$BATS_TEST_TMPDIR/line")" "zkctl table drop --accept-loss --output=json"
+}
+
+@test "both completion scripts cover every program" {
+  local path
+  for path in "$BATS_TEST_DIRNAME"/../../cmd/*; do
+    grep -qw "^complete .*${path##*/}" "$COMPLETION/cantle.bash"
+    grep -qw "^#compdef .*${path##*/}" "$COMPLETION/_cantle"
+  done
+}
