@@ -113,6 +113,7 @@ int main(int argc, char** argv) {
     if (run->parsed()) return serve(f);
     if (f.own.socket.empty() && f.own.id.empty())
       return base::fail(base::Code::usage, "--socket or --id is required to find the running replpush");
+    TRY_ASSIGN(f.tool.token, daemon::read_token(f.global));
     if (list->parsed()) return replpush::list(f.global, f.tool);
     if (once->parsed()) {
       TRY_ASSIGN(const auto config, config_of(f));

@@ -24,19 +24,21 @@ namespace {
 constexpr base::Duration kAsk = std::chrono::seconds(10);
 constexpr base::Duration kPoll = std::chrono::milliseconds(100);
 
-base::Result<std::string> call(const std::string& socket, const char* method, const std::string& params) {
-  TRY_ASSIGN(const auto address, io::parse_address(socket));
-  auto answer = rpc::call_sync(address, method, params, kAsk);
+base::Result<std::string> call(const ToolFlags& flags, const char* method, const std::string& params) {
+  TRY_ASSIGN(const auto address, io::parse_address(flags.socket));
+  rpc::PeerOptions options;
+  options.identity.token = flags.token;
+  auto answer = rpc::call_sync(address, method, params, kAsk, options);
   if (!answer && answer.error().code == Code::unavailable)
-    return base::fail(Code::not_found, "cannot reach replpush at " + socket + ": " + answer.error().text);
+    return base::fail(Code::not_found, "cannot reach replpush at " + flags.socket + ": " + answer.error().text);
   return answer;
 }
 
 // All rows, however many pages they take.
-base::Result<model::PushList> fetch(const std::string& socket) {
+base::Result<model::PushList> fetch(const ToolFlags& flags) {
   model::PushList all;
   for (std::string after;;) {
-    TRY_ASSIGN(const auto bytes, call(socket, "list", wire::encode(model::PushListRequest{after, 0})));
+    TRY_ASSIGN(const auto bytes, call(flags, "list", wire::encode(model::PushListRequest{after, 0})));
     TRY_ASSIGN(auto page, wire::decode<model::PushList>(bytes));
     if (after.empty())
       all = page;
@@ -73,12 +75,12 @@ void say_what_is_missing(const model::PushList& list) {
 
 // The one that runs does the work; this one waits for it.
 base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit) {
-  TRY(call(flags.socket, "wake", wire::encode(model::PushAsk{})));
+  TRY(call(flags, "wake", wire::encode(model::PushAsk{})));
   base::SystemClock clock;
   const auto until = clock.now() + limit;
   model::PushList last;
   do {
-    TRY_ASSIGN(last, fetch(flags.socket));
+    TRY_ASSIGN(last, fetch(flags));
     if (last.all_done) return daemon::kExitDone;
     ::usleep(static_cast<useconds_t>(base::to_ms(kPoll) * 1000));
   } while (clock.now() < until);
@@ -89,7 +91,7 @@ base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit) {
 }  // namespace
 
 base::Result<int> list(const daemon::GlobalFlags& global, const ToolFlags& flags) {
-  TRY_ASSIGN(const auto all, fetch(flags.socket));
+  TRY_ASSIGN(const auto all, fetch(flags));
   daemon::Printer out(global.format,
                       {"target", "table", "partition", "server", "state", "confirmed", "end", "sent_bytes", "why"});
   for (const auto& s : all.streams) {
@@ -109,7 +111,7 @@ base::Result<int> list(const daemon::GlobalFlags& global, const ToolFlags& flags
 
 base::Result<int> ask(const daemon::GlobalFlags& global, const ToolFlags& flags, const std::string& verb) {
   TRY_ASSIGN(const auto bytes,
-             call(flags.socket, verb.c_str(), wire::encode(model::PushAsk{flags.which == "all" ? "" : flags.which})));
+             call(flags, verb.c_str(), wire::encode(model::PushAsk{flags.which == "all" ? "" : flags.which})));
   TRY_ASSIGN(const auto reply, wire::decode<model::PushAsked>(bytes));
   daemon::print_object(global.format, {{"verb", verb}, {"streams", reply.streams}});
   // A hold of something that is not there yet is kept for when it is.

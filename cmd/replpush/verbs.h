@@ -15,6 +15,7 @@ struct ToolFlags {
   std::string which;     // "" : all
   bool waiting = false;  // list: only what is not through
   std::string timeout = "60s";
+  std::string token{};  // the cluster's shared secret; empty: none
 };
 
 base::Result<int> list(const daemon::GlobalFlags& global, const ToolFlags& flags);

@@ -9,6 +9,9 @@ setup() {
   export CANTLE_CONFIG=$BATS_TEST_TMPDIR/conf
   : >"$CANTLE_CONFIG"
 }
+teardown() {
+  if [ -n "${SPAWN_PID:-}" ] && kill "$SPAWN_PID"; then wait "$SPAWN_PID"; fi
+}
 
 # json_error STATUS CODE COMMAND…: the command prints one JSON error on stderr and nothing else.
 json_error() {
@@ -92,4 +95,12 @@ END
     grep -qw "^complete .*${path##*/}" "$COMPLETION/cantle.bash"
     grep -qw "^#compdef .*${path##*/}" "$COMPLETION/_cantle"
   done
+}
+
+@test "the replpush subcommands authenticate with --token-file" {
+  local dir=$BATS_TEST_TMPDIR
+  echo secret >"$dir/token"
+  spawn "$dir/log" replpush run --id p1 --data-dir "$dir" --partd "$dir/p.sock" --socket "$dir/r.sock" --token-file "$dir/token"
+  wait_for 10 replpush list --socket "$dir/r.sock" --token-file "$dir/token"
+  run -77 replpush list --socket "$dir/r.sock"
 }
