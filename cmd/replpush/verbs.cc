@@ -74,7 +74,7 @@ void say_what_is_missing(const model::PushList& list) {
 }
 
 // The one that runs does the work; this one waits for it.
-base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit) {
+base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit, bool json) {
   TRY(call(flags, "wake", wire::encode(model::PushAsk{})));
   base::SystemClock clock;
   const auto until = clock.now() + limit;
@@ -84,8 +84,8 @@ base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit) {
     if (last.all_done) return daemon::kExitDone;
     ::usleep(static_cast<useconds_t>(base::to_ms(kPoll) * 1000));
   } while (clock.now() < until);
-  say_what_is_missing(last);
-  return daemon::kExitTemporary;
+  if (!json) say_what_is_missing(last);
+  return base::fail(Code::cancelled, "replication is incomplete; see replpush list --waiting");
 }
 
 }  // namespace
@@ -118,8 +118,9 @@ base::Result<int> ask(const daemon::GlobalFlags& global, const ToolFlags& flags,
   return reply.streams == 0 && verb != "hold" && verb != "release" ? daemon::kExitNotThere : daemon::kExitDone;
 }
 
-base::Result<int> once(const daemon::GlobalFlags&, const Config& config, const ToolFlags& flags) {
+base::Result<int> once(const daemon::GlobalFlags& global, const Config& config, const ToolFlags& flags) {
   TRY_ASSIGN(const auto limit, daemon::parse_duration(flags.timeout));
+  const bool json = global.format == daemon::Format::json;
   io::Loop loop;
   Service service(loop, config);
   bool failed = false, stopped = false;
@@ -130,12 +131,12 @@ base::Result<int> once(const daemon::GlobalFlags&, const Config& config, const T
                   failed = true;
                   error = std::move(e);
                 });
-  if (failed && error.code == Code::conflict) return once_beside(flags, limit);
+  if (failed && error.code == Code::conflict) return once_beside(flags, limit, json);
   loop.run_for(limit, [&] { return failed || stopped || service.all_done(); });
   if (failed) return base::fail(std::move(error));
   const bool done = service.all_done();
-  if (!done) {
-    std::fprintf(stderr, "replication is incomplete: %s\n", service.status_line().c_str());
+  const auto status = service.status_line();
+  if (!done && !json) {
     for (const auto& s : service.mover().streams(loop.now()))
       if (!s.caught_up)
         std::fprintf(stderr, "%s partition %s to %s: %s%s%s\n", s.target.table.c_str(),
@@ -145,7 +146,8 @@ base::Result<int> once(const daemon::GlobalFlags&, const Config& config, const T
   bool flushed = false;
   service.stop([&] { flushed = true; });
   loop.run_for(std::chrono::seconds(10), [&] { return flushed; });
-  return done ? daemon::kExitDone : daemon::kExitTemporary;
+  if (!done) return base::fail(Code::cancelled, "replication is incomplete: " + status);
+  return daemon::kExitDone;
 }
 
 }  // namespace cantle::replpush

@@ -99,18 +99,13 @@ base::Result<int> report(const daemon::GlobalFlags& global, Members members, con
   members.emplace_back("outcome", std::string(to_string(driven.end)));
   members.emplace_back("seconds", driven.seconds);
   daemon::print_object(global.format, members);
+  const auto continues = "; the " + what + " continues: splitter wait " + attempt + ", or splitter abort " + attempt;
   switch (driven.end) {
     case DriveEnd::done: return daemon::kExitDone;
-    case DriveEnd::aborted: say("the %s was aborted: %s\n", what, driven.reason); return daemon::kExitFailed;
-    case DriveEnd::failed: say("the %s failed: %s\n", what, driven.reason); return daemon::kExitFailed;
-    case DriveEnd::detached:
-      say("detached; the %s continues: ", what);
-      say("splitter wait %s, or splitter abort %s\n", attempt, attempt);
-      return daemon::kExitTemporary;
-    case DriveEnd::timed_out:
-      say("timed out; the %s continues: ", what);
-      say("splitter wait %s, or splitter abort %s\n", attempt, attempt);
-      return daemon::kExitTemporary;
+    case DriveEnd::aborted: return base::fail(Code::faulted, "the " + what + " was aborted: " + driven.reason);
+    case DriveEnd::failed: return base::fail(Code::faulted, "the " + what + " failed: " + driven.reason);
+    case DriveEnd::detached: return base::fail(Code::cancelled, "detached" + continues);
+    case DriveEnd::timed_out: return base::fail(Code::cancelled, "timed out" + continues);
   }
   return daemon::kExitFailed;
 }
@@ -130,7 +125,7 @@ base::Result<int> begin(Cluster& cluster, const FollowFlags& flags, const Planne
   }
   auto committed = commit(cluster, spec, limit);
   if (!committed && committed.error().code == Code::outcome_unknown)
-    say("the operation may have started; check with splitter wait %s\n", attempt);
+    committed.error().text += "; the operation may have started; check with splitter wait " + attempt;
   if (!committed)
     return base::fail(std::move(committed).error().wrap("starting the " + std::string(proto::op_name(plan.kind))));
   if (flags.no_wait) {
@@ -153,8 +148,7 @@ base::Result<std::optional<int>> moved(Cluster& cluster, const std::string& tabl
   if (driven.end == DriveEnd::done) return std::nullopt;
   if (driven.end == DriveEnd::failed || driven.end == DriveEnd::aborted)
     return base::fail(Code::unavailable, "a replica was not moved: " + driven.reason);
-  say("the move continues in the background; %s\n", what);
-  return daemon::kExitTemporary;
+  return base::fail(Code::cancelled, std::string("the move continues in the background; ") + what);
 }
 base::Result<model::AttemptId> parse_attempt(const std::string& text) {
   auto id = model::parse_id<model::AttemptId>(text);
