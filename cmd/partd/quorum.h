@@ -32,8 +32,8 @@
 #include <utility>
 #include <variant>
 
-#include "cmd/partd/drop_fence.h"
 #include "cmd/partd/links.h"
+#include "lib/coord/drop_fence.h"
 #include "lib/coord/governments.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
@@ -337,7 +337,7 @@ class Quorum {
   proto::QuorumTables tables_;
   proto::Beacons beacons_;
   coord::Governments governments_;
-  DropFence drop_fence_;
+  coord::DropFence drop_fence_;
   std::map<std::string, model::TableUuid> listening_;  // by distribution
   proto::quorum::KeptRoom kept_room_;                  // of all replicas
   std::unordered_map<model::PartitionId, std::unique_ptr<Replica>> replicas_;

@@ -19,6 +19,7 @@ class FakeSession final : public Session {
   std::map<std::string, Node> tree;
   std::vector<size_t> multis;  // how many ops each had
   size_t reads = 0, syncs = 0;
+  uint64_t id = 1;
   bool lose_next_multi = false;    // it happens, and the answer is lost
   bool refuse_next_multi = false;  // it is not sent
 
@@ -89,7 +90,7 @@ class FakeSession final : public Session {
   }
   void on_event(std::function<void(Event)>) override {}
   bool connected() const override { return true; }
-  uint64_t session_id() const override { return 1; }
+  uint64_t session_id() const override { return id; }
   base::Instant last_confirmed() const override { return {}; }
   base::Duration timeout() const override { return std::chrono::seconds(4); }
 

@@ -1,10 +1,10 @@
-#include "cmd/partd/drop_fence.h"
+#include "lib/coord/drop_fence.h"
 
 #include <utility>
 
-namespace cantle::partd {
+namespace cantle::coord {
 
-void DropFence::check(const model::TableUuid& table, coord::Done<base::Nothing> done) {
+void DropFence::check(const model::TableUuid& table, Done<base::Nothing> done) {
   auto& state = tables_[table];
   if (session_.connected() && state.confirmed_session == session_.session_id()) return done(base::ok());
   state.waiting.push_back(std::move(done));
@@ -13,7 +13,7 @@ void DropFence::check(const model::TableUuid& table, coord::Done<base::Nothing> 
     if (alive.expired()) return;
     if (!synced) return finish(table, false);
     session_.exists(layout_.dropped(table), nullptr,
-                    [this, table, alive, session = session_.session_id()](const base::Result<coord::Stat>& marker) {
+                    [this, table, alive, session = session_.session_id()](const base::Result<Stat>& marker) {
                       if (alive.expired()) return;
                       const bool same_session = session_.connected() && session_.session_id() == session;
                       finish(table, same_session && !marker && marker.error().code == base::Code::not_found);
@@ -31,4 +31,4 @@ void DropFence::finish(const model::TableUuid& table, bool confirmed) {
   for (const auto& done : std::exchange(state.waiting, {})) done(status);
 }
 
-}  // namespace cantle::partd
+}  // namespace cantle::coord

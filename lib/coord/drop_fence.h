@@ -14,26 +14,26 @@
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 
-namespace cantle::partd {
+namespace cantle::coord {
 
 class DropFence {
  public:
-  DropFence(coord::Session& session, coord::Layout layout) : session_(session), layout_(std::move(layout)) {}
+  DropFence(Session& session, Layout layout) : session_(session), layout_(std::move(layout)) {}
 
   // Succeeds inside the call if this session has already confirmed the table. Fails with `unavailable`.
-  void check(const model::TableUuid& table, coord::Done<base::Nothing> done);
+  void check(const model::TableUuid& table, Done<base::Nothing> done);
 
  private:
   struct Table {
     uint64_t confirmed_session = 0;
-    std::vector<coord::Done<base::Nothing>> waiting;
+    std::vector<Done<base::Nothing>> waiting;
   };
   void finish(const model::TableUuid& table, bool confirmed);
 
-  coord::Session& session_;
-  coord::Layout layout_;
+  Session& session_;
+  Layout layout_;
   std::map<model::TableUuid, Table> tables_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-}  // namespace cantle::partd
+}  // namespace cantle::coord
