@@ -283,7 +283,9 @@ install: all ## install to PREFIX and SYSCONFDIR, below DESTDIR
 	for p in man/*.[1-8]; do install -D -m 644 $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$${p##*/}; done
 	for u in systemd/*.service systemd/*.target; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(PREFIX)/lib/systemd/system/$${u##*/}; done
 	install -D -m 644 systemd/cantle.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/cantle.conf
-	for c in etc/*; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
+	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
+	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
+	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 
 clean: ## remove what was built
 	rm -rf build
