@@ -253,7 +253,7 @@ fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 
 # --- quality ---------------------------------------------------------------------------------------
 SOURCES := $(shell git ls-files 'lib/*.h' 'lib/*.cc' 'cmd/*.h' 'cmd/*.cc' 'test/*.h' 'test/*.cc' 2>/dev/null)
-SHELL_SOURCES := $(shell git ls-files 'cmd/cantle-local/*' 'test/*.sh' 'test/*.bash' 'test/*.bats' .ci/run 2>/dev/null)
+SHELL_SOURCES := $(shell git ls-files 'cmd/cantle-local/*' 'etc/*.bash' 'test/*.sh' 'test/*.bash' 'test/*.bats' .ci/run 2>/dev/null)
 TIDY := $(patsubst %.cc,build/tidy/%.ok,$(filter lib/%.cc cmd/%.cc,$(SOURCES)))
 lint: deps ## formatting, clang-tidy, shellcheck, man pages, layering
 	@clang-format --dry-run -Werror $(SOURCES)
