@@ -139,6 +139,9 @@ struct Options {
   // `unavailable`, a change with `unavailable` or `outcome_unknown`.
   base::Duration operation_timeout{0};
   bool must_exist = false;  // file://: not_found where nobody made one, instead of making it
+  // The caller only reads. With file:// the session is then not registered, which saves two disk syncs and an inotify
+  // instance per process; its watches are polled, and a change fails with `invalid`.
+  bool read_only = false;
 };
 // invalid for a URL that is neither zk:// nor file://, or a directory that cannot be used.
 base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& options);

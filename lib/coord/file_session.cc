@@ -21,15 +21,22 @@ using namespace base;
 
 namespace {
 constexpr Duration kHeartbeatMax = 2s;
+constexpr Duration kObserveEvery = 50ms;
 constexpr Duration kBeginAgain = 300ms;  // after a session could not be recorded
 }  // namespace
 
 // --- Life --------------------------------------------------------------------------------------
 
 Result<std::unique_ptr<FileSession>> FileSession::open(io::Loop& loop, const std::string& dir, Duration timeout,
-                                                       Duration operation_timeout) {
+                                                       Duration operation_timeout, bool read_only) {
   TRY_ASSIGN(auto env, Env::open(dir));
   std::unique_ptr<FileSession> session(new FileSession(loop, std::move(env), timeout, operation_timeout));
+  if (read_only) {
+    session->read_only_ = true;
+    session->observe();
+    session->beat_timer_.start(kObserveEvery, kObserveEvery);
+    return session;
+  }
   TRY(session->start_listening());
   session->begin();
   session->beat_timer_.start(session->heartbeat(), session->heartbeat());
@@ -130,7 +137,19 @@ void FileSession::expire() {
   begin();
 }
 
+void FileSession::observe() {
+  // The first read waits for one sweep, so that it does not see the ephemerals of dead processes.
+  if (connected_ || last_id_ == 0) look_for_dead();
+  if (last_id_ == 0) last_id_ = (random_.u64() >> 1) | 1;
+  if (!connected_ && sweeping_) return;
+  last_confirmed_ = loop_.refresh_now();
+  if (!std::exchange(connected_, true)) emit(Event::connected);
+  check_watches();
+  pump();
+}
+
 void FileSession::beat() {
+  if (read_only_) return observe();
   look_for_dead();
   const auto now = loop_.refresh_now();
   if (!connected_) {
@@ -334,6 +353,7 @@ void FileSession::sync(std::string path, Done<Nothing> done) {
 
 template <class T>
 void FileSession::change(Status valid, std::function<Result<T>(Editor&, uint64_t)> run, Done<T> done) {
+  if (read_only_) valid = fail(Code::invalid, "the session is read-only");
   if (!valid) return answer<T>(std::move(done), fail(valid.error()));
   auto result = std::make_shared<Result<T>>(fail(Code::unavailable, "not run"));
   Request request;

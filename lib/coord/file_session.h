@@ -31,7 +31,7 @@ namespace cantle::coord::file {
 class FileSession final : public Session {
  public:
   static base::Result<std::unique_ptr<FileSession>> open(io::Loop& loop, const std::string& dir, base::Duration timeout,
-                                                         base::Duration operation_timeout);
+                                                         base::Duration operation_timeout, bool read_only = false);
   ~FileSession() override;
 
   void get(std::string path, Watch watch, Done<Node> done) override;
@@ -78,6 +78,7 @@ class FileSession final : public Session {
   base::Status start_listening();
   void stop_listening();
   void begin();
+  void observe();  // the heartbeat of a read-only session
   void began(uint64_t id, std::optional<base::Error> failed);
   void expire();
   void beat();
@@ -120,6 +121,7 @@ class FileSession final : public Session {
   std::vector<WatchEntry> watches_;
   uint64_t seen_zxid_ = 0;
   bool sweeping_ = false;
+  bool read_only_ = false;
   int inotify_ = -1;
   int sessions_watch_ = -1;
   uv_poll_s* poll_ = nullptr;

@@ -22,7 +22,7 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
     // A mistyped URL must not leave a store of its own behind.
     if (options.must_exist && ::access((dir + "/data.mdb").c_str(), F_OK) != 0 && errno == ENOENT)
       return fail(Code::not_found, "no coordination service at " + options.url + "; create it with zkctl init");
-    TRY_ASSIGN(auto session, file::FileSession::open(loop, dir, options.session_timeout, patience));
+    TRY_ASSIGN(auto session, file::FileSession::open(loop, dir, options.session_timeout, patience, options.read_only));
     return std::unique_ptr<Session>(std::move(session));
   }
   if (url.starts_with("zk://")) {

@@ -32,6 +32,23 @@ TEST_F(Embedded, a_killed_process_loses_its_session_at_once) {
   EXPECT_FALSE(watcher->exists("/e"));
 }
 
+TEST_F(Embedded, a_read_only_session_sees_changes_and_deaths_and_needs_no_writer_lock) {
+  const auto read_only = [&] { return SyncSession::open(loop_, {.url = url_, .read_only = true}).value(); };
+  Child child(self({"--child", "register", url_.c_str(), "10000", "/e", "readwrite\nincarnation: 1\n", "1"}));
+  child.kill();
+  const auto reader = read_only();
+  bool changed = false;
+  EXPECT_FALSE(reader->exists("/e"));
+  EXPECT_EQ(reader->create("/n", "0").error().code, Code::invalid);
+  reader->session().exists(
+      "/n", [&] { changed = true; }, [](auto) {});
+  const auto writer = open(30s);
+  writer->create("/n", "0").value();
+  EXPECT_TRUE(eventually([&] { return changed; }));
+  const Child holder(self({"--child", "hold-writer", dir_}));
+  EXPECT_EQ(read_only()->get("/n")->value, "0");
+}
+
 TEST_F(Embedded, a_writer_that_was_stopped_in_a_commit_blocks_changes_but_not_reads_and_is_named) {
   const auto coord = open(2s, 700ms);
   coord->create("/n", "0").value();
