@@ -2,6 +2,7 @@
 
 #include <unordered_set>
 
+#include "lib/base/printable.h"
 #include "lib/model/series.h"
 #include "lib/wire/block.h"
 #include "lib/wire/msgpack.h"
@@ -132,6 +133,13 @@ base::Status check_op(const WriteOp& op) {
   return base::ok();
 }
 
+// Unknown fields are normally ignored. Beside a missing value, one is probably a misspelling that would erase the
+// value.
+base::Status check_value_given(const WriteOp& op, std::string_view unknown) {
+  if (op.op != model::Op::put || op.value.data() != nullptr || unknown.empty()) return base::ok();
+  return base::fail(Code::invalid, "field 'value' is missing and field " + base::excerpt(unknown) + " is unknown");
+}
+
 base::Status finish(WriteRequest& r, base::Status& status) {
   TRY(status);
   TRY(check_common(r));
@@ -154,6 +162,7 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
   r.level = model::Level::majority;
   r.params = params;
   WriteOp one{op, {}, {}};
+  std::string_view unknown;
   base::Status status = base::ok();
   TRY(fields(params, [&](std::string_view name, Reader& in) {
     bool ok = true;
@@ -162,8 +171,10 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
     if (common(r, name, in, &ok) || series(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
+    if (unknown.empty()) unknown = name;
     return in.skip();
   }));
+  if (r.kind != WriteKind::incr) TRY(check_value_given(one, unknown));
   r.ops.push_back(one);
   TRY(finish(r, status));
   return r;
@@ -208,20 +219,23 @@ base::Result<WriteRequest> decode_judged(std::string_view params, WriteKind kind
   r.level = model::Level::majority;
   r.params = params;
   WriteOp one;
+  std::string_view unknown;
   base::Status status = base::ok();
   TRY(fields(params, [&](std::string_view name, Reader& in) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
     if (common(r, name, in, &ok) || series(r, name, in, &ok) || own(r, one, name, in, status, &ok)) return ok;
+    if (unknown.empty()) unknown = name;
     return in.skip();
   }));
+  if (r.kind != WriteKind::incr) TRY(check_value_given(one, unknown));
   r.ops.push_back(one);
   TRY(finish(r, status));
   if (kind == WriteKind::cas) TRY(check_expect(r.expect));
   return r;
 }
 
-bool decode_op(WriteOp& op, Reader& in) {
+bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown) {
   uint32_t n = 0;
   if (!in.map(&n) || n > kFieldsMax) return false;
   for (uint32_t i = 0; i < n; i++) {
@@ -237,6 +251,7 @@ bool decode_op(WriteOp& op, Reader& in) {
     } else if (name == "value") {
       ok = in.text(&op.value);
     } else {
+      *unknown = name;
       ok = in.skip();
     }
     if (!ok) return false;
@@ -254,7 +269,9 @@ bool decode_ops(WriteRequest& r, Reader& in, base::Status& status) {
   }
   for (uint32_t i = 0; i < n; i++) {
     WriteOp op;
-    if (!decode_op(op, in)) return false;
+    std::string_view unknown;
+    if (!decode_op(op, in, &unknown)) return false;
+    if (status) status = check_value_given(op, unknown);
     r.ops.push_back(op);
   }
   return true;
