@@ -35,7 +35,7 @@ base::Result<Workload> parse_workload(const std::string& word) {
 struct Plan {
   Workload workload = Workload::put;
   std::string table;
-  model::Level level = model::Level::majority, write_level = model::Level::majority;
+  model::Level level = model::Level::majority, write_level = model::Level::unspecified;
   base::Duration timeout{0}, duration{0};
   uint64_t records = 0, count = 0, key_size = 0, value_size = 0, seed = 0;
   double read_share = 0, rate = 0;

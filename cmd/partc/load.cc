@@ -107,7 +107,7 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   hooks.rejected = [&](const client::Rejected& r) {
     if (++shown > flags.show_rejected) return;
     progress.end();
-    warn("line " + std::to_string(r.line) + " rejected: " + r.why);
+    tool.report(base::Code::invalid, "line " + std::to_string(r.line) + " rejected: " + r.why);
   };
   client::Loader loader(*c, options, std::move(hooks));
   const auto add = [&](client::InputFeed::Portion&& portion) {
@@ -132,7 +132,8 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
         result->error().code,
         result->error().text + "; check --format and --key-field, or use --keep-going to load the valid records");
   if (!*result && f.acknowledged == 0) return base::fail(result->error());  // there is nothing to measure
-  if (f.rejected > flags.show_rejected) warn(std::to_string(f.rejected) + " records rejected in total");
+  if (f.rejected > flags.show_rejected)
+    tool.report(base::Code::invalid, std::to_string(f.rejected) + " records rejected in total");
   if (*result && duplicates.count() > 0 && tool.flags().format != daemon::Format::json) warn(duplicates.warning());
   print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end), duplicates.count());
   if (gap_log) TRY(gap_log->close());

@@ -36,23 +36,22 @@ void add_timeout(CLI::App* sub, CommonFlags& f, const char* preset) {
   f.timeout = preset;
   sub->add_option("--timeout", f.timeout, "Time limit, including retries (250ms, 5s, 2m)")->capture_default_str();
 }
-void add_level(CLI::App* sub, CommonFlags& f, const char* preset) {
-  f.level = preset;
-  sub->add_option("--level", f.level, "Replicas that must acknowledge a write: one, majority or all")
-      ->capture_default_str();
+void add_level(CLI::App* sub, CommonFlags& f) {
+  sub->add_option("--level", f.level, "Write consistency (default: the table's write_level, or majority)")
+      ->type_name("TEXT:{one,majority,all}");
 }
 void add_read_level(CLI::App* sub, CommonFlags& f) {
-  f.level = "majority";
-  sub->add_option("--level", f.level,
-                  "Read consistency: one, majority or all; for quorum tables linearizable, session or any")
-      ->capture_default_str();
+  sub->add_option("--level", f.level, "Read consistency (default: the table's read_level, or majority)")
+      ->type_name("TEXT:{one,majority,all,linearizable,session,any}");
 }
 void add_hex(CLI::App* sub, CommonFlags& f) {
   auto* hex = sub->add_flag("--hex", f.hex, "Read keys as hexadecimal");
   sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
 }
 void add_input(CLI::App* sub, InputFlags& f) {
-  sub->add_option("--format", f.format, "Input format: auto, jsonl, json, csv, tsv or deb822")->capture_default_str();
+  sub->add_option("--format", f.format, "Input format")
+      ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822}")
+      ->capture_default_str();
   sub->add_option("--key-field", f.key_field,
                   "Field or column that holds the key; the whole object or row is the value");
   sub->add_option("--value-field", f.value_field, "With --key-field: store only this field or column");
@@ -60,7 +59,7 @@ void add_input(CLI::App* sub, InputFlags& f) {
   auto* header = sub->add_flag("--header", f.header, "Treat the first row as column headings");
   sub->add_flag("--no-header", f.no_header, "Treat the first row as data; columns are named 1, 2, ...")
       ->excludes(header);
-  sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields: backslash, quotes or none");
+  sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,none}");
   sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
   sub->add_option("--encoding", f.encoding,
                   "Input encoding, such as windows-1252, or binary (default: detect Unicode)");
@@ -99,7 +98,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_table(put, f.put);
   put->add_option("key", f.put.key, "Key")->required();
   put->add_option("value", f.put.value, "Value; - for stdin")->required();
-  add_level(put, f.put, "majority");
+  add_level(put, f.put);
   add_timeout(put, f.put, "10s");
   add_hex(put, f.put);
   put->footer("example: partc put orders 2024-001 '3 apples'");
@@ -109,7 +108,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   auto* keys = remove->add_option("key", f.remove.keys, "Keys; - reads them from stdin, one per line");
   remove->add_option("--prefix", f.remove.prefix, "Delete all keys with this prefix and print their number")
       ->excludes(keys);
-  add_level(remove, f.remove, "majority");
+  add_level(remove, f.remove);
   add_timeout(remove, f.remove, "10s");
   add_hex(remove, f.remove);
   remove->footer("example: partc delete orders --prefix 2023-");
@@ -118,7 +117,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_table(batch, f.batch);
   batch->add_option("file", f.batch.file, "Input file; - for stdin")->capture_default_str();
   add_input(batch, f.batch);
-  add_level(batch, f.batch, "majority");
+  add_level(batch, f.batch);
   add_timeout(batch, f.batch, "10s");
   batch->footer("example: printf 'a\\t1\\nb\\t2\\n' | partc batch orders --format tsv");
 }
@@ -194,7 +193,9 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   dump->add_option("file", f.dump.file, "Output file, replaced atomically; - for stdout")->capture_default_str();
   dump->add_option("--begin", f.dump.begin, "First key");
   dump->add_option("--end", f.dump.end, "End key (exclusive)");
-  dump->add_option("--format", f.dump.format, "Output format: jsonl, tsv or deb822")->capture_default_str();
+  dump->add_option("--format", f.dump.format, "Output format")
+      ->type_name("TEXT:{jsonl,tsv,deb822}")
+      ->capture_default_str();
   dump->add_flag("--progress", f.dump.progress, "Show progress even if stderr is not a terminal");
   dump->footer("example: partc dump packages packages.jsonl");
 
@@ -217,7 +218,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
       ->capture_default_str();
   load->add_flag("--keep-going", f.load.keep_going, "Load the valid records without checking the file first");
   load->add_flag("--progress", f.load.progress, "Show progress even if stderr is not a terminal");
-  add_level(load, f.load, "majority");
+  add_level(load, f.load);
   add_timeout(load, f.load, "60s");
   load->footer("example: partc load products products.csv --key-field id");
 

@@ -104,7 +104,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
   }
   int status = daemon::kExitDone;
   // Not the leader's answer, perhaps: it says how old it may be.
-  const bool aged = !model::is_push_level(common.level) && !model::is_linearizable(common.level);
+  const bool aged = common.level == model::Level::session || common.level == model::Level::any;
   std::vector<std::string> columns{"key", "value", "version"};
   if (aged) columns.insert(columns.end(), {"lsn", "lag_ms"});
   daemon::Printer out(tool.flags().format, columns);
@@ -112,7 +112,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
     const auto& key = keys[i];
     if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
     if (!reply) {
-      warn(base::escape(key) + ": " + to_string(reply.error()));
+      tool.report(Code::not_found, base::escape(key) + ": " + to_string(reply.error()));
       status = daemon::kExitNotThere;
       return base::ok();
     }

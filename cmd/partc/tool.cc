@@ -40,7 +40,7 @@ base::Status Tool::connect() {
   if (parts_->coord) return base::ok();
   TRY_ASSIGN(const auto url, daemon::need_coord(flags_));
   TRY_ASSIGN(parts_->identity.token, daemon::read_token(flags_));
-  TRY_ASSIGN(auto session, coord::SyncSession::open(parts_->loop, {.url = url, .must_exist = true}));
+  TRY_ASSIGN(auto session, coord::SyncSession::open(parts_->loop, {.url = url, .must_exist = true, .read_only = true}));
   const coord::Layout layout(flags_.cluster);
   auto node = session->get(layout.format());
   if (!node && node.error().code == Code::not_found)
@@ -100,6 +100,7 @@ base::Result<client::MapPtr> Tool::map(const std::string& table, base::Duration 
 
 base::Result<model::Level> parse_level(const std::string& word) {
   using model::Level;
+  if (word.empty()) return Level::unspecified;
   for (const auto level : {Level::one, Level::majority, Level::all, Level::linearizable, Level::session, Level::any})
     if (word == to_string(level)) return level;
   return base::fail(Code::usage, "unknown level " + base::excerpt(word) +
@@ -142,6 +143,11 @@ base::Result<std::string> read_all(int fd, const std::string& what, size_t limit
 }  // namespace
 
 base::Result<std::string> read_all_of_stdin(size_t limit) { return read_all(STDIN_FILENO, "stdin", limit); }
+
+void Tool::report(base::Code code, const std::string& text) const {
+  if (flags_.format != daemon::Format::json) return warn(text);
+  daemon::print_error("partc", {code, text}, flags_.format);
+}
 
 void warn(std::string_view text) { std::fprintf(stderr, "partc: %s\n", base::printable(text).c_str()); }
 

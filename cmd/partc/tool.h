@@ -20,7 +20,7 @@ constexpr base::Duration kSlack = std::chrono::seconds(5);
 // Flags that many verbs have.
 struct CommonFlags {
   std::string table;
-  std::string level = "majority";
+  std::string level;  // empty: the table's default
   std::string timeout = "10s";
   bool hex = false;      // keys on the command line are hexadecimal
   bool literal = false;  // keys on the command line have no %XX escapes
@@ -34,6 +34,8 @@ class Tool {
   Tool& operator=(const Tool&) = delete;
 
   const daemon::GlobalFlags& flags() const { return flags_; }
+  // As warn(), but a JSON object with the code under --json.
+  void report(base::Code code, const std::string& text) const;
   io::Loop& loop();
   // Connects to the coordination service and learns the cluster; `retry` counts for the first call.
   base::Result<client::Client*> client(const client::RetryOptions& retry = {});

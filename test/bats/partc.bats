@@ -129,7 +129,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   run -1 partc load t --format jsonl --json <<<$'{"key":"l1","value":"1"}\n{"key":"","value":"2"}\nnonsense\n{"key":"l2","value":"2"}'
   assert_line --partial "line 2 rejected: the key is empty"
   assert_line --partial "line 3 rejected: not JSON"
-  assert_equal "$(grep '^{' <<<"$output" | jq -r '"\(.records) \(.rejected)"')" "2 2"
+  assert_equal "$(grep '^{"records' <<<"$output" | jq -r '"\(.records) \(.rejected)"')" "2 2"
   run -0 partc get t l2
 }
 

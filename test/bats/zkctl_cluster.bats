@@ -251,7 +251,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl explain p1
   assert_line --regexp 'replpush has not been running on p1 for [0-9]+ s.*Start replpush there'
   run -0 partc status
-  assert_line --regexp '^p1 .*no replpush beside it'
+  assert_line --regexp '^p1 .*replpush not connected'
   run -0 --separate-stderr zkctl status --json
   assert_equal "$(jq -r '.nodes[] | select(.id == "p1").pusher' <<<"$output")" missing
   server start r1
