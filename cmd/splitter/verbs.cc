@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <iostream>
 #include <iterator>
 
@@ -13,6 +12,7 @@
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/output.h"
+#include "lib/daemon/text_input.h"
 #include "lib/proto/merge_driver.h"
 #include "lib/proto/split_driver.h"
 
@@ -321,14 +321,7 @@ base::Result<int> merge(const daemon::GlobalFlags& global, const MergeFlags& fla
 }
 
 base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& flags) {
-  std::string text;
-  if (flags.file == "-") {
-    text.assign(std::istreambuf_iterator<char>(std::cin), {});
-  } else {
-    std::ifstream in(flags.file, std::ios::binary);
-    if (!in) return base::fail(Code::not_found, flags.file + " cannot be read");
-    text.assign(std::istreambuf_iterator<char>(in), {});
-  }
+  TRY_ASSIGN(const auto text, daemon::read_text(flags.file, client::kSplitPlanMax));
   auto made = client::parse_plan(text);
   if (!made) return base::fail(std::move(made).error().wrap(flags.file));
   Cluster cluster(global);

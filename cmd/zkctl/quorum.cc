@@ -4,7 +4,6 @@
 // Applying a plan is one multi: the government is swapped at the version that the plan names, and a note of the plan is
 // put beside it, by which a second run knows that the first one did it. Before it nothing has been changed, behind it
 // there is nothing left to do but to wait until a leader serves.
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +19,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/text_input.h"
 #include "lib/proto/quorum_recovery.h"
 #include "lib/wire/codec.h"
 
@@ -34,22 +34,9 @@ namespace {
 constexpr base::Duration kLookEvery = std::chrono::milliseconds(100);
 
 base::Result<std::string> read_text(const std::string& path, size_t most) {
-  const int fd = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return fail(base::errno_error(path, errno));
-  std::string all;
-  char buffer[65536];
-  base::Status status = base::ok();
-  for (ssize_t n; (n = ::read(fd, buffer, sizeof buffer)) != 0;) {
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) status = fail(base::errno_error(path, errno));
-    if (n > 0 && all.size() + static_cast<size_t>(n) > most)
-      status = fail(Code::too_large, path + " is too long (limit " + std::to_string(most) + " bytes)");
-    if (!status) break;
-    all.append(buffer, static_cast<size_t>(n));
-  }
-  if (fd != STDIN_FILENO) ::close(fd);
-  TRY(status);
-  return all;
+  auto text = daemon::read_text(path, most);
+  if (!text && text.error().code == Code::not_found) text.error().code = Code::io_error;  // exit status 1
+  return text;
 }
 
 // The partition's id, #REGION, or a key in it, as explain has it.

@@ -1,12 +1,12 @@
 // table create | list | show | set | drop, and the METADATA file as text.
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/text_input.h"
 #include "lib/model/operation.h"
 
 namespace cantle::zkctl {
@@ -83,19 +83,16 @@ base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreate
 base::Result<std::vector<std::string>> read_points(const std::string& path) {
   std::vector<std::string> points;
   if (path.empty()) return points;
-  std::ifstream in(path);
-  if (!in) return fail(Code::usage, "--points: " + path + " cannot be read");
-  for (std::string line; std::getline(in, line);) {
-    const bool ascends = points.empty() ? !line.empty() : line > points.back();
-    if (!ascends || line.size() > model::kKeyMax)
-      return fail(Code::usage, "--points: line " + std::to_string(points.size() + 1) + " of " + path +
-                                   " must be a key of at most " + std::to_string(model::kKeyMax) +
-                                   " bytes that sorts after the previous key");
+  const auto status = daemon::read_lines(path, model::kKeyMax, [&](std::string_view key) -> base::Status {
+    if (!points.empty() && key <= points.back())
+      return fail(Code::usage, "the key must sort after the previous one; use LC_ALL=C sort -u");
     if (points.size() + 1 == model::kPartitionsAtCreation)
-      return fail(Code::usage, "--points: too many partitions for a new table (limit " +
-                                   std::to_string(model::kPartitionsAtCreation) + ")");
-    points.push_back(std::move(line));
-  }
+      return fail(Code::usage,
+                  "too many partitions for a new table (limit " + std::to_string(model::kPartitionsAtCreation) + ")");
+    points.emplace_back(key);
+    return base::ok();
+  });
+  if (!status) return fail(Code::usage, "--points: " + status.error().text);
   return points;
 }
 

@@ -8,7 +8,9 @@
 #include <memory>
 
 #include "lib/base/log.h"
+#include "lib/base/printable.h"
 #include "lib/base/testing.h"
+#include "lib/daemon/arguments.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/json.h"
@@ -40,7 +42,8 @@ void say(const std::string& program, const base::Error& error) {
   if (std::getenv("JOURNAL_STREAM") != nullptr || std::getenv("NOTIFY_SOCKET") != nullptr)
     return base::log(base::Level::fatal, "exit",
                      {{"program", program}, {"code", base::code_name(error.code)}, {"error", error.text}});
-  const auto line = program + ": " + error.text + " (" + std::string(base::code_name(error.code)) + ")\n";
+  const auto line =
+      program + ": " + base::printable(error.text) + " (" + std::string(base::code_name(error.code)) + ")\n";
   (void)!::write(STDERR_FILENO, line.data(), line.size());
 }
 
@@ -55,14 +58,6 @@ void give_variables(CLI::App& app) {
   for (auto* option : app.get_options())
     if (option->get_configurable() && !option->get_lnames().empty())
       option->envname(variable_of(option->get_lnames().front()));
-}
-
-bool asks_for_help(const std::vector<std::string>& arguments) {
-  for (const auto& argument : arguments) {
-    if (argument == "--") return false;
-    if (argument == "--help" || argument == "-h" || argument == "--version" || argument == "-V") return true;
-  }
-  return false;
 }
 
 void list_crash_points() {
@@ -100,7 +95,6 @@ std::string wrong_verb(const CLI::App& app, const std::vector<std::string>& argu
 // What went wrong with the command line, or with the file.
 base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, const std::vector<std::string>& arguments,
                           const ConfigFile& file, const GlobalFlags& flags) {
-  static constexpr std::string_view kUnknownKey = "INI was not able to parse ";
   std::string text = error.what();
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::FileError))
     return {base::Code::identity, "configuration " + text};  // which names the file
@@ -108,10 +102,15 @@ base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, con
     if (const auto verb = wrong_verb(app, arguments); !verb.empty()) return {base::Code::usage, verb + "; try --help"};
   bool in_file = error.get_exit_code() == static_cast<int>(CLI::ExitCodes::ConfigError);
   // CLI11 does not say whence a bad value came; the file wins only where the command line said nothing.
-  for (const auto& name : file.taken()) in_file = in_file || text.find("--" + name) != std::string::npos;
+  for (const auto& name : file.taken()) {
+    if (in_file || text.find("--" + name) == std::string::npos) continue;
+    in_file = true;
+    text.insert(0, "line " + std::to_string(file.line_of(name)) + ": ");
+  }
   if (!in_file) return {base::Code::usage, text + "; try --help"};
-  if (text.rfind(kUnknownKey, 0) == 0) text = "unknown setting " + text.substr(kUnknownKey.size());
-  return {base::Code::identity, "configuration " + flags.config + ": " + text};
+  const auto* config = app.get_config_ptr();
+  const auto path = config != nullptr && config->count() == 1 ? config->as<std::string>() : flags.config;
+  return {base::Code::identity, "configuration " + path + ": " + text};
 }
 
 // Also works after a usage error, when CLI11 has stopped before reading all arguments, the file or the environment.
@@ -175,14 +174,15 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     print_completions(app, {arguments.begin() + 1, arguments.end()});
     return kExitDone;
   }
-  if (asks_for_help(arguments)) show_inherited_options(app);
+  const bool help = asks_for_help(app, arguments);
+  if (help) show_inherited_options(app);
   give_variables(app);
   app.allow_config_extras(CLI::config_extras_mode::error);
   const auto file = std::make_shared<ConfigFile>(app, program);
   app.config_formatter(file);
   if (auto* config = app.get_config_ptr(); config != nullptr) {
     config->configurable(false);
-    if (asks_for_help(arguments)) {
+    if (help) {
       app.set_config();  // a broken file does not stand between a person and the help
       app.add_option("-c,--config", flags.config, "Configuration file")->configurable(false)->capture_default_str();
     } else if (std::getenv("CANTLE_CONFIG") != nullptr)
@@ -194,7 +194,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
       list_crash_points();
       return kExitDone;
     }
-    app.parse(argc, argv);
+    parse_arguments(app, arguments);
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);  // help and version
     return refuse(parse_failure(error, app, arguments, *file, flags));

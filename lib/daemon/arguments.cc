@@ -32,7 +32,6 @@ std::string normalize_integer(std::string& text) {
 }
 
 void add_value_filters(CLI::App& app) {
-  constexpr const char* kFilterName = "data";
   for (auto* option : app.get_options()) {
     if (option->get_items_expected_max() == 0) continue;
     const auto type = option->get_type_name();
@@ -44,7 +43,7 @@ void add_value_filters(CLI::App& app) {
         return base::excerpt(value) + " is not a number";
       return "";
     };
-    option->transform(CLI::Validator(filter, "", kFilterName));
+    option->transform(CLI::Validator(filter, ""));
   }
   for (auto* sub : app.get_subcommands([](CLI::App*) { return true; })) add_value_filters(*sub);
 }
@@ -58,6 +57,10 @@ const CLI::Option* option_in_scope(const CLI::App* app, const std::string& name)
 // An option with a delimiter is a list by definition and keeps CLI11's list syntax.
 std::string mark_value(const CLI::Option& option, const std::string& value) {
   return option.get_delimiter() == '\0' ? kDataMark + value : value;
+}
+
+bool is_help_word(const std::string& word) {
+  return word == "--help" || word == "-h" || word == "--version" || word == "-V";
 }
 
 bool is_option_word(const std::string& word) {
@@ -111,6 +114,15 @@ std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::s
 }
 
 }  // namespace
+
+bool asks_for_help(const CLI::App& app, const std::vector<std::string>& arguments) {
+  try {
+    const auto marked = mark_data(&app, arguments);
+    return std::any_of(marked.begin(), marked.end(), is_help_word);
+  } catch (const CLI::ParseError&) {
+    return false;  // parse_arguments reports it
+  }
+}
 
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
   add_value_filters(app);

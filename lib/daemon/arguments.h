@@ -13,6 +13,9 @@ class App;
 
 namespace cantle::daemon {
 
+// True if --help, -h, --version or -V appears as an option, not as a value.
+bool asks_for_help(const CLI::App& app, const std::vector<std::string>& arguments);
+
 // `arguments` excludes the program name. Throws CLI::ParseError, as App::parse does.
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments);
 

@@ -120,7 +120,7 @@ const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
   const auto* option = app->get_option_no_throw("--" + setting.name);
   if (option != nullptr && option->get_configurable()) return option;
   if (setting.sections.empty() && among(kSharedKeys, setting.name)) return nullptr;
-  refuse_setting(setting, "unknown setting " + base::excerpt(setting.name) + "; see cantle.conf(5)");
+  refuse_setting(setting, "unknown setting " + base::printable(setting.name) + "; see cantle.conf(5)");
 }
 
 bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments) {

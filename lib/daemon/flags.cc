@@ -4,16 +4,16 @@
 
 #include <cerrno>
 #include <fstream>
-#include <iostream>
-#include <iterator>
 
 #include "lib/daemon/app.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/text_input.h"
 
 namespace cantle::daemon {
 namespace {
 
 constexpr size_t kTokenMax = 4096;
+constexpr size_t kArgumentLineMax = size_t{1} << 20;
 
 std::string config_from_environment() {
   const char* path = std::getenv("CANTLE_CONFIG");
@@ -61,7 +61,8 @@ base::Result<std::string> need_coord(const GlobalFlags& flags) {
 base::Result<std::string> read_token(const GlobalFlags& flags) {
   if (flags.token_file.empty()) return std::string();
   std::ifstream in(flags.token_file, std::ios::binary);
-  std::string token{std::istreambuf_iterator<char>(in), {}};
+  std::string token(2 * kTokenMax, '\0');  // not decoded as text: every byte is part of the secret
+  token.resize(in.read(token.data(), static_cast<std::streamsize>(token.size())).gcount());
   if (!in.is_open() || in.bad())
     return base::fail(base::Code::identity, "cannot read the token file " + flags.token_file);
   while (!token.empty() && (token.back() == '\n' || token.back() == '\r')) token.pop_back();
@@ -78,9 +79,10 @@ base::Result<std::vector<std::string>> expand_dash(const std::vector<std::string
       all.push_back(argument);
       continue;
     }
-    for (std::string line; std::getline(std::cin, line);)
-      if (!line.empty()) all.push_back(line);
-    if (std::cin.bad()) return base::fail(base::errno_error("reading stdin", errno));
+    TRY(read_lines("-", kArgumentLineMax, [&](std::string_view line) {
+      all.emplace_back(line);
+      return base::ok();
+    }));
   }
   return all;
 }

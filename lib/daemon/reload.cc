@@ -20,14 +20,8 @@ Reloader::Reloader(CLI::App& app, std::string path, const std::vector<std::strin
 base::Result<Reloader::Settings> Reloader::read_file() const {
   Settings settings;
   if (path_ == kDefaultConfig && ::access(kDefaultConfig, F_OK) != 0 && errno == ENOENT) return settings;
-  for (const auto& item : ConfigFile(app_, app_.get_name()).from_file(path_)) {
-    const CLI::App* owner = &app_;
-    for (const auto& section : item.parents) owner = owner->get_subcommand(section);
-    const auto* option = owner->get_option_no_throw("--" + item.name);
-    if (option == nullptr)
-      return base::fail(base::Code::identity, "configuration " + path_ + ": unknown setting " + item.fullname());
-    if (owner == &app_) settings.emplace(item.name, item.inputs);  // the first one wins, as it does at startup
-  }
+  for (const auto& item : ConfigFile(app_, app_.get_name()).from_file(path_))
+    if (item.parents.empty()) settings.emplace(item.name, item.inputs);
   return settings;
 }
 
