@@ -193,6 +193,8 @@ SwapOps swap_ops(const coord::Layout& layout, const std::string& d, model::Table
     out.ops.emplace_back(coord::OpSet{layout.config(d), to_text(to), version});
   if (before == nullptr || before->next_region != after.next_region)
     out.ops.emplace_back(coord::OpSet{layout.nameprefixqueue(d), "next: " + to_string(after.next_region) + "\n"});
+  if (before != nullptr && before->replicas != after.replicas)
+    out.ops.emplace_back(coord::OpSet{layout.replication(d), std::to_string(after.replicas) + "\n"});
   for (const auto& [region, node] : changed) {
     // What a child's government begins with is known now, and to nobody later.
     const bool was_child =

@@ -34,7 +34,7 @@ base::Result<bool> mark(Draft& draft, Partition& p, Assignment& a) {
     return conflict("state", "assignment " + to_string(a.id) + " is not INITIALIZING");
   enter(draft, a, AssignmentState::available);
   for (const auto& move : p.moves) {
-    if (move.to != a.id) continue;
+    if (move.to != a.id || move.adds()) continue;
     const auto from = iterator_of(p, move.from);
     if (from->state == AssignmentState::available) enter(draft, *from, AssignmentState::leaving);
   }
@@ -68,10 +68,11 @@ base::Status apply(Draft& draft, const ops::Initialize& op) {
     initialize_split(draft, *p.split);
   } else {
     TRY_ASSIGN(const auto i, expect_move(p, op.attempt));
-    auto& to = *iterator_of(p, p.moves[i].to);
-    if (to.state != AssignmentState::proposed)
+    const bool removes = p.moves[i].removes();
+    auto& a = *iterator_of(p, removes ? p.moves[i].from : p.moves[i].to);
+    if (a.state != (removes ? AssignmentState::available : AssignmentState::proposed))
       return conflict("phase", "move " + to_string(op.attempt) + " has already passed its barrier");
-    enter(draft, to, AssignmentState::initializing);
+    enter(draft, a, removes ? AssignmentState::leaving : AssignmentState::initializing);
   }
   draft.changed(std::move(p));
   return base::ok();
@@ -88,10 +89,16 @@ base::Status apply(Draft& draft, const ops::Replace& op) {
   if (from == p.assignments.end())
     return conflict("assignment", "partition " + to_string(p.id) + " has no assignment " + to_string(op.from));
   // Repair goes before: the one that is replaced may be needed for what is being filled (lib/proto/push_fill.h).
-  if (!op.from_dead && from->state == AssignmentState::available && being_filled(p))
+  if (!may_move(p, &*from, op.from_dead))
     return conflict("filling", "a replica of partition " + to_string(p.id) + " is still being backfilled; retry later");
   if (find_assignment(p, op.to.server) != nullptr)  // S55
     return refused("server-twice", op.to.server.name + " already holds partition " + to_string(p.id));
+  // A replacement ordered by hand amends the goal, which would otherwise undo it.
+  if (!in_goal(p, op.to.server)) std::replace(p.goal.begin(), p.goal.end(), from->server, op.to.server);
+  if (!p.goal.empty() && (!in_goal(p, op.to.server) || in_goal(p, from->server)))
+    return conflict("goal",
+                    "partition " + to_string(p.id) +
+                        " is being moved elsewhere; wait for routegen status to finish, or run routegen cancel");
   p.moves.push_back(
       {.attempt = op.attempt, .from = op.from, .to = op.to.id, .from_dead = op.from_dead, .since = draft.file.txnseq});
   p.assignments.insert(from + 1, {.server = op.to.server,
@@ -138,10 +145,12 @@ base::Status apply(Draft& draft, const ops::MarkAvailable& op) {
 base::Status apply(Draft& draft, const ops::FinalizeMove& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
   TRY_ASSIGN(const auto i, expect_move(p, op.attempt));
-  if (iterator_of(p, p.moves[i].to)->state != AssignmentState::available)
+  if (p.moves[i].removes() && iterator_of(p, p.moves[i].from)->state == AssignmentState::available)
+    return conflict("phase", "move " + to_string(op.attempt) + " has not passed its barrier");
+  if (!p.moves[i].removes() && iterator_of(p, p.moves[i].to)->state != AssignmentState::available)
     return conflict("ready", "the target of move " + to_string(op.attempt) + " has not been backfilled");
   if (p.moves[i].cancelled.value != 0) return conflict("cancelled", "move " + to_string(op.attempt) + " was cancelled");
-  p.assignments.erase(iterator_of(p, p.moves[i].from));
+  if (!p.moves[i].adds()) p.assignments.erase(iterator_of(p, p.moves[i].from));
   p.moves.erase(p.moves.begin() + static_cast<std::ptrdiff_t>(i));
   draft.changed(std::move(p));
   return base::ok();
@@ -160,16 +169,16 @@ base::Status apply(Draft& draft, const ops::CancelMove& op) {
     if (op.undone && move.cancelled.value == 0)
       return conflict("cancelled", "move " + to_string(op.attempt) + " was not cancelled");
     // Nobody gives a vote to what is PROPOSED.
-    if (!op.undone && iterator_of(p, move.to)->state != AssignmentState::proposed) {
+    if (!op.undone && (move.removes() || iterator_of(p, move.to)->state != AssignmentState::proposed)) {
       if (move.cancelled.value != 0) return base::ok();
       p.moves[i].cancelled = draft.file.txnseq;
       draft.changed(std::move(p));
       return base::ok();
     }
   }
-  p.assignments.erase(iterator_of(p, move.to));
-  if (auto& from = *iterator_of(p, move.from); from.state == AssignmentState::leaving)
-    enter(draft, from, AssignmentState::available);
+  if (!move.removes()) p.assignments.erase(iterator_of(p, move.to));
+  if (const auto from = iterator_of(p, move.from); !move.adds() && from->state == AssignmentState::leaving)
+    enter(draft, *from, AssignmentState::available);
   p.moves.erase(p.moves.begin() + static_cast<std::ptrdiff_t>(i));
   draft.changed(std::move(p));
   return base::ok();

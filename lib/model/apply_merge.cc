@@ -96,6 +96,8 @@ base::Status apply(Draft& draft, const ops::MergePartitions& op) {
   TRY(expect_neighbours(low, high));
   TRY(expect_whole(low));
   TRY(expect_whole(high));
+  if (slot_count(low) != slot_count(high))
+    return conflict("servers", "the table's replica count is changing; merge when routegen status shows no moves");
   TRY_ASSIGN(auto target, make_target(draft, low, op.target));
   low.merge = Merge{op.attempt, low.id, high.id, std::move(target), draft.file.txnseq};
   high.merge = low.merge;
@@ -126,7 +128,9 @@ base::Status apply(Draft& draft, const ops::FinalizeMerge& op) {
                    .split = std::nullopt,
                    .moves = {},
                    .merge = {},
-                   .parent_high = high.id};
+                   .parent_high = high.id,
+                   .goal = low.goal.empty() ? high.goal : low.goal,
+                   .preferred_leader = low.preferred_leader};
   for (auto& a : target.assignments) {
     a.state = AssignmentState::available;
     a.since = draft.file.txnseq;

@@ -56,4 +56,7 @@ base::Status apply(Draft& draft, const ops::FinalizeMove& op);
 base::Status apply(Draft& draft, const ops::CancelMove& op);
 base::Status apply(Draft& draft, const ops::RemoveDead& op);
 
+base::Status apply(Draft& draft, const ops::SetGoals& op);
+base::Status apply(Draft& draft, const ops::StartMove& op);
+
 }  // namespace cantle::model::detail

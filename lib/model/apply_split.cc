@@ -7,9 +7,9 @@ namespace cantle::model::detail {
 namespace {
 
 base::Result<Child> make_child(Draft& draft, const Partition& parent, const ops::NewChild& spec) {
-  if (spec.assignments.size() != draft.file.replicas)
+  if (spec.assignments.size() != slot_count(parent))
     return refused("slot", "a child of " + to_string(parent.id) + " has " + std::to_string(spec.assignments.size()) +
-                               " assignments, the table has " + std::to_string(draft.file.replicas) + " replicas");
+                               " assignments, the table has " + std::to_string(slot_count(parent)) + " replicas");
   if (draft.file.next_region.value >= kRegionMax) return refused("region", "the table has used up its region numbers");
   Child child{.id = spec.id, .region = draft.file.next_region, .assignments = {}};
   draft.file.next_region = draft.file.next_region.next();
@@ -64,7 +64,9 @@ Partition make_partition(const Draft& draft, const Partition& parent, const Chil
               .parent_region = parent.region,
               .assignments = child.assignments,
               .split = std::nullopt,
-              .moves = {}};
+              .moves = {},
+              .goal = parent.goal,
+              .preferred_leader = parent.preferred_leader};
   for (auto& a : p.assignments) {
     const bool has_everything =
         a.state == AssignmentState::available || contains(ready, a.id) || draft.file.replication == Replication::quorum;

@@ -64,12 +64,12 @@ bool being_filled(const Metadata& metadata, const Interval& interval) {
 std::vector<const Assignment*> should_vote(const Partition& partition) {
   std::vector<const Assignment*> voters;
   for (const auto& a : partition.assignments) {
-    const auto move =
-        std::find_if(partition.moves.begin(), partition.moves.end(), [&](const Move& m) { return m.to == a.id; });
-    if (move == partition.moves.end())
-      voters.push_back(&a);
-    else if (a.state != AssignmentState::proposed && move->cancelled.value == 0)
-      voters.back() = &a;  // it stands behind the one that it replaces
+    const auto excludes = [&](const Move& m) {
+      const auto* to = find_assignment(partition, m.to);
+      const bool forward = m.cancelled.value == 0 && (to == nullptr || to->state != AssignmentState::proposed);
+      return a.id == (forward ? m.from : m.to);
+    };
+    if (std::none_of(partition.moves.begin(), partition.moves.end(), excludes)) voters.push_back(&a);
   }
   return voters;
 }
@@ -93,7 +93,7 @@ bool being_filled(const Partition& partition) {
 
 const Move* cancelled_move(const Partition& partition, const AssignmentId& from) {
   for (const auto& move : partition.moves)
-    if (move.from == from && move.cancelled.value != 0) return &move;
+    if (move.from == from && !move.removes() && move.cancelled.value != 0) return &move;
   return nullptr;
 }
 
@@ -106,7 +106,7 @@ bool given_up(const Partition& partition, const AssignmentId& id) {
   return std::any_of(partition.moves.begin(), partition.moves.end(), [&](const auto& move) {
     if (move.from != id || !move.from_dead) return false;
     const auto* to = find_assignment(partition, move.to);
-    return to != nullptr && to->state == AssignmentState::available;
+    return move.removes() || (to != nullptr && to->state == AssignmentState::available);
   });
 }
 

@@ -20,10 +20,10 @@
 namespace cantle::model {
 
 constexpr size_t kChangeIdsMax = 256;  // change ids kept in a file
-constexpr uint32_t kFormatMin = 1, kFormatMax = 1;
+constexpr uint32_t kFormatMin = 1, kFormatMax = 2;
 
 struct Metadata {
-  uint32_t format = kFormatMax;
+  uint32_t format = kFormatMin;  // raised by the first operation that needs a newer one
   TableUuid table;
   std::string name;
   Keyspace keyspace = Keyspace::range;

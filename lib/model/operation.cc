@@ -20,6 +20,7 @@ base::Result<Partition> Draft::partition(const PartitionId& id) const {
 
 void Draft::changed(Partition partition) {
   partition.min_txnseq = file.txnseq;
+  if (goal_reached(partition)) partition.goal.clear();
   file.partitions.put(std::move(partition));
 }
 
@@ -129,12 +130,23 @@ base::Result<Draft> begin(const Metadata* before, std::span<const Operation> ope
 
 }  // namespace detail
 
+uint32_t format_needed(const Operation& operation) {
+  if (const auto* set = std::get_if<ops::SetOption>(&operation)) return option_format(set->name);
+  if (const auto* create = std::get_if<ops::CreateTable>(&operation)) {
+    uint32_t format = create->keyspace == Keyspace::range ? 1 : 2;
+    for (const auto& entry : create->options) format = std::max(format, option_format(entry.first));
+    return format;
+  }
+  return std::holds_alternative<ops::SetGoals>(operation) || std::holds_alternative<ops::StartMove>(operation) ? 2 : 1;
+}
+
 base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> operations, const ApplyContext& context) {
   TRY_ASSIGN(auto draft, detail::begin(base, operations, context));
   draft.file.txnid = context.txnid;
   draft.file.changes.push_back(context.change);
   if (draft.file.changes.size() > kChangeIdsMax) draft.file.changes.erase(draft.file.changes.begin());
   for (const auto& op : operations) {
+    draft.file.format = std::max(draft.file.format, format_needed(op));
     auto done = std::visit([&](const auto& x) { return detail::apply(draft, x); }, op);
     if (!done) return base::fail(std::move(done).error().wrap(operation_name(op)));
   }

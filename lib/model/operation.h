@@ -239,12 +239,43 @@ struct SweepEnded {
   friend bool operator==(const SweepEnded&, const SweepEnded&) = default;
 };
 
+struct Goal {
+  PartitionId partition;
+  std::vector<ServerId> servers;  // one per replica
+  ServerId leader = {};           // one of them, or empty; ignored in push tables
+  CANTLE_FIELDS(partition, servers, leader)
+  friend bool operator==(const Goal&, const Goal&) = default;
+};
+// Replaces the goals of the named partitions; the table's metadata server then moves them (lib/proto/move_batch.h).
+// A new replica count needs a goal for every partition.
+struct SetGoals {
+  uint32_t replicas = 0;  // 0: unchanged
+  std::vector<Goal> goals;
+  CANTLE_FIELDS(replicas, goals)
+  friend bool operator==(const SetGoals&, const SetGoals&) = default;
+};
+
+// Like Replace, but refused unless the partition's current goal calls for it. Without `from` it adds a slot. Without
+// `to` it removes one: INITIALIZE makes the source LEAVING, and FINALIZE_MOVE takes it out.
+struct StartMove {
+  PartitionId partition;
+  AttemptId attempt;
+  AssignmentId from;
+  NewAssignment to;
+  bool from_dead = false;
+  CANTLE_FIELDS(partition, attempt, from, to, from_dead)
+  friend bool operator==(const StartMove&, const StartMove&) = default;
+};
+
 }  // namespace ops
 
 using Operation = std::variant<ops::CreateTable, ops::DropTable, ops::SetOption, ops::SplitPartition, ops::Initialize,
                                ops::FinalizeSplit, ops::AbortSplit, ops::Replace, ops::MarkAvailable, ops::FinalizeMove,
                                ops::CancelMove, ops::RemoveDead, ops::SweepEnded, ops::MergePartitions,
-                               ops::FinalizeMerge, ops::AbortMerge>;
+                               ops::FinalizeMerge, ops::AbortMerge, ops::SetGoals, ops::StartMove>;
+
+// The oldest METADATA format that can hold the operation's result.
+uint32_t format_needed(const Operation& operation);
 
 // "SPLIT", "FINALIZE_MOVE" … ; also what an operation is called on the wire.
 std::string_view operation_name(const Operation& operation);

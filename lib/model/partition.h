@@ -94,6 +94,10 @@ struct Move {
   // government of that map or a newer one, that the old one votes and the new one does not.
   TxnSeq cancelled{};
   CANTLE_FIELDS(attempt, from, to, from_dead, since, cancelled)
+
+  // A change of the replica count is a move with only one side.
+  bool adds() const { return from.none(); }
+  bool removes() const { return to.none(); }
   friend bool operator==(const Move&, const Move&) = default;
 };
 
@@ -110,8 +114,11 @@ struct Partition {
   std::vector<Move> moves;
   std::optional<Merge> merge = {};
   PartitionId parent_high = {};  // the higher one of those it was merged from; none: it was not
+  // Format 2. The servers that the partition is being moved to; empty once it is there.
+  std::vector<ServerId> goal = {};
+  ServerId preferred_leader = {};  // format 2, quorum tables; ignored unless that server is a voter
   CANTLE_FIELDS(id, region, interval, state, min_txnseq, parent, parent_region, assignments, split, moves, merge,
-                parent_high)
+                parent_high, goal, preferred_leader)
 
   bool made_by_merge() const { return !parent_high.none(); }
   friend bool operator==(const Partition&, const Partition&) = default;
@@ -163,5 +170,18 @@ bool taken_up_again(const Partition& partition, const Move& move);
 // Its server was called dead, and what takes its place is AVAILABLE: no write waits for it any more, be it alive or
 // not, so that no majority read may count it.
 bool given_up(const Partition& partition, const AssignmentId& id);
+
+// Includes a slot that is being added or removed. Slot numbers can have gaps after a removal.
+size_t slot_count(const Partition& partition);
+bool in_goal(const Partition& partition, const ServerId& server);
+bool goal_reached(const Partition& partition);
+// False while another replica's bootstrap may depend on the current replicas. `from` is null when adding a slot.
+bool may_move(const Partition& partition, const Assignment* from, bool from_dead);
+// The move's target is AVAILABLE and the move is not cancelled.
+bool target_filled(const Partition& partition, const Move& move);
+// The servers, in slot order, if filled moves were finalized and all others cancelled.
+std::vector<ServerId> settled_servers(const Partition& partition);
+// Replicas that still have to be copied.
+size_t copies_left(const Partition& partition);
 
 }  // namespace cantle::model

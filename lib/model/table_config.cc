@@ -158,7 +158,32 @@ constexpr std::array kOptions = {
     OptionRule{"pipeline", "chain",
                "how a quorum table replicates blocks: along a chain, or from the leader to each follower", kPipelines},
     OptionRule{"write_level", "majority", "default consistency level for writes", kWriteLevels},
+    OptionRule{"move_copies", "128", "replicas that are copied at the same time during moves", {}, 2, 1, 4096},
+    OptionRule{"move_rate", "64M", "bytes per second that each server sends to new replicas (0: no limit)", {}, 2},
 };
+
+std::optional<uint64_t> parse_scaled(std::string_view text) {
+  const auto digits = std::min(text.find_first_not_of("0123456789"), text.size());
+  const auto number = parse_number(text.substr(0, digits));
+  const auto suffix = text.substr(digits);
+  if (!number) return std::nullopt;
+  if (suffix.empty()) return *number;
+  const auto unit = std::string_view("KMGT").find(suffix.front());
+  if (unit == std::string_view::npos || (suffix.size() > 1 && suffix.substr(1) != "iB")) return std::nullopt;
+  const auto shift = 10 * (unit + 1);
+  if (*number > UINT64_MAX >> shift) return std::nullopt;
+  return *number << shift;
+}
+
+base::Status validate_number(const OptionRule& rule, std::string_view value) {
+  if (const auto n = parse_scaled(value); n && *n >= rule.min && *n <= rule.max) return base::ok();
+  const auto range = rule.max == UINT64_MAX ? "of at least " + std::to_string(rule.min)
+                                            : "from " + std::to_string(rule.min) + " to " + std::to_string(rule.max);
+  base::Error error(base::Code::invalid, "option " + std::string(rule.name) + " must be a whole number " + range +
+                                             " (suffix K, M, G or T allowed), not " + base::escape(value));
+  error.detail = "options";
+  return base::fail(std::move(error));
+}
 }  // namespace
 
 std::span<const OptionRule> option_rules() { return kOptions; }
@@ -166,6 +191,7 @@ std::span<const OptionRule> option_rules() { return kOptions; }
 base::Status validate_option(std::string_view name, std::string_view value) {
   for (const auto& rule : kOptions) {
     if (rule.name != name) continue;
+    if (rule.values.empty()) return validate_number(rule, value);
     if (std::find(rule.values.begin(), rule.values.end(), value) != rule.values.end()) return base::ok();
     std::string text = "option " + std::string(name) + " must be one of";
     for (const auto v : rule.values) text.append(" ").append(v);
@@ -187,6 +213,16 @@ std::string default_option(std::string_view name) {
 std::string option(const Metadata& metadata, std::string_view name) {
   const auto it = metadata.options.find(std::string(name));
   return it != metadata.options.end() ? it->second : default_option(name);
+}
+
+uint64_t number_option(const Metadata& metadata, std::string_view name) {
+  return parse_scaled(option(metadata, name)).value_or(0);
+}
+
+uint32_t option_format(std::string_view name) {
+  for (const auto& rule : kOptions)
+    if (rule.name == name) return rule.format;
+  return kFormatMin;
 }
 
 std::string_view to_string(Keyspace keyspace) { return keyspace == Keyspace::hash ? "hash" : "range"; }

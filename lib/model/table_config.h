@@ -51,7 +51,9 @@ inline size_t majority(const TableConfig& config) { return config.metadata_serve
 
 struct OptionRule {
   std::string_view name, fallback, says;
-  std::span<const std::string_view> values;
+  std::span<const std::string_view> values;  // empty: a number, optionally with a binary suffix (64M, 1GiB)
+  uint32_t format = 1;                       // the METADATA format that introduced it
+  uint64_t min = 0, max = UINT64_MAX;        // of a number
 };
 std::span<const OptionRule> option_rules();
 // invalid for an option that does not exist or a value that it cannot have.
@@ -59,6 +61,8 @@ base::Status validate_option(std::string_view name, std::string_view value);
 std::string default_option(std::string_view name);  // "" for one that does not exist
 // The value in force.
 std::string option(const Metadata& metadata, std::string_view name);
+uint64_t number_option(const Metadata& metadata, std::string_view name);
+uint32_t option_format(std::string_view name);
 
 std::string_view to_string(Keyspace keyspace);
 std::string_view to_string(Replication replication);

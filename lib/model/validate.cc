@@ -34,6 +34,7 @@ constexpr std::array kRules = {
          "a merge joins two adjacent partitions on the same servers, and its target has one assignment per slot whose "
          "source is the low partition's assignment on that server"},
     Rule{"move", "a move joins two assignments of one slot with compatible states"},
+    Rule{"goal", "a goal names one distinct server per replica, and needs format 2"},
     Rule{"ended", "ended partitions are sorted and are not also current partitions"},
     Rule{kRacksRule, "replicas of a partition are in distinct racks if there are enough racks"},
 };
@@ -83,6 +84,13 @@ base::Status check_moves(const Partition& p) {
   for (const auto& m : p.moves) {
     const auto* from = find_assignment(p, m.from);
     const auto* to = find_assignment(p, m.to);
+    if (m.adds() != m.removes()) {
+      const auto* a = m.adds() ? to : from;
+      if (a == nullptr || a->state == (m.adds() ? AssignmentState::leaving : AssignmentState::proposed) ||
+          p.moves.size() != 1 || p.goal.empty())
+        return broken("move", name_of(p) + ": move " + to_string(m.attempt) + " is not a valid replica count change");
+      continue;
+    }
     if (from == nullptr || to == nullptr || from == to || from->slot != to->slot || to->source != from->id)
       return broken("move", name_of(p) + ": move " + to_string(m.attempt) + " does not join two assignments of a slot");
     if (!move_states_fit(*from, *to))
@@ -96,10 +104,10 @@ base::Status check_moves(const Partition& p) {
 }
 
 base::Status check_slots(const Metadata& file, const Partition& p) {
-  std::vector<const Assignment*> first(file.replicas, nullptr);
+  std::vector<const Assignment*> first(file.format == 1 ? file.replicas : kReplicasMax, nullptr);
   uint32_t last_slot = 0;
   for (const auto& a : p.assignments) {
-    if (a.slot >= file.replicas || a.slot < last_slot)
+    if (a.slot >= first.size() || a.slot < last_slot)
       return broken("slot", name_of(p) + ": slot " + std::to_string(a.slot) + " is out of range or out of order");
     last_slot = a.slot;
     const auto* move = move_of(p, a);
@@ -109,22 +117,35 @@ base::Status check_slots(const Metadata& file, const Partition& p) {
       if (move == nullptr && !alone_fits)
         return broken("slot", name_of(p) + ": " + a.server.name +
                                   " has the state of a move source or target, but there is no move");
-      if (move != nullptr && move->from != a.id)
+      if (move != nullptr && !move->adds() && move->from != a.id)
         return broken("slot", name_of(p) + ": in slot " + std::to_string(a.slot) +
                                   " the new assignment is listed before the old one");
     } else if (move == nullptr || move->to != a.id || move->from != first[a.slot]->id) {
       return broken("slot", name_of(p) + ": slot " + std::to_string(a.slot) + " has two assignments and no move");
     }
   }
-  for (uint32_t slot = 0; slot < file.replicas; slot++)
-    if (first[slot] == nullptr) return broken("slot", name_of(p) + ": slot " + std::to_string(slot) + " is empty");
+  if (p.assignments.empty() || (p.goal.empty() && slot_count(p) != file.replicas))
+    return broken("slot", name_of(p) + " has " + std::to_string(slot_count(p)) + " slots, but the table has " +
+                              std::to_string(file.replicas) + " replicas");
   return base::ok();
 }
 
-base::Status check_child(const Metadata& file, const Partition& p, const Child& child) {
+base::Status check_goal(const Metadata& file, const Partition& p) {
+  if (file.format < 2 && (!p.goal.empty() || !p.preferred_leader.name.empty()))
+    return broken("goal", name_of(p) + " has a goal, which needs format 2");
+  if (p.goal.empty()) return base::ok();
+  for (const auto& server : p.goal)
+    if (auto valid = validate_server_id(server.name); !valid)
+      return broken("goal", name_of(p) + ": " + valid.error().text);
+  if (p.goal.size() != file.replicas || std::set(p.goal.begin(), p.goal.end()).size() != file.replicas)
+    return broken("goal", name_of(p) + ": the goal must name " + std::to_string(file.replicas) + " distinct servers");
+  return base::ok();
+}
+
+base::Status check_child(const Partition& p, const Child& child) {
   const auto where = "child " + to_string(child.id) + " of " + name_of(p);
   TRY(check_servers(child.assignments, where));
-  if (child.assignments.size() != file.replicas) return broken("split", where + " must have one assignment per slot");
+  if (child.assignments.size() != slot_count(p)) return broken("split", where + " must have one assignment per slot");
   for (uint32_t slot = 0; slot < child.assignments.size(); slot++) {
     const auto& a = child.assignments[slot];
     if (a.slot != slot) return broken("split", where + ": slots are out of order");
@@ -139,7 +160,7 @@ base::Status check_child(const Metadata& file, const Partition& p, const Child& 
   return base::ok();
 }
 
-base::Status check_split(const Metadata& file, const Partition& p) {
+base::Status check_split(const Partition& p) {
   const auto fits = p.split ? PartitionState::splitting : p.merge ? PartitionState::merging : PartitionState::active;
   if (p.state != fits) return broken("state", name_of(p) + " has an inconsistent state");
   if (!p.split) return base::ok();
@@ -150,14 +171,14 @@ base::Status check_split(const Metadata& file, const Partition& p) {
     return broken("split", name_of(p) + ": split point " + base::escape(s.point) + " is not inside the key range");
   if (s.point.size() > kKeyMax)
     return broken("limits", name_of(p) + ": the split point is too long (limit " + std::to_string(kKeyMax) + " bytes)");
-  TRY(check_child(file, p, s.low));
-  return check_child(file, p, s.high);
+  TRY(check_child(p, s.low));
+  return check_child(p, s.high);
 }
 
-base::Status check_target(const Metadata& file, const Merge& merge, const Partition& low) {
+base::Status check_target(const Merge& merge, const Partition& low) {
   const auto where = "target " + to_string(merge.target.id) + " of merge " + to_string(merge.attempt);
   TRY(check_servers(merge.target.assignments, where));
-  if (merge.target.assignments.size() != file.replicas)
+  if (merge.target.assignments.size() != slot_count(low))
     return broken("merge", where + " must have one assignment per slot");
   for (uint32_t slot = 0; slot < merge.target.assignments.size(); slot++) {
     const auto& a = merge.target.assignments[slot];
@@ -187,7 +208,7 @@ base::Status check_merge(const Metadata& file, const Partition& p) {
         find_assignment(*high, a.server)->state != AssignmentState::available)
       return broken("merge",
                     name_of(p) + ": " + a.server.name + " does not have an available replica of both partitions");
-  return check_target(file, merge, *low);
+  return check_target(merge, *low);
 }
 
 base::Status check_txnseqs(const Metadata& file, const Partition& p) {
@@ -262,7 +283,8 @@ base::Status check_partition(const Metadata& file, const Partition& p) {
   TRY(check_servers(p.assignments, name_of(p)));
   TRY(check_moves(p));
   TRY(check_slots(file, p));
-  TRY(check_split(file, p));
+  TRY(check_goal(file, p));
+  TRY(check_split(p));
   TRY(check_merge(file, p));
   TRY(check_txnseqs(file, p));
   TRY(check_ids(file, p));
@@ -358,7 +380,7 @@ base::Status validate(const Metadata& file) {
 
 base::Status validate_change(const Metadata& base, const Metadata& next) {
   if (next.table != base.table || next.name != base.name || next.keyspace != base.keyspace ||
-      next.replication != base.replication || next.replicas != base.replicas)
+      next.replication != base.replication || (next.format == 1 && next.replicas != base.replicas))
     return broken("name", "a change cannot alter the table's identity, keyspace, replication mode or replica count");
   if (next.prev_txnid != base.txnid || next.txnseq != base.txnseq.next() || next.next_region < base.next_region ||
       (base.dropped && !next.dropped))
@@ -428,7 +450,9 @@ base::Status validate_racks(const Metadata* base, const Metadata& next, const Ra
     // Only what this step places: a partition that stood badly before may still be split or repaired.
     const auto* before = old.get(region);
     if (before == nullptr && p->parent.none()) TRY(check_racks(p->assignments, name_of(*p), racks));
-    if (before != nullptr && before->moves.size() < p->moves.size()) TRY(check_racks(to_stay(*p), name_of(*p), racks));
+    // The planner checks goals; the steps towards one may share a rack.
+    if (before != nullptr && before->moves.size() < p->moves.size() && p->goal.empty())
+      TRY(check_racks(to_stay(*p), name_of(*p), racks));
     if (p->split && before != nullptr && !before->split)
       for (const auto* child : {&p->split->low, &p->split->high}) {
         const bool stays = std::all_of(child->assignments.begin(), child->assignments.end(),

@@ -36,8 +36,18 @@ void put(Writer& w, const model::Child& child) {
   put(w, child.assignments);
 }
 
+void put(Writer& w, const model::Merge& merge) {
+  w.array(kMergeFields);
+  w.bin(merge.attempt.view());
+  w.bin(merge.low.view());
+  w.bin(merge.high.view());
+  put(w, merge.target);
+  w.uint(merge.since.value);
+}
+
 void put(Writer& w, const model::Partition& p) {
-  w.array(p.merge ? kPartitionMergeFields : kPartitionFields);
+  const bool has_goal = !p.goal.empty() || !p.preferred_leader.name.empty();
+  w.array(has_goal ? kPartitionGoalFields : p.merge ? kPartitionMergeFields : kPartitionFields);
   w.bin(p.id.view());
   w.uint(p.region.value);
   w.bin(p.interval.begin);
@@ -70,13 +80,12 @@ void put(Writer& w, const model::Partition& p) {
     w.uint(m.since.value);
     w.uint(m.cancelled.value);
   }
-  if (!p.merge) return;
-  w.array(kMergeFields);
-  w.bin(p.merge->attempt.view());
-  w.bin(p.merge->low.view());
-  w.bin(p.merge->high.view());
-  put(w, p.merge->target);
-  w.uint(p.merge->since.value);
+  if (p.merge) put(w, *p.merge);
+  if (!has_goal) return;
+  if (!p.merge) w.nil();
+  w.array(p.goal.size());
+  for (const auto& server : p.goal) w.str(server.name);
+  w.str(p.preferred_leader.name);
 }
 
 void put(Writer& w, const model::EndedPartition& e) {
@@ -183,10 +192,19 @@ void get(Input& in, model::Child* child) {
   get(in, &child->assignments);
 }
 
+void get(Input& in, model::Merge* merge) {
+  in.exactly(kMergeFields);
+  in.id(&merge->attempt);
+  in.id(&merge->low);
+  in.id(&merge->high);
+  get(in, &merge->target);
+  in.number(&merge->since.value);
+}
+
 void get(Input& in, model::Partition* p) {
   uint32_t fields = 0;
-  in.array(&fields, kPartitionMergeFields);
-  in.need(fields == kPartitionFields || fields == kPartitionMergeFields);
+  in.array(&fields, kPartitionGoalFields);
+  in.need(fields == kPartitionFields || fields == kPartitionMergeFields || fields == kPartitionGoalFields);
   in.id(&p->id);
   in.number(&p->region.value, model::kRegionMax - 1);
   p->interval.begin = in.text(model::kKeyMax);
@@ -228,14 +246,13 @@ void get(Input& in, model::Partition* p) {
     in.number(&m.cancelled.value);
     p->moves.push_back(m);
   }
-  if (fields != kPartitionMergeFields) return;
-  auto& merge = p->merge.emplace();
-  in.exactly(kMergeFields);
-  in.id(&merge.attempt);
-  in.id(&merge.low);
-  in.id(&merge.high);
-  get(in, &merge.target);
-  in.number(&merge.since.value);
+  if (fields == kPartitionFields) return;
+  if (fields == kPartitionMergeFields || !in.nil()) get(in, &p->merge.emplace());
+  if (fields != kPartitionGoalFields) return;
+  in.array(&n, model::kReplicasMax);
+  for (uint32_t i = 0; in.good() && i < n; i++) p->goal.push_back({in.text(63)});
+  p->preferred_leader.name = in.text(63);
+  in.need(!p->goal.empty() || !p->preferred_leader.name.empty());
 }
 
 void get(Input& in, model::EndedPartition* e) {

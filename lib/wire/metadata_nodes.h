@@ -14,7 +14,8 @@ namespace cantle::wire::nodes {
 // became is one.
 constexpr uint32_t kPartitionFields = 11, kPartitionMergeFields = 12, kMergeFields = 5, kAssignmentFields = 6,
                    kSplitFields = 6, kChildFields = 3, kMoveFields = 6, kEndedFields = 9,
-                   kEndedCutFields = 13;  // a quorum table's says where its log ended
+                   kEndedCutFields = 13;       // a quorum table's says where its log ended
+constexpr uint32_t kPartitionGoalFields = 14;  // format 2: the merge or nil, the goal, the preferred leader
 
 struct Leaf {
   uint32_t number = 0;

@@ -61,7 +61,7 @@ TEST(MetadataCodec, no_field_of_the_model_is_left_out) {
   EXPECT_EQ(fields<model::Split>(), nodes::kSplitFields);
   EXPECT_EQ(fields<model::Merge>(), nodes::kMergeFields);
   // Two for the interval, none where there is no merge; the parents as one.
-  EXPECT_EQ(fields<model::Partition>(), nodes::kPartitionFields + 1);
+  EXPECT_EQ(fields<model::Partition>(), nodes::kPartitionGoalFields);
   EXPECT_EQ(nodes::kPartitionMergeFields, nodes::kPartitionFields + 1);
   // The cut, in four parts, where there is one; what it became as one.
   EXPECT_EQ(fields<model::EndedPartition>(), nodes::kEndedFields + 2);
@@ -247,6 +247,8 @@ TEST(OperationsCodec, every_operation_survives) {
                                            {model::AssignmentId::draw(r)},
                                            model::ops::FinalCuts{{{{3}, {17}, 9}, {4}, 2}, {{{5}, {11}, 8}, {6}, 1}}});
   list.push_back(model::ops::AbortMerge{model::AttemptId::draw(r), p.id, model::PartitionId::draw(r)});
+  list.push_back(model::ops::SetGoals{1, {{p.id, {{"p4"}}, {"p4"}}}});
+  list.push_back(model::ops::StartMove{p.id, model::AttemptId::draw(r), p.assignments[0].id, {}, true});
   std::set<size_t> kinds;
   for (const auto& op : list) kinds.insert(op.index());
   EXPECT_EQ(kinds.size(), std::variant_size_v<model::Operation>);
