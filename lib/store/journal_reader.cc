@@ -21,10 +21,14 @@ using model::Lsn;
 using model::PartitionId;
 
 constexpr size_t kFilesMax = 4;  // segments kept open
+// A longer gap between two blocks of a partition starts a new mark, so that reads skip other partitions' blocks.
+constexpr uint64_t kGapMax = uint64_t{8} << 10;
+constexpr size_t kGapMarksMax = size_t{1} << 20;  // 40 MiB; beyond this, marks are kMarkEvery apart
 
 struct Mark {
   Lsn first;
   JournalPosition at;
+  uint64_t end = 0;  // segment offset after the last block of the partition before the next mark
 };
 
 // What was seen of one partition's own blocks.
@@ -67,6 +71,7 @@ struct JournalReader::Impl {
   base::Status take_divide(std::string_view payload, uint64_t segment);
   base::Status take_merge(std::string_view payload, uint64_t segment);
   void take_image(std::string_view payload);
+  void forget_log(const PartitionId& partition);
   void forget_below(uint64_t segment);
   base::Result<std::shared_ptr<File>> open(uint64_t segment);
   base::Result<bool> gone(uint64_t segment);
@@ -92,10 +97,17 @@ struct JournalReader::Impl {
     Merged merged;
     uint64_t segment = 0;  // where it stands
   };
-  std::map<PartitionId, MergeSeen> merges;    // by target
-  std::map<PartitionId, LogPoint> merged_at;  // where the logs of the two ended
-  std::set<PartitionId> listed;               // by the parts of a list of tenures that were met so far
+  std::map<PartitionId, MergeSeen> merges;  // by target
+  struct MergedEnd {
+    LogPoint at;
+    uint64_t segment = 0;
+  };
+  std::map<PartitionId, MergedEnd> merged_at;              // where the logs of the two ended
+  std::set<PartitionId> listed;                            // by the parts of a list of tenures that were met so far
+  std::map<PartitionId, model::AssignmentId> assignments;  // the owner of each log, where known
   uint32_t next_part = 0;
+  size_t mark_count = 0;  // upper bound; recounted at each new segment
+  Changes changes;
   uint64_t damaged = 0;
   std::map<uint64_t, std::shared_ptr<File>> files;
   SegmentScanner::Window window;  // of whoever walks: the next mostly begins where the last stopped
@@ -163,6 +175,7 @@ base::Status JournalReader::Impl::take(const Frame& frame, SegmentScanner&) {
     take_block(frame);
     return ok();
   }
+  changes.all = changes.all || frame.header.kind != model::BlockKind::seal;
   if (frame.header.kind == model::BlockKind::truncate) {
     take_truncate(frame);
     return ok();
@@ -194,11 +207,32 @@ void JournalReader::Impl::take_image(std::string_view payload) {
   }
   if (image->part != next_part) return;
   next_part++;
-  for (const auto& row : image->tenures) listed.insert(row.partition);
+  for (const auto& row : image->tenures) {
+    listed.insert(row.partition);
+    if (row.state != RowState::live) {
+      assignments.try_emplace(row.partition, row.assignment);
+      continue;
+    }
+    // After a crash there may be no list between the drop of one replica and the creation of the next.
+    const auto before = std::exchange(assignments[row.partition], row.assignment);
+    if (!before.none() && before != row.assignment && row.applied.lsn.value == 0) forget_log(row.partition);
+  }
   if (next_part != image->parts) return;
   for (const auto& d : divides) listed.insert(d.parent);
   for (const auto& [partition, at] : merged_at) listed.insert(partition);
-  std::erase_if(logs, [&](const auto& entry) { return !listed.contains(entry.first); });
+  const auto dropped = [&](const auto& entry) { return !listed.contains(entry.first); };
+  std::erase_if(logs, dropped);
+  std::erase_if(origins, dropped);
+  std::erase_if(merges, dropped);
+  std::erase_if(assignments, dropped);
+}
+
+// Blocks name only their partition. A new replica of it must not inherit the blocks, split or merge of an earlier one.
+void JournalReader::Impl::forget_log(const PartitionId& partition) {
+  logs.erase(partition);
+  origins.erase(partition);
+  merges.erase(partition);
+  merged_at.erase(partition);
 }
 
 base::Status JournalReader::Impl::take_divide(std::string_view payload, uint64_t segment) {
@@ -226,7 +260,7 @@ base::Status JournalReader::Impl::take_merge(std::string_view payload, uint64_t 
   m.high = {note.high.partition, note.high.assignment, note.high.at};
   m.target = note.target.partition;
   m.start = note.start();
-  for (const auto* log : {&m.low, &m.high}) merged_at[log->partition] = log->at;
+  for (const auto* log : {&m.low, &m.high}) merged_at[log->partition] = {log->at, segment};
   origins.erase(m.target);
   merges[note.target.partition] = {std::move(m), segment};
   return ok();
@@ -248,36 +282,36 @@ void JournalReader::Impl::take_truncate(const Frame& frame) {
 
 void JournalReader::Impl::take_block(const Frame& frame) {
   const auto& h = frame.header;
-  auto& log = logs[h.partition];
   const LogPoint before = before_of(h);
   // A log that begins at the first LSN goes on from no parent's, whatever an older tenure of the partition did.
   if (h.first.value == 1) {
-    origins.erase(h.partition);
-    merged_at.erase(h.partition);
+    forget_log(h.partition);
+    assignments.erase(h.partition);
   }
+  auto& log = logs[h.partition];
   // A log that begins again: another tenure of the partition.
   if (log.any() && h.first <= log.end.lsn) log = {};
   if (!log.any()) {
     log.oldest = h.first;
     log.before = before;
   }
-  if (log.marks.empty() || log.marks.back().at.segment != frame.at.segment ||
-      frame.at.offset - log.marks.back().at.offset >= kMarkEvery)
+  const Mark* last = log.marks.empty() ? nullptr : &log.marks.back();
+  if (last == nullptr || last->at.segment != frame.at.segment || frame.at.offset - last->at.offset >= kMarkEvery ||
+      (frame.at.offset - last->end > kGapMax && mark_count < kGapMarksMax)) {
     log.marks.push_back({h.first, frame.at});
+    mark_count++;
+  }
+  log.marks.back().end = frame.end().offset;
+  changes.grown.insert(h.partition);
   log.end = point_of(h);
 }
 
 void JournalReader::Impl::forget_below(uint64_t segment) {
   kept = std::max(kept, segment);
   files.erase(files.begin(), files.lower_bound(segment));
-  for (auto it = merges.begin(); it != merges.end();) {
-    if (it->second.segment >= segment) {
-      ++it;
-      continue;
-    }
-    for (const auto* log : {&it->second.merged.low, &it->second.merged.high}) merged_at.erase(log->partition);
-    it = merges.erase(it);
-  }
+  const auto retired = [&](const auto& entry) { return entry.second.segment < segment; };
+  std::erase_if(merges, retired);
+  std::erase_if(merged_at, retired);
   for (auto it = logs.begin(); it != logs.end();) {
     auto& log = it->second;
     if (log.last.at.segment < segment) log.last = {};
@@ -295,6 +329,9 @@ void JournalReader::Impl::forget_below(uint64_t segment) {
       ++it;
     }
   }
+  mark_count = 0;
+  for (const auto& [partition, log] : logs) mark_count += log.marks.size();
+  changes.all = true;
 }
 
 Owner JournalReader::Impl::owner(PartitionId partition, Lsn lsn) const {
@@ -303,7 +340,7 @@ Owner JournalReader::Impl::owner(PartitionId partition, Lsn lsn) const {
        it = origins.find(owner.partition))
     owner = {it->second.parent, it->second.at.lsn};
   if (const auto it = merged_at.find(owner.partition); it != merged_at.end() && !owner.upto)
-    owner.upto = it->second.lsn;
+    owner.upto = it->second.at.lsn;
   return owner;
 }
 
@@ -316,21 +353,19 @@ base::Result<JournalReader::Impl::Walked> JournalReader::Impl::walk(
                                [](Lsn lsn, const Mark& m) { return lsn < m.first; });
   if (mark != log->marks.begin()) --mark;
   const bool goes_on = log->last.at.segment != 0 && mark->first <= log->last.first && log->last.first <= from;
-  JournalPosition at = goes_on ? log->last.at : mark->at;
-  for (; at.segment <= seen.segment; at = {at.segment + 1, 0, at.sequence}) {
+  for (const auto first = mark; mark != log->marks.end(); ++mark) {
+    JournalPosition at = goes_on && mark == first ? log->last.at : mark->at;
     auto file = open(at.segment);
     if (!file && file.error().code == Code::not_found) return Walked::gone;
     if (!file) return base::fail(std::move(file).error());
-    TRY_ASSIGN(const auto size, (*file)->size());
-    SegmentScanner scanner(**file, at.segment, at.offset,
-                           at.segment == seen.segment ? std::min(size, seen.offset) : size);
+    SegmentScanner scanner(**file, at.segment, at.offset, mark->end);
     scanner.lend(std::move(window));
     const struct GiveBack {
       SegmentScanner& scanner;
       SegmentScanner::Window& window;
       ~GiveBack() { window = scanner.take(); }
     } give_back{scanner, window};
-    for (;;) {
+    while (scanner.offset() < mark->end) {
       const auto wanted = [&](const Frame& f) {
         return model::is_log_block(f.header.kind) && f.header.partition == partition && f.header.last() >= from &&
                log->lives(f);
@@ -370,11 +405,12 @@ base::Result<std::unique_ptr<JournalReader>> JournalReader::open(Disk& disk) {
 base::Status JournalReader::advance(const JournalPosition& durable_end) { return impl_->advance(durable_end); }
 JournalPosition JournalReader::seen() const { return impl_->seen; }
 const std::vector<Divided>& JournalReader::divides() const { return impl_->divides; }
+JournalReader::Changes JournalReader::take_changes() { return std::exchange(impl_->changes, {}); }
 uint64_t JournalReader::damaged_places() const { return impl_->damaged; }
 
 std::optional<LogPoint> JournalReader::end(const PartitionId& partition) const {
   // Its last blocks may be damaged.
-  if (const auto it = impl_->merged_at.find(partition); it != impl_->merged_at.end()) return it->second;
+  if (const auto it = impl_->merged_at.find(partition); it != impl_->merged_at.end()) return it->second.at;
   if (const auto* log = impl_->own(partition); log != nullptr && log->any()) return log->end;
   if (const auto it = impl_->merges.find(partition); it != impl_->merges.end()) return it->second.merged.start;
   // Divided, and nothing since; unless what came since is gone with the divide.

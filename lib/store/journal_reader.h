@@ -19,6 +19,7 @@
 // Invariants
 //   * Nothing past the position given to advance() is ever returned.
 //   * Every block returned was read with both checksums right, from a frame with the right place.
+//   * Nothing of a dropped replica's log is reported for a later replica of the same partition.
 //   * A gap (a damaged block) is reported where it lies, once per read that meets it; it is never
 //     silently skipped and never taken for the end.
 //   * A segment that was retired or recycled meanwhile is `gone`, never an error or old data.
@@ -30,6 +31,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -85,6 +87,12 @@ class JournalReader {
 
   base::Status advance(const JournalPosition& durable_end);
   JournalPosition seen() const;
+  // The logs that advance() changed since the last call.
+  struct Changes {
+    std::set<model::PartitionId> grown;
+    bool all = false;  // any log may have changed
+  };
+  Changes take_changes();
 
   // Of the log of a partition, ancestors included. Nothing where the journal holds no block of it.
   std::optional<model::LogPoint> end(const model::PartitionId& partition) const;

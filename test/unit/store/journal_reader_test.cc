@@ -399,5 +399,46 @@ TEST(JournalReader, gives_a_quorum_tables_log_as_it_is_and_not_what_was_cut) {
   EXPECT_EQ(anew->end(partition(1)), s.log().durable);
 }
 
+TEST(JournalReader, a_new_replica_of_a_merged_partition_inherits_nothing) {
+  Neighbours s;
+  for (const char* k : {"a", "b", "c"}) ASSERT_TRUE(s.write(1, k, "v"));
+  const auto start = s.merge();
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(3, 3), done); }));
+  ASSERT_TRUE(s.create(3, 7));
+  s.advance();
+  EXPECT_EQ(s.reader->merge_into(partition(3)), nullptr);
+  EXPECT_FALSE(s.reader->end(partition(3)));
+  ASSERT_TRUE(s.write(3, "d", "v"));
+  s.advance();
+  EXPECT_EQ(s.reader->contains(partition(3), start).value(), Contains::no);
+  EXPECT_EQ(keys(*s.reader, 3, 1), std::vector<std::string>{"d"});
+}
+
+TEST(JournalReader, an_empty_new_replica_of_a_split_child_has_no_log) {
+  Read s;
+  ASSERT_TRUE(s.write(1, "a", "v"));
+  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
+                               {partition(3), {3}, assignment(3)}, nullptr));
+  s.run();
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(2, 2), done); }));
+  ASSERT_TRUE(s.create(2, 7));
+  s.advance();
+  EXPECT_FALSE(s.reader->end(partition(2)));
+  EXPECT_TRUE(s.reader->end(partition(3)));
+}
+
+TEST(JournalReader, skips_the_blocks_of_other_partitions) {
+  Read s;
+  ASSERT_TRUE(s.create(2, 2));
+  for (int i = 0; i < 20; i++) {
+    ASSERT_TRUE(s.write(1, std::to_string(i), "v"));
+    ASSERT_TRUE(s.write(2, "big", std::string(10000, 'x')));
+  }
+  s.advance();
+  const auto before = s.disk.read_bytes;
+  EXPECT_EQ(keys(*s.reader, 1, 1, 1 << 20).size(), 20U);
+  EXPECT_LT(s.disk.read_bytes - before, 10000U);
+}
+
 }  // namespace
 }  // namespace cantle::store
