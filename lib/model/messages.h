@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/bytes.h"
 #include "lib/model/block.h"
 #include "lib/model/fields.h"
 #include "lib/model/ids.h"
@@ -114,9 +115,17 @@ enum class BulkKind : uint8_t { log = 1, snapshot = 2 };
 struct BulkBegin {
   Envelope envelope;
   BulkKind kind = BulkKind::log;
-  Interval interval;      // what the target should have of this
-  uint64_t snapshot = 0;  // snapshot: a number drawn by the sender; the same number resumes
-  CANTLE_FIELDS(envelope, kind, interval, snapshot)
+  Interval interval;        // what the target should have of this
+  uint64_t snapshot = 0;    // snapshot: a number drawn by the sender; the same number resumes
+  bool wants_role = false;  // the sender follows BulkBeginReply::role
+  CANTLE_FIELDS(envelope, kind, interval, snapshot, wants_role)
+};
+// How a sender takes part in bootstrapping a replica, so that each record is sent once.
+enum class FillRole : uint8_t {
+  none = 0,     // not asked for, or the receiver's version assigns no roles
+  copy = 1,     // the replica is empty: send a snapshot
+  wait = 2,     // another server is sending: ask again later
+  compare = 3,  // send digests, then only the records that are lacking
 };
 struct BulkBeginReply {
   Incarnation incarnation;  // of the receiver
@@ -125,7 +134,8 @@ struct BulkBeginReply {
   // Not 0: records may be missing in the receiver's copy (a damaged journal, a rebuilt index). Everything is to be
   // offered to it from the start, once for this number, whatever it had confirmed before.
   uint64_t heal = 0;
-  CANTLE_FIELDS(incarnation, filled_to, filled_all, heal)
+  FillRole role = FillRole::none;
+  CANTLE_FIELDS(incarnation, filled_to, filled_all, heal, role)
 };
 
 // bulk.block: log: records in the sender's order, applied where newer, journaled, answered when durable.
@@ -155,16 +165,26 @@ struct DigestEntry {
   Version version;
   CANTLE_FIELDS(key, version)
 };
+// Stands for all of the sender's entries from key `first` through key `last` (lib/store/digest_ranges.h).
+struct DigestRange {
+  static constexpr size_t kListMax = 128;
+  std::string first, last;
+  uint32_t count = 0;
+  base::Hash128 hash;
+  CANTLE_FIELDS(first, last, count, hash)
+};
 struct Digest {
   Envelope envelope;
   std::vector<DigestEntry> entries;
   std::optional<Delivered> delivered;
-  CANTLE_FIELDS(envelope, entries, delivered)
+  std::vector<DigestRange> ranges = {};
+  CANTLE_FIELDS(envelope, entries, delivered, ranges)
 };
 struct DigestReply {
   std::vector<uint32_t> lacking;     // indexes into entries, ascending
   std::vector<Delivered> delivered;  // what all movers have said
-  CANTLE_FIELDS(lacking, delivered)
+  std::vector<uint32_t> equal = {};  // indexes of the ranges in which the receiver has the same entries, ascending
+  CANTLE_FIELDS(lacking, delivered, equal)
 };
 constexpr size_t kDigestEntriesMax = 4096;
 

@@ -128,6 +128,8 @@ struct TenureSpec {
   std::vector<model::CutMark> cuts{};
   // false, of a quorum table's: more was here than this server can tell. It is so until mark_whole().
   bool whole = true;
+  // A push replica that ingest() will bootstrap. Saves one list of all replicas in the journal at its first chunk.
+  bool expects_snapshot = false;
 };
 
 // A divide's child. `assignment` none: this server does not hold it; its part stays with the ended parent's

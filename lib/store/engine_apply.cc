@@ -41,6 +41,7 @@ void Engine::Impl::seal() {
 
 void Engine::Impl::run_apply() {
   CHECK(job && !job_running);
+  last_group.reset();
   job_running = true;
   job_waits = false;
   auto result = std::make_shared<base::Result<bool>>(false);
@@ -144,23 +145,31 @@ void Engine::Impl::check_drains() {
 }
 
 void Engine::Impl::index_txn(std::function<base::Status(WriteTxn&)> task, Done done) {
-  auto result = std::make_shared<base::Status>(ok());
-  auto run = [index = index, task = std::move(task)]() -> base::Status {
-    TRY_ASSIGN(auto txn, index->begin());
-    TRY(task(*txn));
-    return txn->commit();
-  };
+  last_group.reset();
+  group_txn(task, std::move(done), TxnGroup::kBytesMax);
+}
+
+void Engine::Impl::group_txn(const TxnGroup::Task& task, Done done, size_t bytes) {
+  if (last_group && last_group->tasks.add(task, bytes)) return last_group->done.push_back(std::move(done));
+  const auto group = last_group = std::make_shared<QueuedGroup>();
+  group->tasks.add(task, bytes);
+  group->done.push_back(std::move(done));
   parts.executor.run(
-      Lane::apply, [run = std::move(run), result] { *result = run(); }, guarded([this, result, done = std::move(done)] {
-        if (failed) return;
-        if (!*result && (result->error().code == Code::io_error || result->error().code == Code::corrupt))
-          return fail(result->error());
-        if (!*result && result->error().code == Code::no_space) {
-          index_full = true;
-          set_read_only();
-        }
-        if (done) done(*result);
+      Lane::apply, [index = index, group] { group->tasks.run(*index); }, guarded([this, group] {
+        const auto all = std::move(group->done);
+        for (size_t i = 0; i < all.size(); i++) txn_ended(group->tasks.result(i), all[i]);
       }));
+}
+
+void Engine::Impl::txn_ended(const base::Status& result, const Done& done) {
+  if (failed) return;
+  if (!result && (result.error().code == Code::io_error || result.error().code == Code::corrupt))
+    return fail(result.error());
+  if (!result && result.error().code == Code::no_space) {
+    index_full = true;
+    set_read_only();
+  }
+  if (done) done(result);
 }
 
 // One small piece of work that nobody waits for: freeing, counting what a divide left uncounted, or sweeping the

@@ -33,6 +33,7 @@
 #include "lib/store/root.h"
 #include "lib/store/rows.h"
 #include "lib/store/scan.h"
+#include "lib/store/txn_group.h"
 
 namespace cantle::store {
 
@@ -260,6 +261,9 @@ struct Engine::Impl {
   void check_drains();
   // Runs one transaction on the apply lane; `done` gets its result. A final error ends the engine first.
   void index_txn(std::function<base::Status(WriteTxn&)> task, Done done);
+  // The same, in one transaction with others that are queued. `task` may run more than once (txn_group.h).
+  void group_txn(const TxnGroup::Task& task, Done done, size_t bytes = 0);
+  void txn_ended(const base::Status& result, const Done& done);
   void background();
   void free_some(model::ExtentId extent, size_t piece);
   void count_some(model::ExtentId extent, model::Interval interval, Done done);
@@ -271,6 +275,8 @@ struct Engine::Impl {
   void set_read_only();
   void checkpoint(bool clean, Done done);
   void write_images(Done done);
+  void write_images_soon(Done done);  // callers share one list; one is in flight at a time
+  void write_waiting_images();
   bool image_due() const;
   void retire();
   bool needed(uint64_t segment, const SegmentInfo& info) const;
@@ -381,6 +387,12 @@ struct Engine::Impl {
   bool job_running = false, job_waits = false;  // a step is on the lane; the next one waits for the tick
   uint64_t job_records = 0;
 
+  struct QueuedGroup {
+    TxnGroup tasks;
+    std::vector<Done> done;
+  };
+  std::shared_ptr<QueuedGroup> last_group;  // null once anything else was queued on the apply lane after it
+
   struct Drain {
     uint64_t mark;
     Done done;
@@ -402,6 +414,9 @@ struct Engine::Impl {
   JournalPosition checkpointed;  // `applied` of the newest root
   uint64_t image_segment = 0;    // the newest segment that has the tenures
   bool image_wanted = false;
+  bool image_in_flight = false;
+  std::vector<Done> image_waiters;
+  std::set<TenureId> expecting_snapshot;  // listed in the journal as hollow before they are
   std::map<uint64_t, SegmentInfo> segments;
   bool learning = false;
   std::map<TenureId, model::Lsn> needed_from;

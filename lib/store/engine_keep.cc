@@ -102,10 +102,27 @@ void Engine::Impl::check_readers() {
 
 bool Engine::Impl::image_due() const { return image_wanted || image_segment != journal->durable().segment; }
 
+void Engine::Impl::write_images_soon(Done done) {
+  image_waiters.push_back(std::move(done));
+  if (!std::exchange(image_in_flight, true)) parts.executor.defer(guarded([this] { write_waiting_images(); }));
+}
+
+void Engine::Impl::write_waiting_images() {
+  image_in_flight = !image_waiters.empty();
+  if (!image_in_flight || failed) return;
+  const auto waiters = std::make_shared<std::vector<Done>>(std::exchange(image_waiters, {}));
+  write_images([this, waiters](const base::Status& s) {
+    for (const auto& done : *waiters)
+      if (done) done(s);
+    parts.executor.defer(guarded([this] { write_waiting_images(); }));
+  });
+}
+
 void Engine::Impl::write_images(Done done) {
   std::vector<TenureRow> rows;
   for (const auto& [partition, log] : live) {
     rows.push_back(log->row);
+    if (expecting_snapshot.contains(log->id())) rows.back().hollow = true;
     if (!log->quorum) continue;
     rows.back().quorum = quorum_row(*log);
     rows.back().quorum->promised = log->quorum->promised;  // stands before this in the journal
@@ -191,16 +208,17 @@ void Engine::Impl::checkpoint(bool clean, Done done) {
 
 // Does somebody still need a block of that segment?
 bool Engine::Impl::needed(uint64_t, const SegmentInfo& info) const {
+  std::multimap<model::PartitionId, model::PartitionId> parents;
+  for (const auto& [id, other] : others)
+    for (const auto& child : other.children) parents.emplace(child, id.partition);
   const auto wants = [&](const TenureRow& row) {
     const auto it = needed_from.find({row.partition, row.assignment});
     const model::Lsn from = it == needed_from.end() ? model::Lsn{} : it->second;
     // Its own log, and its ancestors'.
     std::vector<model::PartitionId> line = {row.partition};
     for (size_t i = 0; i < line.size(); i++)
-      for (const auto& [id, other] : others)
-        if (std::find(other.children.begin(), other.children.end(), line[i]) != other.children.end() &&
-            std::find(line.begin(), line.end(), id.partition) == line.end())
-          line.push_back(id.partition);
+      for (auto [p, end] = parents.equal_range(line[i]); p != end; ++p)
+        if (std::find(line.begin(), line.end(), p->second) == line.end()) line.push_back(p->second);
     return std::any_of(line.begin(), line.end(), [&](const auto& p) {
       const auto last = info.last.find(p);
       return last != info.last.end() && last->second >= from;

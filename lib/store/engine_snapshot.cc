@@ -295,14 +295,15 @@ base::Status Engine::Impl::refill(const model::PartitionId& partition, QuorumSna
     CRASH_POINT("ingest.before_commit");
     return write_tenure(txn, row);
   };
-  index_txn(std::move(task), [this, id = log->id(), result, done = std::move(done)](const base::Status& s) {
+  auto stored = [this, id = log->id(), result, done = std::move(done)](const base::Status& s) {
     if (s) {
       CRASH_POINT("snapshot.part_durable");
       if (TenureRow* row = find_row(id)) row->refill = result->row.refill;
       for (auto& [extent, row] : result->extents) extents[extent] = std::move(row);
     }
     if (done) done(s);
-  });
+  };
+  group_txn(task, std::move(stored), shared->records.size());
   return ok();
 }
 
@@ -337,7 +338,7 @@ void Engine::Impl::install_now(const std::shared_ptr<Log>& log, Done done) {
   CRASH_POINT("snapshot.before_install");
   auto row = std::make_shared<TenureRow>();
   auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
-  index_txn(
+  group_txn(
       [id = log->id(), row, changed, begins = journal->head().sequence, promised = log->quorum->promised,
        highest = log->quorum->highest](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, id));
@@ -379,7 +380,7 @@ void Engine::Impl::install_now(const std::shared_ptr<Log>& log, Done done) {
         for (auto& [extent, pieces] : *changed) extents[extent] = std::move(pieces);
         installed(*log, *row);
         // A lost index is made again from the journal: what it does not have must stand there first.
-        write_images(done);
+        write_images_soon(done);
       });
 }
 

@@ -92,6 +92,7 @@ void Engine::Impl::create_now(const TenureSpec& spec, Done done) {
   row->interval = spec.interval;
   row->born = epoch;
   row->whole = spec.whole;
+  if (spec.expects_snapshot) expecting_snapshot.insert(spec.id);
   if (spec.mode == LogMode::quorum) {
     row->log_start = row->applied = spec.log_start;
     auto& quorum = row->quorum.emplace();
@@ -155,7 +156,7 @@ std::optional<TenureId> Engine::Impl::aside_of(const TenureSpec& spec) const {
 // of one partition could not be told apart; and what only the old copy has is pushed from the new one as from any.
 void Engine::Impl::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
   auto row = std::make_shared<TenureRow>();
-  index_txn(
+  group_txn(
       [from, spec, row, begins = journal->head().sequence](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, from));
         if (!found) return no_tenure();
@@ -210,7 +211,7 @@ void Engine::Impl::adopt(const TenureId& from, const TenureSpec& spec, Done done
           add_quorum_local(log, h, nullptr);
         }
         count_quorum_logs();
-        write_images(done);
+        write_images_soon(done);
       });
 }
 
@@ -219,7 +220,7 @@ void Engine::Impl::change_state(const TenureId& id, RowState state, Done done, b
   const uint64_t until =
       state == RowState::trash ? parts.clock.wall_ms() + static_cast<uint64_t>(base::to_ms(config.trash_time)) : 0;
   auto row = std::make_shared<TenureRow>();
-  index_txn(
+  group_txn(
       [id, state, until, whole, row](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, id));
         if (!found) return no_tenure();
@@ -233,11 +234,12 @@ void Engine::Impl::change_state(const TenureId& id, RowState state, Done done, b
         if (!s) return done(s);
         if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) {
           drop_tail(*log);
+          if (log->quorum) quorum_logs--;
           live.erase(id.partition);
-          count_quorum_logs();
         }
         others[id] = *row;
-        write_images(done);
+        expecting_snapshot.erase(id);
+        write_images_soon(done);
       });
 }
 
@@ -388,11 +390,11 @@ void Engine::Impl::ingest_now(const TenureId& id, std::shared_ptr<Chunk> chunk, 
     CRASH_POINT("ingest.before_commit");
     return write_tenure(txn, row);
   };
-  index_txn(std::move(task), [this, id, result, done = std::move(done)](const base::Status& s) {
+  auto ingested = [this, id, result, done = std::move(done)](const base::Status& s) {
     bool first = false;
     if (s) {
       if (TenureRow* row = find_row(id)) {
-        first = result->row.hollow && !row->hollow;
+        first = result->row.hollow && !row->hollow && expecting_snapshot.erase(id) == 0;
         row->fill_snapshot = result->row.fill_snapshot;
         row->fill_to = result->row.fill_to;
         row->hollow = result->row.hollow;
@@ -401,9 +403,10 @@ void Engine::Impl::ingest_now(const TenureId& id, std::shared_ptr<Chunk> chunk, 
       for (auto& [extent, row] : result->extents) extents[extent] = std::move(row);
     }
     // A lost index is made again from the journal: that the journal does not have all of it must stand there first.
-    if (first) return write_images(done);
+    if (first) return write_images_soon(done);
     if (done) done(s);
-  });
+  };
+  group_txn(task, std::move(ingested), chunk->records.size());
 }
 
 base::Status Engine::Impl::mark_whole(const TenureId& id, Done done) {
@@ -411,7 +414,7 @@ base::Status Engine::Impl::mark_whole(const TenureId& id, Done done) {
   const uint64_t healed = journal->durable().sequence;
   drain([this, id, healed, done = std::move(done)](const base::Status& drained) {
     if (!drained) return done(drained);
-    index_txn(
+    group_txn(
         [id, healed](WriteTxn& txn) -> base::Status {
           TRY_ASSIGN(auto row, read_tenure(txn, id));
           if (!row) return no_tenure();

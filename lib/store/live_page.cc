@@ -77,6 +77,7 @@ struct LivePage::Impl {
   std::vector<size_t> free;
   uint64_t durable_before = 0;
   mutable std::map<LivePair, size_t> seen;  // reader: where a pair was last
+  std::vector<uint32_t> taken;              // reader: the version of each slot that take_confirmed() last read
 
   Page& page() const { return *reinterpret_cast<Page*>(mapping->data()); }
   const uint32_t* word() const { return reinterpret_cast<const uint32_t*>(&page().changes); }
@@ -205,6 +206,23 @@ std::optional<model::LogPoint> LivePage::confirmed(const LivePair& pair) const {
     }
   }
   return std::nullopt;
+}
+
+std::vector<std::pair<LivePair, model::LogPoint>> LivePage::take_confirmed(bool all) {
+  const Page& page = impl_->page();
+  auto& taken = impl_->taken;
+  if (all) taken.clear();
+  taken.resize(std::min<size_t>(page.entries.load(kOut), kLiveEntriesMax));
+  std::vector<std::pair<LivePair, model::LogPoint>> out;
+  for (size_t slot = 0; slot < taken.size(); slot++) {
+    const Entry& e = page.entry[slot];
+    const uint32_t version = e.version.load(kOut);
+    if (std::exchange(taken[slot], version) == version) continue;
+    const LivePair pair{load_id(e.own), load_id(e.target)};
+    bool mine = false;
+    if (const auto point = impl_->read_entry(slot, pair, &mine)) out.emplace_back(pair, *point);
+  }
+  return out;
 }
 
 void LivePage::wait(uint32_t changes_seen, int timeout_ms) const {

@@ -22,6 +22,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "lib/base/result.h"
 #include "lib/model/block.h"
@@ -32,7 +34,7 @@
 namespace cantle::store {
 
 constexpr size_t kLivePageSize = size_t{1} << 20;
-constexpr size_t kLiveEntriesMax = 8000;  // (own, target) pairs; more are not published, which only costs digests
+constexpr size_t kLiveEntriesMax = 16000;  // (own, target) pairs; more are not published, which only costs digests
 
 struct LiveState {
   bool valid = false;  // partd has opened its journal
@@ -65,6 +67,8 @@ class LivePage {
   // Reader.
   LiveState read() const;
   std::optional<model::LogPoint> confirmed(const LivePair& pair) const;
+  // The entries written since the last call, or all entries. One thread at a time.
+  std::vector<std::pair<LivePair, model::LogPoint>> take_confirmed(bool all);
   void wait(uint32_t changes_seen, int timeout_ms) const;
 
  private:

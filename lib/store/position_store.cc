@@ -76,9 +76,11 @@ base::Status PositionStore::put(const std::vector<std::pair<PositionKey, Positio
   return txn->commit();
 }
 
-base::Status PositionStore::remove(const PositionKey& key) {
+base::Status PositionStore::remove(const PositionKey& key) { return remove_all({key}); }
+
+base::Status PositionStore::remove_all(const std::vector<PositionKey>& keys) {
   TRY_ASSIGN(auto txn, impl_->index->begin());
-  TRY(txn->del(Db::positions, key_of(key)));
+  for (const auto& key : keys) TRY(txn->del(Db::positions, key_of(key)));
   return txn->commit();
 }
 
@@ -101,6 +103,22 @@ base::Result<std::map<PositionKey, Position>> PositionStore::all() {
   impl_->reader->reset();
   if (!s) return base::fail(std::move(s).error());
   return out;
+}
+
+base::Result<uint64_t> PositionStore::fingerprint() {
+  TRY(impl_->reader->renew());
+  auto sum = [&]() -> base::Result<uint64_t> {
+    uint64_t checksums = 0;
+    TRY_ASSIGN(auto cursor, impl_->reader->cursor(Db::positions));
+    TRY_ASSIGN(auto at, cursor->seek(""));
+    while (at) {
+      if (at->value.size() >= 4) checksums += base::get_u32_be(at->value.data());
+      TRY_ASSIGN(at, cursor->next());
+    }
+    return checksums;
+  }();
+  impl_->reader->reset();
+  return sum;
 }
 
 }  // namespace cantle::store

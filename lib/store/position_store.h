@@ -56,7 +56,10 @@ class PositionStore {
   // In one transaction: after a divide, the parent's positions become the children's too.
   base::Status put(const std::vector<std::pair<PositionKey, Position>>& positions);
   base::Status remove(const PositionKey& key);
+  base::Status remove_all(const std::vector<PositionKey>& keys);  // in one transaction
   base::Result<std::map<PositionKey, Position>> all();
+  // Changes whenever all() would return something else, and costs far less.
+  base::Result<uint64_t> fingerprint();
 
  private:
   struct Impl;
