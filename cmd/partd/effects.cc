@@ -204,8 +204,9 @@ void Service::perform(push::Create& e) {
     CRASH_POINT("partd.created");
     input(push::Created{partition, std::move(s)});
   };
-  const auto begun =
-      engine_->create({{partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval}, done);
+  store::TenureSpec spec{{partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval};
+  spec.expects_snapshot = e.expects_snapshot;
+  const auto begun = engine_->create(spec, done);
   if (begun) return;
   if (begun.error().code == Code::exists) return input(push::Created{partition, base::ok()});
   input(push::Created{partition, base::fail(begun.error())});

@@ -15,6 +15,8 @@ namespace {
 constexpr base::Duration kChangeTimeout = std::chrono::seconds(10);
 constexpr base::Duration kMapTimeout = std::chrono::seconds(5);
 constexpr base::Duration kSplitReadTimeout = std::chrono::seconds(1);
+constexpr base::Duration kPositionsStale = std::chrono::seconds(5);
+constexpr size_t kSystemWritesMax = 128;  // in flight; the coordination service syncs them together
 }  // namespace
 
 // --- who lives ----------------------------------------------------------------------------------------------
@@ -281,22 +283,31 @@ void Service::observed_failed(const std::string& table, const std::string& why) 
 }
 
 void Service::perform(push::MapShown& e) {
+  positions_stale_at_ = {};
   notify_pusher("map.changed", wire::encode(model::MapChanged{e.table, e.txnseq}));
   publish_systems();
 }
 
 void Service::perform(push::MarkAvailable& e) {
-  client::ChangeSpec spec;
-  spec.table = e.table;
-  spec.operations = {model::ops::MarkAvailable{e.assignment, self_}};
-  spec.gather = true;
   base::log(Level::info, "filled",
             {{"table", e.table}, {"partition", to_string(e.partition)}, {"assignment", to_string(e.assignment)}});
+  reports_.add(e.table, e.assignment, model::ops::MarkAvailable{e.assignment, self_}, e.more);
+}
+
+void Service::perform(push::FinishRemoval& e) {
+  reports_.add(e.table, e.assignment, model::ops::FinalizeMove{e.partition, e.attempt}, false);
+}
+
+void Service::submit_reports(const std::string& table, std::vector<model::Operation> operations, std::function<void()> done) {
+  client::ChangeSpec spec;
+  spec.table = table;
+  spec.operations = std::move(operations);
   CRASH_POINT("partd.before_available");
-  md_->change(std::move(spec), kChangeTimeout, [this, table = e.table](base::Result<model::MdChangeReply> r) {
+  md_->change(std::move(spec), kChangeTimeout, [this, table, done = std::move(done)](base::Result<model::MdChangeReply> r) {
     CRASH_POINT("partd.available");
     if (!r) base::log(Level::warn, "mark-available", {{"table", table}, {"error", to_string(r.error())}});
     hint(table, r ? r->txnseq : model::TxnSeq{});
+    done();
   });
 }
 
@@ -310,25 +321,25 @@ void Service::publish_systems() {
     const auto* a = p == nullptr ? nullptr : model::find_assignment(*p, c.copy.assignment);
     const auto end = engine_->durable(c.copy.partition);
     if (a == nullptr || !end) continue;
+    const auto done = systems_done_.find(a->id);
+    if (!draining_ && (!model::answers_reads(a->state) || (done != systems_done_.end() && done->second == a->slot))) continue;
+    systems_done_[a->id] = a->slot;
     const auto path = layout_.system(coord::distribution(map->keyspace, c.table), c.copy.region, self_);
-    // Who leads changes too often to be told here.
-    const bool push = map->replication == model::Replication::push;
-    const std::string what = to_string(c.copy.assignment) + (push ? c.role : "");
-    if (!draining_ && systems_done_[path] == what) continue;
-    systems_done_[path] = what;
     systems_.emplace_back(path, coord::system_text({.slot = a->slot, .assignment = a->id, .version = end->lsn}));
   }
   next_system();
 }
 
 void Service::next_system() {
-  if (writing_system_ || systems_.empty() || !session_->connected()) return;
-  writing_system_ = true;
-  const std::string path = std::move(systems_.front().first), text = std::move(systems_.front().second);
-  systems_.pop_front();
+  for (; writing_systems_ < kSystemWritesMax && !systems_.empty() && session_->connected(); systems_.pop_front())
+    write_system(systems_.front().first, systems_.front().second);
+}
+
+void Service::write_system(const std::string& path, const std::string& text) {
+  writing_systems_++;
   const auto next = [this, alive = alive_] {
     if (!*alive) return;
-    writing_system_ = false;
+    writing_systems_--;
     next_system();
   };
   session_->set(path, text, coord::kAnyVersion, [this, path, text, next](base::Result<coord::Stat> r) {
@@ -357,6 +368,9 @@ void Service::read_positions() {
     positions_trouble_.clear();
     positions_ = std::move(*opened);
   }
+  const uint64_t fingerprint = positions_->fingerprint().value_or(0);
+  if (std::exchange(positions_fingerprint_, fingerprint) == fingerprint && loop_.now() < positions_stale_at_) return;
+  positions_stale_at_ = loop_.now() + kPositionsStale;
   auto all = positions_->all();
   if (!all) {
     base::log(Level::warn, "positions", {{"error", to_string(all.error())}});

@@ -1,6 +1,7 @@
 // What other servers and movers ask.
 #include "cmd/partd/service.h"
 #include "lib/proto/hlc.h"
+#include "lib/store/digest_ranges.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -165,6 +166,7 @@ void Service::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Res
     if (proto::too_far_ahead(seen->newest, loop_.wall_ms()))
       return responder.fail({Code::invalid, "a version is ahead of this server's clock"});
     input(push::VersionSeen{seen->newest});
+    input(push::FillSeen{log, message->envelope.from});
     const auto done = [alive = alive_, responder](base::Status s) {
       if (!*alive) return;
       s ? responder.ok(wire::encode(model::BulkBlockReply{})) : responder.fail(s.error());
@@ -183,6 +185,8 @@ void Service::serve_bulk_begin(const rpc::Call& call, rpc::Responder responder) 
     reply.incarnation = dir_->identity().incarnation;
     reply.heal = machine_->heal(log);
     const auto tenure = engine_->find(log);
+    if (message->wants_role) input(push::FillSeen{log, message->envelope.from, true});
+    reply.role = machine_->fill_role(*message, tenure ? tenure->fill.snapshot : 0);
     if (message->kind == model::BulkKind::snapshot && tenure && tenure->fill.snapshot == message->snapshot) {
       reply.filled_to = tenure->fill.to;
       reply.filled_all = tenure->fill.all;
@@ -214,7 +218,8 @@ void Service::serve_digest(const rpc::Call& call, rpc::Responder responder) {
     auto lacking = engine_->lacking(log, offers);
     if (!lacking) return responder.fail(lacking.error());
     if (message->delivered) input(push::DeliveryTold{message->envelope, *message->delivered});
-    responder.ok(wire::encode(model::DigestReply{std::move(*lacking), machine_->delivered(log)}));
+    input(push::FillSeen{log, message->envelope.from});
+    responder.ok(wire::encode(model::DigestReply{std::move(*lacking), machine_->delivered(log), store::equal_ranges(*engine_, log, message->ranges)}));
   });
 }
 

@@ -33,6 +33,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cmd/partd/change_batcher.h"
 #include "cmd/partd/config.h"
 #include "cmd/partd/enroll.h"
 #include "cmd/partd/kept_scans.h"
@@ -182,6 +183,8 @@ class Service {
   void read_numbers();
   void publish_systems();
   void next_system();
+  void write_system(const std::string& path, const std::string& text);
+  void submit_reports(const std::string& table, std::vector<model::Operation> operations, std::function<void()> done);
 
   // effects.cc
   void perform(push::Gather& e);
@@ -199,6 +202,7 @@ class Service {
   void perform(push::SetAside& e);
   void perform(push::Drop& e);
   void perform(push::MarkAvailable& e);
+  void perform(push::FinishRemoval& e);
   void perform(push::PublishObserved& e);
   void perform(push::Index& e);
   void perform(push::MapShown& e);
@@ -309,6 +313,8 @@ class Service {
   std::unique_ptr<store::Engine> engine_;
   KeptScans kept_scans_{random_};
   std::unique_ptr<store::PositionStore> positions_;
+  uint64_t positions_fingerprint_ = 0;
+  base::Instant positions_stale_at_;  // they are read then even if unchanged
   std::string positions_trouble_;  // why they cannot be read, as it was said
   StateFile state_;
   bool unremembered_ = false;  // the disk was full
@@ -339,8 +345,9 @@ class Service {
   std::map<std::string, std::deque<Parked>> parked_;
   size_t parked_count_ = 0, parked_bytes_ = 0;
   std::deque<std::pair<std::string, std::string>> systems_;  // path and text to write
-  std::map<std::string, std::string> systems_done_;
-  bool writing_system_ = false;
+  std::map<model::AssignmentId, uint32_t> systems_done_;  // and the slot that was written
+  size_t writing_systems_ = 0;
+  ChangeBatcher reports_{loop_, std::bind_front(&Service::submit_reports, this)};
   struct Numbered {
     std::string instance;  // the data directory that had it
     model::ServerNumber number;

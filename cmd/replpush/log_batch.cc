@@ -14,7 +14,6 @@ using store::Contains;
 
 namespace {
 
-constexpr size_t kScanBytes = size_t{4} << 20;  // of one read while the last common point is searched
 constexpr size_t kOwnReserve = proto::mover::kReadBytes + (size_t{64} << 10);
 constexpr int kReadsMax = 64;  // in one batch: blocks may be small, or lie outside the interval
 
@@ -24,36 +23,23 @@ mv::LogRead failed(mv::LogRead out, std::string why) {
   return out;
 }
 
-// The last point of the log that a log which held `lost` held too: blocks of its epoch and of those before it, up to
-// its LSN. Where the very block is here with another checksum, nothing of that epoch is believed.
-model::LogPoint last_common(store::JournalReader& journal, const model::PartitionId& partition,
-                            const model::LogPoint& lost) {
-  model::LogPoint best;
-  const auto oldest = journal.oldest(partition);
-  const auto end = journal.end(partition);
-  if (!oldest || !end) return best;
-  bool twisted = false;
-  model::LogPoint before;  // the best of an earlier epoch
-  model::Lsn from = *oldest;
-  while (from <= end->lsn) {
-    auto part = journal.read(partition, from, kScanBytes);
-    if (!part || part->gone || part->next <= from) break;
-    for (const auto& b : part->blocks) {
-      if (b.header.epoch > lost.epoch || b.header.last() > lost.lsn) return twisted ? before : best;
-      if (b.header.epoch != best.epoch) before = best;
-      best = point_of(b.header);
-      twisted = twisted || (best.lsn == lost.lsn && best.epoch == lost.epoch);
-    }
-    from = part->next;
-  }
-  return twisted ? before : best;
+// From what the index has applied, where the journal has no block of the log (any more).
+std::optional<mv::LogState> applied_state(store::DirectReader& index, const store::TenureId& id) {
+  const auto tenure = index.find(id).value_or(std::nullopt);
+  if (!tenure) return std::nullopt;
+  mv::LogState state;
+  state.end = tenure->applied.lsn < tenure->log_start.lsn ? tenure->log_start : tenure->applied;
+  state.oldest = state.end.lsn.next();
+  state.assignment = id.assignment;
+  return state;
 }
 
 }  // namespace
 
 base::Result<bool> LogSorter::add(const model::BlockHeader& header, std::string_view payload) {
   if (any_ && bytes() + payload.size() > model::kBlockMax) return false;
-  if (own_.capacity() < kOwnReserve) own_.reserve(kOwnReserve);  // grown once, not by doubling
+  if (stampers_.self && own_.size() + payload.size() > kOwnReserve / 16 && own_.capacity() < kOwnReserve)
+    own_.reserve(kOwnReserve);  // grown once, not by doubling
   wire::RecordReader in(payload);
   model::RecordView r;
   size_t at = 0, run = 0;  // `run`: where the present run of own records began
@@ -133,6 +119,52 @@ bool add_logs(const store::JournalReader& journal, const model::PartitionId& par
   return true;
 }
 
+HeldLogs held_logs(const std::vector<model::HeldPartition>& held) {
+  HeldLogs logs;
+  for (const auto& h : held) logs[h.partition] = h.assignment;
+  return logs;
+}
+
+std::map<model::PartitionId, mv::LogState> changed_logs(store::JournalReader& journal, store::DirectReader& index,
+                                                        const HeldLogs& held, bool all) {
+  std::map<model::PartitionId, mv::LogState> logs;
+  bool reading = false;
+  const auto add = [&](const model::PartitionId& partition, const model::AssignmentId& assignment) {
+    if (add_logs(journal, partition, &logs)) {
+      logs[partition].assignment = assignment;
+      return;
+    }
+    reading = reading || index.refresh().has_value();
+    if (!reading) return;
+    if (const auto state = applied_state(index, {partition, assignment})) logs[partition] = *state;
+  };
+  if (const auto changes = journal.take_changes(); all || changes.all) {
+    for (const auto& [partition, assignment] : held) add(partition, assignment);
+  } else {
+    for (const auto& partition : changes.grown)
+      if (const auto it = held.find(partition); it != held.end()) add(partition, it->second);
+  }
+  if (reading) index.release();
+  return logs;
+}
+
+base::Result<mv::SnapshotChunk> read_chunk(store::DirectReader& index, const mv::ReadSnapshot& ask) {
+  store::SnapshotReader reader(index, {ask.partition, ask.stream.own}, ask.interval, ask.after_key);
+  TRY_ASSIGN(auto chunk, reader.next(ask.bytes, ask.compare ? model::kDigestEntriesMax : UINT32_MAX));
+  mv::SnapshotChunk out;
+  out.records = {std::make_shared<const std::string>(std::move(chunk.records)), chunk.count};
+  out.through_key = std::move(chunk.through_key);
+  out.last = chunk.last;
+  if (!ask.compare) return out;
+  wire::RecordReader in(*out.records.bytes);
+  for (model::RecordView r; in.next(r);) {
+    out.entries.push_back({std::string(r.key), r.version});
+    out.ends.push_back(in.offset());
+  }
+  TRY(in.status());
+  return out;
+}
+
 mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, model::ServerNumber self) {
   mv::LogRead out;
   out.stream = ask.stream;
@@ -142,8 +174,8 @@ mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, mo
     if (!contains) return failed(std::move(out), contains.error().text);
     if (*contains == Contains::gone) return out.end = mv::ReadEnd::retired, out;
     if (*contains == Contains::no) {
+      // The position may be of an unrelated log with the same epoch, so no prefix counts as confirmed.
       out.end = mv::ReadEnd::not_contained;
-      out.restart = last_common(journal, ask.partition, ask.after);
       return out;
     }
   }

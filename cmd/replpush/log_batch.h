@@ -9,6 +9,7 @@
 
 #include "lib/base/result.h"
 #include "lib/proto/mover_types.h"
+#include "lib/store/direct_reader.h"
 #include "lib/store/journal_reader.h"
 
 namespace cantle::replpush {
@@ -50,6 +51,15 @@ class LogSorter {
 // What the journal says of a log, and of those that were joined into it. False: it has no block of it.
 bool add_logs(const store::JournalReader& journal, const model::PartitionId& partition,
               std::map<model::PartitionId, proto::mover::LogState>* logs);
+
+using HeldLogs = std::map<model::PartitionId, model::AssignmentId>;
+HeldLogs held_logs(const std::vector<model::HeldPartition>& held);
+// The logs of the held replicas that changed since the last call, or all of them.
+std::map<model::PartitionId, proto::mover::LogState> changed_logs(store::JournalReader& journal,
+                                                                  store::DirectReader& index, const HeldLogs& held,
+                                                                  bool all);
+
+base::Result<proto::mover::SnapshotChunk> read_chunk(store::DirectReader& index, const proto::mover::ReadSnapshot& ask);
 
 // Reads on behind `ask.after`, about ask.bytes of payload. Journal errors, a position that is retired or not in the
 // log, and damage are in the answer's `end`.

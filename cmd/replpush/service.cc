@@ -17,6 +17,8 @@ namespace {
 constexpr base::Duration kTickEvery = std::chrono::milliseconds(50);
 constexpr base::Duration kTickHurried = std::chrono::milliseconds(10);
 constexpr base::Duration kViewEvery = std::chrono::seconds(1);
+// A view costs time for each replica held, so requests for one are spaced out in proportion.
+constexpr base::Duration kViewPausePerReplica = std::chrono::microseconds(50);
 constexpr base::Duration kAttachEvery = std::chrono::milliseconds(200);
 constexpr base::Duration kLookEvery = std::chrono::milliseconds(5);  // at most so often, however busy the journal
 constexpr base::Duration kLiveEvery = std::chrono::milliseconds(20);
@@ -109,6 +111,7 @@ void Service::refresh_view() {
     ask_view_again_ = true;
     return;
   }
+  if (const auto now = loop_.now(); now < next_view_at_) return view_timer_.start(next_view_at_ - now, kViewEvery);
   asking_view_ = true;
   model::MoverViewRequest request;
   for (const auto& [name, map] : maps_) request.have[name] = map->txnseq.value;
@@ -193,7 +196,9 @@ Status Service::take_view(std::string_view bytes) {
 
 void Service::show(mv::View view) {
   waits_for_.clear();
-  view_ = view;
+  number_ = view.number;
+  held_ = std::make_shared<const HeldLogs>(held_logs(view.held));
+  next_view_at_ = loop_.now() + std::min(kViewEvery, kViewPausePerReplica * static_cast<int64_t>(view.held.size()));
   feed(mv::ViewSeen{loop_.now(), std::move(view)});
   show_live();
   moved();
@@ -220,10 +225,11 @@ void Service::look_at_logs() {
   looked_at_ = loop_.now();
   // What was asked to be measured until now is: the lane reads the durable end after this moment.
   const uint64_t measure = measure_;
-  source_.logs(view_.held, [this, measure](Source::Logs logs) {
+  source_.logs(held_, std::exchange(look_at_all_, false), [this, measure](Source::Logs logs) {
     looking_ = false;
     if (!attached_) return;
     if (!logs.status) {
+      look_at_all_ = true;
       base::log(Level::warn, "journal", {{"error", base::to_string(logs.status.error())}});
       if (logs.status.error().code != Code::unavailable) attached_to_ = {};  // opened anew with the next view
       return refresh_view();
@@ -236,9 +242,11 @@ void Service::look_at_logs() {
 
 void Service::show_live() {
   const auto now = loop_.now();
-  if (now - live_at_ < kLiveEvery) return;
+  if (!attached_ || now - live_at_ < kLiveEvery) return;
   live_at_ = now;
-  for (const auto& [id, point] : source_.live(mover_.stream_ids())) feed(mv::LiveSeen{now, id, point});
+  // A new stream has missed the marks that were published before it existed.
+  const bool all = std::exchange(live_streams_, mover_.counters().streams) != mover_.counters().streams;
+  for (const auto& [id, point] : source_.live(all)) feed(mv::LiveSeen{now, id, point});
 }
 
 void Service::tick() {

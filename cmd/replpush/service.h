@@ -79,6 +79,8 @@ class Service {
   void perform(mv::AskProof& e);
   void perform(mv::Drop& e);
   void perform(mv::Note& e);
+  using Digested = std::function<void(base::Result<model::DigestReply>)>;
+  void digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done);
 
   // service_rpc.cc
   std::string status() const;
@@ -108,9 +110,12 @@ class Service {
   bool asking_view_ = false, ask_view_again_ = false;
   int view_failures_ = 0;
   std::map<std::string, std::shared_ptr<const model::Metadata>> maps_;  // as shown last
-  mv::View view_;
+  model::ServerNumber number_;
+  std::shared_ptr<const HeldLogs> held_;
+  base::Instant next_view_at_;  // no view is requested earlier
+  uint64_t live_streams_ = 0;   // Counters::streams when all live marks were last shown
 
-  bool looking_ = false, look_again_ = false;
+  bool looking_ = false, look_again_ = false, look_at_all_ = true;
   uint64_t measure_ = 0;
   base::Instant looked_at_, live_at_;
   std::deque<mv::Input> inputs_;

@@ -5,6 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/model/client_messages.h"
+#include "lib/store/digest_ranges.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::replpush {
@@ -72,12 +73,13 @@ void Service::perform(mv::RecordMark& e) { source_.record_mark(std::move(e)); }
 void Service::perform(mv::ForgetMark& e) { source_.forget_mark(e.key); }
 void Service::perform(mv::Measure& e) {
   measure_ = e.number;
+  look_at_all_ = true;
   moved();
 }
 void Service::perform(mv::RefreshView&) { refresh_view(); }
 
 void Service::perform(mv::ReadLog& e) {
-  source_.read_log(std::move(e), view_.number, [this](mv::LogRead in) {
+  source_.read_log(std::move(e), number_, [this](mv::LogRead in) {
     in.now = loop_.now();
     feed(std::move(in));
   });
@@ -125,9 +127,33 @@ void Service::perform(mv::SendBlock& e) {
   };
   targets_.call(e.to, "bulk.block", wire::encode(out), kLong, answered, e.records);
 }
+
+// Consecutive entries go as range digests first; only those in ranges that differ are then sent one by one.
+void Service::digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done) {
+  if (!consecutive || message.entries.size() < store::kRangeEntries)
+    return targets_.call(to, "digest", wire::encode(message), kLong,
+                         [done = std::move(done)](const auto& r) { done(as<model::DigestReply>(r)); });
+  model::Digest summary{message.envelope, {}, message.delivered, store::summarize(message.entries)};
+  const auto all = std::make_shared<model::Digest>(std::move(message));
+  digest(to, std::move(summary), false,
+         [this, to, all, done = std::move(done)](base::Result<model::DigestReply> ranges) {
+           if (!ranges) return done(std::move(ranges));
+           auto indexes = store::unmatched(all->entries.size(), ranges->equal);
+           if (indexes.empty()) return done(std::move(ranges));
+           model::Digest rest{all->envelope, {}, {}};
+           for (const uint32_t i : indexes) rest.entries.push_back(std::move(all->entries[i]));
+           digest(to, std::move(rest), false,
+                  [indexes = std::move(indexes), done](base::Result<model::DigestReply> reply) {
+                    if (reply)
+                      for (uint32_t& i : reply->lacking) i = i < indexes.size() ? indexes[i] : UINT32_MAX;
+                    done(std::move(reply));
+                  });
+         });
+}
+
 void Service::perform(mv::SendDigest& e) {
-  targets_.call(e.to, "digest", wire::encode(e.message), kLong, [this, stream = e.stream, ticket = e.ticket](auto r) {
-    feed(mv::Digested{loop_.now(), stream, ticket, as<model::DigestReply>(r)});
+  digest(e.to, std::move(e.message), e.consecutive, [this, stream = e.stream, ticket = e.ticket](auto r) {
+    feed(mv::Digested{loop_.now(), stream, ticket, std::move(r)});
   });
 }
 void Service::perform(mv::SendEnd& e) {
@@ -138,8 +164,8 @@ void Service::perform(mv::SendEnd& e) {
                 });
 }
 void Service::perform(mv::AskProof& e) {
-  targets_.call(e.to, "digest", wire::encode(e.message), kLong, [this, own = e.own, ticket = e.ticket](auto r) {
-    feed(mv::Proved{loop_.now(), own, ticket, as<model::DigestReply>(r)});
+  digest(e.to, std::move(e.message), true, [this, own = e.own, ticket = e.ticket](auto r) {
+    feed(mv::Proved{loop_.now(), own, ticket, std::move(r)});
   });
 }
 void Service::perform(mv::Drop& e) {

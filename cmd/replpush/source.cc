@@ -1,5 +1,6 @@
 #include "cmd/replpush/source.h"
 
+#include <algorithm>
 #include <atomic>
 #include <thread>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/io/loop.h"
+#include "lib/io/timer.h"
 #include "lib/store/direct_reader.h"
 #include "lib/store/executor.h"
 #include "lib/store/journal_reader.h"
@@ -24,6 +26,7 @@ namespace {
 
 constexpr Lane kLog = Lane::journal, kIndex = Lane::background, kPositions = Lane::apply;
 constexpr int kPageWaitMs = 200;
+constexpr base::Duration kPositionsPause = std::chrono::milliseconds(50);  // between syncs of the positions
 constexpr size_t kHoldsMax = size_t{1} << 20;
 constexpr std::string_view kPushLock = "push/replpush.lock", kHolds = "push/holds";
 
@@ -79,6 +82,8 @@ struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
   std::shared_ptr<std::atomic<bool>> waiting;
   std::map<mv::MarkKey, mv::RecordMark> unwritten;  // the newest of each
   bool writing = false;
+  io::Timer pause{loop, [this] { write_marks(); }};
+  std::vector<store::PositionKey> forgotten;
   std::unique_ptr<store::ThreadExecutor> lanes;  // last: its threads end first
 };
 
@@ -179,22 +184,7 @@ void Source::Impl::stop_waiting() {
 
 // --- The log -----------------------------------------------------------------------------------------
 
-namespace {
-
-// From what the index has applied, where the journal has no block of the log (any more).
-std::optional<mv::LogState> applied_state(store::DirectReader& direct, const model::HeldPartition& held) {
-  auto tenure = direct.find(store::TenureId{held.partition, held.assignment});
-  if (!tenure || !*tenure) return std::nullopt;
-  mv::LogState state;
-  state.end =
-      std::max((*tenure)->applied, (*tenure)->log_start, [](const auto& a, const auto& b) { return a.lsn < b.lsn; });
-  state.oldest = state.end.lsn.next();
-  return state;
-}
-
-}  // namespace
-
-void Source::logs(std::vector<model::HeldPartition> held, Done<Logs> done) {
+void Source::logs(std::shared_ptr<const HeldLogs> held, bool all, Done<Logs> done) {
   auto self = impl_;
   if (!self->page)
     return self->loop.defer([done] {
@@ -202,34 +192,27 @@ void Source::logs(std::vector<model::HeldPartition> held, Done<Logs> done) {
     });
   self->run<Logs>(
       kLog,
-      [self = self.get(), page = self->page, incarnation = self->incarnation, held = std::move(held)] {
+      [self = self.get(), page = self->page, incarnation = self->incarnation, held = std::move(held), all] {
         Logs out;
         const auto state = page->read();
         if (!self->log.journal || !state.valid || state.incarnation != incarnation) {
           out.status = base::fail(Code::unavailable, "the partition server is starting");
           return out;
         }
-        if (held.empty()) return out;  // of quorum tables alone it reads nothing here
+        if (held->empty()) return out;  // of quorum tables alone it reads nothing here
         out.status = self->log.journal->advance(state.durable);
         if (!out.status) return out;
-        bool fresh = false;
-        for (const auto& h : held) {
-          if (add_logs(*self->log.journal, h.partition, &out.logs)) continue;
-          if (!fresh && !self->log.direct->refresh()) continue;
-          fresh = true;
-          if (auto s = applied_state(*self->log.direct, h)) out.logs[h.partition] = *s;
-        }
-        if (fresh) self->log.direct->release();
+        out.logs = changed_logs(*self->log.journal, *self->log.direct, *held, all);
         return out;
       },
       std::move(done));
 }
 
-std::vector<std::pair<mv::StreamId, model::LogPoint>> Source::live(const std::vector<mv::StreamId>& streams) {
+std::vector<std::pair<mv::StreamId, model::LogPoint>> Source::live(bool all) {
   std::vector<std::pair<mv::StreamId, model::LogPoint>> out;
   if (!impl_->page) return out;
-  for (const auto& id : streams)
-    if (auto point = impl_->page->confirmed({id.own, id.target})) out.emplace_back(id, *point);
+  for (const auto& [pair, point] : impl_->page->take_confirmed(all))
+    out.emplace_back(mv::StreamId{pair.own, pair.target}, point);
   return out;
 }
 
@@ -291,16 +274,8 @@ void Source::read_snapshot(mv::ReadSnapshot ask, Done<mv::SnapshotRead> done) {
   self->run<mv::SnapshotRead>(
       kIndex,
       [self, ask = std::move(ask)] {
-        auto chunk = with_index<mv::SnapshotChunk>(
-            self->index.direct.get(), [&](auto& direct) -> base::Result<mv::SnapshotChunk> {
-              store::SnapshotReader reader(direct, {ask.partition, ask.stream.own}, ask.interval, ask.after_key);
-              TRY_ASSIGN(auto c, reader.next(ask.bytes));
-              mv::SnapshotChunk out;
-              out.records = {std::make_shared<const std::string>(std::move(c.records)), c.count};
-              out.through_key = std::move(c.through_key);
-              out.last = c.last;
-              return out;
-            });
+        auto chunk = with_index<mv::SnapshotChunk>(self->index.direct.get(),
+                                                   [&](auto& direct) { return read_chunk(direct, ask); });
         return mv::SnapshotRead{{}, ask.stream, ask.ticket, std::move(chunk)};
       },
       std::move(done));
@@ -339,7 +314,8 @@ void Source::read_proof(mv::ReadProof ask, Done<mv::ProofRead> done) {
 // --- Positions ---------------------------------------------------------------------------------------
 
 void Source::load_mark(mv::LoadMark ask, Done<mv::MarkLoaded> done) {
-  impl_->write_marks();
+  if (std::ranges::any_of(ask.keys, [&](const auto& key) { return impl_->unwritten.contains(key); }))
+    impl_->write_marks();
   auto self = impl_.get();
   self->run<mv::MarkLoaded>(
       kPositions,
@@ -357,7 +333,7 @@ void Source::load_mark(mv::LoadMark ask, Done<mv::MarkLoaded> done) {
 
 void Source::record_mark(mv::RecordMark mark) {
   impl_->unwritten[mark.key] = std::move(mark);
-  if (!impl_->writing) impl_->write_marks();
+  if (!impl_->writing && !impl_->pause.active()) impl_->write_marks();
 }
 
 // All that gathered while the last transaction was written goes into the next one.
@@ -390,15 +366,22 @@ void Source::Impl::write_marks() {
           base::log(base::Level::warn, "positions", {{"error", base::to_string(status.error())}});
         else if (!status && fatal)
           return fatal(base::Error(status.error()).wrap("recording positions"));
-        write_marks();
+        pause.start(kPositionsPause);
       });
 }
 
 void Source::forget_mark(mv::MarkKey key) {
   impl_->unwritten.erase(key);
-  auto self = impl_.get();
-  self->run<Status>(
-      kPositions, [self, key] { return self->positions->remove(key_of(key)); }, [](Status) {});
+  impl_->forgotten.push_back(key_of(key));
+  if (impl_->forgotten.size() > 1) return;
+  impl_->loop.defer([weak = impl_->weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->run<Status>(
+        kPositions,
+        [im = self.get(), keys = std::exchange(self->forgotten, {})] { return im->positions->remove_all(keys); },
+        [](const Status&) {});
+  });
 }
 
 void Source::list_marks(Done<std::vector<mv::MarkKey>> done) {

@@ -24,6 +24,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/replpush/log_batch.h"
 #include "lib/base/result.h"
 #include "lib/proto/mover_types.h"
 #include "lib/store/data_dir.h"
@@ -62,9 +63,9 @@ class Source {
     base::Status status;
     std::map<model::PartitionId, mv::LogState> logs;
   };
-  void logs(std::vector<model::HeldPartition> held, Done<Logs> done);
-  // What live sends had confirmed for these streams.
-  std::vector<std::pair<mv::StreamId, model::LogPoint>> live(const std::vector<mv::StreamId>& streams);
+  // The logs, and the confirmations by live sends, that changed since the last call; or all of them.
+  void logs(std::shared_ptr<const HeldLogs> held, bool all, Done<Logs> done);
+  std::vector<std::pair<mv::StreamId, model::LogPoint>> live(bool all);
 
   void read_log(mv::ReadLog ask, model::ServerNumber self, Done<mv::LogRead> done);
   void open_snapshot(mv::OpenSnapshot ask, Done<mv::SnapshotOpened> done);

@@ -1,14 +1,34 @@
 #include "lib/proto/mover.h"
 
 #include <algorithm>
+#include <tuple>
 #include <type_traits>
 #include <utility>
 
 #include "lib/base/testing.h"
+#include "lib/model/table_config.h"
+#include "lib/proto/push_plan.h"
 
 namespace cantle::proto::mover {
 
 using base::Instant;
+
+namespace {
+
+bool same(const model::HeldPartition& a, const model::HeldPartition& b) {
+  const auto fields = [](const auto& h) {
+    return std::tie(h.table, h.table_uuid, h.interval, h.unload, h.hollow, h.catching_up);
+  };
+  return fields(a) == fields(b) && std::ranges::equal(a.settled, b.settled, [](const auto& x, const auto& y) {
+           return x.version == y.version && x.txnseq == y.txnseq;
+         });
+}
+
+bool same_within(const model::Metadata& a, const model::Metadata& b, const model::Interval& interval) {
+  return std::ranges::equal(overlapping(a, interval), overlapping(b, interval), std::equal_to<model::Partition>());
+}
+
+}  // namespace
 
 Mover::Mover(base::Random& random) : shared_(random) {}
 Mover::~Mover() = default;
@@ -29,6 +49,7 @@ template <class In>
 void Mover::on(In& in, Effects& out) {
   auto it = streams_.find(in.stream);
   if (it == streams_.end()) return;  // its target or its copy is gone; so is the question (S25)
+  if (unloading_.contains(in.stream.own)) to_prove_.insert(in.stream.own);
   if constexpr (std::is_same_v<In, MarkLoaded> || std::is_same_v<In, LogRead> || std::is_same_v<In, SnapshotRead>)
     it->second->on(std::move(in), out);
   else
@@ -36,7 +57,12 @@ void Mover::on(In& in, Effects& out) {
 }
 
 void Mover::on(Tick& in, Effects& out) {
-  for (auto& [id, stream] : streams_) stream->advance(in.now, out);
+  if (in.now >= shared_.next_due) {
+    shared_.next_due = kNever;
+    for (auto& [id, stream] : streams_) stream->tick(in.now, out);
+  }
+  to_prove_ = unloading_;
+  retire(in.now, out);
   forget_marks(in.now, out);
 }
 
@@ -44,25 +70,45 @@ void Mover::on(Tick& in, Effects& out) {
 
 void Mover::on(ViewSeen& in, Effects& out) {
   take_identity(in.view, in.now);
-  take_peers(in.view, in.now);
+  const bool plan_all = take_peers(in.view, in.now) || shared_.paused;
   take_held(in.view, in.now);
   // The logs are measured again whenever a map has changed: bulk.end rests on an end measured after it (S43).
-  bool changed = shared_.paused || shared_.maps.size() != in.view.maps.size();
-  for (const auto& [name, map] : in.view.maps) {
-    auto it = shared_.maps.find(name);
-    changed = changed || it == shared_.maps.end() || it->second->txnseq != map->txnseq;
-  }
+  const bool changed = take_maps(in.view) || shared_.paused;
   shared_.paused = false;
   shared_.paused_why.clear();
-  shared_.maps = std::move(in.view.maps);
   if (changed) ++shared_.measure;
-  plan_streams(in.now, out);
   bool unmeasured = changed;
-  for (const auto& [own, copy] : copies_) unmeasured = unmeasured || !shared_.logs.contains(copy.held.partition);
+  for (auto& [own, copy] : copies_) {
+    if (plan_all || !copy.planned) plan_streams(copy, in.now, out);
+    unmeasured = unmeasured || !shared_.logs.contains(copy.held.partition);
+  }
   if (unmeasured) measure(out);
-  for (auto& [own, copy] : copies_)
-    if (copy.proof && copy.proof->waits_for_view())
-      copy.proof->viewed(copy.targets, shared_.logs[copy.held.partition].end, txnseq_of(copy), in.now, out);
+  to_prove_ = unloading_;
+  for (const auto& own : unloading_)
+    if (Copy& copy = copies_.at(own); copy.proof->waits_for_view())
+      copy.proof->viewed(copy.targets, end_of(copy), txnseq_of(copy), in.now, out);
+}
+
+bool Mover::take_maps(View& view) {
+  const auto before = std::exchange(shared_.maps, std::move(view.maps));
+  if (before == shared_.maps) return false;
+  bool changed = before.size() != shared_.maps.size();
+  std::set<std::string> comparable;  // tables of which at most some partitions have changed
+  std::erase_if(shared_.throttles, [&](const auto& t) { return !shared_.maps.contains(t.first); });
+  for (const auto& [name, map] : shared_.maps) {
+    shared_.throttles[name].rate = model::number_option(*map, "move_rate");
+    const auto* old = before.contains(name) ? before.at(name).get() : nullptr;
+    changed = changed || old == nullptr || old->txnseq != map->txnseq;
+    if (old != nullptr && old->table == map->table && old->dropped == map->dropped && old->ended == map->ended)
+      comparable.insert(name);
+  }
+  for (auto& [own, copy] : copies_) {
+    const auto& table = copy.held.table;
+    copy.planned = copy.planned && comparable.contains(table) &&
+                   (before.at(table) == shared_.maps.at(table) ||
+                    same_within(*before.at(table), *shared_.maps.at(table), copy.held.interval));
+  }
+  return changed;
 }
 
 void Mover::take_identity(const View& view, Instant now) {
@@ -79,7 +125,8 @@ void Mover::take_identity(const View& view, Instant now) {
     if (copy.proof) copy.proof->stop("the partition server restarted");
 }
 
-void Mover::take_peers(const View& view, Instant now) {
+bool Mover::take_peers(const View& view, Instant now) {
+  bool news = false;
   std::map<model::ServerId, Peer> peers;
   shared_.numbers.clear();
   shared_.numbers[view.number] = view.self;
@@ -93,6 +140,7 @@ void Mover::take_peers(const View& view, Instant now) {
     peers[p.server] = peer;
     if (p.number.value != 0) shared_.numbers[p.number] = p.server;
     if (same && !woke) continue;
+    news = true;
     for (auto& [id, stream] : streams_) {
       if (stream->target().server != p.server) continue;
       if (same)
@@ -102,55 +150,75 @@ void Mover::take_peers(const View& view, Instant now) {
     }
   }
   shared_.peers = std::move(peers);
+  return news;
 }
 
-void Mover::take_held(const View& view, Instant now) {
-  std::map<model::AssignmentId, Copy> copies;
-  for (const auto& held : view.held) {
-    Copy copy;
-    auto it = copies_.find(held.assignment);
-    if (it != copies_.end() && it->second.held.partition == held.partition) copy = std::move(it->second);
-    const bool same_range = copy.held.interval == held.interval;
-    copy.held = held;
-    if (!held.unload || !same_range) copy.proof.reset();
+void Mover::take_held(View& view, Instant now) {
+  auto gone = std::exchange(copies_, {});
+  unloading_.clear();
+  for (auto& held : view.held) {
+    const auto known = gone.find(held.assignment);
+    const bool kept = known != gone.end() && known->second.held.partition == held.partition;
+    Copy& copy = kept ? copies_.insert(copies_.end(), gone.extract(known))->second : copies_[held.assignment];
+    if (!held.unload || copy.held.interval != held.interval) copy.proof.reset();
     if (held.unload && !copy.proof) copy.proof = std::make_unique<Proof>(shared_, held, now);
-    copies[held.assignment] = std::move(copy);
+    if (held.unload) unloading_.insert(held.assignment);
+    copy.planned = copy.planned && same(copy.held, held);
+    copy.held = std::move(held);
   }
-  copies_ = std::move(copies);
+  for (const auto& [own, copy] : gone) forget(copy);
+  std::erase_if(proving_, [&](const auto& own) { return !unloading_.contains(own); });
 }
 
-void Mover::plan_streams(Instant now, Effects& out) {
-  std::map<StreamId, std::pair<Target, const model::HeldPartition*>> wanted;
-  for (auto& [own, copy] : copies_) {
-    copy.targets.clear();
-    copy.covered = copy.needed = false;
-    auto it = shared_.maps.find(copy.held.table);
-    if (it == shared_.maps.end()) continue;
+// A later replica of the same partition has another log, so nothing measured for this one may remain.
+void Mover::forget(const Copy& copy) {
+  retiring_.erase(copy.held.assignment);
+  for (const auto& id : copy.streams) erase_stream(id);
+  if (const auto log = shared_.logs.extract(copy.held.partition))
+    for (const auto& joined : log.mapped().joined) shared_.logs.erase(joined.partition);
+}
+
+void Mover::erase_stream(const StreamId& id) {
+  if (const auto stream = streams_.extract(id)) readers_.erase({stream.mapped()->target().source, id});
+  joining_.erase(id);
+}
+
+void Mover::plan_streams(Copy& copy, Instant now, Effects& out) {
+  std::map<StreamId, Target> wanted;
+  copy.targets.clear();
+  copy.covered = copy.needed = false;
+  if (const auto it = shared_.maps.find(copy.held.table); it != shared_.maps.end()) {
     copy.targets = targets_of(copy.held, *it->second, shared_.self);
-    copy.covered = covered(copy.held, *it->second);
+    copy.covered = copy.proof && covered(copy.held, *it->second);
     copy.needed = copy.proof && model::being_filled(*it->second, copy.held.interval);
     for (const auto& t : copy.targets) {
-      wanted[t.id] = {t, &copy.held};
+      wanted[t.id] = t;
+      joining_.erase(t.id);
       if (!joins(t)) continue;
-      for (const auto& log : shared_.logs[t.source].joined) {
-        auto joined = joined_target(t, log, *it->second, shared_.self);
-        const auto id = joined.id;
-        wanted[id] = {std::move(joined), &copy.held};
-      }
+      joining_.insert(t.id);
+      for (const auto& log : shared_.logs[t.source].joined)
+        wanted[{log.assignment, t.id.target}] = joined_target(t, log, *it->second, shared_.self);
     }
   }
-  for (auto it = streams_.begin(); it != streams_.end();)
-    it = wanted.contains(it->first) ? std::next(it) : streams_.erase(it);
-  for (auto& [id, want] : wanted) {
+  if (!copy.targets.empty() && copy.targets.front().retiring)
+    retiring_.try_emplace(copy.held.assignment);
+  else
+    retiring_.erase(copy.held.assignment);
+  copy.planned = wanted.size() == copy.targets.size();  // a later view ends the streams of joined logs
+  for (const auto& id : std::exchange(copy.streams, {}))
+    if (!wanted.contains(id)) erase_stream(id);
+  for (auto& [id, target] : wanted) {
+    copy.streams.push_back(id);
     auto& stream = streams_[id];
     if (!stream) {
       if (MUTANT("position_kept_across_tenure"))
         for (const auto& key : known_marks_)
-          if (key.own == id.own && key.server == want.first.server) want.first.marks.push_back(key);
-      stream = std::make_unique<MoverStream>(shared_, want.first, now);
-      stream->hold(held_back(want.first));
+          if (key.own == id.own && key.server == target.server) target.marks.push_back(key);
+      stream = std::make_unique<MoverStream>(shared_, target, now);
+      stream->hold(held_back(target));
+      readers_.emplace(target.source, id);
     }
-    stream->retarget(std::move(want.first), want.second->settled, now, out);
+    stream->retarget(std::move(target), copy.held.settled, now, out);
   }
 }
 
@@ -164,7 +232,8 @@ bool Mover::joins(const Target& target) const {
 
 void Mover::join(Instant now, Effects& out) {
   if (shared_.paused) return;
-  for (auto& [id, stream] : streams_) {
+  for (const auto& id : joining_) {
+    const auto& stream = streams_.at(id);
     if (!stream->waits_for_joined()) continue;
     size_t through = 0, known = 0, stuck = 0;
     const auto& joined = shared_.logs[stream->target().source].joined;
@@ -203,14 +272,32 @@ void Mover::on(ViewLost& in, Effects&) {
 
 void Mover::on(LogsSeen& in, Effects& out) {
   if (shared_.paused) return;
-  bool merged = false;
+  std::vector<model::PartitionId> changed;
+  std::set<model::PartitionId> merged;
   for (auto& [partition, state] : in.logs) {
-    merged = merged || state.joined != shared_.logs[partition].joined;
-    shared_.logs[partition] = state;
+    if (!state.assignment.none() && !copies_.contains(state.assignment)) continue;  // dropped since
+    const auto [known, added] = shared_.logs.try_emplace(partition);
+    if (!added && known->second == state) continue;
+    if (state.joined != known->second.joined) merged.insert(partition);
+    known->second = std::move(state);
+    changed.push_back(partition);
   }
-  shared_.measured = std::max(shared_.measured, in.measure);
-  if (merged) plan_streams(in.now, out);
-  for (auto& [id, stream] : streams_) stream->advance(in.now, out);
+  const bool answered = in.measure > shared_.measured;
+  if (answered) shared_.measured = in.measure;
+  if (!merged.empty())
+    for (auto& [own, copy] : copies_)
+      if (merged.contains(copy.held.partition)) plan_streams(copy, in.now, out);
+  for (const auto& partition : changed)
+    for (auto it = readers_.lower_bound({partition, {}}); it != readers_.end() && it->first == partition; ++it)
+      advance(it->second, in.now, out);
+  if (answered)
+    for (auto& [id, stream] : streams_)
+      if (!stream->measured()) advance(id, in.now, out);
+}
+
+void Mover::advance(const StreamId& id, Instant now, Effects& out) {
+  if (const auto it = streams_.find(id); it != streams_.end()) it->second->advance(now, out);
+  if (unloading_.contains(id.own)) to_prove_.insert(id.own);
 }
 
 // --- Turns -----------------------------------------------------------------------------------------
@@ -219,8 +306,8 @@ void Mover::on(LogsSeen& in, Effects& out) {
 void Mover::turns(Instant now, Effects& out) {
   for (int round = 0; shared_.freed && round < 4; ++round) {
     shared_.freed = false;
-    for (auto& [id, stream] : streams_)
-      if (stream->wants_turn()) stream->advance(now, out);
+    for (const auto& id : std::exchange(shared_.starved, {})) advance(id, now, out);
+    while (const auto id = shared_.slots.next()) advance(*id, now, out);
   }
 }
 
@@ -250,17 +337,45 @@ bool Mover::through(const Copy& copy, std::string* why) const {
   return true;
 }
 
+model::LogPoint Mover::end_of(const Copy& copy) const {
+  const auto it = shared_.logs.find(copy.held.partition);
+  return it == shared_.logs.end() ? model::LogPoint{} : it->second.end;
+}
+
 void Mover::prove(Instant now, Effects& out) {
   if (shared_.paused) return;
-  for (auto& [own, copy] : copies_) {
-    if (!copy.proof || copy.proof->done()) continue;
-    take_lacking(copy, now, out);
-    std::string why;
-    if (!through(copy, &why)) {
-      copy.proof->stop(std::move(why));
-      continue;
-    }
-    copy.proof->advance(copy.targets, shared_.logs[copy.held.partition].end, txnseq_of(copy), now, out);
+  for (const auto& own : std::exchange(to_prove_, {})) prove(own, now, out);
+  while (!proof_queue_.empty() && proving_.size() < kProofsMax)
+    prove(proof_queue_.extract(proof_queue_.begin()).value(), now, out);
+}
+
+void Mover::prove(const model::AssignmentId& own, Instant now, Effects& out) {
+  proving_.erase(own);
+  if (!unloading_.contains(own) || (proving_.size() >= kProofsMax && proof_queue_.contains(own))) return;
+  Copy& copy = copies_.at(own);
+  if (copy.proof->done()) return;
+  take_lacking(copy, now, out);
+  if (std::string why; !through(copy, &why)) return copy.proof->stop(std::move(why));
+  if (copy.proof->waiting() && proving_.size() >= kProofsMax) {
+    proof_queue_.insert(own);
+    return copy.proof->stop("queued: " + std::to_string(kProofsMax) + " replicas are being verified");
+  }
+  proof_queue_.erase(own);
+  copy.proof->advance(copy.targets, end_of(copy), txnseq_of(copy), now, out);
+  if (copy.proof->comparing()) proving_.insert(own);
+}
+
+// A write that counted this replica must be on a majority of the others before the slot is removed.
+void Mover::retire(Instant now, Effects& out) {
+  for (auto& [own, due] : retiring_) {
+    if (shared_.paused || now < due) continue;
+    const Copy& copy = copies_.at(own);
+    const auto done =
+        std::ranges::count_if(copy.targets, [&](const Target& t) { return streams_.at(t.id)->handed_over(); });
+    if (static_cast<size_t>(done) < push::write_majority(copy.targets.size())) continue;
+    due = now + kProofRetry;
+    out.emplace_back(Drop{own, ++shared_.tickets, copy.held.table, copy.held.table_uuid, copy.held.partition,
+                          txnseq_of(copy), end_of(copy)});
   }
 }
 
@@ -279,12 +394,15 @@ Proof* Mover::proof_of(const model::AssignmentId& own) {
 }
 
 void Mover::on(ProofRead& in, Effects& out) {
+  to_prove_.insert(in.own);
   if (auto* proof = proof_of(in.own)) proof->on(std::move(in), out);
 }
 void Mover::on(Proved& in, Effects& out) {
+  to_prove_.insert(in.own);
   if (auto* proof = proof_of(in.own)) proof->on(in, out);
 }
 void Mover::on(Dropped& in, Effects& out) {
+  to_prove_.insert(in.own);
   if (auto* proof = proof_of(in.own)) proof->on(in, out);
 }
 
@@ -329,6 +447,7 @@ bool Mover::held_back(const Target& target) const {
 }
 
 void Mover::on(Asked& in, Effects& out) {
+  to_prove_ = unloading_;
   if (in.verb == Verb::hold) holds_.insert(in.which);
   if (in.verb == Verb::release) {
     if (in.which.empty())

@@ -17,6 +17,7 @@
 //     the number of streams that move data at once, and wait for those in turn.
 //   * A stream exists exactly as long as the view has its copy and its target. Marks outlive streams, so that the
 //     children of a split find those of the parent; they are forgotten when nothing can need them.
+//   * An input advances only the streams that it concerns; a stream with nothing to send needs no ticks.
 //   * Every wait can be seen: streams() and proofs() say what each waits for, and for whom.
 #pragma once
 
@@ -72,6 +73,8 @@ class Mover {
   struct Copy {
     model::HeldPartition held;
     std::vector<Target> targets;
+    std::vector<StreamId> streams;  // of `targets`, and of the logs joined into this one
+    bool planned = false;
     bool covered = false, needed = false;
     std::unique_ptr<Proof> proof;  // while it is to be unloaded
   };
@@ -89,14 +92,21 @@ class Mover {
   void on(In& in, Effects& out);  // everything that belongs to one stream
 
   void take_identity(const View& view, base::Instant now);
-  void take_peers(const View& view, base::Instant now);
-  void take_held(const View& view, base::Instant now);
-  void plan_streams(base::Instant now, Effects& out);
+  bool take_peers(const View& view, base::Instant now);  // true: one has started or come back
+  void take_held(View& view, base::Instant now);
+  bool take_maps(View& view);  // true: one has changed
+  void forget(const Copy& copy);
+  void plan_streams(Copy& copy, base::Instant now, Effects& out);
+  void erase_stream(const StreamId& id);
+  void advance(const StreamId& id, base::Instant now, Effects& out);
+  model::LogPoint end_of(const Copy& copy) const;
   void join(base::Instant now, Effects& out);
   bool joins(const Target& target) const;
   void measure(Effects& out);
+  void retire(base::Instant now, Effects& out);
   void turns(base::Instant now, Effects& out);
   void prove(base::Instant now, Effects& out);
+  void prove(const model::AssignmentId& own, base::Instant now, Effects& out);
   bool through(const Copy& copy, std::string* why) const;
   void take_lacking(Copy& copy, base::Instant now, Effects& out);
   void forget_marks(base::Instant now, Effects& out);
@@ -107,6 +117,11 @@ class Mover {
   Shared shared_;
   std::map<model::AssignmentId, Copy> copies_;
   std::map<StreamId, std::unique_ptr<MoverStream>> streams_;
+  std::set<std::pair<model::PartitionId, StreamId>> readers_;  // the streams, by the log that they read
+  std::set<StreamId> joining_;                                 // may wait for the logs joined into theirs
+  // Copies with a proof: all; those that this step concerned; those comparing; those waiting to compare.
+  std::set<model::AssignmentId> unloading_, to_prove_, proving_, proof_queue_;
+  std::map<model::AssignmentId, base::Instant> retiring_;  // copies whose slot is being removed; when to report next
   std::map<MarkKey, base::Instant> unneeded_;  // since when
   std::set<MarkKey> known_marks_;
   std::set<std::string> holds_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/proto/push_plan.h"
+
 namespace cantle::proto::mover {
 
 using model::Assignment;
@@ -80,7 +82,11 @@ void add(const Source& from, const Partition& p, const model::PartitionId& parti
   t.whole = t.interval == interval && !p.split;
   t.catching_up = from.held.catching_up;
   t.state = to.state;
-  t.hollow = from.held.hollow;
+  const auto* own = find_assignment(p, from.held.assignment);
+  t.source_filling = own != nullptr && !answers_reads(own->state);
+  t.hollow = from.held.hollow && !t.both_filling();
+  t.retiring = own != nullptr && own->state == AssignmentState::leaving && push::slot_removal(p, own->id) != nullptr;
+  t.unloading = from.held.unload;
   t.since = to.since;
   t.min_txnseq = p.min_txnseq;
   for (const auto& a : p.assignments)
@@ -92,8 +98,6 @@ void add(const Source& from, const Partition& p, const model::PartitionId& parti
       t.marks.push_back({own, to.server, target});
   if (!t.interval.empty()) out->push_back(std::move(t));
 }
-
-bool meets(const Partition& p, const model::Interval& held) { return !p.interval.intersect(held).empty(); }
 
 void add_kept(const Source& from, const Partition& p, std::vector<Target>* out) {
   for (const auto& a : p.assignments)
@@ -109,6 +113,14 @@ void add_kept(const Source& from, const Partition& p, std::vector<Target>* out) 
 
 }  // namespace
 
+PartitionRefs overlapping(const model::Metadata& map, const model::Interval& interval) {
+  PartitionRefs out;
+  for (auto p = map.partitions.at_or_before(interval.begin);
+       p != map.partitions.end() && !p->interval.intersect(interval).empty(); ++p)
+    out.emplace_back(*p);
+  return out;
+}
+
 std::vector<Target> targets_of(const model::HeldPartition& held, const model::Metadata& map,
                                const model::ServerId& self) {
   std::vector<Target> out;
@@ -116,8 +128,7 @@ std::vector<Target> targets_of(const model::HeldPartition& held, const model::Me
   Source from{held, map, self, {}};
   if (held.unload) {
     from.line = {held.assignment};
-    for (const auto& p : map.partitions) {
-      if (!meets(p, held.interval)) continue;
+    for (const Partition& p : overlapping(map, held.interval)) {
       for (const auto& a : p.assignments)
         if (filled_by_bulk(a) && a.id != held.assignment) add(from, p, p.id, p.interval, a, &out);
     }
@@ -154,8 +165,7 @@ Target joined_target(const Target& target, const JoinedLog& log, const model::Me
 bool covered(const model::HeldPartition& held, const model::Metadata& map) {
   if (map.dropped || map.table != held.table_uuid) return false;
   bool any = false;
-  for (const auto& p : map.partitions) {
-    if (!meets(p, held.interval)) continue;
+  for (const Partition& p : overlapping(map, held.interval)) {
     any = true;
     if (find_assignment(p, held.assignment) != nullptr) return false;  // it is to be kept after all
     const bool others =

@@ -16,6 +16,7 @@
 //     nothing, S43), or for a copy that the map does not name and nobody said to unload.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -39,8 +40,16 @@ struct Target {
   bool catching_up = false;             // the source is: the target probably has what comes in there, and more
   std::vector<model::ServerId> others;  // servers that push to this target as well
   std::vector<MarkKey> marks;           // where its position may stand: its own first, then those it goes on from
+  bool source_filling = false;          // the source is being bootstrapped
+  bool retiring = false;  // the source's slot is being removed, and the barrier has passed
+  bool unloading = false;               // the source takes no more writes
+  // Then only the log is sent: a snapshot would be incomplete.
+  bool both_filling() const { return source_filling && !answers_reads(state); }
   bool operator==(const Target&) const = default;
 };
+
+using PartitionRefs = std::vector<std::reference_wrapper<const model::Partition>>;
+PartitionRefs overlapping(const model::Metadata& map, const model::Interval& interval);
 
 std::vector<Target> targets_of(const model::HeldPartition& held, const model::Metadata& map,
                                const model::ServerId& self);

@@ -39,6 +39,7 @@ void MoverStream::fill(Instant now, Effects& out) {
   if (!idle || l == nullptr) return;
   if (!behind()) {
     was_through_ = in_touch_ = true;
+    offer_all_ = offer_all_ && target_.state == AssignmentState::initializing;
     direct_bytes_ = 0;  // what lacked nearly all lacks it no more
   } else if (grace_over(now)) {
     return;
@@ -58,21 +59,19 @@ void MoverStream::read_more(Instant now, Effects& out) {
     return advance(now, out);
   }
   if (items_.size() >= kItemsMax || bytes_ + kReadBytes > kStreamBytesMax || slow_.count() != 0) return;
-  if (shared_.bytes + kReadBytes > kMoverBytesMax) {
-    wants_turn_ = true;
-    return;
-  }
-  read_ticket_ = ++shared_.tickets;
+  if (!items_.empty() && now < throttled_until_) return;
+  if (!begin_read(read_size(kReadBytes), kMoverBytesMax)) return;
   stepped_in_ = true;
   // Live marks end before records whose stamper has not said that they are settled, though live sends went on behind
   // them.
-  offering_own_ = (in_touch_ || healing_ != 0) && direct_bytes_ == 0 && target_.state == AssignmentState::available;
+  offering_own_ = direct_bytes_ == 0 &&
+                  (offer_all_ || ((in_touch_ || healing_ != 0) && target_.state == AssignmentState::available));
   out.emplace_back(ReadLog{.stream = target_.id,
                            .ticket = read_ticket_,
                            .partition = target_.source,
                            .after = read_at_,
                            .interval = target_.interval,
-                           .bytes = kReadBytes,
+                           .bytes = reading_,
                            .offer_own = offering_own_,
                            .await = offering_own_ ? std::vector<model::ServerNumber>{} : to_await(),
                            .incarnation = shared_.incarnation,
@@ -88,7 +87,7 @@ void MoverStream::on(LogRead in, Effects& out) {
     return advance(in.now, out);  // it was confirmed meanwhile
   }
   if (phase_ != Phase::sending || in.ticket != read_ticket_) return;
-  read_ticket_ = 0;
+  end_read();
   switch (in.end) {
     case ReadEnd::batch:
       if (meets_damage(in.batch, in.now)) return advance(in.now, out);
@@ -99,11 +98,12 @@ void MoverStream::on(LogRead in, Effects& out) {
       want_snapshot_ = true;
       return advance(in.now, out);
     case ReadEnd::not_contained:
-      // The log was cut, or another directory took its place: from the last point that both know.
+      // The log was cut, or another directory took its place.
       out.emplace_back(Note{
           true, "position", to_string(target_.partition), target_.server.name,
           "LSN " + to_string(mark_.at.lsn) + " is not in the log; resuming from LSN " + to_string(in.restart.lsn)});
       reset();
+      ignore_live();
       mark_.at = in.restart;
       verified_ = true;
       record(in.now, true, out);
@@ -191,6 +191,7 @@ bool MoverStream::settled(const model::Version& version) const {
 
 // Whoever stamped it is alive and pushes to this target too: it will bring it, and twice is a waste.
 bool MoverStream::stamper_pushes(const model::Version& version) const {
+  if (offer_all_) return false;
   auto it = shared_.numbers.find(version.server());
   if (it == shared_.numbers.end() || it->second == target_.server) return false;
   auto peer = shared_.peers.find(it->second);
@@ -213,6 +214,7 @@ model::BulkBlock MoverStream::block_of(const Records& records) {
 }
 
 void MoverStream::send_own(Item& item, Instant now, Effects& out) {
+  if (!may_send(item, item.own.bytes->size(), now)) return;
   item.own_ticket = ++shared_.tickets;
   item.own_retry = {};
   sent(now);
@@ -262,6 +264,7 @@ void MoverStream::on(const Digested& in, Effects& out) {
   if (it == items_.end()) return;
   --unanswered_;
   last_sent_ = in.now;
+  if (phase_ == Phase::copying) return compared(*it, in, out);
   if (!in.reply) {
     if (slow_down(in.reply.error(), in.now, &it->offer_again))
       it->offer = Offer::wanted;
@@ -317,6 +320,8 @@ void MoverStream::send_lacking(Item& item, const std::vector<uint32_t>& indexes,
 }
 
 void MoverStream::send_offered(Item& item, Instant now, Effects& out) {
+  item.offer_ticket = 0;
+  if (!may_send(item, item.lacking.bytes->size(), now)) return;
   item.offer_ticket = ++shared_.tickets;
   sent(now);
   out.emplace_back(
@@ -419,7 +424,7 @@ std::optional<model::Delivered> MoverStream::delivered() const {
 // Those that push to this target themselves.
 std::vector<model::ServerNumber> MoverStream::to_await() const {
   std::vector<model::ServerNumber> numbers;
-  if (target_.state != AssignmentState::available || !target_.whole) return numbers;
+  if (target_.state != AssignmentState::available || !target_.whole || offer_all_) return numbers;
   for (const auto& [number, server] : shared_.numbers) {
     const auto peer = shared_.peers.find(server);
     const bool pushes = std::find(target_.others.begin(), target_.others.end(), server) != target_.others.end();
@@ -563,20 +568,20 @@ void MoverStream::pop(Instant now, Effects& out) {
 
 // --- bulk.end --------------------------------------------------------------------------------------
 
-bool MoverStream::end_owed(Instant now) const {
-  if (target_.joined) return false;  // it is not all that this server has
-  if (!goal_ || end_ticket_ != 0 || mark_.snapshot != 0 || needs_snapshot()) return false;
-  if ((mark_.at.lsn < goal_->lsn || (!verified_ && behind())) && !MUTANT("bulk_end_too_early")) return false;
+bool MoverStream::end_owed(Instant now) const { return now >= end_due(now); }
+
+Instant MoverStream::end_due(Instant now) const {
+  if (target_.joined) return kNever;  // it is not all that this server has
+  if (!goal_ || end_ticket_ != 0 || mark_.snapshot != 0 || needs_snapshot()) return kNever;
+  if ((mark_.at.lsn < goal_->lsn || (!verified_ && behind())) && !MUTANT("bulk_end_too_early")) return kNever;
   const bool filling = target_.state == AssignmentState::initializing;
-  if (filling && target_.catching_up) return false;  // what it lacks may be what the target has to have (S62)
-  if (!told_ || told_->txnseq != goal_txnseq_) return true;
-  const Duration age = now - told_->at;
+  if (filling && target_.catching_up) return kNever;  // what it lacks may be what the target has to have (S62)
+  if (!told_ || told_->txnseq != goal_txnseq_) return now;
   const bool news = mark_.at.lsn > told_->through.lsn;
   auto peer = shared_.peers.find(target_.server);
   const bool may_wait = filling || (peer != shared_.peers.end() && now - peer->second.since < kMayWait);
-  if (filling && age >= kEndQuick * 8) return true;  // it may have lost count
-  if (!news) return false;
-  return age >= (may_wait ? kEndQuick : kEndSlow);
+  if (news) return told_->at + (may_wait ? kEndQuick : kEndSlow);
+  return filling ? told_->at + kEndQuick * 8 : kNever;  // it may have lost count
 }
 
 void MoverStream::send_end(Instant now, Effects& out) {
@@ -604,67 +609,6 @@ void MoverStream::on(const EndTold& in, Effects& out) {
   if (end_healed_ == healing_) healing_ = 0;
   told_ = Told{end_through_, end_txnseq_, in.now};
   advance(in.now, out);
-}
-
-// --- Snapshots -------------------------------------------------------------------------------------
-
-void MoverStream::copy_more(Instant now, Effects& out) {
-  // One chunk under way, the next one read meanwhile.
-  if (!items_.empty() && items_.front().own_ticket == 0 && now >= items_.front().own_retry)
-    send_own(items_.front(), now, out);
-  if (!items_.empty() && items_.front().own_done) {
-    const bool last = items_.front().last;
-    bytes_ -= items_.front().bytes;
-    shared_.bytes -= items_.front().bytes;
-    shared_.freed = true;
-    items_.pop_front();
-    progressed_at_ = now;
-    backoff_ = {};
-    failures_ = 0;
-    failure_.clear();
-    if (last) return copied(now, out);
-    return copy_more(now, out);
-  }
-  if (items_.size() >= 2 || read_ticket_ != 0 || read_last_) return;
-  if (shared_.bytes + kSnapshotBytes > kMoverBytesMax) {
-    wants_turn_ = true;
-    return;
-  }
-  read_ticket_ = ++shared_.tickets;
-  out.emplace_back(ReadSnapshot{target_.id, read_ticket_, target_.source, target_.interval, read_key_, kSnapshotBytes});
-}
-
-void MoverStream::on(SnapshotRead in, Effects& out) {
-  if (phase_ != Phase::copying || in.ticket != read_ticket_ || read_ticket_ == 0) return;
-  read_ticket_ = 0;
-  if (!in.chunk) return fail(in.now, std::move(in.chunk).error().wrap("reading the index"), out);
-  Item& item = items_.emplace_back();
-  item.own = std::move(in.chunk->records);
-  if (!item.own.bytes) item.own.bytes = std::make_shared<const std::string>();
-  item.own_done = false;
-  item.bytes = item.own.bytes->size();
-  item.through_key = in.chunk->through_key;
-  item.last = in.chunk->last;
-  bytes_ += item.bytes;
-  shared_.bytes += item.bytes;
-  read_key_ = in.chunk->through_key;
-  read_last_ = in.chunk->last;
-  copy_more(in.now, out);
-}
-
-// The snapshot is whole at the target: from here on the log.
-void MoverStream::copied(Instant now, Effects& out) {
-  mark_.at = mark_.snapshot_from;
-  has_rest_ = verified_ = true;
-  mark_.snapshot = 0;
-  mark_.snapshot_from = {};
-  record(now, true, out);
-  out.emplace_back(Note{false, "snapshot_complete", to_string(target_.partition), target_.server.name,
-                        "resuming log replication from LSN " + to_string(mark_.at.lsn)});
-  phase_ = Phase::idle;
-  open_ = false;
-  items_.clear();
-  begin(now, out);
 }
 
 }  // namespace cantle::proto::mover

@@ -28,6 +28,8 @@ model::Envelope envelope_to(const Shared& shared, const Target& target, model::T
 
 MoverStream::MoverStream(Shared& shared, Target target, Instant now)
     : shared_(shared), target_(std::move(target)), progressed_at_(now), recorded_at_(now), catching_up_at_(now) {
+  sync_index_ = target_.retiring;
+  ++shared_.counters.streams;
   note_goal();
 }
 
@@ -38,7 +40,19 @@ MoverStream::~MoverStream() { reset(); }
 void MoverStream::retarget(Target target, std::vector<model::SettledMark> settled, Instant now, Effects& out) {
   settled_ = std::move(settled);
   // Became so while the log was being sent: what it was filled with is owed to a target that is being filled, too.
-  if (target.hollow && !target_.hollow && !model::answers_reads(target_.state) && !has_rest_) want_snapshot_ = true;
+  if (target.hollow && !target_.hollow && !model::answers_reads(target_.state)) {
+    reset();
+    mark_ = {mark_.at, 0, {}};
+    want_snapshot_ = true;
+  }
+  // Records that came in a snapshot are in no log here, and their sender may be lost before the others have them.
+  const bool bootstrapped = target_.source_filling && !target.source_filling && !target.unloading;
+  if (target.hollow && target.state == AssignmentState::available && (bootstrapped || (target.retiring && !target_.retiring))) {
+    reset();
+    sync_index_ = true;
+    index_sent_ = false;
+  }
+  sync_index_ = sync_index_ || target.state == AssignmentState::initializing;
   const bool changed = target.state != target_.state || target.since != target_.since ||
                        target.min_txnseq != target_.min_txnseq || target.interval != target_.interval;
   if (target.catching_up && !target_.catching_up) catching_up_at_ = now;
@@ -52,18 +66,15 @@ void MoverStream::retarget(Target target, std::vector<model::SettledMark> settle
 }
 
 void MoverStream::advance(Instant now, Effects& out) {
+  ++shared_.counters.advances;
   wants_turn_ = false;
+  tick_soon();
   if (shared_.paused || held_) return;
-  if (const auto* l = log(); l != nullptr && l->end.lsn != seen_end_) {
-    seen_end_ = l->end.lsn;
-    grew_at_ = now;
-  }
-  if (!goal_ && shared_.measured >= goal_measure_)
-    if (const auto* l = log()) goal_ = l->end;
-  if (loaded_ && !behind()) {
-    progressed_at_ = now;
-    stepped_in_ = false;
-  }
+  note_log(now);
+  take_live(now, out);
+  if (at_end_) progressed_at_ = now;
+  at_end_ = loaded_ && !behind();
+  if (at_end_) stepped_in_ = false;
   if (target_.joined && loaded_ && log() != nullptr && (mark_.snapshot != 0 || needs_snapshot())) give_up();
   if (stuck_ || waits_for_joined()) return;
   if (overdue(now))
@@ -87,15 +98,59 @@ void MoverStream::advance(Instant now, Effects& out) {
   begin(now, out);
 }
 
+void MoverStream::note_log(Instant now) {
+  const auto* l = log();
+  if (l == nullptr) return;
+  if (l->end.lsn < seen_end_) {  // it is another log, so the position and the goal may not be in it
+    reset();
+    verified_ = mark_.at.lsn.value == 0;
+    goal_.reset();
+  }
+  if (std::exchange(seen_end_, l->end.lsn) != l->end.lsn) grew_at_ = now;
+  if (!goal_ && shared_.measured >= goal_measure_) goal_ = l->end;
+}
+
+void MoverStream::tick(Instant now, Effects& out) {
+  if (now < due_) return void(shared_.next_due = std::min(shared_.next_due, due_));
+  const Instant others = shared_.next_due;
+  advance(now, out);
+  due_ = next_due(now);
+  shared_.next_due = std::min(others, due_);
+}
+
+// When advance() has work without any input. Every input asks for the next tick again.
+Instant MoverStream::next_due(Instant now) const {
+  if (shared_.paused || held_ || stuck_) return kNever;
+  if (phase_ != Phase::idle || unanswered_ > 0) return now;
+  if (wants_turn_) return kNever;
+  if (now < retry_at_) return retry_at_;
+  if (!failure_.empty() || work_waits(now)) return now;
+  if (behind()) return target_.catching_up ? now : progressed_at_ + kGrace;
+  return end_due(now);
+}
+
+void MoverStream::tick_soon() { shared_.next_due = due_ = {}; }
+
 void MoverStream::on(const LiveSeen& in, Effects& out) {
-  if (!loaded_ || mark_.snapshot != 0 || healing_ != 0 || in.to.lsn <= mark_.at.lsn) return;
-  if (rest_owed() || want_snapshot_) return;  // live sends bring what is new, not what is in no log
-  mark_.at = in.to;
-  verified_ = true;
-  progressed_at_ = in.now;
-  if (in.now - recorded_at_ >= kRecordLiveEvery) record(in.now, true, out);
-  if (phase_ == Phase::sending) pop(in.now, out);
+  if (in.to.lsn <= mark_.at.lsn) return;
+  live_ = in.to;
   advance(in.now, out);
+}
+
+void MoverStream::take_live(Instant now, Effects& out) {
+  if (!loaded_ || mark_.snapshot != 0 || healing_ != 0 || live_.lsn <= mark_.at.lsn) return;
+  if (rest_owed() || want_snapshot_) return;  // live sends bring what is new, not what is in no log
+  if (mark_.at.lsn < std::min(resend_to_, seen_end_)) return;
+  mark_.at = live_;
+  verified_ = true;
+  progressed_at_ = now;
+  if (now - recorded_at_ >= kRecordLiveEvery) record(now, true, out);
+}
+
+// Live marks build on the position that is being discarded, so they would skip what has to be sent again.
+void MoverStream::ignore_live() {
+  live_ = {};
+  resend_to_ = log() == nullptr ? seen_end_ : log()->end.lsn;
 }
 
 void MoverStream::on(MarkLoaded in, Effects& out) {
@@ -127,10 +182,13 @@ void MoverStream::on(const SnapshotOpened& in, Effects& out) {
   do mark_.snapshot = shared_.random.u64();
   while (mark_.snapshot == 0);
   want_snapshot_ = false;
+  opened_snapshot_ = mark_.snapshot;
+  copied_to_.clear();
   ++shared_.counters.snapshots;
   record(in.now, true, out);
   out.emplace_back(Note{false, "snapshot", to_string(target_.partition), target_.server.name,
                         (gap_ > mark_.at.lsn ? "the log is damaged after LSN "
+                         : index_owed()      ? "a replica is joining or leaving at LSN "
                          : target_.hollow    ? "the log lacks bootstrapped records or does not reach back to LSN "
                                              : "the journal does not reach back to LSN ") +
                             to_string(mark_.at.lsn) + ": sending a snapshot, then the log from LSN " +
@@ -145,6 +203,7 @@ void MoverStream::on(const Began& in, Effects& out) {
   if (!in.reply) return fail(in.now, in.reply.error(), out);
   if (in.reply->heal != 0 && target_.joined) return give_up();
   if (in.reply->heal != 0 && in.reply->heal != heal_seen_) return heal(in.reply->heal, in.now, out);
+  if (!follow_role(in.reply->role, in.now, out)) return;
   if (mark_.snapshot == 0) {
     open_ = true;
     phase_ = Phase::sending;
@@ -152,7 +211,8 @@ void MoverStream::on(const Began& in, Effects& out) {
     return fill(in.now, out);
   }
   phase_ = Phase::copying;
-  read_key_ = in.reply->filled_to;
+  // The target does not know of chunks that it lacked nothing of.
+  read_key_ = role_ == model::FillRole::compare ? std::max(copied_to_, in.reply->filled_to) : in.reply->filled_to;
   read_last_ = false;
   if (in.reply->filled_all) return copied(in.now, out);
   copy_more(in.now, out);
@@ -201,11 +261,16 @@ void MoverStream::heal(uint64_t number, Instant now, Effects& out) {
   advance(now, out);
 }
 
-void MoverStream::pause() { reset(); }
+void MoverStream::pause() {
+  reset();
+  live_ = {};
+}
 
 void MoverStream::peer_restarted(Instant now) {
   // It may be asking to be told how far we are; and what was under way died with the old process.
   reset();
+  live_ = {};
+  copied_to_.clear();
   in_touch_ = false;
   healing_ = heal_seen_ = 0;  // asked once more, if it still is: what we had of it may not have been told (S62)
   told_.reset();
@@ -216,12 +281,14 @@ void MoverStream::peer_restarted(Instant now) {
 void MoverStream::hold(bool held) {
   if (held && !held_) reset();
   held_ = held;
+  tick_soon();
 }
 
 void MoverStream::wake() {
   backoff_ = {};
   retry_at_ = {};
   copy_retry_ = {};
+  tick_soon();
 }
 
 void MoverStream::requeue(Instant now, Effects& out) {
@@ -229,6 +296,7 @@ void MoverStream::requeue(Instant now, Effects& out) {
   unjoined_ = false;
   reset();
   wake();
+  ignore_live();
   mark_ = {};
   has_rest_ = false;
   verified_ = true;
@@ -247,13 +315,17 @@ bool MoverStream::caught_up() const {
          !behind() && mark_.at.lsn >= goal_->lsn;
 }
 
+bool MoverStream::handed_over() const {
+  return told_ && told_->txnseq == goal_txnseq_ && !target_.catching_up && mark_.snapshot == 0 && !needs_snapshot() && !index_owed();
+}
+
 std::string MoverStream::state() const {
   if (held_) return "held";
   if (shared_.paused) return "paused";
   if (!failure_.empty() && phase_ == Phase::idle) return "retrying";
   switch (phase_) {
     case Phase::loading: return "loading";
-    case Phase::idle: return wants_turn_ ? "waiting" : "idle";
+    case Phase::idle: return wants_turn_ || role_ == model::FillRole::wait ? "waiting" : "idle";
     case Phase::measuring_snapshot:
     case Phase::opening: return "opening";
     case Phase::sending: return "sending";
@@ -266,9 +338,12 @@ std::string MoverStream::why() const {
   if (held_) return "held by an operator";
   if (shared_.paused) return shared_.paused_why;
   if (!failure_.empty()) return failure_;
-  if (wants_turn_) return "queued: " + std::to_string(shared_.active) + " streams are sending data";
+  if (wants_turn_) return "queued: " + std::to_string(shared_.slots.active()) + " streams are sending data";
+  if (role_ == model::FillRole::wait) return "waiting for another server to finish its snapshot";
   if (phase_ == Phase::sending || phase_ == Phase::copying) {
     if (!slow_why_.empty()) return slow_why_;
+    if (rate() != 0 && !items_.empty() && throttled_until_ > last_sent_)
+      return "limited by move_rate (" + std::to_string(rate()) + " bytes per second)";
     for (const auto& item : items_)
       if (item.offer == Offer::waiting || !item.awaited.empty())
         return "waiting for another server to push its own writes";
@@ -315,7 +390,7 @@ bool MoverStream::being_filled(Instant now) const {
 
 bool MoverStream::grace_over(Instant now) const {
   if (being_filled(now)) return false;
-  return !was_through_ || stepped_in_ || target_.state == AssignmentState::initializing ||
+  return !was_through_ || stepped_in_ || target_.unloading || target_.state == AssignmentState::initializing ||
          now - progressed_at_ >= kGrace;
 }
 
@@ -359,6 +434,7 @@ void MoverStream::begin(Instant now, Effects& out) {
   m.kind = mark_.snapshot != 0 ? BulkKind::snapshot : BulkKind::log;
   m.interval = target_.interval;
   m.snapshot = mark_.snapshot;
+  m.wants_role = !target_.both_filling();
   out.emplace_back(SendBegin{target_.id, ticket_, target_.server, std::move(m)});
 }
 
@@ -372,7 +448,8 @@ void MoverStream::fail(Instant now, const base::Error& error, Effects& out) {
   Duration pause = std::max(backoff_, Duration(std::chrono::milliseconds(error.retry_after_ms)));
   pause += Duration(static_cast<int64_t>(shared_.random.below(static_cast<uint64_t>(pause.count() / 2) + 1)));
   retry_at_ = now + pause;
-  if (failures_ == 1 || failures_ % 20 == 0)
+  // A stale map is routine during a move.
+  if ((failures_ == 1 && error.code != Code::stale_route) || failures_ % 20 == 0)
     out.emplace_back(Note{true, "push", to_string(target_.partition), target_.server.name, base::to_string(error)});
   if (error.code == Code::stale_route || error.code == Code::not_found || error.code == Code::conflict)
     out.emplace_back(RefreshView{});
@@ -380,6 +457,8 @@ void MoverStream::fail(Instant now, const base::Error& error, Effects& out) {
 
 // Back to the position; what is under way is forgotten, and its answers are dropped.
 void MoverStream::reset() {
+  tick_soon();
+  end_read();
   shared_.bytes -= bytes_;
   if (bytes_ > 0) shared_.freed = true;
   bytes_ = 0;
@@ -404,23 +483,38 @@ void MoverStream::rest() {
 }
 
 bool MoverStream::take_turn() {
-  if (has_turn_) return true;
-  size_t& here = shared_.active_at[target_.server];
-  if (shared_.active >= kActiveMax || here >= kActivePerServerMax) {
-    wants_turn_ = true;
-    return false;
-  }
-  ++shared_.active;
-  ++here;
-  return has_turn_ = true;
+  if (slot_) return true;
+  const bool snapshot = mark_.snapshot != 0 || needs_snapshot() || index_owed();
+  StreamSlots::Pool pool{target_.server, snapshot ? target_.table : std::string()};
+  wants_turn_ = !shared_.slots.take(pool, target_.id);
+  if (!wants_turn_) slot_ = std::move(pool);
+  return !wants_turn_;
 }
 
 void MoverStream::give_turn() {
-  if (!has_turn_) return;
-  has_turn_ = false;
-  --shared_.active;
-  --shared_.active_at[target_.server];
+  if (!slot_) return;
+  shared_.slots.release(*slot_);
+  slot_.reset();
   shared_.freed = true;
+}
+
+// False: all streams together hold too many bytes; this one is advanced when some are released.
+bool MoverStream::begin_read(size_t bytes, size_t total_max) {
+  if (shared_.bytes + shared_.reading + bytes > total_max) {
+    wants_turn_ = true;
+    shared_.starved.insert(target_.id);
+    return false;
+  }
+  reading_ = bytes;
+  shared_.reading += bytes;
+  read_ticket_ = ++shared_.tickets;
+  return true;
+}
+
+void MoverStream::end_read() {
+  shared_.freed = shared_.freed || reading_ > 0;
+  shared_.reading -= std::exchange(reading_, 0);
+  read_ticket_ = 0;
 }
 
 void MoverStream::sent(Instant now) {

@@ -13,6 +13,10 @@
 // while, for the index to have applied the log past that place. Where the position has reached the log
 // end that was measured after the map, bulk.end says so (S43).
 //
+// A new replica gives each sender a role (model::FillRole). One sends a snapshot; the others wait for it, then compare
+// their index with the target and send only what it lacks. Snapshots, and the log while the target is INITIALIZING,
+// are limited by the table's move_rate.
+//
 // The log of a merge's target begins behind two others, of which the target may not have all. A stream of it that finds
 // no position of its own begins when the streams of these two are through, where that log begins; if one of them cannot
 // go on (the journal does not have it any more, or it is damaged, or the target asks for everything), with a snapshot,
@@ -42,15 +46,20 @@
 #include <vector>
 
 #include "lib/base/random.h"
+#include "lib/proto/mover_limits.h"
 #include "lib/proto/mover_plan.h"
 #include "lib/proto/mover_types.h"
 
 namespace cantle::proto::mover {
 
+constexpr base::Instant kNever{base::Duration::max()};
+
 struct Counters {
   uint64_t blocks = 0, records = 0, bytes = 0;    // sent and confirmed
   uint64_t offered = 0, lacked = 0, settled = 0;  // foreign records: offered, of those lacking, passed over unoffered
   uint64_t snapshots = 0, ends = 0, failures = 0, drops = 0;
+  uint64_t streams = 0;   // created
+  uint64_t advances = 0;  // times that any stream was evaluated
 };
 
 struct Peer {
@@ -73,11 +82,18 @@ struct Shared {
   std::map<model::PartitionId, LogState> logs;
   uint64_t measure = 0, measured = 0;  // asked for, answered
   uint64_t tickets = 0;
-  size_t bytes = 0;  // read and not confirmed
-  size_t active = 0;
-  std::map<model::ServerId, size_t> active_at;
-  bool freed = false;         // a slot or bytes came free: somebody may be waiting for them
-  base::Instant hurry_until;  // somebody waits for what other movers say: ticks should come often
+  size_t bytes = 0;    // read and not confirmed
+  size_t reading = 0;  // asked of reads in progress
+  StreamSlots slots;
+  std::set<StreamId> starved;  // have a slot and wait for bytes
+  struct Throttle {
+    uint64_t rate = 0;  // move_rate
+    SendSchedule schedule;
+  };
+  std::map<std::string, Throttle> throttles;  // by table
+  base::Instant next_due;                     // no stream needs a tick earlier
+  bool freed = false;                         // a slot or bytes came free: somebody may be waiting for them
+  base::Instant hurry_until;                  // somebody waits for what other movers say: ticks should come often
   Counters counters;
 };
 
@@ -94,6 +110,7 @@ class MoverStream {
   // Inputs. Each does what can be done next.
   void retarget(Target target, std::vector<model::SettledMark> settled, base::Instant now, Effects& out);
   void advance(base::Instant now, Effects& out);
+  void tick(base::Instant now, Effects& out);  // advances only if one of its timers is due
   void on(const LiveSeen& in, Effects& out);
   void on(MarkLoaded in, Effects& out);
   void on(LogRead in, Effects& out);
@@ -119,9 +136,12 @@ class MoverStream {
   const Target& target() const { return target_; }
   const Mark& mark() const { return mark_; }
   bool held() const { return held_; }
+  bool measured() const { return goal_.has_value(); }
   bool wants_turn() const { return wants_turn_; }
   // Everything in the log is confirmed, as of a measurement after the map.
   bool caught_up() const;
+  // The target has all that the source had when the partition last changed. Later writes may be missing.
+  bool handed_over() const;
   std::string state() const;  // one word: loading, idle, opening, sending, copying, waiting, retrying, held, paused
   std::string why() const;    // why nothing moves, "" when something does or nothing has to
   uint64_t sent_bytes() const { return sent_bytes_; }
@@ -151,12 +171,22 @@ class MoverStream {
     // Of a snapshot's chunk.
     std::string through_key;
     bool last = false;
+    std::vector<size_t> ends;  // of its records, while they are compared
+    uint64_t rate = 0;         // the move_rate under which `send_at` was reserved
+    base::Instant send_at;
     bool done() const { return own_done && offer == Offer::none && awaited.empty(); }
   };
   using Foreigns = std::vector<Foreign>;
 
   // mover_stream.cc
   void load(Effects& out);
+  void note_log(base::Instant now);
+  void take_live(base::Instant now, Effects& out);
+  void ignore_live();
+  base::Instant next_due(base::Instant now) const;
+  void tick_soon();
+  bool begin_read(size_t bytes, size_t total_max);
+  void end_read();
   bool work_waits(base::Instant now) const;
   bool grace_over(base::Instant now) const;
   bool being_filled(base::Instant now) const;
@@ -207,7 +237,17 @@ class MoverStream {
   bool slow_down(const base::Error& error, base::Instant now, base::Instant* again);
   void pop(base::Instant now, Effects& out);
   bool end_owed(base::Instant now) const;
+  base::Instant end_due(base::Instant now) const;
   void send_end(base::Instant now, Effects& out);
+
+  // mover_snapshot.cc
+  bool follow_role(model::FillRole role, base::Instant now, Effects& out);
+  bool index_owed() const;
+  uint64_t rate() const;
+  size_t read_size(size_t unthrottled) const;
+  bool may_send(Item& item, size_t bytes, base::Instant now);
+  void compare(Item& item, SnapshotChunk& chunk, base::Instant now, Effects& out);
+  void compared(Item& item, const Digested& in, Effects& out);
   void copy_more(base::Instant now, Effects& out);
   void copied(base::Instant now, Effects& out);
 
@@ -216,7 +256,20 @@ class MoverStream {
   std::vector<model::SettledMark> settled_;
   Mark mark_, recorded_;
   Phase phase_ = Phase::loading;
-  bool loaded_ = false, held_ = false, wants_turn_ = false, has_turn_ = false, open_ = false;
+  bool loaded_ = false, held_ = false, wants_turn_ = false, open_ = false;
+  std::optional<StreamSlots::Pool> slot_;
+  base::Instant due_;
+  size_t reading_ = 0;
+  bool at_end_ = false;   // nothing was left to send at the last advance()
+  model::LogPoint live_;  // confirmed by live sends
+  model::Lsn resend_to_;  // `live_` is ignored until the position is here
+  model::FillRole role_ = model::FillRole::none;
+  bool sync_index_ = false;  // source or target joins or leaves the partition, so the log may not be enough
+  bool index_sent_ = false;       // this stream has sent or compared the whole index
+  bool offer_all_ = false;        // the target gets this log from others too: offer every record, and wait for no one
+  uint64_t opened_snapshot_ = 0;  // the last snapshot that this process began
+  std::string copied_to_;         // the last key of it that the target has
+  base::Instant throttled_until_;
   bool want_snapshot_ = false;
   bool unjoined_ = true;  // until its position is known
   bool stuck_ = false;

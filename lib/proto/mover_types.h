@@ -28,9 +28,12 @@ constexpr size_t kStreamBytesMax = size_t{8} << 20;  // read and not confirmed, 
 constexpr size_t kMoverBytesMax = size_t{64} << 20;  // the same, all streams
 constexpr size_t kItemsMax = 1024;                   // batches under way, a stream; most of them wait for others
 constexpr size_t kSnapshotBytes = size_t{3} << 20;   // a chunk of a snapshot; one is under way, one is read ahead
-constexpr size_t kActiveMax = 32;                    // streams that move data at once
-constexpr size_t kActivePerServerMax = 8;
-constexpr base::Duration kGrace = std::chrono::seconds(1);  // that live sends get before the mover steps in
+constexpr size_t kActiveMax = 128;                   // log streams that move data at once; as many snapshots
+constexpr size_t kActivePerServerMax = 32;
+constexpr size_t kProofsMax = 32;                                      // replicas being verified at once
+constexpr size_t kThrottledBytesMin = size_t{4} << 10;                 // smallest read under a low move_rate
+constexpr base::Duration kRoleRetry = std::chrono::milliseconds(100);  // after FillRole::wait
+constexpr base::Duration kGrace = std::chrono::seconds(1);             // that live sends get before the mover steps in
 constexpr base::Duration kQuiet =
     std::chrono::milliseconds(500);  // that a log must be, whose server is catching up, before it is pushed
 constexpr base::Duration kQuietWaitMost = std::chrono::seconds(10);
@@ -107,6 +110,7 @@ struct LogState {
   // this log begins.
   std::vector<JoinedLog> joined = {};
   model::LogPoint begins = {};
+  model::AssignmentId assignment = {};  // the held replica that it was measured for; none for a joined log
   bool operator==(const LogState&) const = default;
 };
 
@@ -148,7 +152,7 @@ struct ViewLost {
   base::Instant now;
   std::string why;
 };
-// All logs asked for, and those that were joined into one of them, after everything that Measure named was done.
+// The logs that changed, with those joined into them; after a Measure, all logs that it named.
 // `measure`: number of the last Measure it answers.
 struct LogsSeen {
   base::Instant now;
@@ -177,7 +181,7 @@ struct MarksListed {
 enum class ReadEnd : uint8_t {
   batch = 1,
   retired,        // the journal does not reach back so far
-  not_contained,  // the position is not in this log; `restart` is the last point before it that is
+  not_contained,  // the position is not in this log; continue after `restart`
   failed,
 };
 struct LogRead {
@@ -199,6 +203,9 @@ struct SnapshotChunk {
   Records records;
   std::string through_key;
   bool last = false;
+  // With ReadSnapshot::compare, for each record: its key and version, and the offset of its end.
+  std::vector<model::DigestEntry> entries = {};
+  std::vector<size_t> ends = {};
 };
 struct SnapshotRead {
   base::Instant now;
@@ -313,6 +320,7 @@ struct ReadSnapshot {
   model::Interval interval;
   std::string after_key;  // empty: from the beginning
   size_t bytes = 0;
+  bool compare = false;  // at most kDigestEntriesMax records, with their entries
 };
 struct SendBegin {
   StreamId stream;
@@ -333,6 +341,7 @@ struct SendDigest {
   uint64_t ticket = 0;
   model::ServerId to;
   model::Digest message;
+  bool consecutive = false;  // the entries are a run of the index, so range digests can stand for them
 };
 struct SendEnd {
   StreamId stream;

@@ -38,6 +38,8 @@ class Proof {
   void stop(std::string why);  // the streams are not through, or a stream is held
 
   bool waits_for_view() const { return state_ == State::viewing; }
+  bool waiting() const { return state_ == State::waiting; }
+  bool comparing() const { return state_ == State::reading || (state_ == State::asking && !final_); }
   bool done() const { return state_ == State::dropped; }
   // Streams whose target turned out to lack something: to be pushed again from zero. Cleared by the call.
   std::set<StreamId> take_lacking();

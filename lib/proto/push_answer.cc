@@ -98,6 +98,7 @@ base::Result<ReadPlan> PushServer::plan_read(const Where& where, std::string_vie
   ReadPlan plan;
   std::set<uint32_t> slots, able;
   for (const auto& a : p.assignments) {
+    if (!model::answers_reads(a.state) && adds_slot(p, a.id)) continue;
     slots.insert(a.slot);
     if (!model::answers_reads(a.state) && !MUTANT("count_proposed_as_read")) continue;
     if (level != model::Level::one && model::given_up(p, a.id)) continue;
@@ -149,6 +150,14 @@ std::vector<std::string> PushServer::tables() const {
 uint64_t PushServer::heal(const model::PartitionId& log) const {
   const Copy* c = impl_->live(log);
   return c == nullptr ? 0 : c->heal;
+}
+
+model::FillRole PushServer::fill_role(const model::BulkBegin& message, uint64_t ingested) const {
+  const Copy* c = impl_->live(message.envelope.partition);
+  if (c == nullptr || !message.wants_role) return model::FillRole::none;
+  if (model::answers_reads(c->state) || !c->ends.empty()) return model::FillRole::compare;
+  if (c->claim.holder() != message.envelope.from) return model::FillRole::wait;
+  return ingested == 0 || ingested == message.snapshot ? model::FillRole::copy : model::FillRole::compare;
 }
 
 bool PushServer::caught_up() const {

@@ -1,3 +1,4 @@
+#include "lib/proto/mover_plan.h"
 #include "lib/proto/push_impl.h"
 
 namespace cantle::proto {
@@ -10,6 +11,7 @@ using model::AssignmentState;
 void PushServer::Impl::start_catch_up(Copy& c) {
   if (c.creating || !model::answers_reads(c.state)) return;
   c.caught_up = false;
+  table(c.held.table)->tended.insert(c.held.assignment);
   c.catch_up_until = now.at + kCatchUpMost;
 }
 
@@ -58,9 +60,12 @@ void PushServer::Impl::on(const EpochsAnswered& in) {
 // --- being filled --------------------------------------------------------------------------------------
 
 void PushServer::Impl::fill(Table& t, Copy& c) {
-  if (c.creating || c.state != AssignmentState::initializing || now.at < c.mark_next || !filled(t, c)) return;
+  if (c.creating || c.state != AssignmentState::initializing || now.at < c.mark_next ||
+      (c.ends.empty() && c.filling_ends.empty() && t.map->ended.empty()) || !filled(t, c))
+    return;
   c.mark_next = now.at + 2 * kAskEvery;  // asked again until the map shows it (S40)
-  emit(MarkAvailable{t.name, c.held.partition, c.held.assignment});
+  t.unfilled.erase(c.held.assignment);
+  emit(MarkAvailable{t.name, c.held.partition, c.held.assignment, !t.unfilled.empty()});
 }
 
 // Whose copies fill this one: those of its own partition, or of the one that is being split.
@@ -94,13 +99,21 @@ void PushServer::Impl::mark_whole(Copy& c, const model::Partition& p) {
 }
 
 void PushServer::Impl::look_after(Table& t) {
-  for (auto& [own, c] : copies) {
-    if (c->held.table != t.uuid || c->held.aside || c->dropping) continue;
-    const auto* p = t.map->find(c->held.partition);
-    if (!c->caught_up && c->role == Role::serving && p != nullptr) catch_up(t, *c, *p);
-    if (c->heal != 0 && c->role == Role::serving && p != nullptr && model::answers_reads(c->state)) mark_whole(*c, *p);
-    if (c->role == Role::serving || c->role == Role::child) fill(t, *c);
+  std::erase_if(t.tended, [&](const AssignmentId& own) {
+    Copy* c = copy(own);
+    return c == nullptr || !look_after(t, *c);
+  });
+}
+
+bool PushServer::Impl::look_after(Table& t, Copy& c) {
+  if (c.held.aside || c.dropping) return false;
+  const bool recovering = !c.caught_up || c.heal != 0;
+  if (const auto* p = recovering && c.role == Role::serving ? t.map->find(c.held.partition) : nullptr) {
+    if (!c.caught_up) catch_up(t, c, *p);
+    if (c.heal != 0 && model::answers_reads(c.state)) mark_whole(c, *p);
   }
+  if (c.role == Role::serving || c.role == Role::child) fill(t, c);
+  return recovering || c.state == AssignmentState::initializing;
 }
 
 // --- the store has done it -----------------------------------------------------------------------------
@@ -131,7 +144,10 @@ void PushServer::Impl::on(const Created& in) {
   } else if (c != nullptr) {
     c->creating = false;
     if (unmade.erase(c->held.assignment) != 0 && t != nullptr) remember_seen(*t);
-    if (t != nullptr && t->map && !t->map->dropped && !arrange(*t, false)) return;  // a map may have come meanwhile
+    // A map that came meanwhile may have ended its partition.
+    if (t != nullptr && t->map && !t->map->dropped && t->map->partitions.by_assignment(c->held.assignment) == nullptr &&
+        !arrange(*t, false))
+      return;
   }
   if (t != nullptr) end_under_way(*t, held->tag);
 }
@@ -210,12 +226,17 @@ void PushServer::Impl::on(const DropAsked& in) {
   if (t == nullptr || !t->map) return refuse("this server does not have the table's partition map");
   if (c->held.table != m.table_uuid || c->held.partition != m.partition)
     return refuse("the assignment belongs to a different partition");
+  // A replica whose slot is being removed leaves the map first, and is verified and dropped afterwards.
+  if (const auto* p = t->map->find(m.partition); p != nullptr && c->state == AssignmentState::leaving && m.txnseq >= p->min_txnseq)
+    if (const auto* removal = slot_removal(*p, m.assignment)) {
+      emit(FinishRemoval{t->name, p->id, m.assignment, removal->attempt});
+      return emit(Answer{in.call, model::Lsn{0}});
+    }
   if (c->role != Role::old || !c->held.aside) return refuse("METADATA does not allow dropping this replica");
   if (c->dropping) return refuse("the replica is already being dropped");
   if (setting_aside.contains(m.assignment)) return refuse("the replica is being taken out of service");
   if (m.txnseq > t->map->txnseq) return refuse("verification used a newer partition map than this server has");
-  for (const auto& p : t->map->partitions) {
-    if (p.interval.intersect(c->held.interval).empty()) continue;
+  for (const model::Partition& p : mover::overlapping(*t->map, c->held.interval)) {
     if (p.min_txnseq > m.txnseq)
       return refuse("the partition map has changed since verification: transaction " + to_string(p.min_txnseq));
     if (model::being_filled(p))
@@ -227,7 +248,10 @@ void PushServer::Impl::on(const DropAsked& in) {
 }
 
 void PushServer::Impl::on(const PushedTo& in) {
-  if (Copy* c = copy(in.own)) c->track.pushed_to(in.target, in.lsn);
+  Copy* c = copy(in.own);
+  if (c == nullptr || c->track.mark(in.target) >= in.lsn) return;
+  c->track.pushed_to(in.target, in.lsn);
+  unpublished.insert(in.own);
 }
 
 }  // namespace cantle::proto

@@ -19,7 +19,7 @@ using Assignments = std::vector<Assignment>;
 class Sources {
  public:
   Sources(const model::Metadata& map, const model::Partition& partition, const AssignmentId& own, const Heard& heard)
-      : own_(own), heard_(heard), replicas_(map.replicas) {
+      : own_(own), heard_(heard), partition_(partition) {
     line_.push_back(&partition.assignments);
     for (const auto* e = model::find_parent(map, partition.id); e != nullptr; e = model::find_parent(map, e->id))
       line_.push_back(&e->parent_assignments);
@@ -33,7 +33,7 @@ class Sources {
       if (has_since_it_began(n, a)) any.insert(a.slot);
     }
     if (MUTANT("available_before_majority_bulk_end") && !whole.empty()) return true;
-    const size_t needed = read_quorum(std::max<size_t>(replicas_, slots(n)));
+    const size_t needed = read_quorum(std::max(slots(0), slots(n)));  // REMOVE_DEAD shortens an ancestor's list
     if (whole.size() >= needed) return true;
     any.insert(whole.begin(), whole.end());
     return any.size() >= needed && cover_before(n);
@@ -64,7 +64,7 @@ class Sources {
   }
   // And not in the place of another since.
   bool there_when_it_began(size_t n, const Assignment& a) const {
-    return n + 1 < line_.size() && (a.source.none() || continued(n, a) != nullptr);
+    return n + 1 < line_.size() && !adds_slot(partition_, a.id) && (a.source.none() || continued(n, a) != nullptr);
   }
 
   // Its log is here, sent by itself or by what goes on from it; this copy's own log is.
@@ -84,13 +84,13 @@ class Sources {
 
   size_t slots(size_t n) const {
     std::set<uint32_t> all;
-    for (const auto& a : *line_[n]) all.insert(a.slot);
+    for (const auto& a : *line_[n]) if (!adds_slot(partition_, a.id)) all.insert(a.slot);
     return all.size();
   }
 
   const AssignmentId& own_;
   const Heard& heard_;
-  size_t replicas_;
+  const model::Partition& partition_;
   std::vector<const Assignments*> line_;  // the partition's, then those of its parent when that ended, and so on
 };
 

@@ -22,6 +22,7 @@
 
 #include "lib/base/check.h"
 #include "lib/proto/hlc.h"
+#include "lib/proto/push_claim.h"
 #include "lib/proto/push_fill.h"
 #include "lib/proto/push_plan.h"
 #include "lib/proto/push_server.h"
@@ -80,6 +81,7 @@ struct Copy {
   std::set<AssignmentId> healed;
   base::Instant mark_next;                  // MARK_AVAILABLE is asked again then
   std::vector<model::Delivered> delivered;  // one a stamper, as its mover said in this life of ours
+  FillClaim claim;
 
   LogTrack track;
   std::shared_ptr<const Plan> plans[4];  // by Side, of the installed map; made when needed
@@ -99,6 +101,8 @@ struct Table {
   std::optional<base::Instant> arrange_at;  // something failed: look at the copies again
   // Of merges that wait for one of the two to be made here: the two and the target. Nothing else is done about them.
   std::set<PartitionId> joining;
+  std::set<AssignmentId> tended;    // copies that may be catching up, healing or filling
+  std::set<AssignmentId> unfilled;  // INITIALIZING, and not reported as filled yet
 
   // What this server serves of the table, in key order: for the hot paths.
   struct Serve {
@@ -187,6 +191,7 @@ struct PushServer::Impl {
   void on(const push::ReceivedAppended& in);
   void on(const push::DeliveryTold& in);
   void on(const push::BulkEndArrived& in);
+  void on(const push::FillSeen& in);
   void on(const push::BeaconArrived& in);
   void on(const push::EpochsAnswered& in);
   void on(const push::Created& in);
@@ -249,7 +254,7 @@ struct PushServer::Impl {
   bool begin_copy(push::Table& t, const model::PartitionId& id, model::Region region, const model::Interval& interval,
                   const model::Assignment& a, const model::Partition* p, bool first);
   bool make_copy(push::Table& t, const model::PartitionId& id, model::Region region, const model::Interval& interval,
-                 const model::AssignmentId& own);
+                 const model::AssignmentId& own, bool expects_snapshot = false);
   bool goes_on_from_unmade(const push::Table& t, const model::Assignment& a) const;
   push::Copy* older_tenure(const push::PartitionId& id) const;
   bool lost(const push::Table& t, const model::Assignment& a, const model::Partition* p, bool first) const;
@@ -282,6 +287,7 @@ struct PushServer::Impl {
   bool filled(const push::Table& t, const push::Copy& c) const;
   void mark_whole(push::Copy& c, const model::Partition& p);
   void look_after(push::Table& t);
+  bool look_after(push::Table& t, push::Copy& c);  // false: it needs no more of this
   void drop(push::Copy& c, std::string why);
 
   // push_writes.cc
@@ -337,8 +343,10 @@ struct PushServer::Impl {
   std::map<model::TableUuid, std::unique_ptr<push::Table>> tables;
   std::unordered_map<std::string, push::Table*, push::NameHash, std::equal_to<>> by_name;
   std::map<model::AssignmentId, std::unique_ptr<push::Copy>> copies;
-  std::map<model::PartitionId, model::AssignmentId> live_by_partition;    // the copies that take appends
-  std::map<model::AssignmentId, std::vector<model::AssignmentId>> heirs;  // a divided tenure's children
+  std::map<model::PartitionId, model::AssignmentId> live_by_partition;        // the copies that take appends
+  std::map<model::AssignmentId, std::vector<model::AssignmentId>> heirs;      // a divided tenure's children
+  std::set<std::pair<model::PartitionId, model::AssignmentId>> by_partition;  // all copies
+  std::set<model::AssignmentId> unpublished;                                  // copies whose live marks may have moved
   std::map<model::PartitionId, push::HeldBack> creating, dividing;
   std::map<model::PartitionId, push::HeldBack> merging;  // by target
   std::map<model::AssignmentId, push::HeldBack> setting_aside, dropping;

@@ -227,11 +227,11 @@ bool PushServer::Impl::begin_copy(Table& t, const PartitionId& id, model::Region
       say(base::Level::error, "copy-lost", text);
     return !first;
   }
-  return make_copy(t, id, region, interval, a.id);
+  return make_copy(t, id, region, interval, a.id, !model::answers_reads(a.state));
 }
 
 bool PushServer::Impl::make_copy(Table& t, const PartitionId& id, model::Region region, const model::Interval& interval,
-                                 const AssignmentId& own) {
+                                 const AssignmentId& own, bool expects_snapshot) {
   // One tenure of a partition at a time: a block in the journal names the partition alone. The store goes on with an
   // old copy under the new assignment; one that is on its way out is waited for.
   if (Copy* old = older_tenure(id)) {
@@ -250,7 +250,7 @@ bool PushServer::Impl::make_copy(Table& t, const PartitionId& id, model::Region 
                  .end = {}});
   c.creating = true;
   creating[id] = {t.uuid, hold_back(t), false};
-  emit(Create{c.held, t.name});
+  emit(Create{c.held, t.name, expects_snapshot});
   return true;
 }
 
@@ -266,9 +266,8 @@ bool PushServer::Impl::goes_on_from_unmade(const Table& t, const model::Assignme
 }
 
 Copy* PushServer::Impl::older_tenure(const PartitionId& id) const {
-  for (const auto& [own, c] : copies)
-    if (c->held.partition == id) return c.get();
-  return nullptr;
+  const auto it = by_partition.lower_bound({id, {}});
+  return it != by_partition.end() && it->first == id ? copy(it->second) : nullptr;
 }
 
 namespace {
@@ -313,7 +312,13 @@ void PushServer::Impl::explain_copies(Table& t) {
   for (auto& [own, c] : copies)
     if (c->held.table == t.uuid && !c->held.aside && !c->dropping && !t.joining.contains(c->held.partition))
       here.push_back(c.get());
-  for (Copy* c : here) explain(t, *c);
+  t.unfilled.clear();
+  for (Copy* c : here) {
+    explain(t, *c);
+    const bool filling = c->state == model::AssignmentState::initializing && !c->held.aside;
+    if (filling && c->mark_next == base::Instant{}) t.unfilled.insert(c->held.assignment);
+    if (filling || !c->caught_up || c->heal != 0) t.tended.insert(c->held.assignment);
+  }
 }
 
 void PushServer::Impl::explain(Table& t, Copy& c) {
@@ -374,9 +379,12 @@ void PushServer::Impl::rebuild(Table& t) {
   for (const auto& p : t.map->partitions) {
     Copy* c = live(p.id);
     if (c == nullptr || c->role != Role::serving) continue;
-    for (auto& plan : c->plans) plan.reset();
     t.serves.push_back({&p, c});
-    if (const auto plan = plan_for(t, p, *c, p.split ? Side::both : Side::whole)) {
+    const Side side = p.split ? Side::both : Side::whole;
+    if (const auto& plan = c->plans[static_cast<size_t>(side)]; plan && plan->txnseq >= p.min_txnseq) continue;
+    for (auto& plan : c->plans) plan.reset();
+    if (const auto plan = plan_for(t, p, *c, side)) {
+      unpublished.insert(c->held.assignment);
       c->track.set_targets(others(*plan));
       for (const auto& gone : c->track.take_gone()) emit(ForgetLive{c->held.assignment, gone});
     }

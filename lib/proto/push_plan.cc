@@ -31,7 +31,9 @@ class Builder {
     if (own == nullptr) return false;
     own_ = own->id;
     plan_.own |= target(p, *own, Side::whole);
-    group_of(p);
+    group_of(p, {});
+    for (const auto& a : p.assignments)
+      if (adds_slot(p, a.id) || slot_removal(p, a.id) != nullptr) group_of(p, a.id);
     if (p.split) {
       const Interval low{p.interval.begin, p.split->point}, high{p.split->point, p.interval.end};
       if (scope.side != Side::high) child_group(p, p.split->low, low, Side::low, scope.side != Side::low);
@@ -63,9 +65,10 @@ class Builder {
     return both.size() > 1 ? both[1] : model::AssignmentId{};
   }
 
-  void group_of(const model::Partition& p) {
+  void group_of(const model::Partition& p, const model::AssignmentId& without) {
     std::map<uint32_t, Plan::Slot> slots;
     for (const auto& a : p.assignments) {
+      if (a.id == without) continue;
       auto& slot = slots[a.slot];
       if (dead_move_from(p, a.id) != nullptr) continue;  // nothing is expected of it
       slot.needs |= target(p, a, Side::whole);
@@ -106,6 +109,16 @@ class Builder {
 };
 
 }  // namespace
+
+bool adds_slot(const model::Partition& partition, const model::AssignmentId& id) {
+  const auto* move = move_to(partition, id);
+  return move != nullptr && move->from.none();
+}
+
+const model::Move* slot_removal(const model::Partition& partition, const model::AssignmentId& id) {
+  const auto* move = move_to(partition, {});
+  return move != nullptr && move->from == id ? move : nullptr;
+}
 
 bool continues_here(const model::Partition& partition, const model::Assignment& assignment) {
   // A replacement's source is another server's; a child's, if it has one, is the parent's on the same server.

@@ -14,6 +14,7 @@
 //     confirmation, counted in both groups.
 //   * While two are merged nothing is counted twice: the target's slots are on the servers of both, so that a majority
 //     of the one is a majority of the target.
+//   * While a slot is added or removed, the partition is two groups: with that slot and without it.
 //   * Nothing reaches any level without the own assignment.
 #pragma once
 
@@ -74,6 +75,11 @@ std::shared_ptr<const Plan> make_plan(const model::Metadata& map, const model::S
 // The assignment came out of a split or a merge on a server that held the parent: its `source` is the parent's tenure
 // there.
 bool continues_here(const model::Partition& partition, const model::Assignment& assignment);
+
+// The assignment's slot is being added to the partition.
+bool adds_slot(const model::Partition& partition, const model::AssignmentId& id);
+// The move that removes the assignment's slot; null if there is none.
+const model::Move* slot_removal(const model::Partition& partition, const model::AssignmentId& id);
 
 // Slots of k that must have been heard so that every write that reached a majority is among them.
 constexpr size_t read_quorum(size_t k) { return (k + 1) / 2; }

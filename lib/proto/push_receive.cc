@@ -13,6 +13,7 @@ void PushServer::Impl::on(const WriteArrived& in) {
           in.seen.one_stamper ? LogTrack::Entry::Kind::received : LogTrack::Entry::Kind::unknown);
   if (!receiving.contains(in.call)) return;  // refused
   live(m.envelope.partition)->track.settled({m.settled, m.envelope.txnseq});
+  unpublished.insert(m.envelope.to_assignment);
 }
 
 void PushServer::Impl::on(const BulkArrived& in) {
@@ -33,6 +34,7 @@ void PushServer::Impl::receive(CallId call, const model::Envelope& e, const Reco
   Copy& c = *live(admission.log);
   if (auto refused = refuse_records(c, seen)) return answer_error(call, *std::move(refused));
   hlc.observe(seen.newest);
+  if (purpose == Purpose::bulk) c.claim.renew(e.from, now.at);
   t.under_way[t.map->txnseq]++;
   receiving.emplace(
       call,
@@ -130,7 +132,16 @@ void PushServer::Impl::on(const BulkEndArrived& in) {
     auto& end = c.ends[m.envelope.from_assignment];
     if (m.through.lsn > end.lsn || end.epoch < m.through.epoch) end = m.through;
   }
-  look_after(*table(m.envelope.table_uuid));
+  look_after(*table(m.envelope.table_uuid), c);
+}
+
+void PushServer::Impl::on(const FillSeen& in) {
+  Copy* c = live(in.log);
+  if (c == nullptr) return;
+  if (in.asks)
+    c->claim.ask(in.from, !live_known || live_servers.contains(c->claim.holder()), now.at);
+  else
+    c->claim.renew(in.from, now.at);
 }
 
 void PushServer::Impl::on(const BeaconArrived& in) {

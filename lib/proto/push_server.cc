@@ -55,6 +55,7 @@ Copy& PushServer::Impl::add(Held held) {
   c->held = std::move(held);
   Copy& ref = *c;
   if (!ref.held.aside) live_by_partition[ref.held.partition] = ref.held.assignment;
+  by_partition.emplace(ref.held.partition, ref.held.assignment);
   copies[ref.held.assignment] = std::move(c);
   return ref;
 }
@@ -64,6 +65,7 @@ void PushServer::Impl::remove(const AssignmentId& own) {
   auto l = live_by_partition.find(it->second->held.partition);
   if (l != live_by_partition.end() && l->second == own) live_by_partition.erase(l);
   for (auto& [uuid, t] : tables) std::erase_if(t->serves, [&](const auto& s) { return s.copy == it->second.get(); });
+  by_partition.erase({it->second->held.partition, own});
   copies.erase(it);
 }
 

@@ -139,6 +139,8 @@ class PushServer {
   std::vector<push::CopyStatus> copies() const;
   // For bulk.begin's answer: not 0 while records may be missing in this copy.
   uint64_t heal(const model::PartitionId& log) const;
+  // For bulk.begin's answer, after FillSeen. `ingested`: the snapshot that the copy last took records from; 0: none.
+  model::FillRole fill_role(const model::BulkBegin& message, uint64_t ingested) const;
   // For the answers to bulk.block and digest: what movers have said of their servers' stamps (DeliveryTold). Nothing
   // while records may be missing in this copy.
   std::vector<model::Delivered> delivered(const model::PartitionId& log) const;

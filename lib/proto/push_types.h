@@ -135,7 +135,12 @@ struct TableDropped {
 };  // it stands under /dropped/
 struct BulkEndArrived {
   const model::BulkEnd* message = nullptr;
-};  // after admit() said ok
+};                 // after admit() said ok
+struct FillSeen {  // a message that was admitted to the copy `log`
+  model::PartitionId log;
+  model::ServerId from;
+  bool asks = false;  // a bulk.begin that wants a role; otherwise a snapshot chunk or a digest
+};
 struct BeaconArrived {
   model::Beacon beacon;
 };
@@ -194,7 +199,7 @@ struct Tick {};
 using Input = std::variant<MapRead, LiveRead, LinkChanged, WriteAsked, Flush, Appended, SendAnswered, WriteArrived,
                            BulkArrived, ReceivedAppended, DeliveryTold, BulkEndArrived, BeaconArrived, EpochsAnswered,
                            Created, Divided, Merged, SetAsideDone, Dropped, DropAsked, PushedTo, StoreState,
-                           VersionSeen, DrainAsked, Indexed, TableDropped, Tick>;
+                           VersionSeen, DrainAsked, Indexed, TableDropped, Tick, FillSeen>;
 
 // --- effects: what to do, in order -----------------------------------------------------------------
 // Encode the request's records with this version at the end of the batch's payload.
@@ -253,6 +258,7 @@ struct Answer {  // to a push.write or bulk.block; to a drop: 1 dropped, 0 it wa
 struct Create {  // a new, empty copy in an extent of its own; answered with Created
   Held copy;
   std::string table;
+  bool expects_snapshot = false;
 };
 struct Child {
   model::PartitionId partition;
@@ -289,6 +295,13 @@ struct MarkAvailable {  // md.change; asked again until the map shows it
   std::string table;
   model::PartitionId partition;
   model::AssignmentId assignment;
+  bool more = false;  // other replicas of the table are still being filled here
+};
+struct FinishRemoval {  // md.change: FINALIZE_MOVE of the move that removes this replica's slot
+  std::string table;
+  model::PartitionId partition;
+  model::AssignmentId assignment;
+  model::AttemptId attempt;
 };
 // Every replica was compared with: what was damaged is passed over from now on, and counted as lost.
 struct MarkWhole {
@@ -336,7 +349,7 @@ struct Exit {
 
 using Effect = std::variant<Gather, Append, Send, Forget, Reply, Forward, FetchMap, AppendReceived, Answer, Create,
                             Divide, Merge, SetAside, Drop, MarkAvailable, MarkWhole, Index, PublishObserved, MapShown,
-                            Remember, AskEpochs, SendBeacon, SetLive, ForgetLive, Say, Exit>;
+                            Remember, AskEpochs, SendBeacon, SetLive, ForgetLive, Say, Exit, FinishRemoval>;
 using Effects = std::vector<Effect>;
 
 }  // namespace cantle::proto::push

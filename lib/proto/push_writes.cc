@@ -364,6 +364,7 @@ void PushServer::Impl::expire(Batch& b) {
 
 // A log that was divided goes on in its heirs: what comes late is theirs.
 void PushServer::Impl::track_entry(const AssignmentId& own, const LogTrack::Entry& entry) {
+  unpublished.insert(own);
   if (Copy* c = copy(own); c != nullptr && !c->held.aside) return c->track.add(entry);
   if (auto it = heirs.find(own); it != heirs.end())
     for (const auto& heir : it->second) track_entry(heir, entry);
@@ -372,6 +373,7 @@ void PushServer::Impl::track_entry(const AssignmentId& own, const LogTrack::Entr
 void PushServer::Impl::track_ack(const Batch& b, const AssignmentId& by, const AssignmentId& as) {
   const std::function<void(const AssignmentId&)> to = [&](const AssignmentId& own) {
     if (Copy* c = copy(own); c != nullptr && !c->held.aside) {
+      unpublished.insert(own);
       c->track.acked(b.end->lsn, by);
       if (as != by) c->track.acked(b.end->lsn, as);
       return;
@@ -383,8 +385,9 @@ void PushServer::Impl::track_ack(const Batch& b, const AssignmentId& by, const A
 }
 
 void PushServer::Impl::publish_marks() {
-  for (auto& [own, c] : copies) {
-    if (c->held.aside || c->creating) continue;
+  for (const auto& own : std::exchange(unpublished, {})) {
+    Copy* c = copy(own);
+    if (c == nullptr || c->held.aside || c->creating) continue;
     for (const auto& [target, point] : c->track.take_changed()) emit(SetLive{own, target, point});
   }
 }

@@ -162,8 +162,9 @@ void PartdNode::perform(push::Create& e) {
   const auto done = [this, partition = e.copy.partition](base::Status s) {
     input(push::Created{partition, std::move(s)});
   };
-  const auto begun =
-      engine_->create({{e.copy.partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval}, done);
+  store::TenureSpec spec{{e.copy.partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval};
+  spec.expects_snapshot = e.expects_snapshot;
+  const auto begun = engine_->create(spec, done);
   if (!begun)
     input(push::Created{e.copy.partition,
                         begun.error().code == Code::exists ? base::ok() : base::Status(base::fail(begun.error()))});
@@ -211,6 +212,11 @@ void PartdNode::perform(push::MarkAvailable& e) {
                         [this, table = e.table](Network::Answer) {
                           if (*here_) fetch_map(table);
                         });
+}
+
+void PartdNode::perform(push::FinishRemoval& e) {
+  ChangeAsk ask{e.table, model::ChangeId::draw(process_.random()), {model::ops::FinalizeMove{e.partition, e.attempt}}};
+  cluster_.network.call(process_, cluster_.maps.address(process_), std::move(ask), 2s, [](const Network::Answer&) {});
 }
 
 void PartdNode::perform(push::Index& e) {

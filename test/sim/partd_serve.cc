@@ -272,6 +272,8 @@ void PartdNode::bulk_begin(const model::BulkBegin& m, Network::Reply reply) {
     model::BulkBeginReply answer;
     answer.incarnation = incarnation();
     answer.heal = machine_->heal(log);
+    if (m.wants_role) input(push::FillSeen{log, m.envelope.from, true});
+    answer.role = machine_->fill_role(m, engine_->find(log).value_or(store::Tenure{}).fill.snapshot);
     if (m.kind == model::BulkKind::snapshot) {
       const auto tenure = engine_->find(log);
       if (tenure && tenure->fill.snapshot == m.snapshot) {
@@ -294,6 +296,7 @@ void PartdNode::bulk_block(const model::BulkBlock& m, Network::Reply reply) {
   admitted(m.envelope, push::Purpose::bulk, reply, [this, m, reply](const model::PartitionId& log) {
     const auto tenure = engine_->find(log);
     if (!tenure) return reply(base::fail(Code::unavailable, "no such copy"));
+    input(push::FillSeen{log, m.envelope.from});
     const auto done = [reply](base::Status s) {
       if (!s) return reply(base::fail(s.error()));
       reply(std::any(model::BulkBlockReply{}));
@@ -309,6 +312,7 @@ void PartdNode::digest(const model::Digest& m, Network::Reply reply) {
     for (const auto& entry : m.entries) offers.push_back({entry.key, entry.version});
     auto lacking = engine_->lacking(log, offers);
     if (!lacking) return reply(base::fail(lacking.error()));
+    input(push::FillSeen{log, m.envelope.from});
     if (m.delivered) input(push::DeliveryTold{m.envelope, *m.delivered});
     reply(std::any(model::DigestReply{std::move(*lacking), machine_->delivered(log)}));
   });

@@ -84,10 +84,12 @@ Verdict run_in_no_log(uint64_t seed) {
     w.client().put("p1", "t", "more", model::Level::one, nullptr, 9000);
   }
   cluster.scheduler.run_for(std::chrono::milliseconds(500 + 100 * (seed % 20)));
+  cluster.kill_push(w.host("p4"));  // or it would compare what it received with p2 and p3
   w.oper().replace("t", w.partition().region, "p1", "p4", true);
   if (!w.replaced("p1", "p4", 40s)) w.checks().fail("p4 has not taken the place of p1");
   cluster.scheduler.run_for(std::chrono::milliseconds(100 * (seed % 7)));
   w.lose("p1");
+  cluster.start_push(w.host("p4"));
   cluster.network.heal();
   cluster.scheduler.run_for(std::chrono::milliseconds(100 * (seed % 11)));
   w.oper().replace("t", w.partition().region, "p4", "p5", false);

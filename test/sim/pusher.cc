@@ -175,27 +175,14 @@ void PushNode::logs_seen(uint64_t measure) {
     return;
   }
   seen_ = state.durable;
-  mover::LogsSeen logs{now(), measure, {}};
-  for (const auto& held : view_.held) {
-    if (replpush::add_logs(*journal_, held.partition, &logs.logs)) continue;
-    // From what the index has applied, where the journal has no block of the log (any more).
-    if (!direct_->refresh()) continue;
-    const auto tenure = direct_->find(store::TenureId{held.partition, held.assignment});
-    if (tenure && *tenure) {
-      const auto& t = **tenure;
-      mover::LogState log;
-      log.end = t.applied.lsn < t.log_start.lsn ? t.log_start : t.applied;
-      log.oldest = log.end.lsn.next();
-      logs.logs[held.partition] = log;
-    }
-    direct_->release();
-  }
-  input(std::move(logs));
+  input(mover::LogsSeen{now(), measure,
+                        replpush::changed_logs(*journal_, *direct_, replpush::held_logs(view_.held), measure != 0)});
 }
 
 void PushNode::live_seen() {
-  for (const auto& id : mover_.stream_ids())
-    if (const auto point = page_->confirmed({id.own, id.target})) input(mover::LiveSeen{now(), id, *point});
+  const bool all = std::exchange(live_streams_, mover_.counters().streams) != mover_.counters().streams;
+  for (const auto& [pair, point] : page_->take_confirmed(all))
+    input(mover::LiveSeen{now(), {pair.own, pair.target}, point});
 }
 
 void PushNode::input(mover::Input in) {
@@ -296,20 +283,9 @@ void PushNode::perform(mover::OpenSnapshot& e) {
 }
 
 void PushNode::perform(mover::ReadSnapshot& e) {
+  e.bytes = std::min(e.bytes, kReadMost);
   soon([this, e] {
-    base::Result<mover::SnapshotChunk> out = mover::SnapshotChunk{};
-    if (auto fresh = direct_->refresh(); !fresh) {
-      out = base::fail(fresh.error());
-    } else {
-      store::SnapshotReader reader(*direct_, {e.partition, e.stream.own}, e.interval, e.after_key);
-      auto chunk = reader.next(std::min(e.bytes, kReadMost));
-      if (chunk)
-        out = mover::SnapshotChunk{{std::make_shared<const std::string>(std::move(chunk->records)), chunk->count},
-                                   chunk->through_key,
-                                   chunk->last};
-      else
-        out = base::fail(chunk.error());
-    }
+    auto out = replpush::read_chunk(*direct_, e);
     direct_->release();
     input(mover::SnapshotRead{now(), e.stream, e.ticket, std::move(out)});
   });

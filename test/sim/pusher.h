@@ -72,6 +72,7 @@ class PushNode {
   std::unique_ptr<store::JournalReader> journal_;
   bool attached_ = false, asking_view_ = false, ask_again_ = false, looking_ = false, pumping_ = false, listed_ = false;
   std::deque<proto::mover::Input> inputs_;
+  uint64_t live_streams_ = 0;
   proto::mover::View view_;
   model::Incarnation page_incarnation_;
   store::JournalPosition seen_;

@@ -880,5 +880,42 @@ TEST(Mover, what_became_hollow_while_the_log_was_sent_is_copied_too) {
   EXPECT_GT(r.copy("p4").ingests, 0);
 }
 
+TEST(Mover, idle_streams_are_not_evaluated_by_ticks_or_unchanged_views) {
+  Rig r;
+  r.load(8);
+  r.view();
+  r.run(std::chrono::seconds(15));
+  ASSERT_TRUE(r.mover->all_done());
+  const auto advances = r.mover->counters().advances;
+  r.view();
+  r.logs_seen();
+  r.run(std::chrono::seconds(15));
+  EXPECT_EQ(r.mover->counters().advances, advances);
+}
+
+TEST(Mover, a_live_mark_does_not_undo_a_requeue) {
+  Rig r;
+  r.load(20);
+  r.view();
+  ASSERT_TRUE(r.run_until([&] { return r.mover->all_done(); }));
+  r.copy("p2").holds.clear();
+  r.feed(Asked{r.now, Verb::requeue, "p2"});
+  r.feed(LiveSeen{r.now, {r.on("p1").id, r.on("p2").id}, point(20)});
+  EXPECT_TRUE(r.run_until([&] { return r.all_have_all(); }));
+}
+
+TEST(Mover, a_position_past_the_end_of_a_log_that_shrank_is_not_trusted) {
+  Rig r;
+  r.load(20);
+  r.view();
+  ASSERT_TRUE(r.run_until([&] { return r.mover->all_done(); }));
+  r.log.clear();
+  r.logs_seen();
+  r.run(std::chrono::seconds(2));
+  r.load(5);
+  r.logs_seen();
+  EXPECT_TRUE(r.run_until([&] { return r.all_have_all(); }));
+}
+
 }  // namespace
 }  // namespace cantle::proto
