@@ -1,0 +1,37 @@
+// Draft: the table that the planner's stages work on. Internal to lib/route.
+#pragma once
+
+#include "lib/route/planner.h"
+
+namespace cantle::route {
+
+struct Draft {
+  const Table& before;
+  const Topology& topology;
+  std::vector<Share> shares;
+  std::vector<int64_t> load;
+  Plan plan;
+
+  // 1 if putting `server` in this cell needs a copy.
+  int cost(size_t cell, Index server) const {
+    return server != kNone && !before.holds(cell / plan.table.width, server) ? 1 : 0;
+  }
+  bool fits(size_t cell, Index server) const {
+    return topology.fits(plan.table.row(cell / plan.table.width), cell % plan.table.width, server);
+  }
+  void put(size_t cell, Index server) {
+    Index& slot = plan.table.cells[cell];
+    plan.copies += cost(cell, server) - cost(cell, slot);
+    if (slot != kNone) --load[slot];
+    ++load[server];
+    slot = server;
+  }
+};
+
+// Turns a legal draft into an optimal one: best balance first, then fewest copies.
+void refine(Draft& draft);
+
+// Gives every partition a leader from its row. Keeps the leaders in `table` unless `balance` needs a change.
+void choose_leaders(Table& table, const std::vector<Share>& replica_shares, bool balance);
+
+}  // namespace cantle::route

@@ -1,0 +1,307 @@
+#include "lib/route/goals.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "lib/base/bytes.h"
+#include "lib/model/table_config.h"
+
+namespace cantle::route {
+namespace {
+
+using base::Code;
+using model::ServerId;
+
+bool lists(const ServerIds& servers, const ServerId& id) {
+  return std::find(servers.begin(), servers.end(), id) != servers.end();
+}
+
+bool same_servers(const ServerIds& a, const ServerIds& b) {
+  return std::is_permutation(a.begin(), a.end(), b.begin(), b.end());
+}
+
+void sort_by_arrival(std::vector<Server>& servers) {
+  std::sort(servers.begin(), servers.end(),
+            [](const Server& a, const Server& b) { return std::tie(a.number, a.id) < std::tie(b.number, b.id); });
+}
+
+// Translates between METADATA and the planner's tables.
+class TablePlanner {
+ public:
+  TablePlanner(const model::Metadata& map, std::vector<Server> servers) : map_(map), servers_(std::move(servers)) {
+    sort_by_arrival(servers_);
+    for (Index i = 0; i < servers_.size(); ++i) index_[servers_[i].id] = i;
+    stored_ = table_of(target_servers);
+    holders_ = table_of([](const model::Partition& p) {
+      auto list = model::settled_servers(p);
+      for (const auto& move : p.moves)
+        if (const auto* a = model::find_assignment(p, move.to); a && move.cancelled.value == 0)
+          if (!lists(list, a->server)) list.push_back(a->server);
+      return list;
+    });
+    for (const auto& s : servers_) out_.servers.push_back({s});
+  }
+
+  TablePlan describe_stored() && {
+    for (const auto& p : map_.partitions) {
+      const auto target = target_servers(p);
+      record(p, target, preferred_among(map_, p, target));
+    }
+    return std::move(out_);
+  }
+
+  TablePlan run(const PlanOptions& options) && {
+    Policy policy{.replicas = options.replicas != 0 ? options.replicas : map_.replicas,
+                  .placement = model::option(map_, "placement") == "ring" ? Placement::ring : Placement::spread,
+                  .repair_only = options.repair_only,
+                  .heirs = choose_members(),
+                  .seed = base::get_u64_be(map_.table.bytes.data())};
+    // Every partition is named when the count changes.
+    if (policy.replicas != map_.replicas) out_.goals.replicas = policy.replicas;
+    Plan next = plan(stored_, servers_, policy);
+    if ((next.copies > 0 || out_.goals.replicas != 0) && holders_ != stored_) next = plan(holders_, servers_, policy);
+
+    bool needed = options.store_leaders;
+    size_t i = 0;
+    for (const auto& p : map_.partitions) {
+      needed |= adopt(p, next.table.row(i), next.table.leaders[i]);
+      ++i;
+    }
+    if (!needed) out_.goals.goals.clear();
+    out_.minimum = std::clamp<int64_t>(out_.moves - (next.copies - next.minimum), 0, out_.moves);
+    if (blocked_ > 1) out_.blocked += " (and " + std::to_string(blocked_ - 1) + " more regions)";
+    if (options.repair_only && out_.goals.replicas == 0) out_.deferred.clear();
+    return std::move(out_);
+  }
+
+ private:
+  // A server that METADATA names but the cluster does not know counts as dead.
+  Index index(const ServerId& id) {
+    if (id.name.empty()) return kNone;
+    const auto [it, added] = index_.try_emplace(id, static_cast<Index>(servers_.size()));
+    if (added) servers_.push_back({.id = id, .live = false, .dead = true});
+    return it->second;
+  }
+
+  Table table_of(ServerIds (*servers_of)(const model::Partition&)) {
+    std::vector<ServerIds> rows;
+    size_t width = 0;
+    for (const auto& p : map_.partitions) width = std::max(width, rows.emplace_back(servers_of(p)).size());
+    Table table(rows.size(), static_cast<uint32_t>(width));
+    size_t i = 0;
+    for (const auto& p : map_.partitions) {
+      std::transform(rows[i].begin(), rows[i].end(), table.row(i).begin(), [&](const auto& id) { return index(id); });
+      table.leaders[i] = index(preferred_among(map_, p, rows[i]));
+      ++i;
+    }
+    return table;
+  }
+
+  // Decides which servers take part, and returns the reserves that replace dead servers.
+  std::vector<Index> choose_members() {
+    const auto planned = tally(stored_.cells, servers_.size()), held = tally(holders_.cells, servers_.size());
+    for (Index i = 0; i < servers_.size(); ++i) {
+      auto& s = servers_[i];
+      if (planned[i] > 0) s.reserve = false;
+      if (!s.member() || s.receives()) continue;
+      if (planned[i] + held[i] == 0)
+        s.weight = 0;
+      else
+        out_.deferred = s.id.name + (s.live ? " is read-only" : " is down");
+    }
+    std::vector<Index> heirs;
+    for (Index lost = 0; lost < servers_.size(); ++lost) {
+      if (!servers_[lost].dead || planned[lost] == 0) continue;
+      const auto same_rack = [&](Index i) { return servers_[i].rack == servers_[lost].rack; };
+      Index best = kNone;
+      for (Index i = 0; i < servers_.size(); ++i) {
+        Server enlisted = servers_[i];
+        if (!std::exchange(enlisted.reserve, false) || !enlisted.receives()) continue;
+        if (best == kNone || (same_rack(i) && !same_rack(best))) best = i;
+      }
+      if (best == kNone) break;
+      servers_[best].reserve = false;
+      heirs.push_back(best);
+    }
+    return heirs;
+  }
+
+  bool has_source(const model::Partition& p) {
+    const auto settled = model::settled_servers(p);
+    const auto live = std::count_if(settled.begin(), settled.end(), [&](const ServerId& id) {
+      return servers_[index(id)].live && model::answers_reads(model::find_assignment(p, id)->state);
+    });
+    return live > (map_.replication == model::Replication::quorum ? std::ssize(settled) / 2 : 0);
+  }
+
+  // Servers that stay keep their slots, and a new server takes the slot of one in its rack if it can, so that racks
+  // stay distinct between moves. A replica with nowhere to go stays.
+  ServerIds in_slot_order(const model::Partition& p, const ServerIds& chosen, size_t replicas) {
+    ServerIds slots = model::settled_servers(p);
+    for (const bool same_rack : {true, false})
+      for (const auto& id : chosen) {
+        if (lists(slots, id)) continue;
+        const auto it = std::find_if(slots.begin(), slots.end(), [&](const ServerId& old) {
+          return !lists(chosen, old) && (!same_rack || servers_[index(old)].rack == servers_[index(id)].rack);
+        });
+        if (it != slots.end())
+          *it = id;
+        else if (!same_rack)
+          slots.push_back(id);
+      }
+    for (auto it = slots.begin(); slots.size() > replicas;) it = lists(chosen, *it) ? it + 1 : slots.erase(it);
+    return slots;
+  }
+
+  void block(const model::Partition& p, const std::string& why) {
+    if (blocked_++ == 0) out_.blocked = "region " + to_string(p.region) + " of table " + map_.name + " " + why;
+  }
+
+  // Adds the partition's goal. Returns whether it differs from the stored target.
+  bool adopt(const model::Partition& p, std::span<const Index> row, Index leader_index) {
+    ServerIds chosen;
+    for (const Index s : row)
+      if (s != kNone) chosen.push_back(servers_[s].id);
+    const auto stored = target_servers(p);
+    auto target = in_slot_order(p, chosen, row.size());
+    const bool can_copy = same_servers(target, stored) || has_source(p);
+    if (!can_copy)
+      block(p, "has too few live replicas to copy from; start its servers");
+    else if (chosen.size() < row.size())
+      block(p, "needs " + std::to_string(row.size()) + " servers but only " + std::to_string(chosen.size()) +
+                   " can hold it; add, start or undrain a server");
+    if (!can_copy || target.size() != row.size() || same_servers(target, stored)) target = stored;
+
+    auto leader = preferred_among(map_, p, target);
+    if (can_copy && !leader.name.empty() && leader_index != kNone && lists(target, servers_[leader_index].id))
+      leader = servers_[leader_index].id;
+    record(p, target, leader);
+    const bool differs = target != stored || leader != preferred_among(map_, p, stored) || out_.goals.replicas != 0;
+    if (differs || leader != p.preferred_leader) out_.goals.goals.push_back({p.id, target, leader});
+    return differs;
+  }
+
+  void record(const model::Partition& p, const ServerIds& target, const ServerId& leader) {
+    const auto now = model::settled_servers(p);
+    const auto old_leader = preferred_among(map_, p, now);
+    for (const auto& id : now) ++out_.servers[index(id)].replicas;
+    for (const auto& id : target) {
+      ++out_.servers[index(id)].planned_replicas;
+      out_.moves += lists(now, id) ? 0 : 1;
+    }
+    if (!leader.name.empty()) {
+      ++out_.servers[index(old_leader)].leaders;
+      ++out_.servers[index(leader)].planned_leaders;
+    }
+    out_.leader_changes += leader != old_leader ? 1 : 0;
+    if (!same_servers(now, target) || leader != old_leader)
+      out_.changes.push_back({p.region, now, target, old_leader, leader});
+  }
+
+  const model::Metadata& map_;
+  std::vector<Server> servers_;
+  std::map<ServerId, Index> index_;
+  Table stored_, holders_;  // the stored target; the servers that have or are receiving the data
+  size_t blocked_ = 0;
+  TablePlan out_;
+};
+
+base::Status check_server_count(size_t count) {
+  if (count <= kServersMax) return base::ok();
+  return base::fail(Code::too_large, "cannot plan for " + std::to_string(count) + " servers (limit " +
+                                         std::to_string(kServersMax) + "); remove unused ones with zkctl node remove");
+}
+
+}  // namespace
+
+ServerIds target_servers(const model::Partition& partition) {
+  if (!partition.goal.empty()) return partition.goal;
+  auto servers = model::settled_servers(partition);
+  for (const auto& move : partition.moves) {
+    const auto* from = model::find_assignment(partition, move.from);
+    const auto* to = model::find_assignment(partition, move.to);
+    if (from && to && move.cancelled.value == 0) std::replace(servers.begin(), servers.end(), from->server, to->server);
+  }
+  return servers;
+}
+
+ServerId preferred_among(const model::Metadata& map, const model::Partition& partition, const ServerIds& servers) {
+  if (map.replication != model::Replication::quorum) return {};
+  return lists(servers, partition.preferred_leader) ? partition.preferred_leader : servers.front();
+}
+
+size_t partitions_on(const model::Metadata& map, const ServerId& server) {
+  const auto in = [&](const std::vector<model::Assignment>& list) {
+    return std::any_of(list.begin(), list.end(), [&](const auto& a) { return a.server == server; });
+  };
+  return std::count_if(map.partitions.begin(), map.partitions.end(), [&](const model::Partition& p) {
+    return in(p.assignments) || lists(p.goal, server) ||
+           (p.split && (in(p.split->low.assignments) || in(p.split->high.assignments)));
+  });
+}
+
+base::Result<TablePlan> plan_table(const model::Metadata& map, std::vector<Server> servers,
+                                   const PlanOptions& options) {
+  TRY(check_server_count(servers.size()));
+  const bool quorum = map.replication == model::Replication::quorum;
+  const auto most = quorum ? model::kQuorumReplicasMax : model::kReplicasMax;
+  if (options.replicas > most || (quorum && options.replicas != 0 && options.replicas % 2 == 0))
+    return base::fail(Code::invalid, "the replica count of table " + map.name + " must be " +
+                                         (quorum ? "an odd" : "a") + " number from 1 to " + std::to_string(most) +
+                                         ", not " + std::to_string(options.replicas));
+  auto result = TablePlanner(map, std::move(servers)).run(options);
+  if (result.goals.replicas != 0 && !result.deferred.empty())
+    return base::fail(Code::conflict,
+                      "cannot change the replica count while " + result.deferred + "; restore or remove it first");
+  if (result.goals.replicas != 0 && !result.blocked.empty())
+    return base::fail(Code::conflict, "cannot change the replica count: " + result.blocked);
+  return result;
+}
+
+TablePlan stored_plan(const model::Metadata& map, std::vector<Server> servers) {
+  return TablePlanner(map, std::move(servers)).describe_stored();
+}
+
+base::Result<model::ops::SetGoals> cancel_goals(const model::Metadata& map) {
+  model::ops::SetGoals op;
+  for (const auto& p : map.partitions) {
+    if (!in_transition(p)) continue;
+    const auto servers = model::settled_servers(p);
+    if (servers.size() != map.replicas)
+      return base::fail(Code::conflict, "the replica count of table " + map.name +
+                                            " is changing; to undo that, run zkctl table set " + map.name +
+                                            " replicas with the previous count");
+    op.goals.push_back({p.id, servers, preferred_among(map, p, servers)});
+  }
+  return op;
+}
+
+model::ops::SetGoals keep_on(const model::Metadata& map, const ServerId& server) {
+  model::ops::SetGoals op;
+  for (const auto& p : map.partitions) {
+    const auto servers = model::settled_servers(p);
+    if (servers.size() == map.replicas && lists(servers, server) && !lists(target_servers(p), server))
+      op.goals.push_back({p.id, servers, preferred_among(map, p, servers)});
+  }
+  return op;
+}
+
+base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers, size_t partitions,
+                                                     const Policy& policy) {
+  std::erase_if(servers, [](const Server& s) { return !s.receives(); });
+  TRY(check_server_count(servers.size()));
+  if (policy.replicas == 0) return base::fail(Code::invalid, "a table needs at least one replica");
+  if (servers.size() < policy.replicas)
+    return base::fail(Code::unavailable, std::to_string(policy.replicas) + " servers are needed, " +
+                                             std::to_string(servers.size()) + " can take a replica");
+  sort_by_arrival(servers);
+  const Table table = plan(Table(partitions, 0), servers, policy).table;
+  std::vector<ServerIds> rows(partitions);
+  for (size_t p = 0; p < partitions; ++p)
+    for (const Index s : table.row(p))
+      rows[p].insert(s == table.leaders[p] ? rows[p].begin() : rows[p].end(), servers[s].id);
+  return rows;
+}
+
+}  // namespace cantle::route

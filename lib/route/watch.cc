@@ -1,0 +1,107 @@
+#include "lib/route/watch.h"
+
+#include <algorithm>
+
+namespace cantle::route {
+
+Watch::Effects Watch::step(const Observed& seen) {
+  Effects effects;
+  if (options_.level == Level::off) return effects;
+  observe(seen);
+  check_servers(seen, effects);
+  if (!effects.empty()) return effects;  // plan once the new flags are visible
+  for (const auto& map : seen.tables)
+    if (!map->dropped) replan(*map, true, effects);
+  for (const auto& map : seen.tables)
+    if (!map->dropped && may_balance(tables_.at(map->table))) replan(*map, false, effects);
+  return effects;
+}
+
+void Watch::observe(const Observed& seen) {
+  if (seen.now - now_ > kGapMax) *this = Watch(options_);
+  now_ = seen.now;
+  const bool servers_changed = servers_ != seen.servers;
+  servers_ = seen.servers;
+
+  std::map<model::ServerId, Liveness> liveness;
+  std::set<model::ServerId> leaving;
+  for (const auto& s : servers_) {
+    const auto old = liveness_.find(s.id);
+    liveness[s.id] = old != liveness_.end() && old->second.live == s.live ? old->second : Liveness{s.live, now_};
+    if (s.dead || s.drain) leaving.insert(s.id);
+  }
+  liveness_ = std::move(liveness);
+
+  std::map<model::TableUuid, TableState> tables;
+  for (const auto& map : seen.tables) {
+    if (map->dropped) continue;
+    auto& t = tables[map->table] = tables_[map->table];
+    if (t.txnseq == map->txnseq && !servers_changed) continue;
+    t.txnseq = map->txnseq;
+    t.changed = now_;
+    t.servers_changed |= servers_changed;
+    t.busy = t.degraded = t.repair_checked = t.balance_checked = false;
+    for (const auto& p : map->partitions) {
+      t.busy |= in_transition(p) || model::being_reshaped(p);
+      for (const auto& a : p.assignments) t.degraded |= leaving.contains(a.server);
+    }
+  }
+  tables_ = std::move(tables);
+}
+
+void Watch::check_servers(const Observed& seen, Effects& effects) {
+  int up = 0, down = 0;
+  for (const auto& s : servers_)
+    if (s.live || !s.dead) ++(s.live ? up : down);
+  if (down > up && !outage_)
+    effects.emplace_back(Warn{"more than half of the servers are down; none will be marked dead until more are back"});
+  outage_ = down > up;
+  const bool repairing = std::any_of(tables_.begin(), tables_.end(), [](const auto& t) { return t.second.degraded; });
+  for (const auto& s : servers_) {
+    auto& since = liveness_.at(s.id).since;
+    if (outage_ && !s.live) since = now_;  // after an outage, every server gets the full timeout to return
+    const auto holds = [&](const auto& map) { return !map->dropped && partitions_on(*map, s.id) > 0; };
+    if (!s.live && !s.dead && !outage_ && now_ - since >= options_.dead_timeout)
+      effects.emplace_back(MarkDead{s.id});
+    else if (s.live && s.dead && s.timed_out && now_ - since >= options_.hold_down)
+      effects.emplace_back(Revive{s.id});
+    else if (s.reserve && s.live && !repairing && std::any_of(seen.tables.begin(), seen.tables.end(), holds))
+      effects.emplace_back(Enlist{s.id});
+  }
+}
+
+// A table whose map has just changed is left alone at every level: a merge first moves two partitions to the same
+// servers, and balancing would separate them again.
+bool Watch::may_balance(const TableState& table) const {
+  if (options_.level == Level::repair) return false;
+  const bool lively = options_.level == Level::lively;
+  for (const auto& [id, other] : tables_) {
+    // A table that is stuck must not hold up the others.
+    const bool progressing = other.busy && now_ - other.changed < options_.dead_timeout;
+    if (progressing && (other.degraded || !lively)) return false;
+  }
+  return (lively && table.servers_changed) || (!table.busy && now_ - table.changed >= options_.settle);
+}
+
+void Watch::replan(const model::Metadata& map, bool repair, Effects& effects) {
+  auto& t = tables_.at(map.table);
+  bool& checked = repair ? t.repair_checked : t.balance_checked;
+  if (checked || now_ < t.retry_at) return;
+  auto next = plan_table(map, servers_, {.repair_only = repair, .store_leaders = !repair});
+  if (repair) {
+    const auto problem = next ? next->blocked : next.error().text;
+    if (!problem.empty() && t.problem.empty()) effects.emplace_back(Warn{problem});
+    t.problem = problem;
+  }
+  if (!next || next->goals.goals.empty()) {
+    checked = true;
+    if (!repair) t.servers_changed = false;
+    return;
+  }
+  effects.emplace_back(Commit{map.name, std::move(next->goals), next->moves, repair});
+  t.retry_at = now_ + kRetry;
+  t.busy = true;
+  t.txnseq = {};  // look at the map again even if the commit fails
+}
+
+}  // namespace cantle::route
