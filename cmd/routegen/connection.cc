@@ -1,0 +1,28 @@
+#include "cmd/routegen/connection.h"
+
+namespace cantle::routegen {
+
+base::Status Connection::open(const daemon::GlobalFlags& flags) {
+  if (auto valid = coord::validate_cluster_name(flags.cluster); !valid)
+    return base::fail(base::Code::usage, valid.error().text);
+  const coord::Layout layout(flags.cluster);
+  rpc::Identity identity;
+  identity.role = "routegen";
+  TRY_ASSIGN(identity.token, daemon::read_token(flags));
+  TRY_ASSIGN(const auto url, daemon::need_coord(flags));
+  TRY_ASSIGN(session, coord::SyncSession::open(loop, {.url = url, .must_exist = true}));
+  const auto node = session->get(layout.format());
+  if (!node && node.error().code == base::Code::not_found)
+    return base::fail(base::Code::not_found,
+                      "there is no cluster " + flags.cluster + " at " + url + "; create it with zkctl init");
+  if (!node) return base::fail(node.error());
+  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
+  identity.cluster = format.cluster;
+  addresses.emplace(loop, session->session(), layout);
+  md.emplace(loop, session->session(), layout, *addresses, identity);
+  cluster.emplace(*session, *md);
+  return client::wait_for<base::Nothing>(loop, std::chrono::seconds(10),
+                                         [&](auto done) { addresses->refresh([done] { done(base::ok()); }); });
+}
+
+}  // namespace cantle::routegen

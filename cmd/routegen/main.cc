@@ -1,0 +1,126 @@
+// routegen: plans replica placement and rebalances tables.
+#include <CLI/CLI.hpp>
+
+#include "cmd/routegen/commands.h"
+#include "lib/model/operation.h"
+#include "lib/route/topology.h"
+
+namespace {
+
+using namespace cantle;
+using routegen::Flags;
+
+constexpr uint32_t kSimulatedBucketsMax = 1U << 24, kSimulatedEventsMax = 1000000;
+constexpr const char* kTableOrPlan = "Table name, or path of a plan file (- for standard input)";
+
+CLI::App* add_command(CLI::App& app, const std::string& name, const char* summary, const char* example) {
+  return app.add_subcommand(name, summary)->footer("example: routegen " + name + " " + example);
+}
+
+void add_planning(CLI::App* sub, Flags& f) {
+  sub->add_option("--replicas", f.replicas, "Also change the replica count")
+      ->check(CLI::Range(1U, model::kReplicasMax));
+  sub->add_flag("--repair", f.repair, "Move only the replicas of dead and draining servers");
+  sub->add_flag("--leaders", f.leaders, "Store preferred leaders even if the table is balanced");
+}
+
+void add_waiting(CLI::App* sub, Flags& f) {
+  sub->add_option("--timeout", f.timeout, "Stop waiting after this time; the moves continue")->capture_default_str();
+  sub->add_flag("--progress", f.progress, "Show progress even if standard error is not a terminal");
+}
+
+void add_table_commands(CLI::App& app, Flags& f) {
+  auto* sub =
+      add_command(app, "plan", "Print a plan that balances a table; exit 2 if it has changes", "pkgs >plan.json");
+  sub->add_option("table", f.table, "Table name")->required();
+  add_planning(sub, f);
+
+  sub = add_command(app, "diff", "Show what a plan changes; exit 2 if it has changes", "plan.json --moves");
+  sub->add_option("source", f.table, kTableOrPlan)->required();
+  sub->add_flag("--moves", f.moves, "List partitions instead of servers");
+  add_planning(sub, f);
+
+  sub = add_command(app, "apply", "Commit a plan and wait for its moves; Ctrl-C detaches", "plan.json");
+  sub->add_option("file", f.file, "Plan file (- for standard input)");
+  sub->add_option("--table", f.table, "Plan and apply in one step, without a file");
+  add_planning(sub, f);
+  sub->add_option("--rate", f.rate, "Set table option move_rate: bytes per second per sending server (0: unlimited)");
+  sub->add_option("--copies", f.copies, "Set table option move_copies: concurrent copies");
+  sub->add_flag("--dry-run", f.dry_run, "Check and show the plan without committing it");
+  sub->add_flag("--no-wait", f.no_wait, "Return once the plan is committed");
+  add_waiting(sub, f);
+
+  sub = add_command(app, "status", "Show each table's balance and remaining moves", "pkgs --wait");
+  sub->add_option("table", f.table, "Only this table");
+  sub->add_flag("--wait", f.wait, "Wait until no moves remain");
+  add_waiting(sub, f);
+
+  sub = add_command(app, "cancel", "Stop a table's remaining moves; completed moves stay", "pkgs");
+  sub->add_option("table", f.table, "Table name")->required();
+  sub->add_flag("--no-wait", f.no_wait, "Return once the cancellation is committed");
+  add_waiting(sub, f);
+
+  add_command(app, "table", "Print the routing table: servers and leader of each partition", "pkgs")
+      ->add_option("table", f.table, "Table name")
+      ->required();
+  add_command(app, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg")
+      ->add_option("source", f.table, kTableOrPlan)
+      ->required();
+}
+
+// Like the settings of the other daemons, these belong to the program, so that the configuration file can set them.
+void add_watch(CLI::App& app, routegen::WatchFlags& f) {
+  add_command(app, "watch", "Run as a daemon that repairs and balances all tables", "--level repair");
+  const auto setting = [&](const char* name, std::string& value, const std::string& help) {
+    return app.add_option(name, value, "watch: " + help)->capture_default_str();
+  };
+  setting("--level", f.level, "what to do automatically")->check(CLI::IsMember({"off", "repair", "steady", "lively"}));
+  setting("--dead-timeout", f.dead_timeout, "replace a server that has been down this long");
+  setting("--hold-down", f.hold_down, "use a replaced server again once it has been up this long");
+  setting("--settle", f.settle, "balance a table once it and the servers have been unchanged this long");
+  setting("--interval", f.interval, "time between checks (10ms to 30s)");
+}
+
+void add_simulate(CLI::App& app, routegen::SimulateFlags& f) {
+  auto* sub = add_command(app, "simulate", "Run the planner on random events, without a cluster",
+                          "--buckets 65536 --servers 1000 --kind arrival");
+  sub->add_flag("--each", f.each, "Print one line per event instead of the summary");
+  sub->option_defaults()->always_capture_default();
+  sub->add_option("--buckets", f.buckets, "Partitions")->check(CLI::Range(1U, kSimulatedBucketsMax));
+  sub->add_option("--servers", f.servers, "Servers at the start")->check(CLI::Range(1U, uint32_t{route::kServersMax}));
+  sub->add_option("--replicas", f.replicas, "Replicas per partition")->check(CLI::Range(1U, model::kReplicasMax));
+  sub->add_option("--racks", f.racks, "Racks (0: none)");
+  sub->add_option("--placement", f.placement, "Placement policy")->check(CLI::IsMember({"spread", "ring"}));
+  sub->add_option("--events", f.events, "Number of events")->check(CLI::Range(1U, kSimulatedEventsMax));
+  sub->add_option("--kind", f.kind, "Kind of event")->check(CLI::IsMember({"mixed", "arrival", "departure", "weight"}));
+  sub->add_option("--seed", f.seed, "Random seed");
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  CLI::App app("Plan replica placement and rebalance tables while they stay online.");
+  daemon::GlobalFlags global;
+  global.log_level = "notice";
+  daemon::add_global_flags(app, global);
+  app.require_subcommand(1);
+  Flags flags;
+  routegen::WatchFlags watch;
+  routegen::SimulateFlags simulate;
+  add_table_commands(app, flags);
+  add_watch(app, watch);
+  add_simulate(app, simulate);
+
+  return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+    if (app.got_subcommand("plan")) return routegen::plan(global, flags);
+    if (app.got_subcommand("diff")) return routegen::diff(global, flags);
+    if (app.got_subcommand("apply")) return routegen::apply(global, flags);
+    if (app.got_subcommand("status")) return routegen::status(global, flags);
+    if (app.got_subcommand("cancel")) return routegen::cancel(global, flags);
+    if (app.got_subcommand("table")) return routegen::table(global, flags);
+    if (app.got_subcommand("draw")) return routegen::draw(global, flags);
+    if (app.got_subcommand("watch")) return routegen::watch(global, watch);
+    if (app.got_subcommand("simulate")) return routegen::simulate(global, simulate);
+    return base::fail(base::Code::usage, "a subcommand is required; see routegen --help");
+  });
+}

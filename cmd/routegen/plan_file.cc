@@ -1,0 +1,182 @@
+#include "cmd/routegen/plan_file.h"
+
+#include <rapidjson/document.h>
+#include <rapidjson/error/en.h>
+#include <rapidjson/stringbuffer.h>
+#include <rapidjson/writer.h>
+
+#include <algorithm>
+
+#include "lib/base/bytes.h"
+#include "lib/daemon/json.h"
+#include "lib/model/table_config.h"
+
+namespace cantle::routegen {
+namespace {
+
+using rapidjson::Value;
+
+constexpr uint32_t kPlanFormat = 1;
+constexpr int kPlanDepthMax = 8;
+
+std::string string_of(const Value& v) { return {v.GetString(), v.GetStringLength()}; }
+
+std::string compact(const Value& v) {
+  rapidjson::StringBuffer buffer;
+  rapidjson::Writer<rapidjson::StringBuffer> writer(buffer);
+  v.Accept(writer);
+  return {buffer.GetString(), buffer.GetSize()};
+}
+
+// Compact JSON with sorted members, without the checksum. No plan is nested deeper than the limit.
+std::string canonical(const Value& v, int depth = 0) {
+  if (depth > kPlanDepthMax) return "?";
+  if (!v.IsArray() && !v.IsObject()) return compact(v);
+  std::vector<std::string> parts;
+  if (v.IsArray()) {
+    for (const auto& item : v.GetArray()) parts.push_back(canonical(item, depth + 1));
+  } else {
+    for (const auto& m : v.GetObject())
+      if (depth > 0 || string_of(m.name) != "checksum")
+        parts.push_back(compact(m.name) + ":" + canonical(m.value, depth + 1));
+    std::sort(parts.begin(), parts.end());
+  }
+  std::string text;
+  for (const auto& part : parts) text.append(text.empty() ? "" : ",").append(part);
+  return v.IsArray() ? "[" + text + "]" : "{" + text + "}";
+}
+
+std::string digest(std::string_view text) {
+  const auto hash = base::sha256(text);
+  return base::to_hex({reinterpret_cast<const char*>(hash.data()), hash.size()});
+}
+
+void add_names(daemon::Json& j, std::string_view key, const route::ServerIds& servers) {
+  j.key(key).array();
+  for (const auto& id : servers) j.text(id.name);
+  j.end();
+}
+
+void add_server(daemon::Json& j, const route::Server& s) {
+  j.member("server", s.id.name).member("state", state_name(s)).member("weight", s.weight);
+  j.member("rack", s.rack).member("host", s.host);
+}
+
+std::string input_hash(const Proposal& p) {
+  daemon::Json j;
+  j.array().text(to_string(p.map->txnid));
+  for (const auto& load : p.plan.servers) {
+    add_server(j.object(), load.server);
+    j.member("live", load.server.live).end();
+  }
+  return digest(j.end().str());
+}
+
+rapidjson::Document document_of(const Proposal& p) {
+  daemon::Json j;
+  j.object().member("routegen_plan", kPlanFormat).member("algorithm", route::kAlgorithm);
+  j.member("table", p.map->name).member("table_uuid", to_string(p.map->table));
+  j.member("base_txnid", to_string(p.map->txnid)).member("base_txnseq", p.map->txnseq.value);
+  j.member("input_hash", input_hash(p)).member("placement", model::option(*p.map, "placement"));
+  j.member("replicas", p.options.replicas != 0 ? p.options.replicas : p.map->replicas);
+  j.member("repair_only", p.options.repair_only).member("store_leaders", p.options.store_leaders);
+  j.member("moves", p.plan.moves).member("minimum", p.plan.minimum).member("leader_changes", p.plan.leader_changes);
+  j.key("servers").array();
+  for (const auto& load : p.plan.servers) {
+    add_server(j.object(), load.server);
+    j.member("replicas", load.replicas).member("planned_replicas", load.planned_replicas);
+    j.member("leaders", load.leaders).member("planned_leaders", load.planned_leaders).end();
+  }
+  j.end().key("changes").array();
+  for (const auto& change : p.plan.changes) {
+    j.object().member("region", change.region.value);
+    add_names(j, "from", change.from);
+    add_names(j, "to", change.to);
+    if (!change.to_leader.name.empty()) j.member("leader", change.to_leader.name);
+    j.end();
+  }
+  rapidjson::Document document;
+  document.Parse(j.end().end().str().c_str());
+  return document;
+}
+
+auto refuse(base::Code code, const std::string& why) { return base::fail(code, why + "; run routegen plan again"); }
+
+}  // namespace
+
+std::string_view state_name(const route::Server& s) {
+  if (s.dead) return "dead";
+  if (s.drain) return "draining";
+  if (!s.live) return "down";
+  if (s.readonly) return "readonly";
+  return s.reserve ? "reserve" : "live";
+}
+
+// One line per member, server and change.
+std::string plan_text(const Proposal& proposal, bool one_line) {
+  const auto document = document_of(proposal);
+  const std::string line = one_line ? "" : "\n  ", item_line = one_line ? "" : "\n    ";
+  std::string text = "{";
+  for (const auto& m : document.GetObject()) {
+    text += line + compact(m.name) + ": ";
+    if (m.value.IsArray() && !m.value.Empty()) {
+      for (const auto& item : m.value.GetArray())
+        text += (&item == m.value.Begin() ? "[" : ",") + item_line + compact(item);
+      text += line + "],";
+    } else {
+      text += compact(m.value) + ",";
+    }
+  }
+  return text + line + R"("checksum": ")" + digest(canonical(document)) + (one_line ? "\"}" : "\"\n}");
+}
+
+base::Result<PlanHeader> parse_plan(std::string_view text) {
+  constexpr auto kInvalid = base::Code::invalid;
+  text = text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+  if (text.empty()) return refuse(kInvalid, "the plan is empty");
+  rapidjson::Document document;
+  document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
+  if (document.HasParseError()) {
+    const auto read = text.substr(0, document.GetErrorOffset());
+    const auto line = std::to_string(1 + std::count(read.begin(), read.end(), '\n'));
+    if (read.size() == text.size()) return refuse(kInvalid, "the plan is truncated at line " + line);
+    return refuse(kInvalid, "the plan is not valid JSON at line " + line + " (" +
+                                rapidjson::GetParseError_En(document.GetParseError()) + ")");
+  }
+  const Value missing;
+  const auto field = [&](const char* name) -> const Value& {
+    return document.IsObject() && document.HasMember(name) ? document[name] : missing;
+  };
+  const auto number = [&](const char* name) { return field(name).IsUint64() ? field(name).GetUint64() : 0; };
+  const auto word = [&](const char* name) { return field(name).IsString() ? string_of(field(name)) : ""; };
+  if (field("routegen_plan").IsNull()) return refuse(kInvalid, "not a routegen plan: it has no routegen_plan member");
+  if (number("routegen_plan") <= kPlanFormat && word("checksum") != digest(canonical(document)))
+    return refuse(kInvalid, "the plan was edited: its checksum does not match");
+  if (number("routegen_plan") != kPlanFormat || number("algorithm") != route::kAlgorithm)
+    return refuse(kInvalid, "the plan was made by another version of routegen");
+  return PlanHeader{.table = word("table"),
+                    .table_uuid = word("table_uuid"),
+                    .base_txnid = word("base_txnid"),
+                    .input_hash = word("input_hash"),
+                    .checksum = word("checksum"),
+                    .base_txnseq = number("base_txnseq"),
+                    .options = {static_cast<uint32_t>(number("replicas")), field("repair_only").IsTrue(),
+                                field("store_leaders").IsTrue()}};
+}
+
+base::Status check_current(const PlanHeader& header, const Proposal& recomputed) {
+  constexpr auto kConflict = base::Code::conflict;
+  const auto& map = *recomputed.map;
+  if (header.table_uuid != to_string(map.table))
+    return refuse(kConflict, "the plan is for another table named " + map.name + " (dropped, or in another cluster)");
+  if (header.base_txnid != to_string(map.txnid))
+    return refuse(kConflict, "the plan is stale: it is based on transaction " + std::to_string(header.base_txnseq) +
+                                 " and table " + map.name + " is at " + to_string(map.txnseq));
+  if (header.input_hash != input_hash(recomputed))
+    return refuse(kConflict, "the plan is stale: a server has joined, left, or changed its state, weight or rack");
+  if (header.checksum != digest(canonical(document_of(recomputed))))
+    return refuse(base::Code::invalid, "the plan was edited: the same inputs give a different plan");
+  return base::ok();
+}
+
+}  // namespace cantle::routegen

@@ -1,0 +1,151 @@
+#include "cmd/routegen/svg.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <sstream>
+
+#include "cmd/routegen/plan_file.h"
+#include "lib/base/bytes.h"
+#include "lib/model/table_config.h"
+
+namespace cantle::routegen {
+namespace {
+
+constexpr double kMargin = 20, kGridLeft = 250, kGridWidth = 768, kGridTop = 100, kRowPitch = 40, kRowHeight = 32;
+constexpr double kReplicasColumn = 1140, kLeadersColumn = 1260;
+constexpr size_t kColumnsMax = 256;  // more partitions share columns, drawn as stacked bars
+
+enum Role : uint8_t { kLeader, kReplica, kIncoming, kOutgoing, kRoles };
+constexpr std::array<const char*, kRoles> kColours{"#08519c", "#9ecae1", "#009e73", "#e69f00"};
+constexpr std::array<const char*, kRoles> kRoleNames{"preferred leader", "replica", "incoming", "outgoing"};
+constexpr const char* kMuted = R"(fill="#555" font-size="12")";
+constexpr const char* kRightAligned = R"(text-anchor="end")";
+
+class Canvas {
+ public:
+  Canvas(double width, double height) {
+    out_ << R"(<svg xmlns="http://www.w3.org/2000/svg" font-family="sans-serif" font-size="14" width=")" << width
+         << R"(" height=")" << height << R"(" viewBox="0 0 )" << width << ' ' << height << "\">\n";
+    rect(0, 0, width, height, "#fff");
+  }
+  void rect(double x, double y, double width, double height, const char* colour) {
+    out_ << "<rect x=\"" << x << "\" y=\"" << y << "\" width=\"" << width << "\" height=\"" << height << "\" fill=\""
+         << colour << "\" shape-rendering=\"crispEdges\"/>\n";
+  }
+  void text(double x, double y, std::string_view words, const char* style = "") {
+    out_ << "<text x=\"" << x << "\" y=\"" << y << "\" " << style << '>';
+    for (const char c : words) {
+      if (c == '<' || c == '>' || c == '&')
+        out_ << "&#" << int{c} << ';';
+      else
+        out_ << c;
+    }
+    out_ << "</text>\n";
+  }
+  std::string finish() const { return out_.str() + "</svg>"; }
+
+ private:
+  std::ostringstream out_;
+};
+
+struct Grid {
+  std::vector<int> partitions;                                             // per column
+  std::map<model::ServerId, std::vector<std::array<int, kRoles>>> counts;  // per server and column
+};
+
+Grid count_roles(const model::Metadata& map, const route::TablePlan& plan) {
+  Grid grid;
+  grid.partitions.resize(std::min(map.partitions.size(), kColumnsMax));
+  for (const auto& load : plan.servers) grid.counts[load.server.id].resize(grid.partitions.size());
+  std::map<model::Region, const route::Change*> changes;
+  for (const auto& change : plan.changes) changes[change.region] = &change;
+  size_t i = 0;
+  for (const auto& p : map.partitions) {
+    const size_t column = i++ * grid.partitions.size() / map.partitions.size();
+    ++grid.partitions[column];
+    const auto now = model::settled_servers(p);
+    const auto* change = changes[p.region];
+    const auto& target = change ? change->to : now;
+    const auto leader = change ? change->to_leader : route::preferred_among(map, p, now);
+    for (const auto& id : now)
+      if (std::count(target.begin(), target.end(), id) == 0) ++grid.counts.at(id)[column][kOutgoing];
+    for (const auto& id : target) {
+      const bool held = std::count(now.begin(), now.end(), id) > 0;
+      ++grid.counts.at(id)[column][!held ? kIncoming : id == leader ? kLeader : kReplica];
+    }
+  }
+  return grid;
+}
+
+// Printable ASCII that fits the label column.
+std::string label(std::string_view name, size_t most) {
+  const auto text = base::escape(name);
+  return text.size() <= most ? text : text.substr(0, most / 2) + "…" + text.substr(text.size() - most / 2 + 1);
+}
+
+std::string before_after(int64_t before, int64_t after) {
+  return std::to_string(before) + (before == after ? "" : " → " + std::to_string(after));
+}
+
+void draw_row(Canvas& canvas, double y, const route::Server& server, const Grid& grid) {
+  const std::string state(state_name(server));
+  canvas.text(kMargin, y + 13,
+              state == "live" ? label(server.id.name, 22) : label(server.id.name, 12) + " (" + state + ")",
+              R"(font-weight="bold")");
+  canvas.text(
+      kMargin, y + 29,
+      "weight " + std::to_string(server.weight) + (server.rack.empty() ? "" : ", rack " + label(server.rack, 14)),
+      kMuted);
+  canvas.rect(kGridLeft, y, kGridWidth, kRowHeight, "#f2f2f2");
+  const double pitch = kGridWidth / static_cast<double>(grid.partitions.size());
+  for (size_t column = 0; column < grid.partitions.size(); ++column) {
+    double top = y + kRowHeight;
+    for (size_t role = 0; role < kRoles; ++role) {
+      const double height = kRowHeight * grid.counts.at(server.id)[column][role] / grid.partitions[column];
+      top -= height;
+      if (height > 0)
+        canvas.rect(kGridLeft + pitch * static_cast<double>(column), top, pitch - (pitch >= 6 ? 1 : 0), height,
+                    kColours[role]);
+    }
+  }
+}
+
+}  // namespace
+
+std::string render_svg(const model::Metadata& map, const route::TablePlan& plan) {
+  const bool quorum = map.replication == model::Replication::quorum;
+  const Grid grid = count_roles(map, plan);
+  auto rows = plan.servers;
+  std::stable_sort(rows.begin(), rows.end(),
+                   [](const auto& a, const auto& b) { return a.server.rack < b.server.rack; });
+
+  Canvas canvas((quorum ? kLeadersColumn : kReplicasColumn) + kMargin,
+                kGridTop + kRowPitch * static_cast<double>(rows.size() + 1));
+  canvas.text(kMargin, 34, map.name, R"(font-size="20" font-weight="bold")");
+  std::ostringstream summary;
+  summary << to_string(map.keyspace) << " keyspace, " << to_string(map.replication) << " replication, "
+          << map.partitions.size() << " partitions, transaction " << map.txnseq.value << ", " << plan.moves << " moves";
+  canvas.text(kMargin, 56, summary.str());
+  canvas.text(kGridLeft, kGridTop - 10,
+              map.partitions.size() > kColumnsMax ? "partitions in routing key order, several per column"
+                                                  : "partitions in routing key order");
+  canvas.text(kReplicasColumn, kGridTop - 10, "replicas", kRightAligned);
+  if (quorum) canvas.text(kLeadersColumn, kGridTop - 10, "leaders", kRightAligned);
+
+  double y = kGridTop;
+  for (const auto& load : rows) {
+    draw_row(canvas, y, load.server, grid);
+    canvas.text(kReplicasColumn, y + 21, before_after(load.replicas, load.planned_replicas), kRightAligned);
+    if (quorum) canvas.text(kLeadersColumn, y + 21, before_after(load.leaders, load.planned_leaders), kRightAligned);
+    y += kRowPitch;
+  }
+  double x = kGridLeft;
+  for (size_t role = quorum ? kLeader : kReplica; role < kRoles; ++role, x += 160) {
+    canvas.rect(x, y + 8, 14, 14, kColours[role]);
+    canvas.text(x + 20, y + 20, kRoleNames[role], kMuted);
+  }
+  return canvas.finish();
+}
+
+}  // namespace cantle::routegen

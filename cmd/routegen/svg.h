@@ -1,0 +1,10 @@
+// Draws a table as SVG: one row per server, partitions from left to right in key order.
+#pragma once
+
+#include "lib/route/goals.h"
+
+namespace cantle::routegen {
+
+std::string render_svg(const model::Metadata& map, const route::TablePlan& plan);
+
+}  // namespace cantle::routegen

@@ -1,0 +1,166 @@
+// routegen watch: the I/O layer around route::Watch.
+#include "lib/route/watch.h"
+
+#include "cmd/routegen/commands.h"
+#include "cmd/routegen/connection.h"
+#include "lib/base/log.h"
+#include "lib/client/op_driver.h"
+#include "lib/daemon/duration.h"
+#include "lib/daemon/supervisor.h"
+
+namespace cantle::routegen {
+namespace {
+
+using route::Watch;
+
+constexpr base::Duration kIntervalMin = std::chrono::milliseconds(10), kIntervalMax = Watch::kGapMax / 2;
+constexpr base::Duration kRepeatWarning = std::chrono::minutes(1);
+
+struct WatchSettings {
+  route::WatchOptions options;
+  std::string level;
+  base::Duration interval;
+};
+
+base::Result<WatchSettings> parse_settings(const WatchFlags& flags) {
+  using route::Level;
+  const std::map<std::string, Level> levels{
+      {"off", Level::off}, {"repair", Level::repair}, {"steady", Level::steady}, {"lively", Level::lively}};
+  route::WatchOptions options{.level = levels.at(flags.level)};
+  TRY_ASSIGN(options.dead_timeout, daemon::parse_duration(flags.dead_timeout));
+  TRY_ASSIGN(options.hold_down, daemon::parse_duration(flags.hold_down));
+  TRY_ASSIGN(options.settle, daemon::parse_duration(flags.settle));
+  TRY_ASSIGN(const auto interval, daemon::parse_duration(flags.interval));
+  if (interval < kIntervalMin || interval > kIntervalMax)
+    return base::fail(base::Code::usage, "--interval must be from 10ms to 30s");
+  return WatchSettings{options, flags.level, interval};
+}
+
+class Watcher {
+ public:
+  Watcher(Connection& connection, const WatchSettings& settings) : c_(connection), settings_(settings) {}
+
+  const std::string& role() const { return role_; }
+
+  void poll() {
+    if (const auto done = run_once(); !done) {
+      machine_.reset();  // servers may have been up while we could not see them
+      warn(done.error().text);
+    }
+  }
+
+ private:
+  base::Status run_once() {
+    TRY_ASSIGN(const bool active, hold_task());
+    if (!active) return base::ok();
+    Watch::Observed seen;
+    TRY_ASSIGN(const auto names, c_.cluster->table_names());
+    for (const auto& name : names) {
+      if (auto map = c_.cluster->map(name))
+        seen.tables.push_back(std::move(*map));
+      else if (map.error().code != base::Code::no_such_table)
+        warn("table " + name + ": " + map.error().text);
+    }
+    seen.now = c_.loop.refresh_now();
+    TRY_ASSIGN(seen.servers, c_.cluster->servers());
+    if (!machine_ || machine_->options() != settings_.options) machine_.emplace(settings_.options);
+    for (const auto& effect : machine_->step(seen)) {
+      TRY_ASSIGN(const bool still_active, hold_task());
+      if (!still_active || !machine_) break;
+      if (const auto done = std::visit([&](const auto& e) { return perform(e); }, effect); !done)
+        warn(done.error().text);
+    }
+    return base::ok();
+  }
+
+  // Whether this process is the active one. Takes the task if it is free.
+  base::Result<bool> hold_task() {
+    const auto path = c_.md->layout().task(kWatchTask);
+    TRY(c_.session->sync(path));
+    auto stat = c_.session->exists(path);
+    if (!stat && stat.error().code == base::Code::not_found) {
+      machine_.reset();
+      const auto made = c_.session->create(path, coord::task_text({client::this_process(), "", "watch"}),
+                                           coord::CreateMode::ephemeral);
+      if (!made && made.error().code != base::Code::exists) return base::fail(made.error());
+      stat = c_.session->exists(path);
+    }
+    if (!stat) return base::fail(stat.error());
+    const bool active = stat->ephemeral_owner == c_.session->session().session_id();
+    if (const char* role = active ? "active" : "standby"; role_ != role) {
+      role_ = role;
+      base::log(base::Level::notice, role_, {{"level", settings_.level}});
+    }
+    return active;
+  }
+
+  base::Status edit(const char* event, const model::ServerId& id, void (*change)(coord::NodeInfo&)) {
+    TRY(c_.cluster->edit_server(id, change));
+    base::log(base::Level::notice, event, {{"server", id.name}});
+    return base::ok();
+  }
+  base::Status perform(const Watch::MarkDead& e) {
+    return edit("marked-dead", e.server, [](coord::NodeInfo& info) {
+      if (!info.dead) info.dead = info.timed_out = true;
+    });
+  }
+  base::Status perform(const Watch::Revive& e) {
+    return edit("rejoined", e.server, [](coord::NodeInfo& info) {
+      if (info.timed_out) info.dead = info.timed_out = false;
+    });
+  }
+  base::Status perform(const Watch::Enlist& e) {
+    return edit("reserve-promoted", e.server, [](coord::NodeInfo& info) { info.reserve = false; });
+  }
+  base::Status perform(const Watch::Commit& e) {
+    auto txnseq = c_.cluster->commit(e.table, {e.goals});
+    if (!txnseq) return base::fail(std::move(txnseq).error().wrap("table " + e.table));
+    base::log(base::Level::notice, e.repair ? "repair" : "rebalance",
+              {{"table", e.table}, {"moves", e.moves}, {"txnseq", txnseq->value}});
+    return base::ok();
+  }
+  base::Status perform(const Watch::Warn& e) {
+    warn(e.text);
+    return base::ok();
+  }
+
+  void warn(const std::string& text) {
+    const auto now = c_.loop.now();
+    std::erase_if(warned_, [&](const auto& entry) { return now - entry.second >= kRepeatWarning; });
+    if (warned_.try_emplace(text, now).second) base::log(base::Level::warn, "watch", {{"problem", text}});
+  }
+
+  Connection& c_;
+  const WatchSettings& settings_;  // changed by SIGHUP
+  std::string role_ = "starting";
+  std::optional<Watch> machine_;
+  std::map<std::string, base::Instant> warned_;
+};
+
+}  // namespace
+
+base::Result<int> watch(const daemon::GlobalFlags& global, const WatchFlags& flags) {
+  TRY_ASSIGN(auto settings, parse_settings(flags));
+  const auto reload = [&]() -> base::Status {
+    TRY(global.reload({"level", "dead-timeout", "hold-down", "settle", "interval"}));
+    TRY_ASSIGN(settings, parse_settings(flags));
+    return base::ok();
+  };
+  Connection c;
+  TRY(c.open(global));
+  Watcher watcher(c, settings);
+  std::function<void()> stopped;
+  daemon::Supervisor life(c.loop, {.name = "routegen watch",
+                                   .drain = [&](auto done) { stopped = std::move(done); },
+                                   .reload = reload,
+                                   .status = [&] { return watcher.role() + ", level " + settings.level; }});
+  life.ready();
+  while (!life.stopping()) {
+    watcher.poll();
+    c.loop.run_for(settings.interval, [&] { return life.stopping(); });
+  }
+  stopped();
+  return daemon::kExitDone;
+}
+
+}  // namespace cantle::routegen
