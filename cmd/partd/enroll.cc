@@ -126,9 +126,9 @@ void Enrollment::write_info() {
   auto info = before_.value_or(coord::NodeInfo{});  // flags that an operator set stay
   info.role = coord::Role::partd;
   info.number = found_.number;
-  info.rack = spec_.rack;
+  if (!info.rack_set) info.rack = spec_.rack;
   info.host = spec_.host;
-  info.weight = spec_.weight;
+  if (!info.weight_set) info.weight = spec_.weight;
   if (before_ && *before_ == info) return finish(found_);
   const auto path = layout_.info(spec_.server);
   const auto written = [this](bool ok) { ok ? finish(found_) : again(); };

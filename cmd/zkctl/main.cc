@@ -1,6 +1,7 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
 #include <CLI/CLI.hpp>
 
+#include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/verbs.h"
 
 namespace {
@@ -39,11 +40,13 @@ struct AllFlags {
   SetFlags set;
   TableCreateFlags create;
   TableFlags show;
-  TableSetFlags table_set;
+  TableChangeFlags table_set;
   TableDropFlags drop;
   WaitFlags wait;
   NodeFlags node;
   NodeDeadFlags dead;
+  NodeDrainFlags drain;
+  NodeSetFlags node_set;
   NodeReplaceFlags replace;
   QuorumShowFlags quorum_show;
   RecoverPlanFlags recover_plan;
@@ -118,12 +121,14 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   add_timeout(show, f.show.timeout);
   show->footer("example: zkctl table show orders --json");
 
-  auto* set = verbs.add(table, "set", "Set a table option", f.table_set, zkctl::table_set);
-  set->add_option("name", f.table_set.name, "Table")->required();
-  set->add_option("option", f.table_set.option, "Option name, as listed by zkctl table show")->required();
-  set->add_option("value", f.table_set.value, "Value");
-  set->add_flag("--default", f.table_set.fallback, "Reset the option to its default");
-  add_timeout(set, f.table_set.timeout);
+  auto* set = verbs.add(table, "set", "Set a table option or the replica count", f.table_set, zkctl::table_change);
+  set->add_option("name", f.table_set.set.name, "Table")->required();
+  set->add_option("option", f.table_set.set.option, "Option name, as listed by zkctl table show")->required();
+  set->add_option("value", f.table_set.set.value, "Value");
+  set->add_flag("--default", f.table_set.set.fallback, "Reset the option to its default");
+  set->add_flag("--no-wait", f.table_set.no_wait, "replicas: return once the change is committed");
+  set->add_flag("--progress", f.table_set.progress, "replicas: show progress even if stderr is not a terminal");
+  set->add_option("--timeout", f.table_set.timeout, "How long to wait (default 15s; 24h for replicas)");
   set->footer("example: zkctl table set orders read_level majority");
 
   auto* drop = verbs.add(table, "drop", "Drop a table and all its records", f.drop, zkctl::table_drop);
@@ -133,8 +138,31 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   drop->footer("example: zkctl table drop orders --accept-loss");
 }
 
+void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
+  const auto add = [&](const char* name, const char* summary, auto& flags, auto verb) {
+    auto* sub = verbs.add(node, name, summary, flags, verb);
+    sub->add_option("id", flags.id, "Partition server")->required();
+    return sub->footer(std::string("example: zkctl node ") + name + " p2");
+  };
+  auto* drain = add("drain", "Move all replicas off a server and keep it empty", f.drain, zkctl::node_drain);
+  drain->add_flag("--no-wait", f.drain.no_wait, "Return once the moves are committed");
+  for (auto* sub : {drain, add("remove", "Drain a server, then forget it", f.drain, zkctl::node_remove)}) {
+    sub->add_flag("--dry-run", f.drain.dry_run, "Check, and count the replicas that would move");
+    sub->add_flag("--force", f.drain.force, "Proceed even if the server is down or replicas must share a rack");
+    sub->add_flag("--progress", f.drain.progress, "Show progress even if stderr is not a terminal");
+    add_timeout(sub, f.drain.timeout);
+  }
+  add("undrain", "Return a drained, reserve or dead server to normal use", f.node, zkctl::node_undrain);
+  add("reserve", "Keep an empty server as the replacement for one that dies", f.node, zkctl::node_reserve);
+  auto* set = add("set", "Override a server's weight or rack", f.node_set, zkctl::node_set);
+  set->add_option("property", f.node_set.property, "Property")->required()->check(CLI::IsMember({"weight", "rack"}));
+  set->add_option("value", f.node_set.value, "Value");
+  set->add_flag("--default", f.node_set.fallback, "Use the server's own setting from its next start");
+  set->footer("example: zkctl node set p2 weight 200");
+}
+
 void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
-  auto* node = app.add_subcommand("node", "Servers: list, show, dead, replace");
+  auto* node = app.add_subcommand("node", "List, configure, drain, replace and remove servers");
   node->require_subcommand(1);
   verbs.add(node, "list", "List the servers", f.none, zkctl::node_list)->footer("example: zkctl node list");
 
@@ -165,6 +193,8 @@ void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   replace->add_flag("--force", f.replace.force, "Allow a target that is marked dead or drain");
   add_timeout(replace, f.replace.timeout);
   replace->footer("Ctrl-C detaches; zkctl wait op:ATTEMPT:done resumes waiting.\nexample: zkctl node replace p2 p4");
+
+  add_membership_verbs(node, verbs, f);
 
   verbs.add(&app, "arrivals", "Show the log of servers joining and leaving", f.none, zkctl::arrivals)
       ->footer("example: zkctl arrivals");

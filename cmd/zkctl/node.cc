@@ -20,6 +20,7 @@ coord::Role role_of(const NodeEntry& node) {
 }
 
 std::string_view state_of(const NodeEntry& node) {
+  if (node.live() && !node.info && role_of(node) == coord::Role::partd) return "removed";
   if (node.live()) return node.active->readonly ? "readonly" : "live";
   return node.info && node.info->dead ? "dead" : "down";
 }

@@ -1,0 +1,259 @@
+#include "cmd/zkctl/membership.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "lib/base/printable.h"
+#include "lib/client/rebalancer.h"
+#include "lib/daemon/duration.h"
+
+namespace cantle::zkctl {
+namespace {
+
+using base::Code;
+using base::fail;
+using client::Rebalancer;
+using model::ServerId;
+
+constexpr size_t kRackNameMax = 255;
+
+base::Result<std::unique_ptr<Rebalancer>> open_rebalancer(Tool& tool) {
+  TRY_ASSIGN(auto* md, tool.md());
+  TRY_ASSIGN(auto* session, tool.coord());
+  return std::make_unique<Rebalancer>(*session, *md);
+}
+
+base::Result<route::Server> partition_server(Rebalancer& cluster, const std::string& id) {
+  TRY_ASSIGN(const auto servers, cluster.servers());
+  for (const auto& s : servers)
+    if (s.id.name == id) return s;
+  return fail(Code::not_found, "no partition server is named " + base::printable(id) + "; see zkctl node list");
+}
+
+base::Result<uint32_t> positive_number(const std::string& what, const std::string& text, uint32_t most) {
+  uint32_t n = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
+  if (error == std::errc{} && end == text.data() + text.size() && n >= 1 && n <= most) return n;
+  return fail(Code::usage,
+              what + " must be a number from 1 to " + std::to_string(most) + ", not '" + base::printable(text) + "'");
+}
+
+int print_state(Tool& tool, const std::string& id, const char* state) {
+  daemon::print_object(tool.format(), {{"server", id}, {"state", state}});
+  return daemon::kExitDone;
+}
+
+// Moves all replicas off one server, and optionally forgets the server.
+class Evacuation {
+ public:
+  Evacuation(Tool& tool, Rebalancer& cluster, const NodeDrainFlags& flags)
+      : tool_(tool), cluster_(cluster), flags_(flags), id_{flags.id} {}
+
+  base::Result<int> run(bool remove) {
+    TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags_.timeout));
+    const auto deadline = tool_.loop().refresh_now() + timeout;
+    TRY_ASSIGN(const auto server, partition_server(cluster_, flags_.id));
+    TRY_ASSIGN(const auto counts, check(server));
+    if (flags_.dry_run) {
+      daemon::Printer out(tool_.format(), {"table", "replicas"});
+      for (const auto& [table, count] : counts) out.row({table, count});
+      return counts.empty() ? daemon::kExitDone : daemon::kExitFindings;
+    }
+    const bool lost = !server.live && !counts.empty();
+    TRY(cluster_.edit_server(id_, [&](coord::NodeInfo& info) {
+      info.drain = true;
+      info.dead |= lost;
+    }));
+    TRY_ASSIGN(const auto left, advance());
+    if (flags_.no_wait) return print_state(tool_, flags_.id, left.empty() ? "drained" : "draining");
+    TRY(cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress).map_error([&](base::Error e) {
+      if (remove && e.code == Code::cancelled) e.text += "; run this command again to finish the removal";
+      return e;
+    }));
+    if (remove) TRY(forget());
+    return print_state(tool_, flags_.id, remove ? "removed" : "drained");
+  }
+
+ private:
+  // Plans as if the server were already marked. Returns its replica count per table.
+  base::Result<std::map<std::string, size_t>> check(const route::Server& server) {
+    TRY_ASSIGN(const auto before, cluster_.servers());
+    auto after = before;
+    for (auto& s : after) {
+      if (s.id != id_) continue;
+      s.drain = true;
+      s.dead |= !s.live;
+    }
+    std::map<std::string, size_t> counts;
+    TRY_ASSIGN(const auto maps, cluster_.maps());
+    for (const auto& map : maps) {
+      const auto count = route::partitions_on(*map, id_);
+      if (count == 0) continue;
+      counts[map->name] = count;
+      TRY_ASSIGN(const auto next, route::plan_table(*map, after, {.repair_only = true}));
+      for (const auto& load : next.servers)
+        if (load.server.id == id_ && load.planned_replicas > 0)
+          return fail(Code::conflict, "cannot move the replicas off " + id_.name + ": " + next.blocked);
+      if (flags_.force) continue;
+      if (!server.live && !server.dead)
+        return fail(daemon::unsafe(
+            id_.name + " is down and would be marked dead, losing any push writes that only it has", "--force"));
+      if (route::Topology(after, map->replicas).rack_limit() > route::Topology(before, map->replicas).rack_limit())
+        return fail(daemon::unsafe("without " + id_.name + ", replicas of table " + map->name + " must share a rack",
+                                   "--force"));
+    }
+    return counts;
+  }
+
+  // Commits whatever goals are missing, since splits and failures can add work, and returns what is left.
+  base::Result<std::string> advance() {
+    TRY_ASSIGN(const auto server, partition_server(cluster_, flags_.id));
+    if (!server.drain) return fail(Code::conflict, id_.name + " was undrained while its replicas were moving");
+    TRY_ASSIGN(const auto servers, cluster_.servers());
+    TRY_ASSIGN(const auto maps, cluster_.maps());
+    size_t left = 0;
+    std::string obstacle;
+    for (const auto& map : maps) {
+      const auto count = route::partitions_on(*map, id_);
+      if (count == 0) continue;
+      left += count;
+      TRY_ASSIGN(const auto next, route::plan_table(*map, servers, {.repair_only = true}));
+      if (const auto down = client::countdown(*map, servers).down; !down.empty()) obstacle = "down: " + down;
+      if (!next.blocked.empty()) obstacle = next.blocked;
+      if (next.goals.goals.empty()) continue;
+      if (const auto done = cluster_.commit(map->name, {next.goals}); !done) {
+        if (done.error().code != Code::conflict || flags_.no_wait) return fail(done.error());
+        obstacle = done.error().text;
+      }
+    }
+    if (left > 0)
+      return id_.name + ": " + std::to_string(left) + " replicas left" +
+             (obstacle.empty() ? "" : " (" + obstacle + ")");
+    if (!server.live || server.dead) return "";
+    // An old push replica may hold the only copy of a write until the server has verified and dropped it.
+    TRY_ASSIGN(const auto status, tool_.status_of(id_, "", std::chrono::seconds(5)));
+    for (const auto& table : status.tables)
+      if (std::any_of(maps.begin(), maps.end(), [&](const auto& map) { return map->table == table.uuid; }))
+        left += table.partitions.size();
+    return left == 0 ? "" : id_.name + ": " + std::to_string(left) + " old copies left to verify and delete";
+  }
+
+  base::Status forget() {
+    TRY(cluster_.edit_server(id_, [](coord::NodeInfo& info) {
+      info.dead = true;
+      info.timed_out = false;
+    }));
+    const auto waits_for_it = [&](const model::EndedPartition& e) {
+      return std::any_of(e.parent_assignments.begin(), e.parent_assignments.end(),
+                         [&](const auto& a) { return a.server == id_; });
+    };
+    TRY_ASSIGN(const auto maps, cluster_.maps());
+    for (const auto& map : maps)
+      if (std::any_of(map->ended.begin(), map->ended.end(), waits_for_it))
+        TRY(cluster_.commit(map->name, {model::ops::RemoveDead{id_}}));
+    TRY_ASSIGN(auto* session, tool_.coord());
+    return session->settled_remove(tool_.at().info(id_), coord::kAnyVersion);
+  }
+
+  Tool& tool_;
+  Rebalancer& cluster_;
+  const NodeDrainFlags& flags_;
+  const ServerId id_;
+};
+
+}  // namespace
+
+base::Result<int> node_drain(Tool& tool, const NodeDrainFlags& flags) {
+  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  return Evacuation(tool, *cluster, flags).run(false);
+}
+
+base::Result<int> node_remove(Tool& tool, const NodeDrainFlags& flags) {
+  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  return Evacuation(tool, *cluster, flags).run(true);
+}
+
+base::Result<int> node_undrain(Tool& tool, const NodeFlags& flags) {
+  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto server, partition_server(*cluster, flags.id));
+  if (server.dead && !server.live)
+    return fail(Code::conflict, flags.id + " is marked dead and is down; start it first");
+  TRY(cluster->edit_server(
+      server.id, [](coord::NodeInfo& info) { info.drain = info.reserve = info.dead = info.timed_out = false; }));
+  if (server.drain && !server.dead) {
+    TRY_ASSIGN(const auto maps, cluster->maps());
+    for (const auto& map : maps)
+      if (const auto goals = route::keep_on(*map, server.id); !goals.goals.empty())
+        TRY(cluster->commit(map->name, {goals}));
+  }
+  return print_state(tool, flags.id, server.live ? "live" : "down");
+}
+
+base::Result<int> node_reserve(Tool& tool, const NodeFlags& flags) {
+  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto server, partition_server(*cluster, flags.id));
+  if (!server.live) return fail(Code::conflict, flags.id + " is down; start it first");
+  TRY_ASSIGN(const auto maps, cluster->maps());
+  for (const auto& map : maps)
+    if (route::partitions_on(*map, server.id) > 0)
+      return fail(Code::conflict, "a reserve must be empty, and " + flags.id + " holds replicas of table " + map->name +
+                                      "; run zkctl node drain " + flags.id + " first");
+  TRY(cluster->edit_server(server.id, [](coord::NodeInfo& info) {
+    info.reserve = true;
+    info.drain = info.dead = info.timed_out = false;
+  }));
+  return print_state(tool, flags.id, "reserve");
+}
+
+base::Result<int> node_set(Tool& tool, const NodeSetFlags& flags) {
+  if (flags.value.empty() != flags.fallback) return fail(Code::usage, "give either a value or --default");
+  const bool is_weight = flags.property == "weight";
+  uint32_t weight = 0;
+  if (is_weight && !flags.fallback) {
+    TRY_ASSIGN(weight, positive_number("weight", flags.value, route::kWeightMax));
+  } else if (flags.value.size() > kRackNameMax || base::printable(flags.value) != flags.value) {
+    return fail(Code::usage,
+                "a rack name must be printable text of at most " + std::to_string(kRackNameMax) + " bytes");
+  }
+  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY(partition_server(*cluster, flags.id));
+  TRY(cluster->edit_server({flags.id}, [&](coord::NodeInfo& info) {
+    (is_weight ? info.weight_set : info.rack_set) = !flags.fallback;
+    if (flags.fallback) return;
+    if (is_weight)
+      info.weight = weight;
+    else
+      info.rack = flags.value;
+  }));
+  TRY_ASSIGN(const auto server, partition_server(*cluster, flags.id));
+  daemon::print_object(tool.format(), {{"server", flags.id}, {"rack", server.rack}, {"weight", server.weight}});
+  return daemon::kExitDone;
+}
+
+base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags) {
+  auto set = flags.set;
+  if (set.option != "replicas") {
+    if (flags.no_wait || flags.progress) return fail(Code::usage, "--no-wait and --progress apply only to replicas");
+    if (!flags.timeout.empty()) set.timeout = flags.timeout;
+    return table_set(tool, set);
+  }
+  if (set.fallback) return fail(Code::usage, "replicas needs a number, not --default");
+  TRY_ASSIGN(const auto replicas, positive_number("replicas", set.value, model::kReplicasMax));
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout.empty() ? "24h" : flags.timeout));
+  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto map, cluster->map(set.name));
+  auto txnseq = map->txnseq;
+  if (replicas != map->replicas) {
+    TRY_ASSIGN(auto servers, cluster->servers());
+    TRY_ASSIGN(const auto next, route::plan_table(*map, std::move(servers), {.replicas = replicas}));
+    TRY_ASSIGN(txnseq, cluster->commit(set.name, {next.goals}));
+  }
+  if (!flags.no_wait)
+    TRY(cluster->wait_until([&] { return cluster->remaining(set.name); }, tool.loop().refresh_now() + timeout,
+                            flags.progress));
+  daemon::print_object(tool.format(),
+                       {{"table", set.name}, {"option", set.option}, {"value", set.value}, {"txnseq", txnseq.value}});
+  return daemon::kExitDone;
+}
+
+}  // namespace cantle::zkctl
