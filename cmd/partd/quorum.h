@@ -33,6 +33,7 @@
 #include <variant>
 
 #include "cmd/partd/links.h"
+#include "cmd/partd/snapshot_queue.h"
 #include "lib/coord/drop_fence.h"
 #include "lib/coord/governments.h"
 #include "lib/io/loop.h"
@@ -308,7 +309,8 @@ class Quorum {
   void perform(Replica& r, proto::quorum::SendCommit& e);
   void perform(Replica& r, proto::quorum::SendOld& e);
   void read_old();
-  void read_old(const Replica& r, const proto::quorum::SendOld& e);
+  void read_old(const Replica& r, const proto::quorum::SendOld& e, const proto::CopyThrottle::Grant& grant);
+  uint64_t copy_rate(const Replica& r, const model::AssignmentId& to) const;
   void perform(Replica& r, proto::quorum::FindPoint& e);
   void perform(Replica& r, proto::quorum::AnswerOpen& e);
   void perform(Replica& r, proto::quorum::SendAck& e);
@@ -356,6 +358,8 @@ class Quorum {
   std::string answer_;
   std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> old_;  // not begun
   size_t old_reading_ = 0;
+  proto::CopyThrottle throttle_;
+  SnapshotQueue snapshots_{loop_, engine_, throttle_};
   struct Opening {
     std::deque<std::pair<model::AssignmentId, proto::quorum::SendOpen>> waiting;
     size_t out = 0;

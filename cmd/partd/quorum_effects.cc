@@ -3,6 +3,7 @@
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
+#include "lib/model/table_config.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/pipe_block.h"
@@ -290,19 +291,33 @@ void Quorum::perform(Replica& r, SendOld& e) {
 // partitions, requests are served beside it.
 void Quorum::read_old() {
   for (auto it = old_.begin(); it != old_.end() && old_reading_ < kOldReadsMax;) {
-    if (links_.unsent(it->second.to.server) >= kOldUnsentMax) {
-      ++it;
-      continue;
+    const auto* r = find(it->first);
+    const auto& e = it->second;
+    if (r != nullptr && r->machine->election().leads() == e.epoch) {
+      const auto grant = links_.unsent(e.to.server) < kOldUnsentMax
+                             ? throttle_.take(r->table, copy_rate(*r, e.to.assignment), e.bytes, at())
+                             : std::nullopt;
+      if (!grant) {
+        ++it;
+        continue;
+      }
+      read_old(*r, e, *grant);
     }
-    const auto asked = std::move(*it);
     it = old_.erase(it);
-    if (const auto* r = find(asked.first)) read_old(*r, asked.second);
   }
   if (!old_.empty() && old_reading_ < kOldReadsMax) old_timer_.start(kOldLook);
 }
 
+// Only the target of a move is throttled. A voter that catches up may be needed for the majority.
+uint64_t Quorum::copy_rate(const Replica& r, const model::AssignmentId& to) const {
+  const auto map = tables_.installed(r.name);
+  const auto* p = map ? map->partitions.get(r.region) : nullptr;
+  const auto* a = p != nullptr ? model::find_assignment(*p, to) : nullptr;
+  return a != nullptr && !model::answers_reads(a->state) ? model::number_option(*map, "move_rate") : 0;
+}
+
 // On a thread, which makes of each block the message that it is sent in.
-void Quorum::read_old(const Replica& r, const SendOld& e) {
+void Quorum::read_old(const Replica& r, const SendOld& e, const proto::CopyThrottle::Grant& grant) {
   struct Part {
     model::PipeBlock message;
     std::vector<std::string> blocks;
@@ -316,11 +331,14 @@ void Quorum::read_old(const Replica& r, const SendOld& e) {
     part->ends.push_back(point_of(h));
   };
   engine_.stream_log(
-      r.partition, e.from, e.bytes, see,
-      [this, alive = alive_, id = r.assignment, to = e.to, epoch = e.epoch, generation = e.generation,
-       part](const base::Status& status) {
+      r.partition, e.from, grant.bytes, see,
+      [this, alive = alive_, id = r.assignment, to = e.to, epoch = e.epoch, generation = e.generation, part,
+       grant](const base::Status& status) {
         if (!*alive) return;
         old_reading_--;
+        size_t bytes = 0;
+        for (const auto& block : part->blocks) bytes += block.size();
+        throttle_.settle(grant, bytes);
         base::Result<std::vector<model::LogPoint>> sent = std::move(part->ends);
         if (!status) sent = base::fail(status.error());
         if (find(id) == nullptr) return read_old();

@@ -187,13 +187,7 @@ void Quorum::serve_snapshot(const rpc::Call& call, rpc::Responder responder) {
   if (message->place.snapshot == 0)
     base::log(base::Level::notice, "snapshot",
               {{"partition", to_string(r->partition)}, {"for", message->envelope.from.name}});
-  engine_.read_snapshot(r->partition, message->place, message->bytes,
-                        [responder](base::Result<model::QuorumSnapshotPart> part) mutable {
-                          if (part)
-                            responder.ok(wire::encode(*part));
-                          else
-                            responder.fail(part.error());
-                        });
+  snapshots_.add(*message, copy_rate(*r, message->envelope.from_assignment), std::move(responder));
 }
 
 }  // namespace cantle::partd

@@ -324,6 +324,7 @@ void Leader::acked(Instant now, const model::PipeAck& ack, Effects& out) {
       take_out(now, *peer, "it promised epoch " + std::to_string(ack.refused.value), out);
     return;
   }
+  if (peer->state == PeerState::outside && ack.generation == 0) return open(*peer, out);  // its snapshot is installed
   if (peer->state != PeerState::joined && peer->state != PeerState::trailing) return;
   if (ack.generation < peer->generation) return;
   if (!ack.error.empty()) return take_out(now, *peer, ack.error, out);

@@ -43,6 +43,7 @@ class Rebuild {
   void stop() { from_.reset(); }
 
   bool busy() const { return from_.has_value(); }
+  const std::optional<model::Hop>& source() const { return from_; }
   bool installing() const { return installing_; }
   const model::SnapshotPlace& place() const { return place_; }
   base::Instant next_tick(base::Instant now) const {

@@ -158,6 +158,7 @@ void QuorumReplica::tick(Instant now, Out& out) {
   elect_at_ = election_.next_look(now);
   at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.tick(now, effects); });
   reform_if_due(now, out);
+  transfer_if_due(now, out);
   if (reform_wanted()) elect_at_ = std::min(elect_at_, now + kReformEvery);
   think_of_cut(now, out);
   heal(out);
@@ -261,6 +262,7 @@ void QuorumReplica::lent(Instant now, uint64_t number, const base::Result<Lent>&
 // --- who votes -------------------------------------------------------------------------------------
 
 void QuorumReplica::members(Instant now, Members members, Out& out) {
+  if (members_ && members_->preferred_leader != members.preferred_leader) transfers_ = 0;
   members_ = std::move(members);
   pipeline_ = members_->pipeline;
   at_leader(now, out, [&](Leader& leader, Effects& effects) {
@@ -268,6 +270,7 @@ void QuorumReplica::members(Instant now, Members members, Out& out) {
     leader.feed(now, members_->fed, effects);
   });
   reform_if_due(now, out);
+  transfer_if_due(now, out);
 }
 
 // Of those that stay, the one with most of the log.
@@ -276,7 +279,8 @@ const Leader::PeerStatus* QuorumReplica::successor_of(const std::vector<Leader::
   for (const auto& peer : peers)
     if (peer.votes && peer.state == Leader::PeerState::joined &&
         model::find_voter(members_->voters, peer.hop.assignment) != nullptr &&
-        (best == nullptr || peer.acked.lsn > best->acked.lsn))
+        (best == nullptr || peer.acked.lsn > best->acked.lsn ||
+         (peer.acked.lsn == best->acked.lsn && peer.hop.assignment == members_->preferred_leader)))
       best = &peer;
   return best;
 }
@@ -286,7 +290,7 @@ bool QuorumReplica::reform_wanted() const {
   if (!leader_ || leader_->stopped() || !members_ || !election_.government()) return false;
   const auto& government = *election_.government();
   if (members_->txnseq < government.txnseq) return false;
-  return government.txnseq < members_->acknowledge ||
+  return government.txnseq < members_->acknowledge || government.voters.size() > members_->voters.size() ||
          std::any_of(members_->voters.begin(), members_->voters.end(), [&](const auto& wanted) {
            return model::find_voter(government.voters, wanted.assignment) == nullptr;
          });
@@ -320,11 +324,35 @@ void QuorumReplica::reform_if_due(Instant now, Out& out) {
     due = true;
     break;
   }
+  const auto surplus = std::find_if(next.begin(), next.end(), [&](const auto& v) {
+    return std::none_of(members_->voters.begin(), members_->voters.end(),
+                        [&](const auto& w) { return w.slot == v.slot; });
+  });
+  if (next == government.voters && surplus != next.end()) {
+    if (surplus->assignment == self_.assignment) return leave(now, *surplus, next, out);
+    next.erase(surplus);
+    // A majority of five that has a block can be a minority of the three that remain after two removals.
+    due = model::majority_of(next, [&](const auto& v) {
+      return v.assignment == self_.assignment || leader->level({v.server, v.assignment});
+    });
+  }
   if (!due) return;
   Effects effects;
   if (!MUTANT("reform_without_both")) leader->reform(now, next, effects);
   pass(now, effects, out);
   elect(now, election::Reform{next, members_->txnseq}, out);
+}
+
+// Waits out kRest first: the preferred leader may have just stepped down, and then it cannot be elected.
+void QuorumReplica::transfer_if_due(Instant now, Out& out) {
+  const auto* government = election_.government();
+  if (!members_ || members_->preferred_leader.none() || government == nullptr) return;
+  if (government->leader == members_->preferred_leader) transfers_ = 0;
+  const auto* to = model::find_voter(government->voters, members_->preferred_leader);
+  if (to == nullptr || !serving() || parked() || !election_.may_reform() || reform_wanted()) return;
+  if (now < led_from_ + election::kRest * (1 << transfers_) || !leader_->level({to->server, to->assignment})) return;
+  transfers_ = std::min(transfers_ + 1, kTransferDoublings);
+  resign(now, to->assignment, "transferring leadership to the preferred leader " + to->server.name, out);
 }
 
 // It is the one that is replaced: another leads first, and sees to it. The only voter there is stops, and is swapped
@@ -455,6 +483,9 @@ void QuorumReplica::commit(Instant now, const model::PipeCommit& m, Out& out) {
 
 void QuorumReplica::ack(Instant now, const model::PipeAck& m, Out& out) {
   at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.acked(now, m, effects); });
+  // Under load, a follower is caught up only just after its acknowledgement.
+  if (reform_wanted()) reform_if_due(now, out);
+  transfer_if_due(now, out);
   if (log_.open_cut()) think_of_cut(now, out);
 }
 
@@ -581,6 +612,9 @@ void QuorumReplica::snapshot_installed(Instant now, base::Result<Rebuilt> log, O
     log_ = Log(log->end, log->commit, std::move(log->epochs), std::move(log->cuts));
     hole_ = false;
     mend_.stop();
+    // Prompts the leader to reopen the stream now instead of after kOutsideAgain.
+    if (const auto& source = rebuild_.source())
+      effects.emplace_back(SendAck{*source, election_.follows(), 0, {}, false, {}, {}, {}});
   } else {
     status = base::fail(log.error());
   }

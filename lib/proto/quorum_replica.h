@@ -39,6 +39,8 @@ namespace cantle::proto {
 namespace quorum {
 
 constexpr base::Duration kReformEvery = std::chrono::milliseconds(100);
+// The wait before a leadership transfer doubles after each failed one, up to this many times.
+constexpr unsigned kTransferDoublings = 6;
 constexpr base::Duration kDiskStill = std::chrono::seconds(1);  // something waits for the disk so long: it stands still
 
 // As the store found it.
@@ -190,6 +192,7 @@ class QuorumReplica {
   std::vector<model::Hop> others() const;
   bool reform_wanted() const;
   void reform_if_due(base::Instant now, Out& out);
+  void transfer_if_due(base::Instant now, Out& out);
   void leave(base::Instant now, const model::Voter& instead, const model::Voters& voters, Out& out);
   const quorum::Leader::PeerStatus* successor_of(const std::vector<quorum::Leader::PeerStatus>& peers) const;
   void think_of_cut(base::Instant now, Out& out);
@@ -220,6 +223,7 @@ class QuorumReplica {
   bool hole_ = false, marking_ = false;
   std::optional<base::Instant> busy_since_;  // the disk: it has something to do, and has done nothing since
   base::Instant elect_at_{}, led_from_{};
+  unsigned transfers_ = 0;   // attempts to transfer leadership to the preferred leader since it last led
   base::Instant word_at_{};  // of a leader, in this life
   model::Lsn told_commit_;   // the highest that one has named
 };

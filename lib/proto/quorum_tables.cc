@@ -207,8 +207,10 @@ void QuorumTables::tell(Copy& c, const model::Metadata& map, const model::Partit
   for (const auto& move : p.moves) {
     m.acknowledge = std::max(m.acknowledge, move.cancelled);
     // Whoever leads by the map in which it was cancelled might give the vote back yet.
-    if (model::taken_up_again(p, move)) m.acknowledge = std::max(m.acknowledge, move.since);
+    if (model::taken_up_again(p, move) || move.removes()) m.acknowledge = std::max(m.acknowledge, move.since);
   }
+  for (const auto& voter : m.voters)
+    if (voter.server == p.preferred_leader) m.preferred_leader = voter.assignment;
   // Of the map that last changed the partition: what changed elsewhere is no news here.
   m.txnseq = p.min_txnseq;
   if (c.members == m) return;

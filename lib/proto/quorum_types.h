@@ -51,6 +51,7 @@ struct Members {
   // The government is to say that it is of a map of that transaction or a newer one, also where its voters are these.
   model::TxnSeq acknowledge;
   Pipeline pipeline = Pipeline::chain;
+  model::AssignmentId preferred_leader{};  // one of `voters`, or none
   bool operator==(const Members&) const = default;
 };
 

@@ -19,7 +19,8 @@ using model::SnapshotPlace;
 namespace {
 
 constexpr uint32_t kRetryAfterMs = 50;
-constexpr unsigned kNumberBits = 24;  // of a life's snapshots
+constexpr uint64_t kLastPartsKept = 32;  // for requests whose answer was lost
+constexpr unsigned kNumberBits = 24;     // of a life's snapshots
 
 base::Error later(Code code, std::string text) {
   base::Error e(code, std::move(text));
@@ -131,6 +132,8 @@ base::Result<std::pair<uint64_t, OpenSnapshot*>> Engine::Impl::find_snapshot(con
     TRY_ASSIGN(auto opened, open_snapshot(partition));
     number = (epoch.value << kNumberBits) + ++last_snapshot;
     snapshots[number] = std::move(opened);
+    // A move reads thousands of small snapshots; their last parts must not all stay in memory.
+    if (const auto old = snapshots.find(number - kLastPartsKept); old != snapshots.end()) old->second.last.reset();
   }
   const auto it = snapshots.find(number);
   if (it == snapshots.end() || it->second.reader == nullptr || it->second.partition != partition)
