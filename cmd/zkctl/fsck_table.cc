@@ -220,7 +220,11 @@ base::Status Fsck::check_government(const TableEntry& table, const model::Metada
     const auto* a = model::find_assignment(*p, v.assignment);
     return a != nullptr && a->server == v.server && a->slot == v.slot && a->state != model::AssignmentState::proposed;
   };
-  if (p != nullptr && (is->voters.size() != map.replicas || !std::all_of(is->voters.begin(), is->voters.end(), fits)))
+  const auto complete = [&] {
+    const bool resizing = !p->moves.empty() && (p->moves.front().adds() || p->moves.front().removes());
+    return is->voters.size() + (resizing ? 1 : 0) >= model::slot_count(*p);
+  };
+  if (p != nullptr && (!complete() || !std::all_of(is->voters.begin(), is->voters.end(), fits)))
     found(path, "its voters do not match the partition map");
   return check_votes(quorums, *is);
 }

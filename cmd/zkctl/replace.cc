@@ -1,13 +1,13 @@
-// node replace, node dead: a server's replicas get other homes. Each replacement is recorded in METADATA first and then
-// driven from here; Ctrl-C detaches, and a metadata server goes on.
+// node replace, node dead: move a server's replicas elsewhere. The moves are recorded in METADATA and run by the
+// table's metadata server. This tool only waits for them, so Ctrl-C detaches.
 #include <unistd.h>
 
 #include <algorithm>
-#include <deque>
+#include <span>
 
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
-#include "lib/client/op_driver.h"
+#include "lib/base/testing.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/operation.h"
@@ -20,7 +20,8 @@ using model::ServerId;
 
 namespace {
 
-constexpr size_t kAtOnce = 4;  // replacements that this tool has under way
+constexpr base::Duration kRequestTimeout = std::chrono::seconds(15);
+constexpr base::Duration kProgressEvery = std::chrono::seconds(1);
 
 struct Step {
   std::string table;
@@ -30,12 +31,14 @@ struct Step {
   ServerId from, to;
   model::Operation operation;
   model::AttemptId attempt;
+  model::AssignmentId target;
 };
 
 struct Outcome {
   Step step;
   std::string state;  // done, failed, running
   std::string reason;
+  bool maybe_committed = false;
 };
 
 base::Status refuse_busy(const std::string& table, const model::Partition& p, const model::Assignment& from,
@@ -107,7 +110,7 @@ base::Result<Plan> plan_away(Tool& tool, const ServerId& from, const ServerId& t
       // What was begun before and cancelled can only go on, to where it went.
       if (const auto* move = from_dead ? model::cancelled_move(p, a->id) : nullptr) {
         const auto op = model::draw_replace(p, *move, tool.random());
-        plan.steps.push_back({t.name, p.id, p.region, p.interval, from, op.to.server, op, op.attempt});
+        plan.steps.push_back({t.name, p.id, p.region, p.interval, from, op.to.server, op, op.attempt, op.to.id});
         continue;
       }
       if (!has_source(p, from, from_dead, nodes)) {
@@ -121,7 +124,7 @@ base::Result<Plan> plan_away(Tool& tool, const ServerId& from, const ServerId& t
       }
       if (!target) return fail(target.error());
       const auto op = model::draw_replace(p, *a, *target, from_dead, tool.random());
-      plan.steps.push_back({t.name, p.id, p.region, p.interval, from, *target, op, op.attempt});
+      plan.steps.push_back({t.name, p.id, p.region, p.interval, from, *target, op, op.attempt, op.to.id});
     }
   }
   return plan;
@@ -136,95 +139,95 @@ void say(const Step& step, const std::string& text) {
   std::fprintf(stderr, "%s region %s: %s\n", step.table.c_str(), to_string(step.region).c_str(), text.c_str());
 }
 
-// Several at a time, each with its driver.
-class Replacements {
- public:
-  Replacements(Tool& tool, client::MdClient& md, bool progress, bool cancel = false)
-      : tool_(tool), md_(md), progress_(progress), cancel_(cancel) {}
+// Steps of one table, in one transaction. A refused one is halved, so that a conflict costs only its own partition.
+void commit_steps(Tool& tool, std::span<const Step> steps, std::vector<Outcome>& outcomes) {
+  client::ChangeSpec spec;
+  spec.table = steps.front().table;
+  for (const auto& step : steps) spec.operations.push_back(step.operation);
+  CRASH_POINT("driver.before_change");
+  const auto reply = tool.change(std::move(spec), kRequestTimeout);
+  CRASH_POINT("driver.change_answered");
+  const bool refused = !reply && (reply.error().code == Code::conflict || reply.error().code == Code::invalid);
+  if (refused && steps.size() > 1) {
+    commit_steps(tool, steps.first(steps.size() / 2), outcomes);
+    return commit_steps(tool, steps.subspan(steps.size() / 2), outcomes);
+  }
+  for (const auto& step : steps)
+    outcomes.push_back({step, reply ? "begun" : "failed", reply ? "" : to_string(reply.error()),
+                        reply || reply.error().code == Code::outcome_unknown});
+}
 
-  base::Result<std::vector<Outcome>> run(std::vector<Step> steps, base::Duration timeout) {
-    const auto deadline = tool_.loop().refresh_now() + timeout;
-    waiting_.assign(std::make_move_iterator(steps.begin()), std::make_move_iterator(steps.end()));
-    while (true) {
-      running_.erase(std::remove_if(running_.begin(), running_.end(), [](const auto& r) { return r->ended; }),
-                     running_.end());
-      while (!waiting_.empty() && running_.size() < kAtOnce && tool_.loop().refresh_now() < deadline) begin();
-      if (running_.empty() && waiting_.empty()) break;
-      const auto left = deadline - tool_.loop().refresh_now();
-      if (left <= base::Duration::zero()) break;
-      tool_.loop().run_for(
-          left, [&] { return std::any_of(running_.begin(), running_.end(), [](const auto& r) { return r->ended; }); });
+std::vector<Outcome> commit_plan(Tool& tool, const Plan& plan) {
+  std::vector<Outcome> outcomes;
+  for (std::span rest(plan.steps); !rest.empty();) {
+    size_t count = 1;
+    while (count < std::min(rest.size(), model::kOperationsMax) && rest[count].table == rest.front().table) count++;
+    commit_steps(tool, rest.first(count), outcomes);
+    rest = rest.subspan(count);
+  }
+  return outcomes;
+}
+
+// True once the move has left the map; the outcome then says how it ended.
+bool conclude(Outcome& o, const model::Metadata& map) {
+  if (!map.dropped && map.partitions.by_attempt(o.step.attempt) != nullptr) return false;
+  const auto* p = map.find(o.step.interval.begin);  // the partition may have been split or merged since
+  const bool moved =
+      model::find_assignment(*p, o.step.from) == nullptr || model::find_ended(map, o.step.target).assignment != nullptr;
+  const bool cancels = std::holds_alternative<model::ops::CancelMove>(o.step.operation);
+  o.state = map.dropped || moved == cancels ? "failed" : cancels ? "cancelled" : "done";
+  if (map.dropped)
+    o.reason = "the table was dropped";
+  else if (moved)
+    o.reason = cancels ? "the replacement had already finished" : "";
+  else if (o.reason.empty())
+    o.reason = "the replacement was cancelled";
+  return true;
+}
+
+// What each of the moves is waiting for.
+std::vector<std::string> reasons(Tool& tool, const std::string& table, std::span<Outcome* const> running) {
+  const auto world = world_of(tool, table, kRequestTimeout);
+  std::vector<std::string> out;
+  for (const auto* o : running) {
+    OpEntry op;
+    op.kind = proto::OpKind::replace;
+    op.attempt = o->step.attempt;
+    out.push_back(world ? next_step(op, *world) : to_string(world.error()));
+  }
+  return out;
+}
+
+void await_moves(Tool& tool, client::MdClient& md, const std::string& table, std::vector<Outcome*> running,
+                 base::Instant deadline, bool progress) {
+  client::MdClient::MapPtr latest;
+  client::FollowerEvents events;
+  events.on_map = [&](client::MdClient::MapPtr map) { latest = std::move(map); };
+  bool gone = false;
+  events.on_gone = [&] { gone = true; };
+  const client::MapFollower follower(md, table, std::move(events));
+  std::string shown;
+  do {
+    tool.loop().run_for(kProgressEvery, [&] { return latest || gone; });
+    if (const auto map = std::exchange(latest, nullptr)) {
+      std::erase_if(running, [&](Outcome* o) {
+        if (!conclude(*o, *map)) return false;
+        if (progress)
+          say(o->step, o->state == "done" ? o->step.to.name + " has taken over from " + o->step.from.name : o->reason);
+        return true;
+      });
+    } else if (progress && !gone) {
+      const auto why = reasons(tool, table, std::span(running).first(1)).front();
+      if (std::exchange(shown, why) != why) say(running.front()->step, why);
     }
-    for (const auto& r : running_)
-      if (!r->ended) outcomes_.push_back({r->step, "running", r->waits});
-    for (const auto& s : waiting_) outcomes_.push_back({s, "not begun", ""});
-    return std::move(outcomes_);
+  } while (!running.empty() && !gone && tool.loop().refresh_now() < deadline);
+  if (running.empty()) return;
+  const auto why = reasons(tool, table, running);
+  for (size_t i = 0; i < running.size(); i++) {
+    running[i]->state = gone ? "failed" : "running";
+    running[i]->reason = why[i];
   }
-
- private:
-  struct Running {
-    Step step;
-    bool ended = false;
-    std::string waits;
-    std::unique_ptr<client::OpDriver> driver;
-  };
-
-  void begin() {
-    auto step = std::move(waiting_.front());
-    waiting_.pop_front();
-    if (!cancel_) {
-      client::ChangeSpec spec;
-      spec.table = step.table;
-      spec.operations = {step.operation};
-      const auto reply = tool_.change(std::move(spec), std::chrono::seconds(15));
-      if (!reply && reply.error().code != Code::outcome_unknown) {
-        outcomes_.push_back({std::move(step), "failed", to_string(reply.error())});
-        return;
-      }
-    }
-    // Unknown: METADATA will tell the driver whether there is anything to drive.
-    auto running = std::make_unique<Running>();
-    running->step = std::move(step);
-    drive(*running);
-    running_.push_back(std::move(running));
-  }
-
-  void drive(Running& r) {
-    client::OpDriverEvents events;
-    events.on_waiting = [this, &r](const proto::driver::Waiting& w) {
-      r.waits = w.why + (w.for_whom.empty() ? "" : " (for " + join(w.for_whom, ", ") + ")");
-      if (progress_) say(r.step, "waiting: " + r.waits);
-    };
-    events.on_ended = [this, &r](const proto::driver::Ended& e) {
-      r.ended = true;
-      const bool done = e.outcome == proto::driver::Outcome::done;
-      if (progress_)
-        say(r.step, done ? r.step.to.name + " has taken over from " + r.step.from.name : "ended: " + e.reason);
-      const bool cancelled = cancel_ && e.outcome == proto::driver::Outcome::aborted;
-      outcomes_.push_back({r.step,
-                           cancelled          ? "cancelled"
-                           : done && !cancel_ ? "done"
-                                              : "failed",
-                           done && cancel_ ? "the move was already final" : e.reason});
-    };
-    client::OpDriverOptions options;
-    options.what = proto::op_name(proto::OpKind::replace);
-    options.who = client::this_process();
-    options.without_task = cancel_;  // whoever drives it will see that it is cancelled
-    r.driver = std::make_unique<client::OpDriver>(tool_.loop(), md_, r.step.table, r.step.attempt,
-                                                  proto::make_driver(proto::OpKind::replace, r.step.attempt), options,
-                                                  std::move(events));
-    r.driver->start();
-    if (cancel_) r.driver->abort("cancelled by an operator");
-  }
-
-  Tool& tool_;
-  client::MdClient& md_;
-  bool progress_, cancel_;
-  std::deque<Step> waiting_;
-  std::vector<std::unique_ptr<Running>> running_;
-  std::vector<Outcome> outcomes_;
-};
+}
 
 int print_outcomes(Tool& tool, const std::vector<Outcome>& outcomes) {
   daemon::Printer out(tool.format(), {"attempt", "table", "region", "from", "to", "state", "reason"});
@@ -233,7 +236,7 @@ int print_outcomes(Tool& tool, const std::vector<Outcome>& outcomes) {
     out.row({to_string(o.step.attempt), o.step.table, o.step.region.value, o.step.from.name, o.step.to.name, o.state,
              o.reason});
     failed |= o.state == "failed";
-    running |= o.state == "running" || o.state == "not begun";
+    running |= o.state == "running";
   }
   return failed ? daemon::kExitFailed : running ? daemon::kExitTemporary : daemon::kExitDone;
 }
@@ -290,7 +293,14 @@ base::Result<NodeEntry> need_node(Tool& tool, const std::string& id) {
 
 base::Result<std::vector<Outcome>> perform(Tool& tool, Plan plan, base::Duration timeout, bool progress) {
   TRY_ASSIGN(auto* md, tool.md());
-  return Replacements(tool, *md, progress || ::isatty(STDERR_FILENO) != 0).run(std::move(plan.steps), timeout);
+  const auto deadline = tool.loop().refresh_now() + timeout;
+  auto outcomes = commit_plan(tool, plan);
+  std::map<std::string, std::vector<Outcome*>> by_table;
+  for (auto& o : outcomes)
+    if (o.maybe_committed) by_table[o.step.table].push_back(&o);
+  for (auto& [table, running] : by_table)
+    await_moves(tool, *md, table, std::move(running), deadline, progress || ::isatty(STDERR_FILENO) != 0);
+  return outcomes;
 }
 
 void name_impossible(const std::vector<std::string>& impossible) {
@@ -310,7 +320,7 @@ base::Result<Plan> plan_back(Tool& tool, const ServerId& from, const ServerId& t
         const auto* target = model::find_assignment(p, m.to);
         if (source != nullptr && target != nullptr && source->server == from && target->server == to)
           plan.steps.push_back(
-              {t.name, p.id, p.region, p.interval, from, to, model::ops::CancelMove{p.id, m.attempt}, m.attempt});
+              {t.name, p.id, p.region, p.interval, from, to, model::ops::CancelMove{p.id, m.attempt}, m.attempt, m.to});
       }
   }
   return plan;
@@ -322,21 +332,7 @@ base::Result<int> cancel(Tool& tool, const NodeReplaceFlags& flags, base::Durati
     print_plan(tool, plan);
     return plan.steps.empty() ? daemon::kExitDone : daemon::kExitFindings;
   }
-  TRY_ASSIGN(auto* md, tool.md());
-  Replacements running(tool, *md, flags.progress || ::isatty(STDERR_FILENO) != 0, true);
-  TRY_ASSIGN(const auto outcomes, running.run(std::move(plan.steps), timeout));
-  return print_outcomes(tool, outcomes);
-}
-
-base::Result<int> detach(Tool& tool, Plan plan) {
-  std::vector<Outcome> outcomes;
-  for (auto& step : plan.steps) {
-    client::ChangeSpec spec;
-    spec.table = step.table;
-    spec.operations = {step.operation};
-    const auto reply = tool.change(std::move(spec), std::chrono::seconds(15));
-    outcomes.push_back({std::move(step), reply ? "begun" : "failed", reply ? "" : to_string(reply.error())});
-  }
+  TRY_ASSIGN(const auto outcomes, perform(tool, std::move(plan), timeout, flags.progress));
   return print_outcomes(tool, outcomes);
 }
 
@@ -361,7 +357,7 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
     return plan.steps.empty() && impossible.empty() ? daemon::kExitDone : daemon::kExitFindings;
   }
   if (!source.live() && flags.table.empty()) TRY(mark_dead(tool, from));
-  if (flags.detach) return detach(tool, std::move(plan));
+  if (flags.detach) return print_outcomes(tool, commit_plan(tool, plan));
   TRY_ASSIGN(const auto outcomes, perform(tool, std::move(plan), timeout, flags.progress));
   const int status = print_outcomes(tool, outcomes);
   if (status != daemon::kExitDone) return status;

@@ -10,7 +10,7 @@ namespace {
 
 std::string server_of(const model::Partition& p, const model::AssignmentId& id) {
   const auto* a = model::find_assignment(p, id);
-  return a ? a->server.name : "?";
+  return a ? a->server.name : id.none() ? "(none)" : "?";
 }
 
 OpEntry entry_of(const model::Metadata& map, const model::Partition& p, proto::OpKind kind) {
@@ -50,7 +50,7 @@ std::vector<OpEntry> operations_of(const model::Metadata& map) {
       op.attempt = m.attempt;
       op.detail = server_of(p, m.from) + " -> " + server_of(p, m.to) + (m.from_dead ? " (the source is dead)" : "") +
                   (m.cancelled.value != 0 ? " (cancelled)" : "");
-      const auto* to = model::find_assignment(p, m.to);
+      const auto* to = model::find_assignment(p, m.removes() ? m.from : m.to);
       op.phase = to ? std::string(name_of(to->state)) : "?";
       op.since = m.since;
       list.push_back(std::move(op));

@@ -16,6 +16,7 @@ std::map<std::string, std::string> Chores::driving(const std::string& name) cons
   std::map<std::string, std::string> out;
   const auto it = tables_.find(name);
   if (it == tables_.end()) return out;
+  if (it->second.moves) out = it->second.moves->waiting(kDrivenAtOnce);
   for (const auto& [attempt, op] : it->second.operations)
     if (op.runner) out[to_string(attempt)] = op.runner->waiting();
   return out;
@@ -46,6 +47,8 @@ void Chores::tick(TableAgent& agent) {
   const bool first = agent.first_live_member();
   if (map == nullptr || !first) return;
   if (map->dropped) return remove_dropped(agent, table, map);
+  if (!table.moves) table.moves = std::make_unique<MoveRunner>(host_, agent);
+  table.moves->tick();
   if (now() >= table.next_sweep) {
     table.next_sweep = now() + kSweepEndedEvery;
     if (!map->ended.empty()) sweep_ended(agent, table, *map);
@@ -72,7 +75,8 @@ void Chores::give_back(TableAgent& agent, Table& table) {
 }
 
 void Chores::drive(TableAgent& agent, Table& table, const model::Metadata& map) {
-  const auto now_there = proto::operations_of(map);
+  auto now_there = proto::operations_of(map);
+  std::erase_if(now_there, [](const auto& entry) { return entry.second == proto::OpKind::replace; });
   for (auto& [attempt, op] : table.operations) op.in_metadata = now_there.contains(attempt);
   std::erase_if(table.operations, [at = now()](const auto& entry) {
     const auto& op = entry.second;

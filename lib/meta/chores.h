@@ -1,6 +1,7 @@
 // Chores: what the first live metadata server of a table does besides answering (service.h).
 //
-//   * drives operations whose task nobody has held for kUndrivenFor (reshape.md, "Driver")
+//   * runs all moves, in batches (move_runner.h)
+//   * drives splits and merges whose task nobody has held for kUndrivenFor (reshape.md, "Driver")
 //   * SWEEP_ENDED once every server that held the parent has observed its end
 //   * brings region nodes up to METADATA where TableConfig says `regions_behind`
 //   * removes nodes of regions that ended or were aborted a day ago
@@ -17,6 +18,7 @@
 #include <set>
 #include <string>
 
+#include "lib/meta/move_runner.h"
 #include "lib/meta/op_runner.h"
 #include "lib/meta/table_agent.h"
 
@@ -61,6 +63,7 @@ class Chores {
   struct Table {
     TableAgent* agent = nullptr;  // while the table is in tables_: forget() comes before it dies
     std::map<model::AttemptId, Watched> operations;
+    std::unique_ptr<MoveRunner> moves;
     base::Instant next_drive, next_sweep, next_regions, next_rings, next_removal;
     bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;
     std::map<model::Region, base::Instant> unused_since;  // regions that METADATA does not know

@@ -37,9 +37,13 @@ base::Status apply(Draft& draft, const ops::StartMove& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
   const auto* from = find_assignment(p, op.from);
   const bool adds = op.from.none(), removes = op.to.id.none();
+  const bool resumes = removes && op.from_dead && !p.moves.empty() && p.moves.front().removes() &&
+                       p.moves.front().from == op.from && p.moves.front().cancelled.value != 0;
+  // Undoing a removal needs the removed replica. If that is dead, the removal goes ahead whatever the goal (S60).
+  if (resumes) p.moves.clear();
   const bool source_fits = adds ? slot_count(p) < p.goal.size() : from != nullptr && !in_goal(p, from->server);
   const bool target_fits = removes ? slot_count(p) > p.goal.size() : in_goal(p, op.to.server);
-  if (p.goal.empty() || !source_fits || !target_fits)
+  if (!resumes && (p.goal.empty() || !source_fits || !target_fits))
     return conflict("goal", "the goal of partition " + to_string(p.id) + " does not call for this move");
   if (!adds && !removes) return detail::apply(draft, ops::Replace{p.id, op.attempt, op.from, op.to, op.from_dead});
   if (being_reshaped(p) || !p.moves.empty())

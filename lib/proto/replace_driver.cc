@@ -25,6 +25,36 @@ Found moving(const model::Metadata& map, const model::AttemptId& attempt) {
   return {};
 }
 
+// `changing`: the move's target, or its source if it has none.
+MoveStep voter_change_step(const World& world, const model::Partition& partition, const model::Move& move,
+                           const model::Assignment& changing) {
+  const auto seen = world.governments.find(partition.id);
+  if (seen == world.governments.end()) return driver::Waiting{"the partition has no leader record", {}};
+  const auto& government = seen->second.government;
+  const bool old_votes = find_voter(government.voters, move.from) != nullptr;
+  const bool new_votes = find_voter(government.voters, move.to) != nullptr;
+  if (move.cancelled.value != 0) {
+    // Of an older map it may have been swapped yet (see Government).
+    const bool undone = (old_votes || move.adds()) && !new_votes && government.txnseq >= move.cancelled;
+    if (undone || MUTANT("cancel_without_leader")) return model::ops::CancelMove{partition.id, move.attempt, true};
+    if (move.adds() || move.removes()) return driver::Waiting{"the leader must confirm the cancellation", {}};
+    return driver::Waiting{
+        "the leader must restore the old replica as a voter; if that replica is permanently lost, resume the "
+        "replacement with zkctl node dead",
+        {find_assignment(partition, move.from)->server}};
+  }
+  const bool settled = government.txnseq >= move.since;
+  if ((old_votes || !(new_votes || move.removes()) || !settled) && !MUTANT("finalize_without_swap"))
+    return driver::Waiting{move.removes()             ? "the leader must remove the replica from the voters"
+                           : government.leader.none() ? "the partition has no leader to make the new replica a voter"
+                           : move.adds()              ? "the new replica is being backfilled before it becomes a voter"
+                                         : "the new replica is being backfilled before it replaces the old voter",
+                           {changing.server}};
+  if (changing.state == model::AssignmentState::initializing)
+    return model::ops::MarkAvailable{changing.id, changing.server};
+  return model::ops::FinalizeMove{partition.id, move.attempt};
+}
+
 }  // namespace
 
 std::vector<ServerId> move_barrier_waits_for(const model::Partition& partition, const model::Move& move,
@@ -48,63 +78,37 @@ std::vector<ServerId> move_barrier_waits_for(const model::Partition& partition, 
   return {who.begin(), who.end()};
 }
 
+MoveStep move_step(const World& world, const model::Partition& partition, const model::Move& move, bool cancel) {
+  const auto* to = find_assignment(partition, move.to);
+  const auto* from = find_assignment(partition, move.from);
+  if ((to == nullptr && !move.removes()) || (from == nullptr && !move.adds()) || to == from)
+    return driver::Waiting{"METADATA has no assignment for this replacement", {}};
+  // Too late where the replacement of a dead one has taken over: the old one may lack what was written since.
+  if (cancel && move.cancelled.value == 0 && !model::given_up(partition, move.from))
+    return model::ops::CancelMove{partition.id, move.attempt};
+  const auto& changing = to != nullptr ? *to : *from;
+  const bool quorum = world.map->replication == model::Replication::quorum;
+  if (changing.state == (move.removes() ? model::AssignmentState::available : model::AssignmentState::proposed)) {
+    // There is no barrier in a quorum table: no write goes by the map, and the voters are the government's.
+    auto who = quorum ? std::vector<ServerId>() : move_barrier_waits_for(partition, move, world);
+    if (!who.empty()) return driver::Waiting{"servers of the partition have not observed the replacement", who};
+    return model::ops::Initialize{partition.id, move.attempt};
+  }
+  if (quorum) return voter_change_step(world, partition, move, changing);
+  if (move.removes() && !move.from_dead && changing.state == model::AssignmentState::leaving)
+    return driver::Waiting{"the removed replica is sending its records to the others", {changing.server}};
+  if (!move.removes() && changing.state == model::AssignmentState::initializing)
+    return driver::Waiting{"the new replica is being backfilled", {changing.server}};
+  return model::ops::FinalizeMove{partition.id, move.attempt};
+}
+
 DriverBase::Decision ReplaceDriver::decide(const World& world) {
   const auto [partition, move] = moving(*world.map, attempt_);
   if (partition == nullptr) return decide_ended(*world.map);
   seen_ = *move;
-  if (world.map->replication == model::Replication::quorum) return decide_quorum(world, *partition, *move);
-  // Too late where the replacement of a dead one has taken over: the old one may lack what was written since.
-  if (abort_reason() != nullptr && !model::given_up(*partition, move->from))
-    return submit(model::ops::CancelMove{partition->id, attempt_});
-  const auto* to = find_assignment(*partition, move->to);
-  if (to == nullptr) return wait("METADATA has no assignment for this replacement", {});
-  switch (to->state) {
-    case model::AssignmentState::proposed: {
-      auto who = move_barrier_waits_for(*partition, *move, world);
-      if (!who.empty()) return wait("servers of the partition have not observed the replacement", std::move(who));
-      if (partition->assignments.size() < 2) return wait("no replica is left to backfill from", {});
-      return submit(model::ops::Initialize{partition->id, attempt_});
-    }
-    case model::AssignmentState::initializing: return wait("the new replica is being backfilled", {to->server});
-    case model::AssignmentState::available:
-    case model::AssignmentState::leaving: return submit(model::ops::FinalizeMove{partition->id, attempt_});
-  }
-  return wait("the new replica is in an unknown state", {to->server});
-}
-
-// There is no barrier: no write goes by the map, and the voters are the government's.
-DriverBase::Decision ReplaceDriver::decide_quorum(const World& world, const model::Partition& partition,
-                                                  const model::Move& move) const {
-  const auto* to = find_assignment(partition, move.to);
-  const auto* from = find_assignment(partition, move.from);
-  if (to == nullptr || from == nullptr) return wait("METADATA has no assignment for this replacement", {});
-  const bool cancelled = move.cancelled.value != 0;
-  if (abort_reason() != nullptr && !cancelled && !model::given_up(partition, move.from))
-    return submit(model::ops::CancelMove{partition.id, attempt_});
-  if (to->state == model::AssignmentState::proposed)
-    return partition.assignments.size() < 2 ? wait("no replica is left to backfill from", {})
-                                            : submit(model::ops::Initialize{partition.id, attempt_});
-  const auto seen = world.governments.find(partition.id);
-  if (seen == world.governments.end()) return wait("the partition has no leader record", {});
-  const auto& government = seen->second.government;
-  const bool old_votes = find_voter(government.voters, from->id) != nullptr;
-  const bool new_votes = find_voter(government.voters, to->id) != nullptr;
-  if (cancelled) {
-    // Of an older map it may have been swapped yet (see Government).
-    const bool undone = old_votes && !new_votes && government.txnseq >= move.cancelled;
-    if (undone || MUTANT("cancel_without_leader")) return submit(model::ops::CancelMove{partition.id, attempt_, true});
-    return wait(
-        "the leader must restore the old replica as a voter; if that replica is permanently lost, resume the "
-        "replacement with zkctl node dead",
-        {from->server});
-  }
-  const bool settled = government.txnseq >= move.since;
-  if ((old_votes || !new_votes || !settled) && !MUTANT("finalize_without_swap"))
-    return wait(government.leader.none() ? "the partition has no leader to make the new replica a voter"
-                                         : "the new replica is being backfilled before it replaces the old voter",
-                {to->server});
-  if (to->state == model::AssignmentState::initializing) return submit(model::ops::MarkAvailable{to->id, to->server});
-  return submit(model::ops::FinalizeMove{partition.id, attempt_});
+  auto step = move_step(world, *partition, *move, abort_reason() != nullptr);
+  if (auto* waits = std::get_if<driver::Waiting>(&step)) return wait(std::move(waits->why), std::move(waits->for_whom));
+  return submit(std::get<model::Operation>(std::move(step)));
 }
 
 DriverBase::Decision ReplaceDriver::decide_ended(const model::Metadata& map) const {

@@ -27,12 +27,15 @@ class ReplaceDriver final : public DriverBase {
   Decision decide(const World& world) override;
 
  private:
-  Decision decide_quorum(const World& world, const model::Partition& partition, const model::Move& move) const;
   Decision decide_ended(const model::Metadata& map) const;
 
   model::AttemptId attempt_;
   std::optional<model::Move> seen_;
 };
+
+// The operation that a move needs next, or what it waits for. `cancel`: cancel it, if that is still possible.
+using MoveStep = std::variant<driver::Waiting, model::Operation>;
+MoveStep move_step(const World& world, const model::Partition& partition, const model::Move& move, bool cancel);
 
 // Who holds up the barrier of `move`; empty: it has passed.
 std::vector<model::ServerId> move_barrier_waits_for(const model::Partition& partition, const model::Move& move,
