@@ -73,7 +73,8 @@ void Quorum::perform(Create& e) {
 void Quorum::perform(Begin& e) {
   const auto log = engine_.quorum_log(e.copy.partition);
   if (!log) {
-    base::log(Level::error, "replica", {{"partition", to_string(e.copy.partition)}, {"error", "no log of it is here"}});
+    base::log(Level::error, "replica",
+              {{"partition", to_string(e.copy.partition)}, {"error", "the partition's log is not on this server"}});
     return;
   }
   proto::quorum::CommittedState state;
@@ -174,7 +175,7 @@ void Quorum::perform(End& e) {
   due_.erase({r.due, r.assignment});
   // Whoever waits for it is told: it leads no more, and answers nobody.
   Out out;
-  r.machine->resign(at(), {}, "its copy takes no further part", out);
+  r.machine->resign(at(), {}, "the replica is being taken out of service", out);
   for (auto& effect : out) {
     auto* reply = std::get_if<proto::quorum::Reply>(&effect);
     if (reply == nullptr) continue;
@@ -460,8 +461,8 @@ void Quorum::hand_over_more() {
                    (best == nullptr || peer.acked.lsn > best->acked.lsn))
                  best = &peer;
              CRASH_POINT("partd.hand_over");
-             r.machine->resign(at(), best == nullptr ? model::AssignmentId{} : best->hop.assignment, "the server stops",
-                               out);
+             r.machine->resign(at(), best == nullptr ? model::AssignmentId{} : best->hop.assignment,
+                               "the server is shutting down", out);
            });
   hand_over_timer_.start(kDrainLook);
 }

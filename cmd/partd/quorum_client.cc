@@ -39,15 +39,16 @@ void Quorum::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   if (where.kind == Where::Kind::refuse || where.kind == Where::Kind::fetch) return responder.fail(where.error);
   for (const auto& key : request.keys)
     if (!where.partition->interval.contains(key))
-      return responder.fail({Code::invalid, "a batch lies in one partition"});
+      return responder.fail({Code::invalid, "a batch must stay within one partition"});
   if (where.kind == Where::Kind::elsewhere)
     return elsewhere(*where.partition, method, request.params, where.txnseq, request.hop, request.deadline(),
                      std::move(responder));
   if (request.level == model::Level::all)
-    return responder.fail({Code::invalid, "a write to a quorum table is on a majority of the replicas, not on all"});
-  if (draining_) return responder.fail({Code::unavailable, "the server stops"});
+    return responder.fail({Code::invalid, "a quorum table commits writes on a majority; level all is not supported"});
+  if (draining_) return responder.fail({Code::unavailable, "the server is shutting down"});
   if (requests_.size() >= kQuorumRequestsMax) {
-    base::Error full(Code::overloaded, "too many writes under way");
+    base::Error full(Code::overloaded,
+                     "too many writes in progress (limit " + std::to_string(kQuorumRequestsMax) + "); retry later");
     full.retry_after_ms = kRetryAfterMs;
     return responder.fail(full);
   }
@@ -131,7 +132,7 @@ void Quorum::elsewhere(const model::Partition& p, std::string_view method, std::
     if (to == nullptr || (links_.up(a.server) && !links_.up(*to)))
       if (a.server != self_ && hooks_.live(a.server)) to = &a.server;
   if (to != nullptr) return hooks_.forward(*to, method, params, txnseq, timeout, std::move(responder));
-  base::Error none(Code::unavailable, "no server of the partition is within reach");
+  base::Error none(Code::unavailable, "no replica of the partition is reachable");
   none.retry_after_ms = kRetryAfterMs;
   responder.fail(none);
 }
@@ -206,7 +207,7 @@ void Quorum::expire_held() {
 base::Status Quorum::may_read(const Replica& r, base::Instant now) const {
   TRY(r.machine->may_read(now));
   if (engine_.visible(r.partition) >= r.machine->log().commit()) return base::ok();
-  base::Error full(Code::overloaded, "the index is behind what is committed");
+  base::Error full(Code::overloaded, "the index has not applied all committed writes; retry later");
   full.retry_after_ms = kRetryAfterMs;
   return base::fail(full);
 }
@@ -243,7 +244,7 @@ base::Result<std::optional<uint64_t>> Quorum::may_answer(const Replica& r, model
 template <class Record>
 void Quorum::answer_get(const Answering& a, const base::Result<std::optional<Record>>& found) {
   auto* r = find(a.replica);
-  if (r == nullptr) return a.responder.fail({Code::unavailable, "the copy has gone"});
+  if (r == nullptr) return a.responder.fail({Code::unavailable, "the replica was removed"});
   if (a.linearizable)
     if (const auto may = r->machine->may_read(loop_.refresh_now()); !may) return a.responder.fail(may.error());
   if (!found) return a.responder.fail(found.error());
@@ -305,7 +306,7 @@ void Quorum::scan(const model::ScanRequest& request, const model::ScanStart& sta
   if (model::is_linearizable(request.level))
     place.may_answer = [this, alive = alive_, id = r.assignment]() -> base::Status {
       auto* replica = *alive ? find(id) : nullptr;
-      if (replica == nullptr) return base::fail(Code::unavailable, "the copy has gone");
+      if (replica == nullptr) return base::fail(Code::unavailable, "the replica was removed");
       return replica->machine->may_read(loop_.refresh_now());
     };
   here(place, std::move(responder));

@@ -139,7 +139,7 @@ void Quorum::perform(Replica& r, Build& e) {
   if (auto node = r.batches.extract({e.epoch, e.batch}); !node.empty()) payload = std::move(node.mapped());
   if (e.kind == model::BlockKind::epoch_start) begin_judging(r);
   if (model::is_cut_mark(e.kind)) payload = model::cut_payload(e.attempt);
-  base::Result<Leader::Placed> placed = base::fail(Code::unavailable, "the log does not end there");
+  base::Result<Leader::Placed> placed = base::fail(Code::unavailable, "the log does not end at the expected position");
   if (engine_.log_end(r.partition)->lsn.next() == e.first) {
     CRASH_POINT("partd.before_build");
     const auto done = [this, id = r.assignment](const base::Result<model::LogPoint>& point) {
@@ -349,7 +349,7 @@ void Quorum::read_old(const Replica& r, const SendOld& e, const proto::CopyThrot
 }
 
 void Quorum::perform(Replica& r, FindPoint& e) {
-  base::Result<model::LogPoint> found = base::fail(Code::unavailable, "it is not known yet");
+  base::Result<model::LogPoint> found = base::fail(Code::unavailable, "the log position is not known yet");
   if (const auto point = engine_.point_at(r.partition, e.lsn))
     found = *point;
   else if (const auto blocks = engine_.read_log(r.partition, e.lsn, 1); !blocks)
@@ -415,7 +415,8 @@ void Quorum::perform(Replica& r, PullSnapshot& e) {
 void Quorum::perform(Replica& r, InstallSnapshot&) {
   const auto done = [this, id = r.assignment](const base::Status& status) {
     run(id, [&](Replica& to, Out& out) {
-      base::Result<proto::QuorumReplica::Rebuilt> rebuilt = base::fail(Code::unavailable, "its log is gone");
+      base::Result<proto::QuorumReplica::Rebuilt> rebuilt =
+          base::fail(Code::unavailable, "the replica's log was removed");
       const auto log = engine_.quorum_log(to.partition);
       if (!status)
         rebuilt = base::fail(status.error());
@@ -432,7 +433,7 @@ void Quorum::perform(Replica& r, InstallSnapshot&) {
 void Quorum::perform(Replica& r, FetchBlocks& e) {
   const auto tell = [this, id = r.assignment, number = e.number](const base::Status& status) {
     run(id, [&](Replica& to, Out& out) {
-      base::Result<proto::QuorumReplica::Mended> mended = base::fail(Code::cancelled, "its log is gone");
+      base::Result<proto::QuorumReplica::Mended> mended = base::fail(Code::cancelled, "the replica's log was removed");
       const auto log = engine_.quorum_log(to.partition);
       if (!status)
         mended = base::fail(status.error());
@@ -468,7 +469,7 @@ void Quorum::perform(Replica& r, BorrowBlocks& e) {
     for (auto& b : reply.blocks) {
       TRY_ASSIGN(const auto header, wire::decode_header(b.header));
       TRY(wire::check_payload(header, b.payload));
-      if (!model::is_log_block(header.kind)) return base::fail(Code::malformed, "no block of a log");
+      if (!model::is_log_block(header.kind)) return base::fail(Code::malformed, "not a log block");
       blocks.push_back({{}, header, std::move(b.payload)});
     }
     for (auto& b : blocks) {

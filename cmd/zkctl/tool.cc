@@ -102,7 +102,7 @@ base::Result<TableEntry> Tool::table(const std::string& name) {
   TRY_ASSIGN(auto list, tables());
   for (auto& entry : list)
     if (entry.name == name && entry.config) return std::move(entry);
-  return fail(Code::no_such_table, "there is no table " + name);
+  return fail(Code::no_such_table, "table " + name + " does not exist");
 }
 
 base::Result<std::map<std::string, std::string>> values_under(coord::SyncSession& coord, const std::string& directory) {

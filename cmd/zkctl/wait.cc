@@ -37,7 +37,7 @@ base::Result<Condition> parse_condition(const std::string& word) {
   if (std::find(it->second.begin(), it->second.end(), c.state) == it->second.end()) {
     std::string states;
     for (const auto& s : it->second) states.append(states.empty() ? "" : ", ").append(s);
-    return fail(Code::usage, c.kind + " can be waited for to be: " + states + "; not " + c.state);
+    return fail(Code::usage, "the state for " + c.kind + " must be one of: " + states + "; not " + c.state);
   }
   if (c.kind == "op" && !model::parse_id<model::AttemptId>(c.name))
     return fail(Code::usage, "invalid operation ID: " + c.name);
@@ -51,8 +51,8 @@ Missing table_missing(Tool& tool, const Condition& c) {
   const auto table = tool.table(c.name);
   if (!table && table.error().code != Code::no_such_table) return fail(table.error());
   const bool there = table && !table->config->dropped;
-  if (c.state == "gone") return there ? "there is a table " + c.name : "";
-  if (!there) return "there is no table " + c.name;
+  if (c.state == "gone") return there ? "table " + c.name + " still exists" : "";
+  if (!there) return "table " + c.name + " does not exist";
   if (c.state == "exists") return "";
   TRY_ASSIGN(const auto world, world_of(tool, c.name, std::chrono::seconds(5)));
   for (const auto& p : world.map->partitions)

@@ -383,7 +383,8 @@ base::Result<std::vector<model::ServerId>> parse_servers(std::string_view text) 
     const auto end = std::min(rest.find(' '), rest.size());
     model::ServerId server{std::string(rest.substr(0, end))};
     TRY(model::validate_server_id(server.name));
-    if (out.size() == model::kVotersMax) return fail(Code::invalid, "more servers than there can be voters");
+    if (out.size() == model::kVotersMax)
+      return fail(Code::invalid, "too many servers (limit " + std::to_string(model::kVotersMax) + " voters)");
     out.push_back(std::move(server));
     rest.remove_prefix(end);
   }
@@ -420,7 +421,8 @@ base::Result<model::Government> parse_government(std::string_view text) {
     rest.remove_prefix(end);
   }
   if (g.voters.empty() || g.voters.size() > model::kVotersMax)
-    return fail(Code::invalid, "voters: " + std::to_string(g.voters.size()) + " of them");
+    return fail(Code::invalid, "voters: expected 1 to " + std::to_string(model::kVotersMax) + ", not " +
+                                   std::to_string(g.voters.size()));
   g.writer = lines.get("writer");
   TRY_ASSIGN(g.txnseq.value, lines.number_or("txnseq", 0));
   if (const auto cut = lines.get("cut"); !cut.empty()) {

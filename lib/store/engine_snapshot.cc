@@ -94,7 +94,8 @@ base::Result<OpenSnapshot> Engine::Impl::open_snapshot(const model::PartitionId&
   const auto open =
       std::count_if(snapshots.begin(), snapshots.end(), [](const auto& o) { return o.second.reader != nullptr; });
   if (static_cast<size_t>(open) >= kSnapshotsMax)
-    return base::fail(later(Code::overloaded, "as many snapshots as may be are being read"));
+    return base::fail(later(Code::overloaded, "too many snapshot transfers from this server (limit " +
+                                                  std::to_string(kSnapshotsMax) + "); retry later"));
   OpenSnapshot s;
   s.index = index;
   s.reader = index->reader();

@@ -40,18 +40,20 @@ base::Status fields(std::string_view params, Each each) {
   Reader in(params);
   uint32_t n = 0;
   if (params.empty()) return base::ok();
-  if (!in.map(&n) || n > kFieldsMax) return base::fail(Code::malformed, "the parameters are not one map of fields");
+  if (!in.map(&n) || n > kFieldsMax)
+    return base::fail(Code::malformed,
+                      "the parameters must be one map of at most " + std::to_string(kFieldsMax) + " fields");
   uint64_t seen = 0;  // a bit a name; the names there are have bits of their own
   for (uint32_t i = 0; i < n; i++) {
     std::string_view name;
-    if (!in.text(&name)) return base::fail(Code::malformed, "a field's name is not text");
+    if (!in.text(&name)) return base::fail(Code::malformed, "field names must be strings");
     const auto bit = uint64_t{1} << ((name.size() + (name.empty() ? 0 : static_cast<uint8_t>(name.front()))) & 63);
     if ((seen & bit) != 0 && among_first(params, i, name))
-      return base::fail(Code::malformed, "field '" + std::string(name.substr(0, 64)) + "' stands there twice");
+      return base::fail(Code::malformed, "field '" + std::string(name.substr(0, 64)) + "' appears twice");
     seen |= bit;
     if (!each(name, in)) return base::fail(wrong(name));
   }
-  return in.done() ? base::ok() : base::fail(Code::malformed, "bytes after the parameters");
+  return in.done() ? base::ok() : base::fail(Code::malformed, "trailing bytes after the parameters");
 }
 
 bool number(Reader& in, uint32_t* out) {
@@ -83,8 +85,9 @@ bool common(RequestCommon& c, std::string_view name, Reader& in, bool* ok) {
 
 base::Status check_common(const RequestCommon& c) {
   if (c.level == model::Level{})
-    return base::fail(Code::invalid,
-                      "level is 1 (one), 2 (majority) or 3 (all); of a read 4 (linearizable), 5 (session) or 6 (any)");
+    return base::fail(
+        Code::invalid,
+        "level must be 1 (one), 2 (majority) or 3 (all); reads also accept 4 (linearizable), 5 (session) or 6 (any)");
   return base::ok();
 }
 
@@ -101,12 +104,12 @@ bool series(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
 }
 
 base::Status check_series(const WriteRequest& r) {
-  if ((r.client == 0) != (r.series == 0)) return base::fail(Code::invalid, "client and series go together");
+  if ((r.client == 0) != (r.series == 0)) return base::fail(Code::invalid, "client and series must be set together");
   if (r.series_low == 0) return base::ok();
-  if (r.series_low > r.series) return base::fail(Code::invalid, "series_low is above the series itself");
+  if (r.series_low > r.series) return base::fail(Code::invalid, "series_low must not exceed series");
   if (r.series - r.series_low >= model::kSeriesWindow)
     return base::fail(Code::invalid, "series_low is more than " + std::to_string(model::kSeriesWindow - 1) +
-                                         " below the series: answers still waited for would be forgotten");
+                                         " below series; wait for earlier requests to finish");
   return base::ok();
 }
 
@@ -125,10 +128,10 @@ bool version(std::optional<model::Version>& out, Reader& in, base::Status& statu
 base::Status check_op(const WriteOp& op) {
   TRY(check_key(op.key));
   if (op.op != model::Op::put && op.op != model::Op::del)
-    return base::fail(Code::invalid, "op is 1 (put) or 2 (delete)");
-  if (op.op == model::Op::del && !op.value.empty()) return base::fail(Code::invalid, "a delete has no value");
+    return base::fail(Code::invalid, "op must be 1 (put) or 2 (delete)");
+  if (op.op == model::Op::del && !op.value.empty()) return base::fail(Code::invalid, "a delete must not have a value");
   if (op.value.size() > model::kValueMax)
-    return base::fail(Code::too_large, "a value of " + std::to_string(op.value.size()) + " bytes; the limit is " +
+    return base::fail(Code::too_large, "value has " + std::to_string(op.value.size()) + " bytes; the limit is " +
                                            std::to_string(model::kValueMax));
   return base::ok();
 }
@@ -144,7 +147,7 @@ base::Status finish(WriteRequest& r, base::Status& status) {
   TRY(status);
   TRY(check_common(r));
   if (!model::is_push_level(r.level))
-    return base::fail(Code::invalid, "level " + std::string(to_string(r.level)) + " is for reads");
+    return base::fail(Code::invalid, "level " + std::string(to_string(r.level)) + " is valid only for reads");
   TRY(check_series(r));
   for (const auto& op : r.ops) {
     TRY(check_op(op));
@@ -152,7 +155,7 @@ base::Status finish(WriteRequest& r, base::Status& status) {
     r.bytes += op.key.size() + op.value.size() + kRecordExtra;
   }
   if (r.bytes > model::kBatchBytesMax)
-    return base::fail(Code::too_large, "a write of " + std::to_string(r.bytes) + " bytes; the limit is " +
+    return base::fail(Code::too_large, "write has " + std::to_string(r.bytes) + " bytes; the limit is " +
                                            std::to_string(model::kBatchBytesMax));
   return base::ok();
 }
@@ -204,9 +207,9 @@ bool decode_expect(ExpectView& expect, Reader& in, base::Status& status) {
 
 base::Status check_expect(const ExpectView& e) {
   if ((e.version ? 1 : 0) + (e.value ? 1 : 0) + (e.absent ? 1 : 0) != 1)
-    return base::fail(Code::invalid, "expect has exactly one of version, value and absent");
+    return base::fail(Code::invalid, "expect must have exactly one of version, value and absent");
   if (e.value && e.value->size() > model::kValueMax)
-    return base::fail(Code::too_large, "an expected value of " + std::to_string(e.value->size()) +
+    return base::fail(Code::too_large, "expected value has " + std::to_string(e.value->size()) +
                                            " bytes; the limit is " + std::to_string(model::kValueMax));
   return base::ok();
 }
@@ -263,7 +266,7 @@ bool decode_ops(WriteRequest& r, Reader& in, base::Status& status) {
   uint32_t n = 0;
   if (!in.array(&n)) return false;
   if (n > model::kBatchRecordsMax) {
-    status = base::fail(Code::too_large, "a batch of " + std::to_string(n) + " records; the limit is " +
+    status = base::fail(Code::too_large, "batch has " + std::to_string(n) + " records; the limit is " +
                                              std::to_string(model::kBatchRecordsMax));
     return true;
   }
@@ -280,9 +283,9 @@ bool decode_ops(WriteRequest& r, Reader& in, base::Status& status) {
 }  // namespace
 
 base::Status check_key(std::string_view key) {
-  if (key.empty()) return base::fail(Code::invalid, "an empty key");
+  if (key.empty()) return base::fail(Code::invalid, "the key must not be empty");
   if (key.size() > model::kKeyMax)
-    return base::fail(Code::too_large, "a key of " + std::to_string(key.size()) + " bytes; the limit is " +
+    return base::fail(Code::too_large, "key has " + std::to_string(key.size()) + " bytes; the limit is " +
                                            std::to_string(model::kKeyMax));
   return base::ok();
 }
@@ -324,11 +327,11 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
   });
   if (too_many) return base::fail(std::move(status).error());
   TRY(walked);
-  if (r.ops.empty()) return base::fail(Code::invalid, "an empty batch");
+  if (r.ops.empty()) return base::fail(Code::invalid, "the batch is empty");
   TRY(finish(r, status));
   std::unordered_set<std::string_view> seen;
   for (const auto& key : r.keys)
-    if (!seen.insert(key).second) return base::fail(Code::invalid, "a batch names a key twice");
+    if (!seen.insert(key).second) return base::fail(Code::invalid, "the batch contains the same key twice");
   return r;
 }
 

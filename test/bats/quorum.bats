@@ -40,7 +40,7 @@ written() { partc get q "$1" >/dev/null; }
   run -1 partc put q a 1 --level all
   assert_output --partial "on a majority"
   run -1 partc put q a 1 --level session
-  assert_output --partial "is for reads"
+  assert_output --partial "is valid only for reads"
   run -0 zkctl status
   assert_output --partial "all is well"
 }
