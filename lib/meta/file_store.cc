@@ -2,6 +2,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/newer_format.h"
 #include "lib/base/testing.h"
 #include "lib/wire/codec.h"
 
@@ -88,6 +89,8 @@ base::Status FileStore::read_all() {
     for (const auto& [txnid, file] : table.files) {
       const auto root = *wire::node_hash(file.hash);
       auto whole = complete(root, 0);
+      if (!whole && base::is_newer_format(whole.error()))
+        return base::fail(std::move(whole).error().wrap("table " + table.name));
       if (!whole) return base::fail(corrupt("file " + to_string(txnid) + ": " + whole.error().text));
       add_ref(root, 0, nullptr);
     }

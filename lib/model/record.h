@@ -14,17 +14,18 @@
 
 namespace cantle::model {
 
-constexpr size_t kKeyMax = 480;                // bytes; LMDB's 511 less the extent prefix
-constexpr size_t kValueMax = size_t{1} << 20;  // bytes
-constexpr size_t kBlockMax = size_t{4} << 20;  // bytes of payload in one block
-constexpr size_t kBatchRecordsMax = 10000;     // records in one batch request
+constexpr size_t kKeyMax = 480;                 // bytes; LMDB's 511 less the extent prefix
+constexpr size_t kRoutingKeyMax = kKeyMax + 4;  // with the prefix that a hash table adds (key_mapping.h)
+constexpr size_t kValueMax = size_t{1} << 20;   // bytes
+constexpr size_t kBlockMax = size_t{4} << 20;   // bytes of payload in one block
+constexpr size_t kBatchRecordsMax = 10000;      // records in one batch request
 
 // none: it changes nothing; all it says is what was answered to whom (lib/model/series.h). In quorum tables.
 enum class Op : uint8_t { put = 1, del = 2, none = 3 };
 
 struct Record {
   Op op = Op::put;
-  std::string key;    // routing key: 1 to kKeyMax bytes
+  std::string key;    // routing key: 1 to kRoutingKeyMax bytes
   std::string value;  // at most kValueMax; empty for del
   Version version;
   uint64_t client = 0, series = 0;  // 0: none; push tables keep none

@@ -59,13 +59,13 @@ void put_hash(std::string& out, const Hash128& h) {
 }
 
 Hash128 hash_of(std::string_view key, const Version& version, bool deleted, const Hash128& value) {
-  char bytes[model::kKeyMax + kVersionBytes + 1 + sizeof(Hash128)];
+  char bytes[model::kRoutingKeyMax + kVersionBytes + 1 + sizeof(Hash128)];
   char* at = bytes;
   const auto add = [&at](const void* from, size_t n) {
     std::memcpy(at, from, n);
     at += n;
   };
-  CHECK(key.size() <= model::kKeyMax);
+  CHECK(key.size() <= model::kRoutingKeyMax);
   add(key.data(), key.size());
   add(version.bytes.data(), kVersionBytes);
   const uint8_t op = deleted ? 2 : 1;
@@ -158,7 +158,9 @@ bool in_extent(std::string_view index_key, std::string_view prefix) {
 
 Hash128 record_hash(const RecordView& r) { return hash_of(r.key, r.version, r.op == Op::del, base::hash128(r.value)); }
 
-RecordKey::RecordKey(model::ExtentId extent) : buffer_(extent_key(extent)) { buffer_.reserve(4 + model::kKeyMax + 2); }
+RecordKey::RecordKey(model::ExtentId extent) : buffer_(extent_key(extent)) {
+  buffer_.reserve(4 + model::kRoutingKeyMax + 2);
+}
 
 std::string_view RecordKey::of(std::string_view key) {
   buffer_.resize(4);

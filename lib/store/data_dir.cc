@@ -6,7 +6,9 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/log.h"
+#include "lib/base/newer_format.h"
 #include "lib/base/testing.h"
+#include "lib/model/metadata.h"
 #include "lib/store/position.h"
 
 namespace cantle::store {
@@ -17,7 +19,7 @@ using base::fail;
 
 constexpr size_t kIdMax = 4096;
 constexpr uint64_t kLivesOfANumber = 1'000'000'000;
-constexpr std::string_view kHead = "cantle-id 1\n";
+constexpr std::string_view kHead = "cantle-id ";  // followed by the format
 constexpr std::string_view kLockPath = "id.lock";
 
 std::string crc_line(std::string_view text) {
@@ -28,6 +30,7 @@ std::string crc_line(std::string_view text) {
 
 std::string encode(const Identity& id) {
   std::string text(kHead);
+  text += std::to_string(id.format) + "\n";
   text += "server=" + id.server.name + "\n";
   text += "cluster=" + model::to_string(id.cluster) + "\n";
   text += "incarnation=" + model::to_string(id.incarnation) + "\n";
@@ -60,6 +63,11 @@ base::Result<Identity> decode(std::string_view text) {
     return fail(Code::identity, "id file: damaged; restore it, or replace the server with `zkctl node replace`");
   text.remove_prefix(kHead.size());
   Identity id;
+  const auto format = text.substr(0, text.find('\n'));
+  TRY_ASSIGN(id.format, number<uint32_t>(format));
+  if (id.format > model::kFormatMax)
+    return fail(base::newer_format("the data directory", id.format, model::kFormatMax));
+  text.remove_prefix(format.size() + 1);
   TRY_ASSIGN(const auto server, take(text, "server"));
   id.server.name = std::string(server);
   TRY_ASSIGN(const auto cluster, take(text, "cluster"));
@@ -142,6 +150,17 @@ base::Status DataDir::set_number(model::ServerNumber n) {
   Identity next = identity_;
   next.number = n;
   next.incarnation = std::max(next.incarnation, before_first_life(n).next());
+  return save(std::move(next));
+}
+
+base::Status DataDir::raise_format(uint32_t format) {
+  if (format <= identity_.format) return base::ok();
+  Identity next = identity_;
+  next.format = format;
+  return save(std::move(next));
+}
+
+base::Status DataDir::save(Identity next) {
   TRY(disk_.write_whole(kIdPath, encode(next)));
   keep_room(disk_, encode(next));
   identity_ = std::move(next);

@@ -35,6 +35,7 @@ struct Identity {
   model::ClusterUuid cluster;
   model::Incarnation incarnation;
   model::ServerNumber number;  // 0: not known yet (the arrival event gives it)
+  uint32_t format = 1;         // the highest cluster format that the directory may contain
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
@@ -54,9 +55,13 @@ class DataDir {
   bool first_start() const { return first_; }
   // Durable when it returns; the incarnation is another one then.
   base::Status set_number(model::ServerNumber number);
+  // Call before storing anything of that format: builds that do not support it then refuse the directory. Durable when
+  // it returns; never lowers the format.
+  base::Status raise_format(uint32_t format);
 
  private:
   DataDir(Disk& disk, Identity identity, bool first, std::unique_ptr<FileLock> lock);
+  base::Status save(Identity next);
   Disk& disk_;
   Identity identity_;
   bool first_;

@@ -160,8 +160,8 @@ base::Result<std::optional<Tenure>> DirectReader::find(const model::TableUuid& t
 base::Result<std::optional<Found>> DirectReader::get(const TenureId& id, std::string_view key) {
   TRY_ASSIGN(const auto* row, impl_->row_of(id));
   if (row == nullptr) return base::fail(Code::not_found, "no such replica in this directory");
-  if (key.size() > model::kKeyMax)
-    return base::fail(Code::invalid, "key too long (limit " + std::to_string(model::kKeyMax) + " bytes)");
+  if (key.size() > model::kRoutingKeyMax)
+    return base::fail(Code::invalid, "key too long (limit " + std::to_string(model::kRoutingKeyMax) + " bytes)");
   for (const auto& part : row->parts) {
     if (!part.interval.contains(key)) continue;
     RecordKey keys(part.extent);

@@ -64,7 +64,7 @@ base::Result<const Log*> Engine::Impl::readable(const model::PartitionId& partit
 
 base::Result<std::optional<Found>> Engine::Impl::get(const model::PartitionId& partition, std::string_view key) {
   TRY_ASSIGN(const Log* log, readable(partition));
-  const Part* part = key.size() > model::kKeyMax ? nullptr : part_of(log->row, key);
+  const Part* part = key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, key);
   if (part == nullptr) return base::fail(Code::invalid, "the key is outside the partition");
   const Held held = overlay.find(part->extent, key);
   if (held.entry != nullptr && held.newest) return found_in(*held.entry);
@@ -105,7 +105,8 @@ base::Result<std::vector<uint32_t>> Engine::Impl::lacking(const model::Partition
   std::vector<uint32_t> out;
   for (uint32_t i = 0; i < offers.size(); i++) {
     const auto& offer = offers[i];
-    const Part* part = offer.key.empty() || offer.key.size() > model::kKeyMax ? nullptr : part_of(log->row, offer.key);
+    const Part* part =
+        offer.key.empty() || offer.key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, offer.key);
     if (part == nullptr) return base::fail(Code::invalid, "an offered key is outside the partition");
     const Held held = overlay.find(part->extent, offer.key);
     if (held.entry != nullptr && held.entry->version >= offer.version) continue;

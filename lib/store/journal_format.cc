@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "lib/base/bytes.h"
+#include "lib/base/newer_format.h"
 
 namespace cantle::store {
 namespace {
@@ -67,9 +68,16 @@ base::Result<Frame> decode_frame(std::string_view bytes, uint64_t segment, uint6
   std::memcpy(&r, bytes.data(), sizeof r);
   if (r.magic != kFrameMagic) return fail(Code::corrupt, "frame: wrong magic");
   if (r.crc != crc_of(r)) return fail(Code::corrupt, "frame: wrong checksum");
+  // Only a frame at its own position counts: a record's value can contain the bytes of any frame.
+  if (r.format > kFrameFormat && r.segment == segment && r.offset == offset)
+    return fail(base::newer_format("a frame", r.format, kFrameFormat));
   if (r.format != kFrameFormat) return fail(Code::corrupt, "frame: unsupported format " + std::to_string(r.format));
   if (r.segment != segment || r.offset != offset) return fail(Code::corrupt, "frame: wrong segment or offset");
   auto header = wire::decode_header(bytes.substr(sizeof r));
+  if (!header && base::is_newer_format(header.error())) {
+    header.error().code = Code::identity;
+    return fail(std::move(header).error());
+  }
   if (!header) return fail(Code::corrupt, header.error().text);
   if (r.length != wire::kBlockHeaderSize + header->length || r.header_crc != header->header_crc ||
       r.payload_crc != header->payload_crc)
@@ -115,6 +123,8 @@ base::Result<std::optional<Frame>> SegmentScanner::look(bool payload) {
   bad_frame_.reset();
   TRY_ASSIGN(const auto head, window(offset_, kFrameAndHeader));
   auto frame = decode_frame(head, segment_, offset_);
+  if (!frame && base::is_newer_format(frame.error()))
+    return fail(std::move(frame).error().wrap(segment_path(segment_) + ", offset " + std::to_string(offset_)));
   if (!frame) {
     bad_ = frame.error().text;
     return std::nullopt;

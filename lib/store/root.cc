@@ -4,7 +4,9 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/newer_format.h"
 #include "lib/base/testing.h"
+#include "lib/store/format_field.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::store {
@@ -17,6 +19,7 @@ using base::fail;
 // everything behind it.
 constexpr uint32_t kRootMagic = 0x31525443;  // "CTR1"
 constexpr size_t kRootHead = 12;
+constexpr uint32_t kRootFormat = 1;
 
 struct Fields {
   Root root;
@@ -79,6 +82,7 @@ base::Result<Root> decode_root(std::string_view slot) {
   if (magic != kRootMagic) return fail(Code::corrupt, "superblock: wrong magic");
   if (crc != base::crc32c(slot.substr(8))) return fail(Code::corrupt, "superblock: wrong checksum");
   if (length > kRootSlot - kRootHead) return fail(Code::corrupt, "superblock: wrong length");
+  TRY(check_format_field(slot.substr(kRootHead, length), kRootPath, kRootFormat));
   auto fields = wire::decode<Fields>(slot.substr(kRootHead, length));
   if (!fields) return fail(Code::corrupt, "superblock: " + fields.error().text);
   Root root = std::move(fields->root);
@@ -94,7 +98,9 @@ base::Result<Roots> Roots::read(Disk& disk) {
   if (!file) return fail(std::move(file).error());
   for (size_t i = 0; i < 2; i++) {
     TRY_ASSIGN(const auto bytes, (*file)->read(i * kRootSlot, kRootSlot));
-    if (auto root = decode_root(bytes); root && root->generation % 2 == i) roots.slot[i] = std::move(*root);
+    auto root = decode_root(bytes);
+    if (!root && base::is_newer_format(root.error())) return fail(std::move(root).error());
+    if (root && root->generation % 2 == i) roots.slot[i] = std::move(*root);
   }
   return roots;
 }

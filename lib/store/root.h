@@ -44,7 +44,7 @@ struct Roots {
 };
 
 std::string encode_root(const Root& root);              // kRootSlot bytes
-base::Result<Root> decode_root(std::string_view slot);  // corrupt
+base::Result<Root> decode_root(std::string_view slot);  // corrupt; identity for a newer format
 // Writes and syncs the slot of root.generation.
 base::Status write_root(Disk& disk, const Root& root);
 

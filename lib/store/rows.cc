@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/store/format_field.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::store {
@@ -11,6 +12,7 @@ using base::Code;
 using base::fail;
 
 constexpr std::string_view kMetaKey = "state";
+constexpr uint32_t kIndexFormat = 1;
 
 template <class T>
 std::string sealed(const T& row) {
@@ -25,6 +27,7 @@ template <class T>
 base::Result<T> opened(std::string_view bytes, std::string_view what) {
   if (bytes.size() < 4 || base::get_u32_be(bytes.data()) != base::crc32c(bytes.substr(4)))
     return fail(Code::corrupt, "index: " + std::string(what) + " row: wrong checksum");
+  if (what == kMetaKey) TRY(check_format_field(bytes.substr(4), "the index", kIndexFormat));
   auto row = wire::decode<T>(bytes.substr(4));
   if (!row) return fail(Code::corrupt, "index: " + std::string(what) + " row: " + row.error().text);
   return row;

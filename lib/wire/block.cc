@@ -4,6 +4,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/newer_format.h"
 
 namespace cantle::wire {
 namespace {
@@ -163,7 +164,7 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   if (!take_bin(in, version) || version.size() != r.version.bytes.size()) return "bad version";
   if (!take_uint(in, r.client) || !take_uint(in, r.series) || !take_uint(in, flags) || flags > 0xff)
     return "bad series or flags";
-  if (r.key.empty() || r.key.size() > model::kKeyMax) return "key is empty or too long";
+  if (r.key.empty() || r.key.size() > model::kRoutingKeyMax) return "key is empty or too long";
   if (r.value.size() > model::kValueMax) return "value too long";
   r.op = static_cast<model::Op>(op);
   if (r.op != model::Op::put && !r.value.empty()) return "only a put can have a value";
@@ -222,6 +223,11 @@ base::Result<BlockHeader> decode_header(std::string_view bytes) {
   std::memcpy(&r, bytes.data(), sizeof r);
   if (r.magic != kBlockMagic) return base::fail(Code::malformed, "block header: wrong magic");
   if (r.header_crc != crc_of(r)) return base::fail(Code::malformed, "block header: wrong checksum");
+  if (r.format > kBlockFormat) {
+    auto error = base::newer_format("a block", r.format, kBlockFormat);
+    error.code = Code::malformed;  // blocks also come from peers, which must not stop this process
+    return base::fail(std::move(error));
+  }
   if (r.format != kBlockFormat)
     return base::fail(Code::malformed, "block header: unsupported format " + std::to_string(r.format));
   if (!known(r.kind) || r.zero0 != 0)
@@ -253,7 +259,7 @@ base::Status check_payload(const BlockHeader& header, std::string_view payload) 
 }
 
 void append_record(std::string& payload, const model::RecordView& r) {
-  CHECK(!r.key.empty() && r.key.size() <= model::kKeyMax && r.value.size() <= model::kValueMax);
+  CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::kValueMax);
   payload += kArray7;
   put_uint(payload, static_cast<uint64_t>(r.op));
   put_bin(payload, r.key);

@@ -5,6 +5,7 @@
 #include <unordered_map>
 
 #include "lib/base/check.h"
+#include "lib/base/newer_format.h"
 #include "lib/model/validate.h"
 #include "lib/wire/metadata_nodes.h"
 #include "lib/wire/msgpack.h"
@@ -237,6 +238,8 @@ base::Result<std::vector<NodeHash>> children_of_node(std::string_view bytes) {
   std::vector<NodeHash> out;
   if (auto root = nodes::decode_root(bytes)) {
     for (const auto& [n, hash] : root->inners) out.push_back(hash);
+  } else if (base::is_newer_format(root.error())) {
+    return base::fail(std::move(root).error());
   } else if (auto inner = nodes::decode_inner(bytes)) {
     for (const auto& [n, hash] : inner->leaves) out.push_back(hash);
   } else if (auto leaf = nodes::decode_leaf(bytes); !leaf) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/newer_format.h"
 #include "lib/model/record.h"
 #include "lib/wire/msgpack.h"
 
@@ -415,16 +416,20 @@ base::Result<Inner> decode_inner(std::string_view bytes) {
 }
 
 base::Result<Root> decode_root(std::string_view bytes) {
+  // Checked first, because a newer root may have other fields.
+  Reader head(bytes);
+  uint32_t fields = 0;
+  std::string_view mark;
+  uint64_t format = 0;
+  if (head.array(&fields) && head.text(&mark) && mark == kRootMark && head.uint(&format) && format > model::kFormatMax)
+    return base::fail(base::newer_format("METADATA", format, model::kFormatMax));
   Input in(bytes);
   Root root;
   auto& m = root.head;
   in.exactly(kRootFields);
   in.mark(kRootMark);
   in.number(&m.format);
-  if (in.good() && (m.format < model::kFormatMin || m.format > model::kFormatMax))
-    return base::fail(base::Code::malformed, "METADATA: unsupported format " + std::to_string(m.format) +
-                                                 "; this version reads " + std::to_string(model::kFormatMin) + " to " +
-                                                 std::to_string(model::kFormatMax));
+  in.need(m.format >= model::kFormatMin);
   in.id(&m.table);
   m.name = in.text(63);
   in.enumeration(&m.keyspace, model::Keyspace::hash);

@@ -1,6 +1,7 @@
 #include "lib/wire/snapshot_file.h"
 
 #include "lib/base/bytes.h"
+#include "lib/base/newer_format.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -37,7 +38,12 @@ void SnapshotParser::feed(std::string_view bytes) {
 bool SnapshotParser::begin() {
   if (pending_.size() < kStart) return false;
   if (pending_.compare(0, 4, kSnapshotMagic) != 0) return fail("not a snapshot file");
-  if (base::get_u32_be(pending_.data() + 4) != kSnapshotFormat) return fail("unsupported format version");
+  const uint32_t format = base::get_u32_be(pending_.data() + 4);
+  if (format > kSnapshotFormat) {
+    status_ = base::fail(base::newer_format("the snapshot", format, kSnapshotFormat));
+    return false;
+  }
+  if (format != kSnapshotFormat) return fail("unsupported format version");
   pending_.erase(0, kStart);
   begun_ = true;
   return true;

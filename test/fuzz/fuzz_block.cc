@@ -56,7 +56,7 @@ void records(std::string_view payload) {
   std::string again, middle;
   uint32_t n = 0;
   for (model::RecordView r; in.next(r); n++) {
-    CHECK(!r.key.empty() && r.key.size() <= model::kKeyMax && r.value.size() <= model::kValueMax);
+    CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::kValueMax);
     CHECK(r.key.data() > payload.data() && r.key.data() + r.key.size() <= payload.data() + payload.size());
     const auto before = again.size();
     wire::append_record(again, r);
