@@ -128,6 +128,7 @@ void Daemon::read_format() {
 }
 
 void Daemon::format_read(const coord::Format& format) {
+  if (auto supported = coord::check_can_join(format); !supported) return fail(std::move(supported).error());
   if (!dir_) {
     if (auto begun = begin(format.cluster); !begun) return fail(std::move(begun).error());
   }
@@ -136,6 +137,11 @@ void Daemon::format_read(const coord::Format& format) {
                                                 to_string(cluster_) + ", but " + config_.cluster + " at " +
                                                 config_.coord + " is " + to_string(format.cluster)));
   format_checked_ = true;
+  world_->format_gate().start([this](const coord::Format& current) {
+    if (auto supported = coord::check_can_join(current); !supported) return fail(std::move(supported).error());
+    if (auto raised = dir_->raise_format(current.format); !raised)
+      base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
+  });
   register_self();
 }
 

@@ -10,6 +10,7 @@
 
 #include "lib/base/random.h"
 #include "lib/io/loop.h"
+#include "lib/meta/format_gate.h"
 #include "lib/meta/host.h"
 #include "lib/meta/node_watch.h"
 #include "lib/rpc/identity.h"
@@ -37,6 +38,7 @@ class World final : public meta::Host {
   meta::FileStore& files() override { return files_; }
   const meta::NodesView& nodes() const override { return nodes_.view(); }
   void refresh_nodes(std::function<void(bool)> done) override { nodes_.refresh(std::move(done)); }
+  void require_format(uint32_t format, const meta::FormatGate::Done& done) override { gate_.require(format, done); }
 
   void store(const model::ServerId& to, const model::MdStore& request, base::Duration timeout,
              Done<model::MdStoreReply> done) override;
@@ -46,6 +48,7 @@ class World final : public meta::Host {
   void tell_changed(const model::ServerId& partd, const model::MapChanged& message) override;
 
   meta::NodeWatch& node_watch() { return nodes_; }
+  meta::FormatGate& format_gate() { return gate_; }
 
  private:
   rpc::Peer* peer(const model::ServerId& to);
@@ -61,6 +64,7 @@ class World final : public meta::Host {
   coord::LoopTimers timers_;
   base::SystemRandom random_;
   meta::NodeWatch nodes_;
+  meta::FormatGate gate_{session_, layout_, timers_};
   std::map<model::ServerId, std::unique_ptr<rpc::Peer>> peers_;
 };
 

@@ -10,6 +10,7 @@
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 #include "lib/model/client_messages.h"
+#include "lib/model/key_mapping.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -54,7 +55,8 @@ std::string servers_text(const model::Partition& p) {
 void print_partition(daemon::Printer& out, daemon::Format format, const model::Metadata& map, const model::Partition& p,
                      const client::Servers& servers) {
   if (format != daemon::Format::json) {
-    out.row({p.region.value, to_string(p.interval), name_of(p.state), p.min_txnseq.value, servers_text(p)});
+    out.row({p.region.value, model::key_mapping(map).describe(p.interval), name_of(p.state), p.min_txnseq.value,
+             servers_text(p)});
     return;
   }
   daemon::Json j;
@@ -80,7 +82,7 @@ base::Result<int> route(Tool& tool, const RouteFlags& flags) {
   daemon::Printer out(tool.flags().format, {"region", "partition", "state", "min_txnseq", "servers"});
   if (!flags.key.empty()) {
     TRY_ASSIGN(const auto key, parse_key(flags.key, flags));
-    const auto* partition = map->find(key);
+    const auto* partition = model::find_by_key(*map, key);
     if (!partition) return base::fail(Code::corrupt, "the map has no partition for the key");
     print_partition(out, tool.flags().format, *map, *partition, c->servers());
     return daemon::kExitDone;

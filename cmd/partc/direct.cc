@@ -2,6 +2,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
+#include "lib/model/scan_filter.h"
 #include "lib/store/direct_reader.h"
 
 namespace cantle::partc {
@@ -15,6 +16,7 @@ base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string
   TRY_ASSIGN(const auto map, tool.map(table, std::chrono::seconds(10)));
   std::unique_ptr<Direct> direct(new Direct());
   direct->table_ = map->table;
+  direct->mapping_ = &model::key_mapping(*map);
   TRY_ASSIGN(direct->reader_, store::DirectReader::open(data_dir));
   TRY(direct->refresh());
   return direct;
@@ -31,9 +33,10 @@ tl::unexpected<base::Error> not_here(const std::string& what) {
 }  // namespace
 
 base::Result<model::GetReply> Direct::get(const std::string& key) {
-  TRY_ASSIGN(const auto tenure, reader_->find(table_, key));
+  const auto routing_key = mapping_->routing_key(key);
+  TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
-  TRY_ASSIGN(const auto found, reader_->get(tenure->id, key));
+  TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
   if (!found || found->deleted) return base::fail(Code::not_found, "no such key: " + base::escape(key));
   model::GetReply reply;
   reply.value = found->value;
@@ -42,13 +45,15 @@ base::Result<model::GetReply> Direct::get(const std::string& key) {
 }
 
 base::Result<bool> Direct::peek(const std::string& key) {
-  TRY_ASSIGN(const auto tenure, reader_->find(table_, key));
+  const auto routing_key = mapping_->routing_key(key);
+  TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
-  TRY_ASSIGN(const auto found, reader_->get(tenure->id, key));
+  TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
   return found && !found->deleted;
 }
 
-base::Result<model::ScanReply> Direct::scan(const model::ScanRequest& request) {
+base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
+  model::ScanFilter filter(*mapping_, request);
   TRY(reader_->refresh());
   TRY_ASSIGN(const auto start, model::scan_start(request));
   TRY_ASSIGN(const auto tenures, reader_->tenures());
@@ -69,15 +74,17 @@ base::Result<model::ScanReply> Direct::scan(const model::ScanRequest& request) {
   range.bytes_max = request.bytes ? request.bytes : model::kScanBytesMax;
   model::ScanReply reply;
   TRY_ASSIGN(const auto end, reader_->scan(here->id, range, [&](std::string_view key, const store::Found& found) {
-    reply.records.push_back({.key = std::string(key),
+    const auto user_key = filter.accept(key);
+    if (!user_key) return true;
+    reply.records.push_back({.key = std::string(*user_key),
                              .value = request.keys_only ? std::string() : std::string(found.value),
                              .version = found.version});
     return true;
   }));
   reply.lsn = end.at;
   model::ScanCursor next{.reverse = request.reverse, .bound = {}, .lsn = end.at};
-  if (end.more) {
-    next.bound = end.resume;
+  if (end.more || filter.resume()) {
+    next.bound = filter.resume().value_or(end.resume);
     reply.cursor = model::encode_cursor(next);
   } else if (!request.reverse) {
     next.bound = here->interval.end;

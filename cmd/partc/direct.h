@@ -6,6 +6,7 @@
 
 #include "cmd/partc/tool.h"
 #include "lib/model/client_messages.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::store {
 class DirectReader;
@@ -25,12 +26,13 @@ class Direct {
   base::Result<bool> peek(const std::string& key);
   base::Status refresh();
   // One page, as Client::scan gives it.
-  base::Result<model::ScanReply> scan(const model::ScanRequest& request);
+  base::Result<model::ScanReply> scan(model::ScanRequest request);
 
  private:
   Direct();
   std::unique_ptr<store::DirectReader> reader_;
   model::TableUuid table_;
+  const model::KeyMapping* mapping_ = nullptr;
 };
 
 }  // namespace cantle::partc

@@ -119,6 +119,8 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_input(batch, f.batch);
   add_level(batch, f.batch);
   add_timeout(batch, f.batch, "10s");
+  batch->add_flag("--per-partition", f.batch.per_partition,
+                  "Allow keys from several partitions; atomic only within each");
   batch->footer("example: printf 'a\\t1\\nb\\t2\\n' | partc batch orders --format tsv");
 }
 
@@ -164,6 +166,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
 void add_range(CLI::App* sub, ScanFlags& f) {
   add_table(sub, f);
   sub->add_option("--prefix", f.prefix, "Select only keys with this prefix");
+  sub->add_option("--after", f.after, "Resume after this key, in the order of the scan");
   sub->add_option("--limit", f.limit, "Maximum number of records (0: no limit)")->capture_default_str();
   sub->add_flag("--consistent", f.consistent, "Read one snapshot per partition and report its LSN (quorum tables)");
   sub->add_option("--direct", f.direct, "Read this local data directory instead of asking a server");

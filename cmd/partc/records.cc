@@ -167,7 +167,9 @@ base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   TRY_ASSIGN(
       const auto reply,
       client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
-        c->batch(flags.table, std::move(ops), {.level = common.level, .timeout = common.timeout}, std::move(done));
+        c->batch(flags.table, std::move(ops),
+                 {.level = common.level, .timeout = common.timeout, .may_divide = flags.per_partition},
+                 std::move(done));
       }));
   if (tool.flags().format != daemon::Format::table)
     daemon::print_object(tool.flags().format, {{"operations", count},

@@ -11,6 +11,8 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
+#include "lib/model/scan_filter.h"
+#include "lib/wire/client_request.h"
 
 namespace cantle::partc {
 
@@ -62,6 +64,12 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
     TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
     pages = client::pages_of(*c, timeout);
     if (flags.consistent) pages = naming(std::move(pages));
+  }
+  if (!flags.after.empty()) {
+    TRY_ASSIGN(const auto key, parse_key(flags.after, flags));
+    TRY(wire::check_key(key));
+    TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
+    request.cursor = model::cursor_after(model::key_mapping(*map), request, key);
   }
   return client::walk(pages, std::move(request), flags.limit, each);
 }

@@ -31,6 +31,7 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
 struct BatchFlags : CommonFlags, InputFlags {
   std::string file = "-";
+  bool per_partition = false;
 };
 base::Result<int> batch(Tool& tool, const BatchFlags& flags);
 
@@ -54,7 +55,7 @@ base::Result<int> incr(Tool& tool, const IncrFlags& flags);
 
 // --- scan.cc
 struct ScanFlags : CommonFlags {
-  std::string begin, end, prefix, direct;
+  std::string begin, end, prefix, after, direct;
   bool reverse = false, keys_only = false, consistent = false;
   uint64_t limit = 0;
 };

@@ -171,6 +171,8 @@ void Service::follow(const std::string& table, model::Keyspace keyspace) {
 }
 
 void Service::map_came(const std::string& table, std::shared_ptr<const model::Metadata> map) {
+  if (auto raised = dir_->raise_format(map->format); !raised)
+    return fail(std::move(raised).error().wrap("recording the format of the data directory"));
   const bool recreated = tables_[table].had_map && tables_[table].uuid != map->table;
   if (auto& t = tables_[table]; t.uuid != map->table) {  // dropped and made again: another table, which begins at 1
     t.uuid = map->table;
@@ -251,7 +253,7 @@ void Service::publish_observed(const std::string& table) {
   auto& t = tables_[table];
   if (t.publishing || t.gone || !t.follower || t.observed_done >= t.observed_wanted) return;
   t.publishing = true;
-  const auto path = layout_.observed(coord::distribution(t.keyspace, table), self_);
+  const auto path = layout_.observed(coord::table_directory(table), self_);
   const auto txnseq = t.observed_wanted;
   const auto text = coord::observed_text({.txnseq = txnseq, .incarnation = dir_->identity().incarnation});
   const auto written = [this, table, txnseq, uuid = t.uuid](const base::Error* error) {
@@ -298,17 +300,19 @@ void Service::perform(push::FinishRemoval& e) {
   reports_.add(e.table, e.assignment, model::ops::FinalizeMove{e.partition, e.attempt}, false);
 }
 
-void Service::submit_reports(const std::string& table, std::vector<model::Operation> operations, std::function<void()> done) {
+void Service::submit_reports(const std::string& table, std::vector<model::Operation> operations,
+                             std::function<void()> done) {
   client::ChangeSpec spec;
   spec.table = table;
   spec.operations = std::move(operations);
   CRASH_POINT("partd.before_available");
-  md_->change(std::move(spec), kChangeTimeout, [this, table, done = std::move(done)](base::Result<model::MdChangeReply> r) {
-    CRASH_POINT("partd.available");
-    if (!r) base::log(Level::warn, "mark-available", {{"table", table}, {"error", to_string(r.error())}});
-    hint(table, r ? r->txnseq : model::TxnSeq{});
-    done();
-  });
+  md_->change(std::move(spec), kChangeTimeout,
+              [this, table, done = std::move(done)](base::Result<model::MdChangeReply> r) {
+                CRASH_POINT("partd.available");
+                if (!r) base::log(Level::warn, "mark-available", {{"table", table}, {"error", to_string(r.error())}});
+                hint(table, r ? r->txnseq : model::TxnSeq{});
+                done();
+              });
 }
 
 // regions/<n>/systems/<server>: tenure and log end, for people and for a rebuild. Written at start, fill, split and
@@ -322,9 +326,10 @@ void Service::publish_systems() {
     const auto end = engine_->durable(c.copy.partition);
     if (a == nullptr || !end) continue;
     const auto done = systems_done_.find(a->id);
-    if (!draining_ && (!model::answers_reads(a->state) || (done != systems_done_.end() && done->second == a->slot))) continue;
+    if (!draining_ && (!model::answers_reads(a->state) || (done != systems_done_.end() && done->second == a->slot)))
+      continue;
     systems_done_[a->id] = a->slot;
-    const auto path = layout_.system(coord::distribution(map->keyspace, c.table), c.copy.region, self_);
+    const auto path = layout_.system(coord::table_directory(c.table), c.copy.region, self_);
     systems_.emplace_back(path, coord::system_text({.slot = a->slot, .assignment = a->id, .version = end->lsn}));
   }
   next_system();

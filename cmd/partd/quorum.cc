@@ -92,7 +92,7 @@ void Quorum::perform(Begin& e) {
   r->table = e.copy.table;
   r->region = e.copy.region;
   r->name = e.table;
-  r->distribution = coord::distribution(e.keyspace, e.table);
+  r->distribution = coord::table_directory(e.table);
   proto::quorum::ReplicaSelf self;
   self.who = {r->partition, r->assignment, self_, incarnation_, log->promised, model::token_of(log->end),
               log->known,   log->hole};

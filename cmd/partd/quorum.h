@@ -112,7 +112,7 @@ class Quorum {
   // --- clients ---
   // The caller has made sure that the map is at least as new as the request's.
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);
-  void get(const wire::GetView& request, std::string_view params, rpc::Responder responder);
+  void get(wire::GetView request, std::string_view params, rpc::Responder responder);
   // Where a scan may read now. `may_answer`, where it is set, says whether what was read may be answered.
   struct ScanPlace {
     model::PartitionId log;
@@ -184,6 +184,7 @@ class Quorum {
     base::Duration timeout{};
     bool hop = false;
     std::string params;  // copied when it has to wait
+    const model::KeyMapping* mapping = nullptr;
     // What it came to, once it was judged; the answer, when all that this rests on is committed.
     std::variant<std::monostate, model::WriteOutcome, base::Error> verdict;
     bool repeat = false;

@@ -30,11 +30,18 @@ const Method& method_of(std::string_view name) {
 
 constexpr uint32_t kSessionRetryMs = 5;  // a commit notice comes within 2 ms
 
+// A request for an unknown table is refused whatever its keys are.
+const model::KeyMapping& mapping_of(const std::shared_ptr<const model::Metadata>& map) {
+  return map ? model::key_mapping(*map) : model::identity_mapping();
+}
+
 }  // namespace
 
 // --- writes ----------------------------------------------------------------------------------------
 
 void Quorum::write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder) {
+  const auto& mapping = mapping_of(tables_.installed(request.table));
+  wire::map_keys(mapping, request);
   const auto where = tables_.where(request.table, request.keys.front(), request.txnseq);
   if (where.kind == Where::Kind::refuse || where.kind == Where::Kind::fetch) return responder.fail(where.error);
   for (const auto& key : request.keys)
@@ -60,6 +67,7 @@ void Quorum::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   kept.txnseq = where.txnseq;
   kept.timeout = request.deadline();
   kept.hop = request.hop;
+  kept.mapping = &mapping;
   current_ = &request;
   current_id_ = id;
   run(r, [&](Out& out) { r.machine->write(at(), id, request.bytes, at() + request.deadline(), out); });
@@ -83,6 +91,7 @@ proto::quorum::Judged Quorum::gather(Replica& r, proto::quorum::RequestId id, co
     auto decoded = method_of(request.method).decode(request.params);
     CHECK(decoded.has_value());  // it was when it came
     again = std::move(*decoded);
+    wire::map_keys(*request.mapping, again);
     write = &again;
   }
   r.judge.committed(engine_.visible(r.partition));
@@ -269,7 +278,8 @@ void Quorum::answer_get(const Answering& a, const base::Result<std::optional<Rec
   a.responder.ok(answer_);
 }
 
-void Quorum::get(const wire::GetView& request, std::string_view params, rpc::Responder responder) {
+void Quorum::get(wire::GetView request, std::string_view params, rpc::Responder responder) {
+  wire::map_keys(mapping_of(tables_.installed(request.table)), request);
   const auto where = tables_.where(request.table, request.key, request.txnseq);
   if (where.kind == Where::Kind::refuse || where.kind == Where::Kind::fetch) return responder.fail(where.error);
   if (where.kind == Where::Kind::elsewhere)

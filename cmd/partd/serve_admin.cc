@@ -1,5 +1,6 @@
 // What tools, clients that look for their way, and replpush ask.
 #include "cmd/partd/service.h"
+#include "lib/model/table_config.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -96,10 +97,11 @@ void Service::serve_route(const rpc::Call& call, rpc::Responder responder) {
   }
   if (request->txnseq > map->txnseq) hint(request->table, request->txnseq);
   model::RouteReply reply{request->table, map->table, map->txnseq, {}, {}};
+  if (map->keyspace == model::Keyspace::hash) reply.hash = model::option(*map, model::kHashOption);
   if (request->full) {
     reply.map = wire::encode_whole_map(*map);
   } else if (request->key) {
-    const auto* p = map->find(*request->key);
+    const auto* p = model::find_by_key(*map, *request->key);
     if (p == nullptr) return responder.fail({Code::faulted, "no partition covers the key"});
     reply.partitions.push_back(route_of(*p));
   } else {
@@ -116,7 +118,15 @@ void Service::serve_status(const rpc::Call& call, rpc::Responder responder) {
   if (!machine_) return responder.fail({Code::unavailable, "starting"});
   // zkctl table create polls this; look for the new map now rather than at the next poll.
   if (const auto t = tables_.find(request->table); t != tables_.end() && t->second.gone) hint(request->table, {});
-  responder.ok(wire::encode(status(request->table)));
+  auto reply = status(request->table);
+  if (request->sizes)
+    for (auto& table : reply.tables)
+      for (auto& p : table.partitions) {
+        const auto size = engine_->size(p.id);
+        p.bytes = size.bytes;
+        if (size.exact) p.records = size.records;
+      }
+  responder.ok(wire::encode(reply));
 }
 
 model::ServerNumber Service::number_of(const model::ServerId& server) const {
@@ -372,6 +382,10 @@ void Service::serve_view(const rpc::Call& call, rpc::Responder responder) {
   if (!request) return responder.fail(request.error());
   if (!machine_) return responder.fail({Code::unavailable, "starting"});
   if (!live_known_) return responder.fail({Code::unavailable, "starting: the list of live servers is not loaded yet"});
+  if (replpush_format_ != request->format_max) publish_version(request->format_max);
+  if (request->format_max < dir_->identity().format)
+    return responder.fail(
+        {Code::denied, "this server uses format " + std::to_string(dir_->identity().format) + "; upgrade replpush"});
   if (call.caller.local) pusher_connections_.insert(call.caller.connection);
   pusher_asked_ = loop_.now();
   model::MoverView view;

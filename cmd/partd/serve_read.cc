@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/model/default_levels.h"
+#include "lib/model/scan_filter.h"
 #include "lib/proto/quorum_read.h"
 #include "lib/wire/codec.h"
 
@@ -114,6 +115,7 @@ void Service::get(std::string_view params, rpc::Responder responder, bool parked
   if (!request->has_level && map) request->level = model::default_read_level(*map, model::Level::one);
   if (!model::is_push_level(request->level) && map && !map->dropped)
     return responder.fail(quorum_level(request->level));
+  if (map) wire::map_keys(model::key_mapping(*map), *request);
   const auto where = machine_->where(request->table, request->key, request->txnseq, request->hop);
   switch (where.kind) {
     case push::Where::Kind::here:
@@ -232,6 +234,7 @@ void Service::get_many(const wire::GetView& request, const push::Where& where, r
 struct Service::ScanPlan {
   model::ScanRequest request;
   model::ScanStart start;
+  model::ScanFilter filter;
   model::PartitionId log;
   model::Interval serve;  // the partition's, cut to nothing else
   model::TxnSeq txnseq;
@@ -257,6 +260,10 @@ struct Service::ScanPlan {
     return more ? model::encode_cursor({request.reverse, bound, lsn, kept, kept != 0 ? server : model::ServerId{}})
                 : model::encode_cursor({request.reverse, bound, lsn});
   }
+  // The same after `page` has filtered what was read.
+  std::string cursor(const model::ScanFilter& page, bool more, const std::string& resume, model::Lsn lsn) const {
+    return cursor(more || page.resume(), page.resume().value_or(resume), lsn);
+  }
 };
 
 namespace {
@@ -278,12 +285,16 @@ uint32_t limited(uint32_t asked, uint32_t most) { return asked == 0 ? most : std
 // Records are encoded straight from the store's views.
 class ScanAnswer {
  public:
-  explicit ScanAnswer(bool keys_only) : keys_only_(keys_only) {}
-  void add(std::string_view key, std::string_view value, const model::Version& version) {
+  explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {})
+      : keys_only_(keys_only), filter_(std::move(filter)) {}
+  const model::ScanFilter& filter() const { return filter_; }
+  void add(std::string_view routing_key, std::string_view value, const model::Version& version) {
+    const auto key = filter_.accept(routing_key);
+    if (!key) return;
     wire::Writer w(records_);
     w.map(keys_only_ ? 2 : 3);
     w.str("key");
-    w.bin(key);
+    w.bin(*key);
     if (!keys_only_) {
       w.str("value");
       w.bin(value);
@@ -316,6 +327,7 @@ class ScanAnswer {
 
  private:
   bool keys_only_;
+  model::ScanFilter filter_;
   std::string records_;
   size_t count_ = 0;
 };
@@ -332,6 +344,8 @@ void Service::scan(std::string_view params, rpc::Responder responder, bool parke
   auto request = wire::decode<model::ScanRequest>(params);
   if (!request) return responder.fail(request.error());
   if (auto ok = check_scan(*request); !ok) return responder.fail(ok.error());
+  const auto map = installed(request->table);
+  if (map) plan.filter = model::ScanFilter(model::key_mapping(*map), *request);
   auto start = model::scan_start(*request);
   if (!start) return responder.fail(start.error());
   counts_.scans++;
@@ -339,7 +353,6 @@ void Service::scan(std::string_view params, rpc::Responder responder, bool parke
   plan.start = std::move(*start);
   const base::Duration deadline = std::chrono::milliseconds(
       limited(r.deadline_ms == 0 ? model::kDeadlineDefaultMs : r.deadline_ms, model::kDeadlineMaxMs));
-  const auto map = installed(r.table);
   if (r.level == model::Level::unspecified && map)
     plan.request.level = model::default_read_level(*map, model::Level::one);
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
@@ -474,21 +487,21 @@ void Service::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::str
 }
 
 void Service::scan_page(const ScanPlan& plan, rpc::Responder responder) {
-  engine_->scan_async(*plan.pin, plan.range,
-                      [this, alive = alive_, plan, responder](base::Result<store::Engine::ScanRows> rows) {
-                        if (!*alive) return;
-                        if (!rows) return responder.fail(rows.error());
-                        if (!rows->end.more) kept_scans_.let_go(plan.kept);
-                        ScanAnswer answer(plan.request.keys_only);
-                        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
-                        responder.ok(answer.finish(plan.cursor(rows->end.more, rows->end.resume, rows->end.at),
-                                                   rows->end.at, plan.txnseq, plan.lag_ms));
-                      });
+  engine_->scan_async(
+      *plan.pin, plan.range, [this, alive = alive_, plan, responder](base::Result<store::Engine::ScanRows> rows) {
+        if (!*alive) return;
+        if (!rows) return responder.fail(rows.error());
+        ScanAnswer answer(plan.request.keys_only, plan.filter);
+        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
+        if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
+        responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
+                                   rows->end.at, plan.txnseq, plan.lag_ms));
+      });
 }
 
 void Service::scan_one(const ScanPlan& plan, rpc::Responder responder) {
   if (plan.range.records_max <= kLoopScanMax && scan_on_loop()) {
-    ScanAnswer answer(plan.request.keys_only);
+    ScanAnswer answer(plan.request.keys_only, plan.filter);
     const auto end = engine_->scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
       answer.add(key, found.value, found.version);
       return true;
@@ -496,19 +509,20 @@ void Service::scan_one(const ScanPlan& plan, rpc::Responder responder) {
     if (!end) return responder.fail(end.error());
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-    return responder.ok(answer.finish(plan.cursor(end->more, end->resume, end->at), end->at, plan.txnseq, plan.lag_ms));
+    return responder.ok(answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at,
+                                      plan.txnseq, plan.lag_ms));
   }
-  engine_->scan_async(plan.log, plan.range,
-                      [alive = alive_, plan, responder](base::Result<store::Engine::ScanRows> rows) {
-                        if (!*alive) return;
-                        if (!rows) return responder.fail(rows.error());
-                        if (plan.may_answer)
-                          if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-                        ScanAnswer answer(plan.request.keys_only);
-                        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
-                        responder.ok(answer.finish(plan.cursor(rows->end.more, rows->end.resume, rows->end.at),
-                                                   rows->end.at, plan.txnseq, plan.lag_ms));
-                      });
+  engine_->scan_async(
+      plan.log, plan.range, [alive = alive_, plan, responder](base::Result<store::Engine::ScanRows> rows) {
+        if (!*alive) return;
+        if (!rows) return responder.fail(rows.error());
+        if (plan.may_answer)
+          if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+        ScanAnswer answer(plan.request.keys_only, plan.filter);
+        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
+        responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
+                                   rows->end.at, plan.txnseq, plan.lag_ms));
+      });
 }
 
 void Service::scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder) {
@@ -540,9 +554,9 @@ void Service::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, c
       larger.bytes_max = std::min<size_t>(window.bytes_max * kScanPageGrowth, model::kScanBytesMax);
       return scan_replicas(plan, reads, larger, state->responder);
     }
-    ScanAnswer answer(plan.request.keys_only);
+    ScanAnswer answer(plan.request.keys_only, plan.filter);
     for (const auto& r : result.records) answer.add(r.key, r.value, r.version);
-    state->responder.ok(answer.finish(plan.cursor(result.more, result.resume, {}), {}, plan.txnseq));
+    state->responder.ok(answer.finish(plan.cursor(answer.filter(), result.more, result.resume, {}), {}, plan.txnseq));
   };
   if (reads.here)
     read_page(reads.log, window,

@@ -57,6 +57,7 @@ void Service::write(wire::WriteRequest& request, std::string_view method, Decode
   if (request.kind != model::WriteKind::write)
     return responder.fail(
         {Code::invalid, Raw(method) + " is for quorum tables, and " + Raw(request.table) + " is a push table"});
+  if (map) wire::map_keys(model::key_mapping(*map), request);
   const auto id = ++last_id_;
   requests_.emplace(id, Pending{std::move(responder)});
   current_ = &request;

@@ -5,6 +5,7 @@
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
+#include "lib/coord/format_survey.h"
 #include "lib/daemon/sockets.h"
 #include "lib/store/live_page.h"
 
@@ -16,6 +17,7 @@ using base::Level;
 namespace {
 
 constexpr std::string_view kRole = "partd";
+constexpr base::Duration kReplpushAttachWait = std::chrono::seconds(3);
 constexpr base::Duration kSplitChangeTimeout = std::chrono::seconds(2);
 
 std::string host_name() {
@@ -154,6 +156,7 @@ void Service::check_cluster() {
       });
     auto format = coord::parse_format(node->value);
     if (!format) return fail({Code::identity, format.error().text});
+    if (auto supported = coord::check_can_join(*format); !supported) return fail(supported.error());
     cluster_known(format->cluster);
   });
 }
@@ -316,9 +319,19 @@ void Service::register_active() {
   registration_ =
       std::make_unique<coord::Registration>(*session_, timers_, random_, dir_->identity().incarnation, state_.instance);
   registration_->on_displaced([](const std::string& text) { base::log(Level::error, "displaced", {{"by", text}}); });
-  registration_->keep(layout_.version(self_), coord::version_text({.software = CANTLE_VERSION}));
+  publish_version(replpush_format_);
+  timers_.after(kReplpushAttachWait, [this, alive = alive_] {
+    if (*alive && replpush_format_ == 0U) publish_version(std::nullopt);
+  });
   update_active();
   registration_->start();
+}
+
+void Service::publish_version(std::optional<uint32_t> replpush_format) {
+  replpush_format_ = replpush_format;
+  if (!registration_) return;
+  registration_->keep(layout_.version(self_),
+                      coord::version_text({.software = CANTLE_VERSION, .replpush_format_max = replpush_format}));
 }
 
 void Service::update_active() {

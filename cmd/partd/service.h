@@ -137,6 +137,7 @@ class Service {
   void enrolled(const Enrollment::Answer& answer);
   base::Status listen();
   void register_active();
+  void publish_version(std::optional<uint32_t> replpush_format);
   void update_active();
   void tick();
   void maybe_ready();
@@ -315,7 +316,7 @@ class Service {
   std::unique_ptr<store::PositionStore> positions_;
   uint64_t positions_fingerprint_ = 0;
   base::Instant positions_stale_at_;  // they are read then even if unchanged
-  std::string positions_trouble_;  // why they cannot be read, as it was said
+  std::string positions_trouble_;     // why they cannot be read, as it was said
   StateFile state_;
   bool unremembered_ = false;  // the disk was full
   bool store_read_only_ = false;
@@ -325,6 +326,7 @@ class Service {
   std::unique_ptr<coord::Session> session_;
   std::unique_ptr<Enrollment> enrollment_;
   std::unique_ptr<coord::Registration> registration_;
+  std::optional<uint32_t> replpush_format_ = 0;  // as in coord::NodeVersion
   std::unique_ptr<client::CoordServers> servers_;
   std::unique_ptr<client::MdClient> md_;
   std::unique_ptr<Links> links_;
@@ -345,7 +347,7 @@ class Service {
   std::map<std::string, std::deque<Parked>> parked_;
   size_t parked_count_ = 0, parked_bytes_ = 0;
   std::deque<std::pair<std::string, std::string>> systems_;  // path and text to write
-  std::map<model::AssignmentId, uint32_t> systems_done_;  // and the slot that was written
+  std::map<model::AssignmentId, uint32_t> systems_done_;     // and the slot that was written
   size_t writing_systems_ = 0;
   ChangeBatcher reports_{loop_, std::bind_front(&Service::submit_reports, this)};
   struct Numbered {

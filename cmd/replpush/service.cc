@@ -114,6 +114,7 @@ void Service::refresh_view() {
   if (const auto now = loop_.now(); now < next_view_at_) return view_timer_.start(next_view_at_ - now, kViewEvery);
   asking_view_ = true;
   model::MoverViewRequest request;
+  request.format_max = model::kFormatMax;
   for (const auto& [name, map] : maps_) request.have[name] = map->txnseq.value;
   partd_.call("mover.view", wire::encode(request), kViewTimeout,
               [this](base::Result<std::string_view> r) { view_answered(r); });

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <charconv>
 #include <csignal>
+#include <list>
 #include <utility>
 
 #include "lib/base/bytes.h"
+#include "lib/model/key_mapping.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::splitter {
@@ -108,6 +110,26 @@ base::Result<std::string> Cluster::call(const model::ServerId& server, const cha
   return rpc::call_sync(loop_, peer, method, params, timeout);
 }
 
+std::vector<std::string> Cluster::call_all(const char* method, const std::string& params, base::Duration timeout) {
+  const auto refreshed = std::make_shared<bool>(false);
+  servers_->refresh([refreshed] { *refreshed = true; });
+  loop_.run_for(timeout, [&] { return *refreshed; });
+  std::vector<std::string> results;
+  size_t finished = 0;
+  std::list<rpc::Peer> peers;
+  for (const auto& entry : servers_->all()) {
+    const auto address = entry.address();
+    if (!entry.live || entry.active.role != coord::Role::partd || !address) continue;
+    auto& peer = peers.emplace_back(loop_, *address, rpc::PeerOptions{.identity = identity_});
+    peer.call(method, params, timeout, [&](base::Result<std::string_view> result) {
+      finished++;
+      if (result) results.emplace_back(*result);
+    });
+  }
+  loop_.run_for(timeout, [&] { return finished == peers.size() || interrupted_; });
+  return results;
+}
+
 // --- Names ---------------------------------------------------------------------------------------------
 
 namespace {
@@ -115,7 +137,7 @@ namespace {
 base::Result<const model::Partition*> by_key(const model::Metadata& map, const std::string& text) {
   auto key = base::unescape(text);
   if (!key) return base::fail(Code::usage, "key '" + text + "': " + key.error().text);
-  const auto* p = map.find(std::string_view(*key));
+  const auto* p = model::find_by_key(map, *key);
   if (p == nullptr) return base::fail(Code::not_found, "no partition holds that key");
   return p;
 }

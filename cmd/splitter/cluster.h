@@ -48,6 +48,8 @@ class Cluster {
   // One call to one partd; the encoded result.
   base::Result<std::string> call(const model::ServerId& server, const char* method, const std::string& params,
                                  base::Duration timeout);
+  // Calls every registered partd at once; returns the results of those that answered.
+  std::vector<std::string> call_all(const char* method, const std::string& params, base::Duration timeout);
 
  private:
   const daemon::GlobalFlags& flags_;

@@ -7,6 +7,8 @@
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
 #include "lib/base/random.h"
+#include "lib/model/buckets.h"
+#include "lib/model/key_mapping.h"
 #include "lib/model/record.h"
 #include "lib/model/validate.h"
 #include "lib/store/direct_reader.h"
@@ -113,6 +115,13 @@ base::Result<std::string> median(const model::Partition& p, const Sample& sample
 
 base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags, const model::Metadata& map,
                                        const model::Partition& p) {
+  if (flags.at.empty() && map.keyspace == model::Keyspace::hash) {
+    if (!flags.data_dir.empty())
+      return base::fail(Code::usage,
+                        "--data-dir does not apply to a hash table, whose buckets are split in the middle");
+    if (auto point = model::bucket_split_point(p.interval)) return std::move(*point);
+    return base::fail(Code::invalid, name_of(p) + " covers a single hash value and cannot be split");
+  }
   if (flags.at.empty()) {
     auto sample = flags.data_dir.empty() ? ask_servers(cluster, map, p) : read_directory(flags, p);
     if (!sample) return base::fail(std::move(sample).error());
@@ -123,10 +132,12 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
   if (key->size() > model::kKeyMax)
     return base::fail(Code::too_large,
                       "the split key is too long (limit " + std::to_string(model::kKeyMax) + " bytes)");
-  if (*key <= p.interval.begin || !p.interval.contains(*key))
-    return base::fail(Code::invalid, "split key " + base::escape(*key) + " is not inside " + to_string(p.interval) +
-                                         ", the key range of " + name_of(p));
-  return *key;
+  const auto& mapping = model::key_mapping(map);
+  auto point = mapping.boundary(*key);
+  if (point <= p.interval.begin || !p.interval.contains(point))
+    return base::fail(Code::invalid, "split key " + base::escape(*key) + " is not inside " +
+                                         mapping.describe(p.interval) + ", the key range of " + name_of(p));
+  return point;
 }
 
 base::Result<std::vector<ServerId>> servers_of(const char* side, const std::vector<std::string>& names,

@@ -240,7 +240,7 @@ base::Result<proto::World> world_of(Cluster& cluster, const std::string& table, 
   world.map = std::move(map);
   TRY_ASSIGN(world.live, cluster.live());
   TRY_ASSIGN(world.observed, cluster.observed(table));
-  const auto d = coord::distribution(world.map->keyspace, table);
+  const auto d = coord::table_directory(table);
   for (const auto& [attempt, kind] : proto::operations_of(*world.map))
     for (const auto& [id, region] : proto::governed_by(*world.map, attempt)) {
       const auto node = cluster.coord().get(cluster.layout().government(d, region));

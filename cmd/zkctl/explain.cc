@@ -11,6 +11,7 @@
 #include "lib/coord/path.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
+#include "lib/model/key_mapping.h"
 #include "lib/proto/merge_driver.h"
 #include "lib/proto/split_driver.h"
 
@@ -148,7 +149,7 @@ void tell_assignment(Story& story, const model::Metadata& map, const model::Part
 base::Status tell_government(Tool& tool, Story& story, const model::Metadata& map, model::Region region) {
   if (map.replication != model::Replication::quorum) return base::ok();
   TRY_ASSIGN(auto* session, tool.coord());
-  const auto ruling = read_ruling(*session, tool.at(), coord::distribution(map.keyspace, map.name), region);
+  const auto ruling = read_ruling(*session, tool.at(), coord::table_directory(map.name), region);
   for (auto& sentence : in_words(ruling)) story.say(std::move(sentence));
   return base::ok();
 }
@@ -491,7 +492,7 @@ base::Result<int> explain_in_table(Tool& tool, const std::string& table, const s
   }
   auto key = base::unescape(word);
   if (!key) return fail(Code::usage, "key '" + word + "': " + key.error().text);
-  const auto* p = map->find(*key);
+  const auto* p = model::find_by_key(*map, *key);
   if (!p) return fail(Code::corrupt, "the map has no partition for the key");
   // A number is a key as well as any other word.
   const bool number_too =

@@ -67,6 +67,9 @@ base::Status Fsck::check_nodes() {
   std::map<uint32_t, ServerId> numbers;
   for (const auto& [id, node] : nodes_) {
     if (node.live() && !node.version) found(at.version(id), "is missing: the server's software version is unknown");
+    if (node.version && node.version->format_max < format_.format)
+      found(at.version(id),
+            "does not support cluster format " + std::to_string(format_.format) + "; upgrade the server");
     if (!node.info || node.info->number.value == 0) continue;
     const auto number = node.info->number.value;
     // Versions of records carry it: two servers of one number could stamp alike.

@@ -95,7 +95,11 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   table->require_subcommand(1);
   auto* create = verbs.add(table, "create", "Create a table", f.create, zkctl::table_create);
   create->add_option("name", f.create.name, "[a-z][a-z0-9_-]{0,62}")->required();
-  create->add_option("--keyspace", f.create.keyspace, "range")->capture_default_str();
+  create->add_option("--keyspace", f.create.keyspace, "range (keys in order) or hash (keys spread evenly)")
+      ->capture_default_str();
+  create->add_option("--buckets", f.create.buckets, "Partitions of a hash table, a power of two (default: 16)")
+      ->check(CLI::Range(size_t{1}, model::kPartitionsAtCreation));
+  create->add_option("--hash", f.create.hash, "Hash function of a hash table: murmur3 (default) or xxhash");
   create
       ->add_option("--replication", f.create.replication,
                    "Replication mode: push, or quorum (a leader per partition; 1, 3, 5 or 7 replicas)")

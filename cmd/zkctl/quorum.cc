@@ -20,6 +20,7 @@
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/key_mapping.h"
 #include "lib/proto/quorum_recovery.h"
 #include "lib/wire/codec.h"
 
@@ -56,7 +57,7 @@ base::Result<const model::Partition*> find_partition(const model::Metadata& map,
   }
   auto key = base::unescape(word);
   if (!key) return fail(Code::usage, "key '" + word + "': " + key.error().text);
-  if (const auto* p = map.find(*key)) return p;
+  if (const auto* p = model::find_by_key(map, *key)) return p;
   return fail(Code::corrupt, "the map has no partition for the key");
 }
 
@@ -146,7 +147,7 @@ base::Result<Seen> see(Tool& tool, const std::string& table, const std::string& 
   TRY_ASSIGN(const auto* p, find_partition(*map, partition));
   seen.view = proto::view_of(*map, *p);
   seen.view.cluster = format.cluster;
-  seen.distribution = coord::distribution(map->keyspace, map->name);
+  seen.distribution = coord::table_directory(map->name);
   TRY(see_government(tool, seen));
   TRY(ask_servers(tool, timeout, seen));
   TRY(add_reports(reports, seen));

@@ -1,5 +1,6 @@
 // table create | list | show | set | drop, and the METADATA file as text.
 #include <algorithm>
+#include <bit>
 #include <cstdio>
 
 #include "cmd/zkctl/place.h"
@@ -7,6 +8,8 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/buckets.h"
+#include "lib/model/key_mapping.h"
 #include "lib/model/operation.h"
 
 namespace cantle::zkctl {
@@ -16,6 +19,8 @@ using base::fail;
 using model::ServerId;
 
 namespace {
+
+constexpr uint32_t kBucketsDefault = 16;
 
 base::Result<model::Keyspace> parse_keyspace(const std::string& word) {
   if (word == "range") return model::Keyspace::range;
@@ -96,6 +101,27 @@ base::Result<std::vector<std::string>> read_points(const std::string& path) {
   return points;
 }
 
+// Returns the partition boundaries, and adds the options that the keyspace needs.
+base::Result<std::vector<std::string>> lay_out_keyspace(const TableCreateFlags& flags, model::ops::CreateTable& op) {
+  if (op.keyspace == model::Keyspace::range) {
+    if (flags.buckets != 0 || !flags.hash.empty())
+      return fail(Code::usage, "--buckets and --hash need --keyspace hash");
+    return read_points(flags.points);
+  }
+  if (!flags.points.empty()) return fail(Code::usage, "--points is for range tables; use --buckets for a hash table");
+  const uint32_t buckets = flags.buckets != 0 ? flags.buckets : kBucketsDefault;
+  if (!std::has_single_bit(buckets))
+    return fail(Code::usage, "--buckets must be a power of two, such as " + std::to_string(std::bit_floor(buckets)) +
+                                 " or " + std::to_string(std::bit_ceil(buckets)));
+  auto& hash = op.options[std::string(model::kHashOption)];
+  if (hash.empty()) hash = flags.hash.empty() ? model::default_option(model::kHashOption) : flags.hash;
+  if (!flags.hash.empty() && flags.hash != hash) return fail(Code::usage, "--hash and --option hash disagree");
+  if (auto valid = model::validate_option(model::kHashOption, hash); !valid)
+    return fail(Code::usage, valid.error().text);
+  op.options.try_emplace("min_partitions", std::to_string(buckets));
+  return model::bucket_boundaries(buckets);
+}
+
 base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCreateFlags& flags,
                                                      const std::vector<ServerId>& servers) {
   model::ops::CreateTable op;
@@ -109,7 +135,7 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
     if (equals == std::string::npos) return fail(Code::usage, "--option must be NAME=VALUE, not " + word);
     op.options[word.substr(0, equals)] = word.substr(equals + 1);
   }
-  TRY_ASSIGN(const auto points, read_points(flags.points));
+  TRY_ASSIGN(const auto points, lay_out_keyspace(flags, op));
   for (size_t i = 0; i <= points.size(); ++i) {
     model::ops::NewPartition p;
     p.id = model::PartitionId::draw(tool.random());
@@ -317,9 +343,10 @@ std::string servers_text(const std::vector<model::Assignment>& assignments) {
   return text;
 }
 
-void print_partition(const model::Partition& p) {
-  daemon::print_line("partition " + to_string(p.id) + "  region " + to_string(p.region) + "  " + to_string(p.interval) +
-                     "  " + std::string(name_of(p.state)) + "  since " + to_string(p.min_txnseq));
+void print_partition(const model::KeyMapping& mapping, const model::Partition& p) {
+  daemon::print_line("partition " + to_string(p.id) + "  region " + to_string(p.region) + "  " +
+                     mapping.describe(p.interval) + "  " + std::string(name_of(p.state)) + "  since " +
+                     to_string(p.min_txnseq));
   for (const auto& a : p.assignments)
     daemon::print_line("  slot " + std::to_string(a.slot) + "  " + a.server.name + "  " +
                        std::string(name_of(a.state)) + "  " + to_string(a.id));
@@ -353,7 +380,7 @@ base::Result<int> cat_metadata(Tool& tool, const std::string& name) {
   daemon::print_line("table " + map->name + "  " + to_string(map->table) + (map->dropped ? "  dropped" : ""));
   daemon::print_line("txnseq " + to_string(map->txnseq) + "  txnid " + to_string(map->txnid) + "  previous " +
                      to_string(map->prev_txnid));
-  for (const auto& p : map->partitions) print_partition(p);
+  for (const auto& p : map->partitions) print_partition(model::key_mapping(*map), p);
   for (const auto& e : map->ended)
     daemon::print_line("ended " + to_string(e.id) + "  region " + to_string(e.region) + "  at txnseq " +
                        to_string(e.at) + "  into " +
@@ -380,7 +407,8 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
                                                             {"metadata_servers", join(table.config->metadata_servers)},
                                                             {"partitions", map->partitions.size()}};
   for (const auto& rule : model::option_rules())
-    members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
+    if (rule.name != model::kHashOption || map->keyspace == model::Keyspace::hash)
+      members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
   daemon::print_object(tool.format(), members);
   return daemon::kExitDone;
 }

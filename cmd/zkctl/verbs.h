@@ -49,6 +49,8 @@ struct TableCreateFlags {
   uint32_t replicas = 3;
   std::vector<std::string> options;
   bool dry_run = false, no_wait = false;
+  std::string hash;
+  uint32_t buckets = 0;  // 0: not given
 };
 struct TableFlags {
   std::string name, timeout = "15s";

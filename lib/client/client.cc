@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/client/flow.h"
 #include "lib/io/loop.h"
+#include "lib/model/scan_filter.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -125,7 +126,7 @@ class GetFlow final : public Flow {
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
-    const auto* partition = map.find(request_.key);
+    const auto* partition = model::find_by_key(map, request_.key);
     if (!partition) give_up({Code::corrupt, "the map has no partition for the key"});
     return partition;
   }
@@ -174,7 +175,7 @@ class ScanFlow final : public Flow {
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
-    const auto start = model::scan_start(request_);
+    const auto start = model::scan_start(model::key_mapping(map), request_);
     if (!start) {
       give_up(start.error());
       return nullptr;

@@ -2,6 +2,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/write_flow.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::client {
 
@@ -22,7 +23,7 @@ class UpdateFlow final : public WriteFlow {
       give_up({Code::invalid, "cas, append and incr require a quorum table; " + table_ + " is a push table"});
       return nullptr;
     }
-    const auto* partition = map.find(request_.key);
+    const auto* partition = model::find_by_key(map, request_.key);
     if (!partition) give_up({Code::corrupt, "the map has no partition for the key"});
     return partition;
   }

@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/write_flow.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::client {
 
@@ -43,13 +44,14 @@ class BatchFlow final : public WriteFlow {
   };
 
   const model::Partition* locate(const model::Metadata& map) override {
-    const auto* partition = map.find(ops_.front().key);
+    const auto* partition = model::find_by_key(map, ops_.front().key);
     if (!partition) {
       give_up({Code::corrupt, "the map has no partition for the key"});
       return nullptr;
     }
+    const auto& mapping = model::key_mapping(map);
     for (const auto& op : ops_) {
-      if (partition->interval.contains(op.key)) continue;
+      if (partition->interval.contains(mapping.routing_key(op.key))) continue;
       if (options_.may_divide)
         divide(map);
       else
@@ -67,7 +69,7 @@ class BatchFlow final : public WriteFlow {
       return give_up(
           {Code::invalid, "a batch must stay within one partition, but its partition was split during the request"});
     std::map<const model::Partition*, std::vector<model::BatchOp>> parts;
-    for (auto& op : ops_) parts[map.find(op.key)].push_back(std::move(op));
+    for (auto& op : ops_) parts[model::find_by_key(map, op.key)].push_back(std::move(op));
     auto join = std::make_shared<Join>();
     join->left = parts.size();
     join->done = hand_over();

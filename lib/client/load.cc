@@ -6,6 +6,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::client {
 
@@ -43,7 +44,7 @@ Loader::Loader(Client& client, LoadOptions options, LoadHooks hooks)
 Loader::~Loader() { *alive_ = false; }
 
 uint64_t Loader::partition_of(std::string_view key) const {
-  const auto* partition = map_ ? map_->find(key) : nullptr;
+  const auto* partition = map_ ? model::find_by_key(*map_, key) : nullptr;
   return partition ? partition->region.value : 0;
 }
 

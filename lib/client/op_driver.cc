@@ -182,7 +182,7 @@ void OpDriver::Core::read_map(uint64_t number, proto::World world) {
 // Where the attempt is about partitions of a quorum table.
 void OpDriver::Core::read_governments(uint64_t number, proto::World world) {
   const auto wanted = proto::governed_by(*world.map, attempt);
-  coord::read_governments(session(), md.layout(), coord::distribution(world.map->keyspace, table), wanted,
+  coord::read_governments(session(), md.layout(), coord::table_directory(table), wanted,
                           guarded<base::Result<coord::GovernmentsRead>>([number, world](Core& self, auto read) mutable {
                             if (!read) return self.looked(number, base::fail(read.error()));
                             for (auto& [id, r] : *read) world.governments[id] = {std::move(r.government), r.version};

@@ -11,6 +11,8 @@ std::string distribution(model::Keyspace keyspace, std::string_view table) {
   return (keyspace == model::Keyspace::range ? "1_" : "0_") + std::string(table);
 }
 
+std::string table_directory(std::string_view table) { return distribution(model::Keyspace::range, table); }
+
 base::Result<Distribution> parse_distribution(std::string_view name) {
   Distribution d;
   if (name.starts_with("1_"))

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,7 +36,10 @@ std::string vote_name(const model::LogToken& token, const model::ServerId& serve
 
 // --- Paths -------------------------------------------------------------------------------------
 
-// `<d>_<table>`: d is the number of dimensions of the keyspace: 1 for range, 0 for hash.
+// The name of a table's directory: `1_<table>` for every keyspace, so that creating one znode claims the table name.
+std::string table_directory(std::string_view table);
+// `<d>_<table>`: d is the number of dimensions of the keyspace: 1 for range, 0 for hash. No table is stored
+// under `0_`; use table_directory() to find one.
 std::string distribution(model::Keyspace keyspace, std::string_view table);
 struct Distribution {
   model::Keyspace keyspace = model::Keyspace::range;
@@ -138,6 +142,8 @@ class Lines {
 struct Format {
   uint32_t layout = kLayoutVersion;
   model::ClusterUuid cluster;
+  uint32_t format = model::kFormatMin;                // the highest format that a table may use
+  std::map<model::ServerId, uint32_t> upgraded = {};  // servers last seen to support a higher one
   friend bool operator==(const Format&, const Format&) = default;
 };
 std::string format_text(const Format& format);
@@ -166,6 +172,8 @@ struct NodeVersion {
   std::string software;
   uint32_t protocol_min = 1, protocol_max = 1;
   uint32_t format_min = model::kFormatMin, format_max = model::kFormatMax;  // of METADATA files
+  // partd only. 0: waiting for its replpush to attach; empty: it has none.
+  std::optional<uint32_t> replpush_format_max = {};
   friend bool operator==(const NodeVersion&, const NodeVersion&) = default;
 };
 std::string version_text(const NodeVersion& version);

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <sstream>
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
@@ -116,7 +117,14 @@ base::Result<uint64_t> Lines::number_or(std::string_view key, uint64_t otherwise
 }
 
 std::string format_text(const Format& format) {
-  return Lines().add("layout", format.layout).add("cluster", to_string(format.cluster)).text();
+  Lines lines;
+  lines.add("layout", format.layout).add("cluster", to_string(format.cluster));
+  if (format.format != model::kFormatMin) lines.add("format", format.format);
+  std::string upgraded;
+  for (const auto& [id, supported] : format.upgraded)
+    upgraded += (upgraded.empty() ? "" : " ") + id.name + "=" + std::to_string(supported);
+  if (!upgraded.empty()) lines.add("upgraded", upgraded);
+  return lines.text();
 }
 
 base::Result<Format> parse_format(std::string_view text) {
@@ -127,6 +135,14 @@ base::Result<Format> parse_format(std::string_view text) {
     return fail(Code::identity, "coordination service: unsupported layout " + std::to_string(f.layout) +
                                     "; this program supports up to " + std::to_string(kLayoutVersion));
   TRY_ASSIGN(f.cluster, need_id<model::ClusterUuid>(lines, "cluster"));
+  TRY_ASSIGN(f.format, number_as<uint32_t>(lines.number_or("format", model::kFormatMin), "format"));
+  std::istringstream upgraded(lines.get("upgraded"));
+  for (std::string word; upgraded >> word;) {
+    const auto equals = word.find('=');
+    const model::ServerId id{word.substr(0, equals)};
+    TRY(model::validate_server_id(id.name));
+    TRY_ASSIGN(f.upgraded[id], number_as<uint32_t>(parse_number("upgraded", word.substr(equals + 1)), "upgraded"));
+  }
   return f;
 }
 
@@ -162,13 +178,14 @@ base::Result<Active> parse_active(std::string_view text) {
 }
 
 std::string version_text(const NodeVersion& v) {
-  return Lines()
-      .add("software", v.software)
+  Lines lines;
+  lines.add("software", v.software)
       .add("protocol_min", v.protocol_min)
       .add("protocol_max", v.protocol_max)
       .add("format_min", v.format_min)
-      .add("format_max", v.format_max)
-      .text();
+      .add("format_max", v.format_max);
+  if (v.replpush_format_max) lines.add("replpush_format_max", *v.replpush_format_max);
+  return lines.text();
 }
 
 base::Result<NodeVersion> parse_version(std::string_view text) {
@@ -179,6 +196,10 @@ base::Result<NodeVersion> parse_version(std::string_view text) {
   TRY_ASSIGN(v.protocol_max, number_as<uint32_t>(lines.need_number("protocol_max"), "protocol_max"));
   TRY_ASSIGN(v.format_min, number_as<uint32_t>(lines.need_number("format_min"), "format_min"));
   TRY_ASSIGN(v.format_max, number_as<uint32_t>(lines.need_number("format_max"), "format_max"));
+  if (lines.find("replpush_format_max") != nullptr) {
+    TRY_ASSIGN(v.replpush_format_max,
+               number_as<uint32_t>(lines.need_number("replpush_format_max"), "replpush_format_max"));
+  }
   return v;
 }
 

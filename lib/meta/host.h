@@ -41,6 +41,8 @@ class Host {
   virtual FileStore& files() = 0;
   virtual const NodesView& nodes() const = 0;
   virtual void refresh_nodes(std::function<void(bool read)> done) = 0;  // a read that begins after this call
+  // Asks the format gate whether a table may use `format`. The default suits a host whose servers all run one build.
+  virtual void require_format(uint32_t /*format*/, const std::function<void(base::Status)>& done) { done(base::ok()); }
 
   // To other metadata servers. `done` once, later; outcome_unknown: it may have arrived.
   virtual void store(const model::ServerId& to, const model::MdStore& request, base::Duration timeout,

@@ -127,6 +127,7 @@ class TableAgent {
   void perform(const ChangePtr& change, const proto::commit::Reply& e);
   base::Result<proto::commit::BuiltFile> build(const Change& change, const model::TxnId& txnid,
                                                const proto::MapPtr& base);
+  void finish_build(const ChangePtr& change, const proto::MapPtr& base, base::Result<proto::commit::BuiltFile> built);
   void store_at(const model::ServerId& at, const model::MdStore& request, std::function<void(base::Status)> done);
   void swap_multi(const ChangePtr& change, model::TableConfig to, int32_t version, int tries);
   void make_skeleton(size_t next, std::function<void(base::Status)> done);

@@ -160,10 +160,21 @@ base::Result<BuiltFile> TableAgent::build(const Change& change, const model::Txn
 
 void TableAgent::perform(const ChangePtr& change, const Build& e) {
   auto built = build(*change, e.txnid, e.base);
-  if (built || built.error().detail != model::kRacksRule) return feed(change, Built{now(), std::move(built)});
+  if (built || built.error().detail != model::kRacksRule) return finish_build(change, e.base, std::move(built));
   // What is known of racks may be as old as kNodesPoll: nobody is refused by a rack that was changed since.
   host_.refresh_nodes([this, alive = weak(), change, e](bool) {
-    if (alive.lock()) feed(change, Built{now(), build(*change, e.txnid, e.base)});
+    if (alive.lock()) finish_build(change, e.base, build(*change, e.txnid, e.base));
+  });
+}
+
+// The format gate comes after validation, so that an invalid change never raises the cluster format.
+void TableAgent::finish_build(const ChangePtr& change, const proto::MapPtr& base, base::Result<BuiltFile> built) {
+  if (!built || built->map->format <= (base != nullptr ? base->format : model::kFormatMin))
+    return feed(change, Built{now(), std::move(built)});
+  host_.require_format(built->map->format, [this, alive = weak(), change, built](base::Status allowed) {
+    if (!alive.lock()) return;
+    if (!allowed) return feed(change, Built{now(), base::fail(std::move(allowed).error())});
+    feed(change, Built{now(), built});
   });
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "lib/meta/table_agent.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::meta {
 
@@ -53,7 +54,7 @@ base::Result<model::MdFindReply> TableAgent::find(const model::MdFind& request) 
   const auto& map = *file->map;
   model::MdFindReply reply{map.table, map.txnseq, age.ms, age.stale, {}};
   if (request.by_key) {
-    if (const auto* p = map.find(request.key)) reply.partitions.push_back(*p);
+    if (const auto* p = model::find_by_key(map, request.key)) reply.partitions.push_back(*p);
   } else if (!request.partition.none()) {
     if (const auto* p = map.find(request.partition)) reply.partitions.push_back(*p);
   } else if (!request.server.name.empty()) {

@@ -69,7 +69,7 @@ base::Result<ScanCursor> decode_cursor(std::string_view bytes) {
     if (!validate_server_id(cursor.server.name)) return bad();
     rest.remove_prefix(name);
   }
-  if (rest.empty() || rest.size() > kKeyMax + 1) return bad();
+  if (rest.empty() || rest.size() > kRoutingKeyMax + 1) return bad();
   cursor.bound = rest;
   return cursor;
 }

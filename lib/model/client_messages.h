@@ -3,7 +3,7 @@
 // lib/wire/codec.h turns them into MessagePack and back; cantle-protocol(7) documents every field.
 // Requests carry the txnseq of the caller's map (0: it has none): below the partition's min_txnseq the
 // answer is STALE_ROUTE with the current one; above what the server knows, it fetches the map first.
-// A push table's record key is its routing key in a range table.
+// Keys are user keys; intervals, cursors and samples hold routing keys (lib/model/key_mapping.h).
 //
 // A write to a quorum table may say which of its client's it is (lib/model/series.h), so that it takes effect once
 // however often it is sent: `client` and `series`, both or neither; `series_low`, the lowest number that the client
@@ -276,13 +276,15 @@ struct RouteReply {
   TxnSeq txnseq;
   std::vector<RoutePartition> partitions;  // one with `key`; none with `full`
   std::string map;                         // full: the METADATA as lib/wire/metadata_codec.h encodes a whole map
-  CANTLE_FIELDS(table, table_uuid, txnseq, partitions, map)
+  std::optional<std::string> hash{};       // hash tables: the name of the hash function
+  CANTLE_FIELDS(table, table_uuid, txnseq, partitions, map, hash)
 };
 
 // --- status ---------------------------------------------------------------------------------------
 struct StatusRequest {
-  std::string table;  // empty: all
-  CANTLE_FIELDS(table)
+  std::string table;   // empty: all
+  bool sizes = false;  // also report each partition's bytes and records
+  CANTLE_FIELDS(table, sizes)
 };
 // How a leader sees another replica.
 struct StatusReplica {
@@ -318,7 +320,9 @@ struct StatusPartition {
   LogPoint end;       // durable end of its log
   Lsn applied;        // in the index
   std::optional<StatusQuorum> quorum{};
-  CANTLE_FIELDS(id, region, assignment, interval, role, state, end, applied, quorum)
+  // Live records in the index, on request. Until a new partition is counted, `bytes` is estimated and `records` absent.
+  std::optional<uint64_t> bytes{}, records{};
+  CANTLE_FIELDS(id, region, assignment, interval, role, state, end, applied, quorum, bytes, records)
 };
 struct StatusTable {
   std::string name;

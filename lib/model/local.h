@@ -24,7 +24,8 @@ namespace cantle::model {
 
 struct MoverViewRequest {
   std::map<std::string, uint64_t> have;  // table name → txnseq of the map the asker holds; such a map is not sent again
-  CANTLE_FIELDS(have)
+  uint32_t format_max = 1;               // the highest cluster format that the asker supports
+  CANTLE_FIELDS(have, format_max)
 };
 
 struct TableView {

@@ -101,7 +101,7 @@ struct MdOutcomeReply {
 struct MdFind {
   std::string table;
   bool by_key = false;
-  std::string key;  // routing key
+  std::string key;  // user key
   PartitionId partition;
   ServerId server;
   TxnSeq min_txnseq;

@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/apply_parts.h"
+#include "lib/model/key_mapping.h"
 #include "lib/model/table_config.h"
 #include "lib/model/validate.h"
 
@@ -41,7 +42,9 @@ static base::Status check_option_applies(Replication replication, std::string_vi
 
 base::Status apply(Draft& draft, const ops::CreateTable& op) {
   auto& file = draft.file;
-  if (op.keyspace != Keyspace::range) return refused("supported", "this version has range tables only");
+  if (op.keyspace != Keyspace::range && op.keyspace != Keyspace::hash) return refused("supported", "unknown keyspace");
+  if ((op.keyspace == Keyspace::hash) != op.options.contains(std::string(kHashOption)))
+    return refused("supported", "option hash is required for a hash table and not allowed for a range table");
   if (op.partitions.empty() || op.partitions.size() > kPartitionsAtCreation)
     return refused("limits", "a new table must have 1 to " + std::to_string(kPartitionsAtCreation) + " partitions");
   file.table = op.table;
@@ -85,6 +88,7 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 }
 
 base::Status apply(Draft& draft, const ops::SetOption& op) {
+  if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
   TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
   TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
   if (op.value)

@@ -153,6 +153,8 @@ namespace {
 constexpr std::array<std::string_view, 3> kWriteLevels = {"one", "majority", "all"};
 constexpr std::array<std::string_view, 2> kPipelines = {"chain", "star"};
 constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
+constexpr std::array<std::string_view, 2> kHashFunctions = {"murmur3", "xxhash"};
+constexpr std::array<std::string_view, 2> kPlacements = {"spread", "ring"};
 constexpr std::array kOptions = {
     OptionRule{"read_level", "majority", "default consistency level for reads", kReadLevels},
     OptionRule{"pipeline", "chain",
@@ -160,6 +162,12 @@ constexpr std::array kOptions = {
     OptionRule{"write_level", "majority", "default consistency level for writes", kWriteLevels},
     OptionRule{"move_copies", "128", "replicas that are copied at the same time during moves", {}, 2, 1, 4096},
     OptionRule{"move_rate", "64M", "bytes per second that each server sends to new replicas (0: no limit)", {}, 2},
+    OptionRule{"placement", "spread", "how routegen chooses the followers of a partition", kPlacements, 2},
+    OptionRule{"hash", "murmur3", "hash function of a hash table, fixed at creation", kHashFunctions, 2},
+    OptionRule{"split_bytes", "1G", "size above which splitter auto splits a partition (0: no limit)", {}, 2},
+    OptionRule{"split_writes", "0", "writes per second above which it splits a partition (0: no limit)", {}, 2},
+    OptionRule{"split_cooldown", "300", "seconds that it waits before and after a merge", {}, 2, 0, 604800},
+    OptionRule{"min_partitions", "1", "partition count below which it does not merge", {}, 2, 1},
 };
 
 std::optional<uint64_t> parse_scaled(std::string_view text) {

@@ -363,6 +363,22 @@ base::Result<WriteRequest> decode_incr(std::string_view params) {
                        });
 }
 
+void map_keys(const model::KeyMapping& mapping, WriteRequest& request) {
+  if (mapping.is_identity() || request.routing_keys) return;
+  auto keys = std::make_shared<std::vector<std::string>>(request.ops.size());
+  for (size_t i = 0; i < keys->size(); i++) {
+    (*keys)[i] = mapping.routing_key(request.ops[i].key);
+    request.keys[i] = request.ops[i].key = (*keys)[i];
+  }
+  request.routing_keys = std::move(keys);
+}
+
+void map_keys(const model::KeyMapping& mapping, GetView& request) {
+  if (mapping.is_identity() || request.routing_keys) return;
+  request.routing_keys = std::make_shared<std::vector<std::string>>(1, mapping.routing_key(request.key));
+  request.key = request.routing_keys->front();
+}
+
 std::string pass_on(std::string_view params, model::TxnSeq txnseq) {
   std::string out, kept;
   Reader in(params);

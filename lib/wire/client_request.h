@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +14,7 @@
 
 #include "lib/base/result.h"
 #include "lib/model/client_messages.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::wire {
 
@@ -23,6 +25,7 @@ struct RequestCommon {
   model::Level level = model::Level::one;
   bool hop = true;
   uint32_t deadline_ms = 0;
+  std::shared_ptr<const std::vector<std::string>> routing_keys;  // owns the keys after map_keys()
   bool has_level = false;  // false: the server replaces `level` with the table's default
 
   base::Duration deadline() const {
@@ -58,6 +61,11 @@ base::Result<WriteRequest> decode_batch(std::string_view params);
 base::Result<WriteRequest> decode_cas(std::string_view params);
 base::Result<WriteRequest> decode_append(std::string_view params);
 base::Result<WriteRequest> decode_incr(std::string_view params);
+
+// Replaces the user keys of a decoded request with routing keys; a second call does nothing. The encoded parameters
+// keep the user keys, so a request that is decoded again must be mapped again.
+void map_keys(const model::KeyMapping& mapping, WriteRequest& request);
+void map_keys(const model::KeyMapping& mapping, GetView& request);
 
 // The same request with other values of `hop` and `txnseq`.
 std::string pass_on(std::string_view params, model::TxnSeq txnseq);

@@ -9,7 +9,7 @@ TEST(ScanCursor, is_read_as_it_was_written) {
   for (const bool reverse : {false, true})
     for (const auto& c :
          {ScanCursor{reverse, "k", {7}}, ScanCursor{reverse, std::string("\0\xff", 2), {1}, 99, {"p1"}},
-          ScanCursor{reverse, std::string(kKeyMax + 1, 'x'), {1}, ~uint64_t{0}, {std::string(63, 'a')}}}) {
+          ScanCursor{reverse, std::string(kRoutingKeyMax + 1, 'x'), {1}, ~uint64_t{0}, {std::string(63, 'a')}}}) {
       const auto again = decode_cursor(encode_cursor(c));
       ASSERT_TRUE(again) << again.error().text;
       EXPECT_EQ(*again, c);
@@ -21,7 +21,7 @@ TEST(ScanCursor, what_no_scan_gave_is_refused) {
   EXPECT_NE(plain, kept);
   for (size_t n = 0; n < plain.size(); n++) EXPECT_FALSE(decode_cursor(plain.substr(0, n))) << n;
   for (size_t n = 0; n < kept.size(); n++) EXPECT_FALSE(decode_cursor(kept.substr(0, n))) << n;
-  EXPECT_FALSE(decode_cursor(plain + std::string(kKeyMax + 1, 'x')));
+  EXPECT_FALSE(decode_cursor(plain + std::string(kRoutingKeyMax + 1, 'x')));
   auto other = kept;
   other[0] = 9;  // a format to come
   EXPECT_FALSE(decode_cursor(other));

@@ -142,7 +142,7 @@ TEST(Block, random_bytes_never_yield_a_record_over_its_limits) {
     for (int flips = 0; flips < 3; flips++) bytes[random.below(bytes.size())] = static_cast<char>(random.u64());
     RecordReader in(bytes);
     for (model::RecordView r; in.next(r);) {
-      ASSERT_LE(r.key.size(), model::kKeyMax);
+      ASSERT_LE(r.key.size(), model::kRoutingKeyMax);
       ASSERT_GE(r.key.size(), 1U);
       ASSERT_GE(r.key.data(), bytes.data());
       ASSERT_LE(r.value.data() + r.value.size(), bytes.data() + bytes.size());

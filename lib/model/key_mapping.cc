@@ -1,0 +1,76 @@
+#include "lib/model/key_mapping.h"
+
+#include <murmurhash.h>
+#include <xxhash.h>
+
+#include "lib/base/bytes.h"
+#include "lib/model/buckets.h"
+#include "lib/model/record.h"
+
+namespace cantle::model {
+namespace {
+
+static_assert(kKeyMax + kKeyHashBytes <= kRoutingKeyMax);
+
+class RangeMapping final : public KeyMapping {
+ public:
+  bool is_identity() const override { return true; }
+  std::string routing_key(std::string_view key) const override { return std::string(key); }
+  std::string_view user_key(std::string_view routing_key) const override { return routing_key; }
+  Interval scan_interval(const Interval& keys) const override { return keys; }
+  std::string boundary(std::string_view key) const override { return std::string(key); }
+  std::string describe(const Interval& interval) const override { return to_string(interval); }
+};
+
+class HashMapping final : public KeyMapping {
+ public:
+  using Function = uint32_t (*)(std::string_view);
+  explicit HashMapping(Function hash) : hash_(hash) {}
+
+  bool is_identity() const override { return false; }
+  std::string routing_key(std::string_view key) const override { return boundary(key).append(key); }
+  std::string_view user_key(std::string_view routing_key) const override {
+    return routing_key.substr(std::min(routing_key.size(), kKeyHashBytes));
+  }
+  Interval scan_interval(const Interval&) const override { return {}; }
+  std::string boundary(std::string_view key) const override {
+    std::string out;
+    base::put_u32_be(out, hash_(key));
+    return out;
+  }
+  std::string describe(const Interval& interval) const override {
+    return "[" + base::to_hex(interval.begin) + ", " + base::to_hex(interval.end) + ")";
+  }
+
+ private:
+  Function hash_;
+};
+
+uint32_t murmur3_of(std::string_view key) {
+  uint32_t hash = 0;
+  lmmh_x86_32(key.data(), static_cast<unsigned>(key.size()), 0, &hash);
+  return hash;
+}
+
+uint32_t xxhash_of(std::string_view key) { return XXH32(key.data(), key.size(), 0); }
+
+}  // namespace
+
+const KeyMapping& identity_mapping() {
+  static const RangeMapping range;
+  return range;
+}
+
+const KeyMapping& key_mapping(const Metadata& map) {
+  if (map.keyspace == Keyspace::range) return identity_mapping();
+  static const HashMapping murmur3(murmur3_of), xxhash(xxhash_of);
+  const auto name = map.options.find(std::string(kHashOption));
+  return name != map.options.end() && name->second == "xxhash" ? xxhash : murmur3;
+}
+
+const Partition* find_by_key(const Metadata& map, std::string_view key) {
+  const auto& mapping = key_mapping(map);
+  return mapping.is_identity() ? map.find(key) : map.find(mapping.routing_key(key));
+}
+
+}  // namespace cantle::model
