@@ -1,6 +1,8 @@
 // splitter: chooses split points; starts, follows, resumes and aborts splits and merges.
 #include <CLI/CLI.hpp>
 
+#include "cmd/splitter/auto_daemon.h"
+#include "cmd/splitter/double_buckets.h"
 #include "cmd/splitter/verbs.h"
 
 namespace {
@@ -45,6 +47,8 @@ int main(int argc, char** argv) {
   SplitFlags f;
   MergeFlags m;
   AttemptFlags a;
+  DoubleFlags d;
+  AutoFlags automatic;
   std::string table;
 
   auto* split = app.add_subcommand("split", "Split a partition, and wait until it is done");
@@ -66,6 +70,20 @@ int main(int argc, char** argv) {
   merge->add_option("high", m.high, "Second partition; moved to the servers of the first if necessary")->required();
   add_following(merge, m);
   merge->footer("Ctrl-C detaches; the merge continues.\nexample: splitter merge packages key:libc6 key:libm");
+  auto* doubling = app.add_subcommand("double", "Double the number of buckets of a hash table");
+  doubling->add_option("table", d.table, "Table")->required();
+  doubling->add_option("--buckets", d.buckets, "Keep doubling up to this count, a power of two")
+      ->check(CLI::PositiveNumber);
+  doubling->add_flag("--dry-run", d.dry_run, "Print the number of splits and change nothing");
+  doubling->add_flag("--progress", d.progress, "Show progress even if stderr is not a terminal");
+  doubling->add_option("--timeout", d.timeout, "Stop after this time")->capture_default_str();
+  doubling->footer("example: splitter double packages");
+  auto* watch = app.add_subcommand("auto", "Split and merge partitions by size and write rate until stopped");
+  watch->add_option("--interval", automatic.interval, "Time between measurements")->capture_default_str();
+  watch->preparse_callback([&](size_t) { global.log_level = "notice"; });  // the default; flags are applied later
+  watch->footer(
+      "The table options split_bytes, split_writes, split_cooldown and min_partitions set the thresholds.\nexample: "
+      "zkctl table set packages split_bytes 256MiB; splitter auto");
   auto* status =
       app.add_subcommand("status", "List splits and merges in progress and the servers they are waiting for");
   status->add_option("table", table, "Show only this table");
@@ -80,6 +98,8 @@ int main(int argc, char** argv) {
     if (plan->parsed()) return splitter::plan(global, f);
     if (apply->parsed()) return splitter::apply(global, f);
     if (merge->parsed()) return splitter::merge(global, m);
+    if (doubling->parsed()) return double_buckets(global, d);
+    if (watch->parsed()) return run_auto(global, automatic);
     if (status->parsed()) return splitter::status(global, table);
     if (wait->parsed()) return splitter::wait(global, a);
     if (resume->parsed()) return splitter::resume(global, a);

@@ -1,0 +1,16 @@
+// splitter auto: measures all tables and performs what proto::AutoSplit decides, until SIGINT or SIGTERM.
+#pragma once
+
+#include <string>
+
+#include "lib/daemon/app.h"
+
+namespace cantle::splitter {
+
+struct AutoFlags {
+  std::string interval = "5s";
+};
+
+base::Result<int> run_auto(const daemon::GlobalFlags& global, const AutoFlags& flags);
+
+}  // namespace cantle::splitter

@@ -1,0 +1,45 @@
+#include "cmd/splitter/wave.h"
+
+#include <list>
+
+#include "cmd/splitter/drive.h"
+#include "lib/client/op_driver.h"
+
+namespace cantle::splitter {
+
+std::vector<base::Status> run_wave(Cluster& cluster, const std::string& table,
+                                   const std::vector<model::Operation>& operations, base::Duration limit) {
+  if (operations.empty()) return {};
+  client::ChangeSpec spec;
+  spec.table = table;
+  spec.operations = operations;
+  const auto started = commit(cluster, spec, kChangeTimeout);
+  std::vector<base::Status> results(operations.size(), started ? base::fail(base::Code::cancelled, "still in progress")
+                                                               : base::fail(started.error()));
+  if (!started) return results;
+
+  size_t running = operations.size();
+  std::list<client::OpDriver> drivers;
+  for (size_t i = 0; i < operations.size(); i++) {
+    const auto* split = std::get_if<model::ops::SplitPartition>(&operations[i]);
+    const auto kind = split != nullptr ? proto::OpKind::split : proto::OpKind::merge;
+    const auto attempt =
+        split != nullptr ? split->attempt : std::get<model::ops::MergePartitions>(operations[i]).attempt;
+    client::OpDriverOptions options;
+    options.what = proto::op_name(kind);
+    options.who = client::this_process();
+    client::OpDriverEvents events;
+    events.on_ended = [&, i](const proto::driver::Ended& ended) {
+      running--;
+      results[i] = base::ok();
+      if (ended.outcome != proto::driver::Outcome::done) results[i] = base::fail(base::Code::unavailable, ended.reason);
+    };
+    drivers
+        .emplace_back(cluster.loop(), cluster.md(), table, attempt, proto::make_driver(kind, attempt), options, events)
+        .start();
+  }
+  cluster.loop().run_for(limit, [&] { return running == 0 || cluster.interrupted(); });
+  return results;
+}
+
+}  // namespace cantle::splitter
