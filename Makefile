@@ -100,7 +100,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy test-unit test-sim test-conformance test-bats test-faults test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy test-unit test-sim test-conformance test-bats test-faults test-compat test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
@@ -208,6 +208,9 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats faults:'!slow'
+test-compat: deps ## a rolling upgrade from the previous release (COMPAT_BIN=dir: use its programs instead of building them)
+	+@$(BUILD) programs $(TEST_TOOLS)
+	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 # What catches mutants (test/sim/mutants.cc).
 MUTANT_TESTS := sim unit_proto unit_store
 test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
