@@ -7,6 +7,7 @@
 
 #include "lib/base/testing.h"
 #include "lib/coord/governments.h"
+#include "lib/coord/watch_set.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/proto/drivers.h"
@@ -21,34 +22,32 @@ namespace {
 constexpr base::Duration kTick = std::chrono::milliseconds(50);
 constexpr base::Duration kMapTimeout = std::chrono::seconds(8);
 
-// Reads a directory's children and each child's value; what vanishes meanwhile is left out. A watch that is given is
-// set on all of them.
-void read_all(coord::Session& session, const std::string& directory, const coord::Watch& watch,
+// Reads a directory's children and each child's value; what vanishes meanwhile is left out.
+void read_all(coord::Session& session, const std::string& directory,
               std::function<void(base::Result<std::map<std::string, std::string>>)> done) {
   struct Round {
     std::map<std::string, std::string> found;
     size_t left = 0;
     base::Status status = base::ok();
   };
-  session.children(directory, watch,
-                   [&session, directory, watch, done = std::move(done)](base::Result<coord::Children> names) {
-                     if (!names && names.error().code == Code::not_found)
-                       return done(std::map<std::string, std::string>{});
-                     if (!names) return done(base::fail(names.error()));
-                     auto round = std::make_shared<Round>();
-                     round->left = names->names.size();
-                     if (round->left == 0) return done(round->found);
-                     for (const auto& name : names->names)
-                       session.get(directory + "/" + name, watch, [round, name, done](base::Result<coord::Node> node) {
-                         if (node)
-                           round->found[name] = node->value;
-                         else if (node.error().code != Code::not_found)
-                           round->status = base::fail(node.error());
-                         if (--round->left != 0) return;
-                         if (!round->status) return done(base::fail(round->status.error()));
-                         done(round->found);
-                       });
-                   });
+  session.children(
+      directory, nullptr, [&session, directory, done = std::move(done)](base::Result<coord::Children> names) {
+        if (!names && names.error().code == Code::not_found) return done(std::map<std::string, std::string>{});
+        if (!names) return done(base::fail(names.error()));
+        auto round = std::make_shared<Round>();
+        round->left = names->names.size();
+        if (round->left == 0) return done(round->found);
+        for (const auto& name : names->names)
+          session.get(directory + "/" + name, nullptr, [round, name, done](base::Result<coord::Node> node) {
+            if (node)
+              round->found[name] = node->value;
+            else if (node.error().code != Code::not_found)
+              round->status = base::fail(node.error());
+            if (--round->left != 0) return;
+            if (!round->status) return done(base::fail(round->status.error()));
+            done(round->found);
+          });
+      });
 }
 
 }  // namespace
@@ -120,7 +119,8 @@ struct OpDriver::Core : std::enable_shared_from_this<OpDriver::Core> {
   OpDriverEvents events;
   io::Timer timer;
   std::deque<driver::Input> inputs;
-  bool stepping = false, gone = false, watching = false;
+  bool stepping = false, gone = false;
+  coord::WatchSet watches{[this] { loop.defer(guarded<>([](Core& me) { me.feed(driver::Hint{me.loop.now()}); })); }};
   uint64_t task_session = 0;  // whose ephemeral stands
 };
 
@@ -131,7 +131,7 @@ void OpDriver::Core::perform(const driver::Look& e) {
   session().sync(
       md.layout().distributions(), guarded<base::Status>([number](Core& self, base::Status synced) {
         if (!synced) return self.looked(number, base::fail(synced.error()));
-        read_all(self.session(), self.md.layout().active(), nullptr,
+        read_all(self.session(), self.md.layout().active(),
                  self.guarded<base::Result<std::map<std::string, std::string>>>([number](Core& me, auto nodes) {
                    if (!nodes) return me.looked(number, base::fail(nodes.error()));
                    proto::World world;
@@ -151,17 +151,12 @@ void OpDriver::Core::perform(const driver::Look& e) {
 }
 
 void OpDriver::Core::read_observed(uint64_t number, proto::World world, const std::string& distribution) {
-  // Hints only (S33): the slow timer looks again anyway. One set at a time, so that they do not pile up.
-  coord::Watch watch;
-  if (!watching) {
-    watching = true;
-    watch = guarded<>([](Core& self) {
-      if (!std::exchange(self.watching, false)) return;
-      self.loop.defer(self.guarded<>([](Core& me) { me.feed(driver::Hint{me.loop.now()}); }));
-    });
-    session().get(md.layout().config(distribution), watch, [](base::Result<coord::Node>) {});
-  }
-  read_all(session(), md.layout().observed(distribution), watch,
+  // Hints only (S33): the slow timer looks again anyway.
+  watches.get(session(), md.layout().config(distribution), [](auto&&) {});
+  watches.children(session(), md.layout().observed(distribution), [](auto&&) {});
+  for (const auto& server : world.live)
+    watches.get(session(), md.layout().observed(distribution, server), [](auto&&) {});
+  read_all(session(), md.layout().observed(distribution),
            guarded<base::Result<std::map<std::string, std::string>>>([number, world](Core& self, auto nodes) mutable {
              if (!nodes) return self.looked(number, base::fail(nodes.error()));
              for (const auto& [name, text] : *nodes)
