@@ -159,6 +159,7 @@ Verdict PushWorld::run() {
   }
   for (auto& c : clients_) c->start();
   sweep_planned();
+  struck_ = true;
   plan_strike();
   cluster_.scheduler.run_for(chaos_.lasts);
   stop_faults();
@@ -309,7 +310,7 @@ std::string PushWorld::restless() const {
     if (!h->push_node) return name + " has no mover";
     if (!h->push_node->all_done()) return name + "'s mover: " + h->push_node->why(h->push.now());
   }
-  return "";
+  return unsettled ? unsettled() : "";
 }
 
 void PushWorld::sweep_planned() {

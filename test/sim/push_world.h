@@ -58,6 +58,8 @@ class PushWorld {
   bool wait(const std::function<bool()>& done, Duration within);
   bool come_to_rest(Duration within);
   std::string restless() const;  // what is still going on; empty: nothing
+  bool striking() const { return struck_ && !calm_; }
+  std::function<std::string()> unsettled;  // if set, a further condition for restless()
   void stop_faults();
   void finish();  // rest, probe, compare
   Verdict verdict() const;
@@ -91,7 +93,7 @@ class PushWorld {
   Load load_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::vector<std::unique_ptr<Operator>> operators_;
-  bool calm_ = false;
+  bool struck_ = false, calm_ = false;
   size_t lost_ = 0;
   Host* damaged_ = nullptr;  // the last that a bit flipped on
 };

@@ -281,7 +281,9 @@ void QuorumWorld::check_electorate(size_t p) {
     const auto government = coord::parse_government(*text);
     if (!government) return violation("a government cannot be read");
     const bool some = recovered_.contains(at.id) && !government->voters.empty();
-    if (government->voters.size() > chaos_.servers || (!some && government->voters.size() < chaos_.servers))
+    const size_t slots = model::slot_count(at), voters = government->voters.size();
+    const bool resizing = !at.moves.empty() && (at.moves.front().adds() || at.moves.front().removes());
+    if (voters > slots || (!some && voters + (resizing ? 1 : 0) < slots))
       violation("a government has too few voters, or too many");
     for (const auto& v : government->voters)
       if (find_assignment(at, v.assignment) == nullptr)
@@ -473,6 +475,10 @@ void QuorumWorld::finish() {
   };
   if (!wait([&] { return all_up() && lost_ == nullptr; }, 2 * kSettles))
     return violation("who lost its disk is not replaced everywhere:" + describe());
+  for (const auto deadline = scheduler.now() + 8 * kSettles; unsettled && all_up() && !unsettled().empty();) {
+    if (scheduler.now() > deadline || !violation_.empty()) return violation(unsettled() + ":" + describe());
+    scheduler.run_for(200ms);
+  }
   for (size_t p = 0; p < maps_.size() && violation_.empty(); ++p)
     if (!wait([&] { return all_up() && at_rest(p); }, 2 * kSettles) && violation_.empty())
       violation("a partition is not led, or what was begun with it does not end, though the faults have stopped:" +
@@ -514,7 +520,7 @@ void QuorumWorld::finish() {
 bool QuorumWorld::all_vote() const {
   for (size_t p = 0; p < maps_.size(); ++p)
     for (const auto& at : maps_[p]->partitions)
-      if (government(p, at.region)->voters.size() < chaos_.servers) return false;
+      if (government(p, at.region)->voters.size() < maps_[p]->replicas) return false;
   return true;
 }
 

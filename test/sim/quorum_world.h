@@ -201,6 +201,8 @@ class QuorumWorld {
   void swapping(const QuorumHost& host, size_t partition, const model::Region& region, const model::Government& to);
   void observed(const QuorumHost& host, const std::string& table, model::TxnSeq txnseq);
   bool refuses_block() { return striking_ && chaos_.refuse_block && random_.chance(0.03); }
+  bool striking() const { return striking_; }
+  std::function<std::string()> unsettled;  // if set, must become empty after the faults stop
   const QuorumChaos& chaos() const { return chaos_; }
 
   Scheduler scheduler;
