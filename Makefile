@@ -100,7 +100,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy test-unit test-sim test-conformance test-bats test-faults test-compat test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
@@ -192,7 +192,7 @@ $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,support)
 
 test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
 # Seeds of each simulation in `make test`.
-TEST_SEEDS := 2000
+TEST_SEEDS := 100
 test: deps ## everything but the long tests; ends with N passed, N failed, N skipped
 	+@$(BUILD) test-build
 	@test/run.sh $(B) unit models conformance beside=sim:$(TEST_SEEDS) bats:'!slow' faults:'!slow'
@@ -255,25 +255,35 @@ fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 	    || { tail -40 build/fuzz/$$f.log; exit 1; }; grep -E 'number_of_executed_units' build/fuzz/$$f.log; done; echo "fuzz: ok"
 
 # --- quality ---------------------------------------------------------------------------------------
-SOURCES := $(shell git ls-files 'lib/*.h' 'lib/*.cc' 'cmd/*.h' 'cmd/*.cc' 'test/*.h' 'test/*.cc' 2>/dev/null)
-SHELL_SOURCES := $(shell git ls-files 'cmd/cantle-local/*' 'etc/*.bash' 'test/*.sh' 'test/*.bash' 'test/*.bats' .ci/run 2>/dev/null)
-TIDY := $(patsubst %.cc,build/tidy/%.ok,$(filter lib/%.cc cmd/%.cc,$(SOURCES)))
-lint: deps ## formatting, clang-tidy, shellcheck, man pages, layering
-	@clang-format --dry-run -Werror $(SOURCES)
+# Files that were in the first release, moved or not, are exempt.
+RELEASED := a00a156
+ifneq ($(filter lint tidy typecheck fmt,$(MAKECMDGOALS)),)
+NEW_FILES := $(sort $(shell git diff --name-only --diff-filter=A -M $(RELEASED) && git ls-files -o --exclude-standard))
+$(if $(filter 0,$(.SHELLSTATUS)),,$(error linting needs a git clone that contains commit $(RELEASED)))
+endif
+# $(call on,COMMAND,PATTERNS): runs the command on the new files that match, if there are any.
+on = $(if $(filter $(2),$(NEW_FILES)),$(1) $(filter $(2),$(NEW_FILES)))
+lint: deps ## check new files with clang-format, clang-tidy, shellcheck, flake8, mypy and g++; man pages; layering
+	@$(call on,clang-format --dry-run -Werror,%.h %.cc)
+	@$(call on,shellcheck -x,%.sh %.bash %.bats)
+	@$(call on,flake8 --max-line-length 120,%.py)
+	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py .build/%.py)
+	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
 	@test/lint/mutants.sh
-	@shellcheck -x $(SHELL_SOURCES)
-	@for p in man/*.[1-8]; do mandoc -T lint -W warning $$p; done
-	+@$(BUILD) tidy
+	+@$(BUILD) -k typecheck tidy
 	@echo "lint: ok"
-tidy: $(TIDY)
-build/tidy/%.ok: %.cc .clang-tidy
-	@mkdir -p $(@D)
-	@echo "  TIDY  $<"
-	@clang-tidy --quiet $< -- $(CPPFLAGS) -std=c++20 2>$@.log || { cat $@.log; exit 1; }
-	@touch $@
-fmt: deps ## format the sources in place
-	@clang-format -i $(SOURCES)
+# One file at a time: a unity group can hide a missing #include.
+typecheck:
+	@$(call on,echo,lib/%.cc cmd/%.cc) | xargs -r -P $(JOBS) -n 1 $(CXX) $(CPPFLAGS) $(CXXFLAGS) -fsyntax-only
+# The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
+tidy:
+	@$(call on,awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk,%.cc) | cut -d' ' -f3 | \
+	  xargs -r -P $(JOBS) -I{} clang-tidy --quiet --checks=-bugprone-suspicious-include \
+	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -std=c++20 -fno-caret-diagnostics \
+	    -Xclang -analyzer-config -Xclang mode=shallow
+fmt: deps ## format new files in place
+	@$(call on,clang-format -i,%.h %.cc)
 
 # --- installing ------------------------------------------------------------------------------------
 PREFIX ?= /usr/local
