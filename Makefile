@@ -187,7 +187,7 @@ demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEE
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
 TEST_PROGRAMS := $(UNIT_TESTS) $(B)/test/models $(if $(wildcard test/sim/*.cc),$(B)/test/sim) $(if $(wildcard test/conformance/*.cc),$(B)/test/conformance)
 TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc))
-$(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,support)
+$(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,support)
 	$(call link)
 
 test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)

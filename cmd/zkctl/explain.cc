@@ -168,11 +168,10 @@ void tell_operation(Story& story, const OpEntry& op, const proto::World& world) 
   story.say("A " + op.what + " " + op.detail + " is in progress, operation ID " + to_string(op.attempt) + ", phase " +
             op.phase + ", since txnseq " + to_string(op.since) + ".");
   story.say("  " + next_step(op, world) + ".");
-  if (op.driver.empty() && op.kind == proto::OpKind::replace)
-    return story.say("  It is run by the table's first live metadata server.");
-  story.say(op.driver.empty()
-                ? "  No process is running it; the table's first live metadata server takes over after 5 s."
-                : "  It is run by " + op.driver + ".");
+  story.say(!op.driver.empty() ? "  It is run by " + op.driver + "."
+            : op.kind == proto::OpKind::replace
+                ? "  It is run by the table's first live metadata server."
+                : "  No process is running it; the table's first live metadata server takes over after 5 s.");
 }
 
 void tell_child(Story& story, const char* name, const model::Partition& parent, const model::Child& child,
