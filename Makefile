@@ -84,7 +84,7 @@ obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links them too, or one of their private names collides with a name in a header.
 UNITY ?= 16
-ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/live_page.cc lib/wire/block.cc
+ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard lib/*/*.cc cmd/*/*.cc test/*/*.cc test/unit/*/*.cc)))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
