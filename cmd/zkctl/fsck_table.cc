@@ -56,7 +56,9 @@ void Fsck::check_map(const TableEntry& table, const model::Metadata& map) {
                      std::to_string(table.config->replicas));
   model::Racks racks;
   for (const auto& [id, node] : nodes_)
-    if (node.info && !node.info->dead) racks[id] = node.info->rack;
+    if (node.info && node.info->role == coord::Role::partd && !node.info->dead && !node.info->drain &&
+        !node.info->reserve)
+      racks[id] = node.info->rack;
   if (const auto apart = model::validate_racks(nullptr, map, racks); !apart) found(where, apart.error().text);
   for (const auto& p : map.partitions)
     for (const auto& a : p.assignments)

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstdio>
+#include <set>
 
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/verbs.h"
@@ -11,6 +12,7 @@
 #include "lib/model/buckets.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/operation.h"
+#include "lib/route/goals.h"
 
 namespace cantle::zkctl {
 
@@ -55,11 +57,12 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
   std::vector<Candidate> list;
   for (const auto& [id, node] : nodes) {
     if (!node.live() || node.active->role != coord::Role::partd || node.active->readonly) continue;
-    const auto info = node.info.value_or(coord::NodeInfo{});
+    if (!node.info) continue;  // removed, but still running
+    const auto& info = *node.info;
     if (info.dead || info.drain || info.reserve) continue;
     const auto status = tool.status_of(id, "", std::chrono::seconds(2));
     if (!status) continue;  // registered, but it does not answer
-    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status)});
+    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), info.host});
   }
   return list;
 }
@@ -149,6 +152,26 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
   return op;
 }
 
+// Spreads the buckets of a new hash table over all usable servers. Returns the servers that got any.
+base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::CreateTable& op, base::Duration timeout) {
+  TRY_ASSIGN(auto nodes, tool.nodes());
+  TRY_ASSIGN(const auto usable, candidates(tool, timeout));
+  std::vector<route::Server> servers;
+  for (const auto& c : usable)
+    servers.push_back({c.id, c.rack, c.host, c.weight, nodes[c.id].info.value_or(coord::NodeInfo{}).number.value});
+  const bool ring = op.options.contains("placement") && op.options.at("placement") == "ring";
+  const route::Policy policy{.replicas = op.replicas,
+                             .placement = ring ? route::Placement::ring : route::Placement::spread,
+                             .seed = base::crc32c(op.name)};
+  TRY_ASSIGN(const auto rows, route::place_new_table(std::move(servers), op.partitions.size(), policy));
+  std::set<ServerId> used;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    for (size_t slot = 0; slot < op.replicas; ++slot) op.partitions[i].assignments[slot].server = rows[i][slot];
+    used.insert(rows[i].begin(), rows[i].end());
+  }
+  return std::vector(used.begin(), used.end());
+}
+
 // The servers that have not yet taken up the table; those that died meanwhile are not waited for.
 std::vector<ServerId> not_serving(Tool& tool, const std::string& table, const std::vector<ServerId>& servers) {
   std::vector<ServerId> missing;
@@ -217,8 +240,11 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
   TRY(wait_for_free_name(tool, flags.name, timeout));
   if (metadata_servers.empty()) TRY(enough_metadata_servers(tool));
-  TRY_ASSIGN(const auto servers, choose_servers(tool, flags, timeout));
-  TRY_ASSIGN(const auto op, make_operation(tool, flags, servers));
+  TRY_ASSIGN(auto servers, choose_servers(tool, flags, timeout));
+  TRY_ASSIGN(auto op, make_operation(tool, flags, servers));
+  if (op.keyspace == model::Keyspace::hash && flags.servers.empty()) {
+    TRY_ASSIGN(servers, spread_buckets(tool, op, timeout));
+  }
   if (flags.dry_run) {
     daemon::print_object(tool.format(), {{"table", flags.name}, {"servers", join(servers)}});
     return daemon::kExitDone;

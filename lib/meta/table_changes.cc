@@ -30,7 +30,7 @@ bool places(const model::Operation& op) {
 model::Racks racks_of(const NodesView& nodes) {
   model::Racks racks;
   for (const auto& [server, info] : nodes.infos)
-    if (info.role == coord::Role::partd && !info.dead) racks[server] = info.rack;
+    if (info.role == coord::Role::partd && !info.dead && !info.drain && !info.reserve) racks[server] = info.rack;
   return racks;
 }
 

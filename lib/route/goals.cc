@@ -56,7 +56,7 @@ class TablePlanner {
                   .placement = model::option(map_, "placement") == "ring" ? Placement::ring : Placement::spread,
                   .repair_only = options.repair_only,
                   .heirs = choose_members(),
-                  .seed = base::get_u64_be(map_.table.bytes.data())};
+                  .seed = base::crc32c(map_.name)};
     // Every partition is named when the count changes.
     if (policy.replicas != map_.replicas) out_.goals.replicas = policy.replicas;
     Plan next = plan(stored_, servers_, policy);
