@@ -180,7 +180,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     client::write_entry(format, r.key, r.value, &text);
     TRY(out.write(text));
     ++records;
-    if (const auto now = tool.loop().now(); progress.due(now)) progress.show(line(now));
+    if (const auto now = tool.loop().now(); !out.terminal() && progress.due(now)) progress.show(line(now));
     return !out.gone();
   };
   TRY(walk(tool, flags, each));

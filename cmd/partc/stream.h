@@ -26,6 +26,7 @@ class Stream {
   base::Status flush();
   // Nobody reads any more (a closed pipe): writing on is pointless, and fine.
   bool gone() const { return gone_; }
+  bool terminal() const { return terminal_; }
   uint64_t bytes() const { return bytes_; }
 
  private:

@@ -219,7 +219,8 @@ void Service::serve_digest(const rpc::Call& call, rpc::Responder responder) {
     if (!lacking) return responder.fail(lacking.error());
     if (message->delivered) input(push::DeliveryTold{message->envelope, *message->delivered});
     input(push::FillSeen{log, message->envelope.from});
-    responder.ok(wire::encode(model::DigestReply{std::move(*lacking), machine_->delivered(log), store::equal_ranges(*engine_, log, message->ranges)}));
+    responder.ok(wire::encode(model::DigestReply{std::move(*lacking), machine_->delivered(log),
+                                                 store::equal_ranges(*engine_, log, message->ranges)}));
   });
 }
 

@@ -82,6 +82,8 @@ class DetectingParser final : public Parser {
     };
     if (!has_row_options()) {
       if (most([](const std::string& text) { return text.starts_with("{\""); })) return choose(Format::jsonl);
+      if (lines_.size() > 1 && json_format(lines_[1], true) == Format::json)
+        return stop(first_line_, base::excerpt(lines_.front()) + " comes before the JSON; use --skip-lines");
       if (looks_like_deb822({lines_.begin(), lines_.end()}, options().key_field)) return choose(Format::deb822);
     }
     if (!options().key_field.empty() || options().delimiter != 0) return choose(Format::csv);

@@ -175,6 +175,8 @@ class JsonArrayParser final : public Parser {
       next_ = Next::element;
     } else if (c == ']' && (next_ == Next::comma || next_ == Next::first_element)) {
       next_ = Next::document;
+    } else if (c == ']' && next_ == Next::element) {
+      stop(current_line_, "JSON does not allow a comma before ']'; remove it");
     } else {
       stop(current_line_, std::string(next_ == Next::comma ? "expected ',' or ']'" : "expected a JSON object") +
                               " but found " + base::excerpt({&c, 1}) + "; --format json reads an array of objects");

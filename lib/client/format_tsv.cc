@@ -49,10 +49,12 @@ class TsvParser final : public Parser {
       return reject(line_number(), "no tab between key and value; check --format");
     }
     const auto key = text.substr(0, tab), value = text.substr(tab + 1);
-    if (value.find('\t') != std::string_view::npos)
-      return reject_format(
-          "more than two columns; choose the key with --key-field NAME or --no-header --key-field NUMBER (to copy a "
-          "table, use partc dump)");
+    if (value.find('\t') != std::string_view::npos) {
+      const std::string why = std::string(value.find('\t') + 1 == value.size() ? "a trailing tab makes " : "") +
+                              "more than two columns; choose the key with --key-field NAME or --no-header --key-field "
+                              "NUMBER (to copy a table, use partc dump)";
+      return options().inferred && options().check_format ? stop(line_number(), why) : reject_format(why);
+    }
     if (first && options().header.value_or(false)) return;
     if (options().inferred) check_unambiguous(text, key, value, first);
     if (error()) return;
@@ -68,6 +70,10 @@ class TsvParser final : public Parser {
     if (first && !options().header && is_usual_heading(std::string(key)))
       stop(line_number(), base::excerpt(key) + " may be a column heading; use --header or --no-header");
     if (!base::is_utf8(text)) stop(line_number(), std::string(kNotUtf8) + ", or use --format tsv for binary data");
+    if (text.find('\0') != std::string_view::npos)
+      stop(line_number(), "found a NUL byte; use --encoding for UTF-16, or --format tsv for binary data");
+    if (first && !options().header && value.empty())
+      stop(line_number(), base::excerpt(key) + " has no value and may be a title; use --skip-lines or --no-header");
     if (options().escapes) return;
     if (text.find('\\') != std::string_view::npos)
       stop(line_number(), "a backslash may be an escape or data; use --format tsv for a dump, or --escapes none");

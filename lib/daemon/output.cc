@@ -44,6 +44,8 @@ void write_stdout(std::string_view text) {
 }
 
 std::string shown(std::string_view bytes) {
+  // A key list skips blank lines, so a key of spaces must not print as one.
+  if (bytes.find_first_not_of(' ') == std::string_view::npos) return base::escape(bytes);
   std::string out;
   for (const char c : bytes) {
     if (c >= ' ' && c <= '~' && c != '%')

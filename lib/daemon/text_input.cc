@@ -122,7 +122,8 @@ base::Status refuse_binary_formats(std::string_view head) {
 // single-byte tab. Binary keys in a TSV dump fail these conditions. `low` is the offset of a code unit's low byte.
 bool looks_like_utf16(std::string_view head, size_t low) {
   size_t units = 0, ascii = 0;
-  for (size_t i = 0; i + 1 < head.size(); i += 2) {
+  for (size_t i = 0; i < head.size(); i += 2) {
+    if (i + 1 == head.size()) return false;
     const auto c = static_cast<unsigned char>(head[i + low]), high = static_cast<unsigned char>(head[i + 1 - low]);
     const bool separator = c == '\t' || c == '\n';
     if (high == '\t' || high == '\n' || (high != 0 && separator)) return false;
@@ -131,7 +132,7 @@ bool looks_like_utf16(std::string_view head, size_t low) {
     if (high == 0) ++ascii;
     if (c == '\n') break;
   }
-  return units >= 2 && 2 * ascii > units;
+  return units >= 2 && 4 * ascii >= 3 * units;
 }
 
 // Empty: no conversion is needed.
@@ -311,7 +312,8 @@ base::Status read_lines(const std::string& path, size_t line_bytes_max,
       if (line.size() > line_bytes_max)
         return at_line({Code::too_large, "the line exceeds the limit of " + std::to_string(line_bytes_max) + " bytes"});
       if (line.size() == rest.size()) break;
-      if (const auto status = line.empty() ? base::ok() : each(line); !status) return at_line(status.error());
+      if (const auto status = trim_blanks(line).empty() ? base::ok() : each(line); !status)
+        return at_line(status.error());
       rest.remove_prefix(line.size() + 1);
     }
     pending.erase(0, pending.size() - rest.size());

@@ -57,7 +57,7 @@ std::string input_name(const std::string& path);
 // Reads a whole file, or stdin for "-". Errors name the file.
 base::Result<std::string> read_text(const std::string& path, size_t bytes_max);
 
-// Calls `each` for every non-empty line. Errors, including those from `each`, name the file and the line.
+// Calls `each` for every non-blank line. Errors, including those from `each`, name the file and the line.
 base::Status read_lines(const std::string& path, size_t line_bytes_max,
                         const std::function<base::Status(std::string_view)>& each);
 

@@ -122,7 +122,7 @@ class Mover {
   // Copies with a proof: all; those that this step concerned; those comparing; those waiting to compare.
   std::set<model::AssignmentId> unloading_, to_prove_, proving_, proof_queue_;
   std::map<model::AssignmentId, base::Instant> retiring_;  // copies whose slot is being removed; when to report next
-  std::map<MarkKey, base::Instant> unneeded_;  // since when
+  std::map<MarkKey, base::Instant> unneeded_;              // since when
   std::set<MarkKey> known_marks_;
   std::set<std::string> holds_;
   base::Instant swept_at_;

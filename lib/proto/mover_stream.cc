@@ -47,7 +47,8 @@ void MoverStream::retarget(Target target, std::vector<model::SettledMark> settle
   }
   // Records that came in a snapshot are in no log here, and their sender may be lost before the others have them.
   const bool bootstrapped = target_.source_filling && !target.source_filling && !target.unloading;
-  if (target.hollow && target.state == AssignmentState::available && (bootstrapped || (target.retiring && !target_.retiring))) {
+  if (target.hollow && target.state == AssignmentState::available &&
+      (bootstrapped || (target.retiring && !target_.retiring))) {
     reset();
     sync_index_ = true;
     index_sent_ = false;
@@ -316,7 +317,8 @@ bool MoverStream::caught_up() const {
 }
 
 bool MoverStream::handed_over() const {
-  return told_ && told_->txnseq == goal_txnseq_ && !target_.catching_up && mark_.snapshot == 0 && !needs_snapshot() && !index_owed();
+  return told_ && told_->txnseq == goal_txnseq_ && !target_.catching_up && mark_.snapshot == 0 && !needs_snapshot() &&
+         !index_owed();
 }
 
 std::string MoverStream::state() const {

@@ -264,7 +264,7 @@ class MoverStream {
   model::LogPoint live_;  // confirmed by live sends
   model::Lsn resend_to_;  // `live_` is ignored until the position is here
   model::FillRole role_ = model::FillRole::none;
-  bool sync_index_ = false;  // source or target joins or leaves the partition, so the log may not be enough
+  bool sync_index_ = false;       // source or target joins or leaves the partition, so the log may not be enough
   bool index_sent_ = false;       // this stream has sent or compared the whole index
   bool offer_all_ = false;        // the target gets this log from others too: offer every record, and wait for no one
   uint64_t opened_snapshot_ = 0;  // the last snapshot that this process began

@@ -227,7 +227,8 @@ void PushServer::Impl::on(const DropAsked& in) {
   if (c->held.table != m.table_uuid || c->held.partition != m.partition)
     return refuse("the assignment belongs to a different partition");
   // A replica whose slot is being removed leaves the map first, and is verified and dropped afterwards.
-  if (const auto* p = t->map->find(m.partition); p != nullptr && c->state == AssignmentState::leaving && m.txnseq >= p->min_txnseq)
+  if (const auto* p = t->map->find(m.partition);
+      p != nullptr && c->state == AssignmentState::leaving && m.txnseq >= p->min_txnseq)
     if (const auto* removal = slot_removal(*p, m.assignment)) {
       emit(FinishRemoval{t->name, p->id, m.assignment, removal->attempt});
       return emit(Answer{in.call, model::Lsn{0}});

@@ -84,7 +84,8 @@ class Sources {
 
   size_t slots(size_t n) const {
     std::set<uint32_t> all;
-    for (const auto& a : *line_[n]) if (!adds_slot(partition_, a.id)) all.insert(a.slot);
+    for (const auto& a : *line_[n])
+      if (!adds_slot(partition_, a.id)) all.insert(a.slot);
     return all.size();
   }
 

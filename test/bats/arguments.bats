@@ -75,16 +75,16 @@ config() {
 
 @test "configuration: an error names the file and the line" {
   for text in '\ncluster = "shop\n' '\ncluster =\xc2\xa0"shop"' '\ncluster' '\nclustr = "shop"' '\ncluster = “shop”' \
-    'cluster = "a"\ncluster = "b"' '\noutput = "xml"' '\nlisten = ["a",\n' '\ncluster = my shop'; do
+    'cluster = "a"\ncluster = "b"' '\njson = "maybe"' '\nlisten = ["a",\n' '\ncluster = my shop'; do
     run -78 config "$text"
     assert_output --partial 'my.conf: line 2: '
   done
 }
 
 @test "split points and plans may be saved on Windows" {
-  printf 'g\n\nm\n' | as_windows >points
+  printf 'g\n \nm\n' | as_windows >points
   zkctl table create p --keyspace range --replication push --replicas 1 --points points
-  splitter plan p --point t | as_windows >plan
+  splitter plan p key:t --at t | as_windows >plan
   splitter apply plan
   assert_equal "$(partc route p --json | jq -sc 'map(.begin)')" '["","g","m","t"]'
   run -1 splitter apply /dev/zero

@@ -79,12 +79,15 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
 @test "key lists keep their order, and a bad list deletes nothing" {
   records all 1000
   partc load "$T" all
-  cut -f1 all | tac | sed G | as_windows >keys
+  cut -f1 all | tac | sed 's/$/\n /' | as_windows >keys
   assert_equal "$(partc get "$T" - -o tsv <keys | cut -f1,2)" "$(tac all)"
   run -64 partc delete "$T" - <<<$'k0000001\n100%'
   assert_output --regexp 'line 2: .*--literal'
   assert_equal "$(partc count "$T")" 1000
+  partc put "$T" ' ' space
   partc delete "$T" - <keys
+  holds $' \tspace'
+  partc scan "$T" -o name | partc delete "$T" -
   holds ""
 }
 
@@ -101,8 +104,10 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
 @test "count and delete --prefix cross partitions" {
   records all 2500
   echo k0001500 >points
-  for kind in push quorum; do
-    create "$kind" "$kind" --points points
+  create push push --points points
+  create quorum quorum --points points
+  zkctl table create hashed --keyspace hash --buckets 4 --replication quorum --replicas 1
+  for kind in push quorum hashed; do
     partc load "$kind" all
     assert_equal "$(partc count "$kind" --json)" '{"records":2500}'
     assert_equal "$(partc count "$kind" k0001490 k0001510)" 20

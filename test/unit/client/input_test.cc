@@ -143,6 +143,8 @@ TEST(Input, ambiguous_tsv_needs_a_flag) {
   EXPECT_EQ(load(quoted, {.key_field = "", .escapes = Escapes::quotes}), Lines{"a=say \"hi\""});
   EXPECT_TRUE(ends_in(load("a\t1\tx\nb\t2\n", {}, Format::tsv), "error: line 1", "--key-field"));
   EXPECT_EQ(load("a\t1\tx\n", {.key_field = "3", .header = false}), Lines{R"(x={"1":"a","2":"1","3":"x"})"});
+  EXPECT_TRUE(ends_in(load("Report\t\na\t1\n"), "error: line 1", "title"));
+  EXPECT_TRUE(ends_in(load("a\t1\nb\t2\t\n"), "error: line 2", "trailing tab"));
   EXPECT_EQ(load("{user}:1\tx\n[a,b]\ty\n"), (Lines{"{user}:1=x", "[a,b]=y"}));
 }
 
@@ -202,6 +204,8 @@ TEST(Input, json_errors_say_what_to_do) {
   EXPECT_TRUE(ends_in(load("{\"id\":1}\0x"s, kById), "rejected 1", "NUL"));
   EXPECT_TRUE(ends_in(load("[\n{\"id\":1},\n{\"id\":2}\n]\n", kById, Format::jsonl), "error: line 1", "--format json"));
   EXPECT_TRUE(ends_in(load("[\n{\"id\":1},", kById), "error: line 2", "truncated"));
+  EXPECT_TRUE(ends_in(load("[{\"id\":1},]", kById), "error: line 1", "comma"));
+  EXPECT_TRUE(ends_in(load("// export\n[{\"id\":1}]", kById), "error: line 1", "--skip-lines"));
   EXPECT_TRUE(ends_in(load("[{\"id\":1 2}]", kById), "rejected 1", "not JSON"));
 }
 
