@@ -3,6 +3,7 @@
 #include <set>
 
 #include "lib/coord/layout.h"
+#include "lib/proto/push_plan.h"
 #include "lib/store/direct_reader.h"
 #include "test/sim/partd.h"
 
@@ -87,7 +88,7 @@ std::string Checks::answers_lack(const MapPtr& map, const std::string& key, cons
   std::set<uint32_t> slots, lacking;
   std::string who;
   for (const auto& a : p->assignments) {
-    slots.insert(a.slot);
+    if (model::answers_reads(a.state) || !proto::push::adds_slot(*p, a.id)) slots.insert(a.slot);
     Host* host = cluster_.find(a.server);
     if (!model::answers_reads(a.state) || model::given_up(*p, a.id) || !host || host->gone || host->wiped) continue;
     if (held(*host, map->name, key) >= version) continue;
@@ -106,9 +107,11 @@ void Checks::told(const Write& write) {
     // One whose disk was taken away since the write was asked for may have had it.
     for (auto& [name, host] : cluster_.hosts)
       if (held(*host, write.table, key) >= write.version || host->wiped_at >= write.asked) ++holders;
-    if (holders < majority(map->replicas))
+    const auto& p = *map->find(key);
+    const size_t slots = model::slot_count(p) - std::ranges::count_if(p.moves, &model::Move::adds);
+    if (holders < majority(slots))
       fail("write " + std::to_string(write.number) + " of " + key + " was acknowledged and is durable on " +
-           std::to_string(holders) + " of " + std::to_string(map->replicas));
+           std::to_string(holders) + " of " + std::to_string(slots));
     if (const auto who = answers_lack(map, key, write.version); !who.empty())
       fail("write " + std::to_string(write.number) + " of " + key +
            " was acknowledged and a majority that answers reads lacks it:" + who);
@@ -212,7 +215,7 @@ void Checks::dropping(Host& host, const store::TenureId& id, const std::string& 
     const model::Partition* p = map->find(key);
     std::set<uint32_t> slots, holding;
     for (const auto& a : p->assignments) {
-      slots.insert(a.slot);
+      if (!proto::push::adds_slot(*p, a.id)) slots.insert(a.slot);
       Host* other = cluster_.find(a.server);
       if (other && !other->gone && held(*other, name, key) >= stored.version) holding.insert(a.slot);
     }
