@@ -157,6 +157,7 @@ model::FillRole PushServer::fill_role(const model::BulkBegin& message, uint64_t 
   if (c == nullptr || !message.wants_role) return model::FillRole::none;
   if (model::answers_reads(c->state) || !c->ends.empty()) return model::FillRole::compare;
   if (c->claim.holder() != message.envelope.from) return model::FillRole::wait;
+  if (c->claim.taken_over()) return model::FillRole::compare;
   return ingested == 0 || ingested == message.snapshot ? model::FillRole::copy : model::FillRole::compare;
 }
 

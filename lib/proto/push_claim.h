@@ -16,6 +16,7 @@ class FillClaim {
   // Asking again does not renew the claim, so a holder that keeps failing loses it.
   void ask(const model::ServerId& server, bool holder_reachable, base::Instant now) {
     if (server == holder_ || (holder_reachable && now < until_)) return;
+    taken_over_ = !holder_.name.empty();
     holder_ = server;
     until_ = now + kLease;
   }
@@ -23,10 +24,12 @@ class FillClaim {
     if (server == holder_) until_ = now + kLease;
   }
   const model::ServerId& holder() const { return holder_; }
+  bool taken_over() const { return taken_over_; }
 
  private:
   model::ServerId holder_;
   base::Instant until_;
+  bool taken_over_ = false;
 };
 
 }  // namespace cantle::proto::push

@@ -80,6 +80,12 @@ chaos() {
   splitter split t 1 --at m
   seq 200 | sed 's/^/a\t/' | partc load t - --format tsv --batch 1
   splitter merge t key:a key:z
+  # After a second merge the log no longer reaches back to LSN 1, so a new replica's log stays short.
+  wait_for 60 at_rest
+  splitter split t key:a --at m
+  wait_for 60 at_rest
+  splitter merge t key:a key:z
+  wait_for 60 at_rest
   local move
   for move in p3:p4 p4:p3; do
     zkctl node replace "${move%:*}" "${move#*:}" --table t --timeout 60s
