@@ -136,7 +136,7 @@ setup() {
   run -2 zkctl fsck
   assert_line --regexp '^/cantle/junk +is not known to this version'
   assert_line --regexp '^/cantle/nodes/active/p1 +is not ephemeral'
-  assert_line --regexp '^/cantle/nodes/info/p1 +number: no number'
+  assert_line --regexp '^/cantle/nodes/info/p1 +number: not a number'
   assert_line --regexp '^/cantle/tasks/op-1 +is not ephemeral'
   run -2 --separate-stderr zkctl fsck --json
   assert_equal "$(jq -r 'select(.where == "/cantle/junk").finding' <<<"$output")" "is not known to this version"
