@@ -21,7 +21,9 @@ using Cells = std::vector<std::string>;
 // An exact match wins. Otherwise case is ignored, if that leaves one candidate.
 std::optional<size_t> find_column(const Cells& names, const std::string& name) {
   if (const auto it = std::find(names.begin(), names.end(), name); it != names.end()) return it - names.begin();
-  const auto similar = [&](const std::string& other) { return ::strcasecmp(other.c_str(), name.c_str()) == 0; };
+  const auto similar = [&](const std::string& other) {
+    return other.size() == name.size() && ::strcasecmp(other.c_str(), name.c_str()) == 0;
+  };
   if (std::count_if(names.begin(), names.end(), similar) != 1) return std::nullopt;
   return std::find_if(names.begin(), names.end(), similar) - names.begin();
 }

@@ -88,6 +88,7 @@ class DetectingParser final : public Parser {
     }
     if (!options().key_field.empty() || options().delimiter != 0) return choose(Format::csv);
     if (most(containing("\t"))) return choose(Format::tsv);
+    if (lines_.front().starts_with('[')) return choose(Format::json);  // reports that it expects objects
     if (most(containing(",;|"))) return choose(Format::csv);
     stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
                           "; use --format jsonl, json, csv, tsv or deb822, or --key-field");

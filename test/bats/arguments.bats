@@ -84,8 +84,8 @@ config() {
 @test "split points and plans may be saved on Windows" {
   printf 'g\n \nm\n' | as_windows >points
   zkctl table create p --keyspace range --replication push --replicas 1 --points points
-  splitter plan p key:t --at t | as_windows >plan
-  splitter apply plan
+  splitter plan p key:t --at t | as_windows >saved
+  splitter apply saved
   assert_equal "$(partc route p --json | jq -sc 'map(.begin)')" '["","g","m","t"]'
   run -1 splitter apply /dev/zero
   assert_output --partial TOO_LARGE
