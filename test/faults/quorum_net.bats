@@ -245,7 +245,7 @@ one_way_cuts() { # SECONDS
   net_start "$victim"
   ended() { ! net_alive "$victim"; }
   wait_for 30 ended
-  grep -q "holds partition .*, and this data directory is new" "$NET_DIR"/run/"$victim".*.log
+  grep -q "holds partition .*, but this data directory is new" "$NET_DIR"/run/"$victim".*.log
   local status=0
   wait "${NET_PID[$victim]}" || status=$?
   assert_equal "$status" 78
