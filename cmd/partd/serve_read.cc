@@ -85,9 +85,20 @@ bool Service::scan_on_loop() {
 void Service::forward(const model::ServerId& to, std::string_view method, std::string_view params, model::TxnSeq txnseq,
                       base::Duration timeout, rpc::Responder responder) {
   counts_.forwarded++;
-  links_->call(to, method, wire::pass_on(params, txnseq), timeout, [responder](base::Result<std::string_view> answer) {
+  const auto relay = [responder](const base::Result<std::string_view>& answer) {
     answer ? responder.ok(*answer) : responder.fail(answer.error());
-  });
+  };
+  const auto request = std::make_shared<const Raw>(wire::pass_on(params, txnseq));
+  // A server without a replica does not know the leader, so it follows one redirect. NOT_LEADER means that the
+  // request had no effect, which makes this safe for writes too.
+  links_->call(to, method, *request, timeout,
+               [this, relay, request, name = Raw(method),
+                deadline = loop_.now() + timeout](const base::Result<std::string_view>& answer) {
+                 if (answer || answer.error().code != Code::not_leader) return relay(answer);
+                 const model::ServerId leader{answer.error().detail};
+                 if (leader.name.empty() || leader == self_ || loop_.now() >= deadline) return relay(answer);
+                 links_->call(leader, name, *request, deadline - loop_.now(), relay);
+               });
 }
 
 // --- get ------------------------------------------------------------------------------------------------------

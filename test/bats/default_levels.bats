@@ -92,3 +92,17 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   assert_equal "$(keys '"end":"x","limit":1,"reverse":true')" b
   assert_equal "$(partc scan s --limit 3 --json | jq -j .key)" aby
 }
+
+@test "a server without a replica reaches the leader, whichever replica that is" {
+  local at first
+  server add server
+  first=$(zkctl table show q --json | jq -r '.partitions[0].assignments[0].server')
+  server stop "$first" # requests are forwarded to the first replica, so make it a follower
+  wait_for 20 leader_is_not "$first"
+  server start "$first"
+  partc put q far old
+  for at in "$first" p4; do wait_for 20 rpc "$at" get '{"table":"q","key":"far"}'; done
+  run -0 rpc p4 put '{"table":"q","key":"far","value":"new"}'
+  run -0 rpc p4 scan '{"table":"q","begin":"far","limit":1}'
+  assert_output --partial '"new"'
+}
