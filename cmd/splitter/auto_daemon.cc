@@ -8,6 +8,7 @@
 #include "lib/client/op_driver.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/io/signal.h"
 #include "lib/proto/auto_split.h"
 #include "lib/wire/codec.h"
 
@@ -180,8 +181,13 @@ class AutoDaemon {
 base::Result<int> run_auto(const daemon::GlobalFlags& global, const AutoFlags& flags) {
   TRY_ASSIGN(const auto interval, daemon::parse_duration(flags.interval));
   if (interval < kIntervalMin) return base::fail(base::Code::usage, "--interval must be at least 100ms");
-  std::signal(SIGHUP, SIG_IGN);  // the thresholds are table options, which every round reads again
   Cluster cluster(global);
+  // Only the log level needs a reload: the thresholds are table options, which every round reads again.
+  const io::Signal hangup(cluster.loop(), SIGHUP, [&] {
+    if (const auto status = global.reload({}); !status)
+      return base::log(base::Level::error, "reload-refused", {{"error", status.error().text}});
+    base::log(base::Level::notice, "reloaded");
+  });
   TRY(cluster.connect());
   const bool& stopped = cluster.interrupted();
   daemon::notify_manager("READY=1");

@@ -9,7 +9,7 @@ namespace cantle::client {
 base::Result<io::Address> ServerEntry::address() const {
   if (!active.unix_socket.empty() && ::access(active.unix_socket.c_str(), W_OK) == 0)
     return io::parse_address("unix:" + active.unix_socket);
-  if (active.tcp.empty()) return base::fail(base::Code::unavailable, "there is no address of " + id.name);
+  if (active.tcp.empty()) return base::fail(base::Code::unavailable, "no known address for server " + id.name);
   return io::parse_address(active.tcp);
 }
 

@@ -104,3 +104,14 @@ END
   wait_for 10 replpush list --socket "$dir/r.sock" --token-file "$dir/token"
   run -77 replpush list --socket "$dir/r.sock"
 }
+
+@test "splitter auto reloads its log level on SIGHUP" {
+  export CANTLE_COORD=file://$BATS_TEST_TMPDIR/coord
+  zkctl init
+  echo 'log-level = "error"' >"$CANTLE_CONFIG"
+  spawn "$BATS_TEST_TMPDIR/log" splitter auto
+  wait_for 20 zkctl cat tasks/splitter-auto
+  : >"$CANTLE_CONFIG"
+  kill -HUP "$SPAWN_PID"
+  wait_for 10 grep reloaded "$BATS_TEST_TMPDIR/log"
+}
