@@ -67,7 +67,8 @@ load_index() {
 write_until_stopped() {
   local round=0
   while [ -d "$WORK" ] && [ ! -e "$WORK/stop" ]; do
-    seq -f "Package: cantle-demo-$((++round))-%.0f" "$((2 * RATE))" | sed 's/.*/\n&\nVersion: 1/' >"$WORK/batch"
+    round=$((round + 1))
+    seq -f "Package: cantle-demo-$round-%.0f" "$((2 * RATE))" | sed 's/.*/\n&\nVersion: 1/' >"$WORK/batch"
     partc load pkgs "$WORK/batch" --format deb822 --rate "$RATE" --window 64 --batch 1 --timeout 120s --json \
       >>"$WORK/writes.json" 2>>"$WORK/commands.log"
     cat "$WORK/batch" >>"$INPUT"
@@ -119,6 +120,8 @@ verify_records() {
   quietly zkctl fsck
   quietly routegen diff pkgs
   RECORDS=$(partc count pkgs)
+  [ "$(partc count pkgs --prefix cantle-demo-)" = "$(jq -s 'map(.records) | add' "$WORK/writes.json")" ] ||
+    fail "the number of new records differs from the number of acknowledged writes"
   say "all replicas match the input, and the table is balanced"
 }
 
