@@ -48,7 +48,7 @@ class TablePlanner {
       const auto target = target_servers(p);
       record(p, target, preferred_among(map_, p, target));
     }
-    return std::move(out_);
+    return finish();
   }
 
   TablePlan run(const PlanOptions& options) && {
@@ -72,10 +72,18 @@ class TablePlanner {
     out_.minimum = std::clamp<int64_t>(out_.moves - (next.copies - next.minimum), 0, out_.moves);
     if (blocked_ > 1) out_.blocked += " (and " + std::to_string(blocked_ - 1) + " more regions)";
     if (options.repair_only && out_.goals.replicas == 0) out_.deferred.clear();
-    return std::move(out_);
+    return finish();
   }
 
  private:
+  TablePlan finish() {
+    const auto key = [](const ServerLoad& s) {
+      return std::pair(s.server.id.name.size(), std::string_view(s.server.id.name));
+    };
+    std::sort(out_.servers.begin(), out_.servers.end(), [&](const auto& a, const auto& b) { return key(a) < key(b); });
+    return std::move(out_);
+  }
+
   // A server that METADATA names but the cluster does not know counts as dead.
   Index index(const ServerId& id) {
     if (id.name.empty()) return kNone;

@@ -38,7 +38,7 @@ struct ServerLoad {
 struct TablePlan {
   model::ops::SetGoals goals;  // no goals: nothing to commit
   std::vector<Change> changes;
-  std::vector<ServerLoad> servers;  // in order of arrival
+  std::vector<ServerLoad> servers;  // by name, shorter names first: p2 before p10
   int64_t moves = 0, minimum = 0, leader_changes = 0;
   std::string blocked;   // why some replicas cannot be placed; empty: all can
   std::string deferred;  // why balancing must wait; empty: it need not

@@ -9,9 +9,12 @@ Topology::Topology(std::span<const Server> servers, uint32_t replicas) : replica
   const auto count = static_cast<Index>(servers.size());
   std::map<std::string_view, Index> racks;
   std::map<std::pair<std::string_view, std::string_view>, Index> hosts;
+  // On a single machine, rack names must not make some servers look like a second host.
+  const bool one_host =
+      std::all_of(servers.begin(), servers.end(), [&](const Server& s) { return s.host == servers.front().host; });
   for (Index i = 0; i < count; ++i) {
     const auto& s = servers[i];
-    const Index host_index = s.host.empty() ? i : hosts.try_emplace({s.rack, s.host}, i).first->second;
+    const Index host_index = one_host || s.host.empty() ? i : hosts.try_emplace({s.rack, s.host}, i).first->second;
     const Index rack_index = s.rack.empty() ? i : racks.try_emplace(s.rack, i).first->second;
     nodes_.push_back({count + host_index, 2 * count + rack_index, s.member() ? std::min(s.weight, kWeightMax) : 0,
                       s.receives(), !s.rack.empty()});

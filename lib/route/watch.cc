@@ -39,6 +39,7 @@ void Watch::observe(const Observed& seen) {
     if (t.txnseq == map->txnseq && !servers_changed) continue;
     t.txnseq = map->txnseq;
     t.changed = now_;
+    if (!t.waiting_since) t.waiting_since = now_;
     t.servers_changed |= servers_changed;
     t.busy = t.degraded = t.repair_checked = t.balance_checked = false;
     for (const auto& p : map->partitions) {
@@ -80,7 +81,9 @@ bool Watch::may_balance(const TableState& table) const {
     const bool progressing = other.busy && now_ - other.changed < options_.dead_timeout;
     if (progressing && (other.degraded || !lively)) return false;
   }
-  return (lively && table.servers_changed) || (!table.busy && now_ - table.changed >= options_.settle);
+  if (lively && table.servers_changed) return true;
+  return !table.busy && (now_ - table.changed >= options_.settle ||
+                         now_ - table.waiting_since.value_or(now_) >= kSettlePeriodsMax * options_.settle);
 }
 
 void Watch::replan(const model::Metadata& map, bool repair, Effects& effects) {
@@ -92,6 +95,8 @@ void Watch::replan(const model::Metadata& map, bool repair, Effects& effects) {
     const auto problem = next ? next->blocked : next.error().text;
     if (!problem.empty() && t.problem.empty()) effects.emplace_back(Warn{problem});
     t.problem = problem;
+  } else {
+    t.waiting_since.reset();
   }
   if (!next || next->goals.goals.empty()) {
     checked = true;

@@ -40,6 +40,7 @@ class Watch {
  public:
   static constexpr base::Duration kRetry = std::chrono::seconds(2);    // between commits to one table
   static constexpr base::Duration kGapMax = std::chrono::seconds(60);  // a longer gap restarts all timers
+  static constexpr int kSettlePeriodsMax = 6;  // a table that keeps changing is balanced after this many
 
   struct Observed {
     base::Instant now;
@@ -79,8 +80,9 @@ class Watch {
   struct TableState {
     model::TxnSeq txnseq;
     base::Instant changed, retry_at;
-    bool busy = false;      // a move, split or merge is in progress
-    bool degraded = false;  // a dead or draining server holds a replica
+    std::optional<base::Instant> waiting_since;  // first change since the last balancing plan
+    bool busy = false;                           // a move, split or merge is in progress
+    bool degraded = false;                       // a dead or draining server holds a replica
     bool repair_checked = false, balance_checked = false;
     bool servers_changed = false;  // since the last balancing plan
     std::string problem;

@@ -7,6 +7,8 @@
 #include <map>
 #include <set>
 
+#include "lib/base/bytes.h"
+
 namespace cantle::route {
 namespace {
 
@@ -121,6 +123,23 @@ TEST(Planner, histories_stay_legal_balanced_and_deterministic) {
   }
 }
 
+// Pins the output across compilers and releases. If a deliberate change breaks this, raise kAlgorithm.
+TEST(Planner, the_algorithm_number_identifies_the_results) {
+  base::SeededRandom random(7);
+  auto servers = equal_servers(9, 4);
+  Policy policy;
+  Table table(64, 0);
+  std::string history;
+  for (int event = 0; event < 60; ++event) {
+    random_event(random, servers, policy, 4);
+    policy.placement = event < 50 ? Placement::spread : Placement::ring;
+    table = plan(table, servers, policy).table;
+    for (const auto* list : {&table.cells, &table.leaders})
+      for (const Index s : *list) base::put_u32_be(history, s);
+  }
+  EXPECT_EQ(std::pair(kAlgorithm, base::crc32c(history)), std::pair(1U, 2413585955U));
+}
+
 TEST(Planner, no_balanced_table_needs_fewer_copies) {
   for (uint64_t seed = 0; seed < 150; ++seed) {
     base::SeededRandom random(seed);
@@ -173,6 +192,10 @@ TEST(Planner, shares_follow_weight_up_to_the_limit_of_each_domain) {
   servers = equal_servers(5, 1);
   servers[4].rack = "second";
   EXPECT_EQ(loads(servers), (Loads{60, 60, 60, 60, 120}));
+  servers = equal_servers(4);
+  for (auto& s : servers) s.host = "only";
+  servers[3].rack = "named";
+  EXPECT_EQ(loads(servers), (Loads{90, 90, 90, 90}));
 }
 
 TEST(Planner, a_repair_moves_only_lost_replicas_and_none_to_a_server_that_is_down) {

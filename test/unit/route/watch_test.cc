@@ -61,6 +61,15 @@ TEST(Watch, steady_batches_arrivals_and_finishes_one_transition_before_the_next)
   EXPECT_EQ(w.run(60), "balance 30");
 }
 
+TEST(Watch, a_table_that_keeps_changing_is_balanced_eventually) {
+  Watched w(3, Level::steady);
+  w.add();
+  for (int i = 0; i <= 12; ++i) {
+    w.map.txnseq = w.map.txnseq.next();
+    EXPECT_EQ(w.run(5), i < 12 ? "" : "balance 45");
+  }
+}
+
 TEST(Watch, lively_starts_at_once_and_abandons_a_transition) {
   Watched w(3, Level::lively);
   w.add();
