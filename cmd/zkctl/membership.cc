@@ -64,8 +64,12 @@ class Evacuation {
       info.drain = true;
       info.dead |= lost;
     }));
-    TRY_ASSIGN(const auto left, advance());
-    if (flags_.no_wait) return print_state(tool_, flags_.id, left.empty() ? "drained" : "draining");
+    const auto left = advance();
+    // The format gate refuses goals while a server runs an older release.
+    if (!left && left.error().code == Code::condition_failed)
+      TRY(cluster_.edit_server(id_, [&](coord::NodeInfo& info) { info.drain = server.drain; }));
+    if (!left) return fail(left.error());
+    if (flags_.no_wait) return print_state(tool_, flags_.id, left->empty() ? "drained" : "draining");
     TRY(cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress).map_error([&](base::Error e) {
       if (remove && e.code == Code::cancelled) e.text += "; run this command again to finish the removal";
       return e;

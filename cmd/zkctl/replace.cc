@@ -8,6 +8,7 @@
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/testing.h"
+#include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/operation.h"
@@ -262,26 +263,15 @@ base::Status forget_in_tables(Tool& tool, const ServerId& dead, base::Duration t
   return base::ok();
 }
 
-// The flag in nodes/info, and a departure in the log of arrivals. A mark that is there stays as it is.
+// Replaces a mark set by routegen watch, which would clear its own when the server returns.
 base::Status mark_dead(Tool& tool, const ServerId& id) {
+  TRY_ASSIGN(auto* md, tool.md());
   TRY_ASSIGN(auto* session, tool.coord());
-  const auto path = tool.at().info(id);
-  const auto node = session->get(path);
-  if (!node && node.error().code == Code::not_found) return base::ok();  // it never came so far
-  if (!node) return fail(node.error());
-  TRY_ASSIGN(auto info, coord::parse_info(node->value));
-  if (info.dead) return base::ok();
-  info.dead = true;
-  TRY(session->settled_set(path, coord::info_text(info), node->stat.version));
-  coord::Arrival event;
-  event.kind = coord::Arrival::Kind::departure;
-  event.server = id;
-  event.at_ms = tool.loop().wall_ms();
-  event.rack = info.rack;
-  event.weight = info.weight;
-  event.instance = to_string(model::ChangeId::draw(tool.random()));  // tells this event from any other
-  TRY(session->settled_append(tool.at().arrival_prefix(), coord::arrival_text(event)));
-  return base::ok();
+  const auto marked = client::Rebalancer(*session, *md).edit_server(id, [](coord::NodeInfo& info) {
+    info.dead = true;
+    info.timed_out = false;
+  });
+  return !marked && marked.error().code == Code::not_found ? base::ok() : marked;  // not_found: it never enrolled
 }
 
 base::Result<NodeEntry> need_node(Tool& tool, const std::string& id) {

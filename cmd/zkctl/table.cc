@@ -172,6 +172,17 @@ base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::Creat
   return std::vector(used.begin(), used.end());
 }
 
+// Without stored preferences, the servers that learn of the table first win most elections.
+model::ops::SetGoals prefer_first_servers(const model::ops::CreateTable& op) {
+  model::ops::SetGoals preferences;
+  for (const auto& p : op.partitions) {
+    route::ServerIds servers;
+    for (const auto& a : p.assignments) servers.push_back(a.server);
+    preferences.goals.push_back({p.id, servers, servers.front()});
+  }
+  return preferences;
+}
+
 // The servers that have not yet taken up the table; those that died meanwhile are not waited for.
 std::vector<ServerId> not_serving(Tool& tool, const std::string& table, const std::vector<ServerId>& servers) {
   std::vector<ServerId> missing;
@@ -252,6 +263,8 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
   client::ChangeSpec spec;
   spec.table = flags.name;
   spec.operations = {op};
+  if (op.keyspace == model::Keyspace::hash && op.replication == model::Replication::quorum)
+    spec.operations.emplace_back(prefer_first_servers(op));
   spec.metadata_servers = metadata_servers;
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   daemon::print_object(tool.format(), {{"table", flags.name},
