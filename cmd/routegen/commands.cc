@@ -20,6 +20,14 @@ constexpr int kCancelTries = 5;
 
 void note(const std::string& text) { std::fprintf(stderr, "%s\n", text.c_str()); }
 
+daemon::Cell text_cell(const std::string& text) { return text.empty() ? daemon::Cell(daemon::Missing{}) : text; }
+
+daemon::Bytes first_key(const model::Metadata& map, std::string begin) {
+  if (map.keyspace != model::Keyspace::hash) return {begin};
+  begin.resize(std::max(begin.size(), sizeof(uint32_t)));
+  return {base::to_hex(begin)};
+}
+
 daemon::Cell names_cell(daemon::Format format, const route::ServerIds& servers) {
   daemon::Json list;
   list.array();
@@ -28,10 +36,8 @@ daemon::Cell names_cell(daemon::Format format, const route::ServerIds& servers) 
     list.text(id.name);
     text += (text.empty() ? "" : ",") + id.name;
   }
-  return format == daemon::Format::json ? daemon::Cell(daemon::JsonValue{list.end().str()}) : daemon::Cell(text);
+  return format == daemon::Format::json ? daemon::Cell(daemon::JsonValue{list.end().str()}) : text_cell(text);
 }
-
-daemon::Cell text_cell(const std::string& text) { return text.empty() ? daemon::Cell(daemon::Missing{}) : text; }
 
 base::Result<Proposal> propose(Connection& c, const std::string& table, const route::PlanOptions& options) {
   TRY_ASSIGN(const auto map, c.cluster->map(table));
@@ -52,8 +58,10 @@ base::Result<Proposal> open_plan(Connection& c, const daemon::GlobalFlags& globa
   const auto in_file = [&](base::Error e) {
     return std::move(e).wrap(flags.file == "-" ? "standard input" : base::printable(flags.file));
   };
-  TRY_ASSIGN(const auto text, daemon::read_text(flags.file, kPlanBytesMax));
-  TRY_ASSIGN(const auto header, parse_plan(text).map_error(in_file));
+  auto text = daemon::read_text(flags.file, kPlanBytesMax);
+  if (!text && model::validate_table_name(flags.file)) text.error().text += "; for a table, use --table " + flags.file;
+  if (!text) return base::fail(text.error());
+  TRY_ASSIGN(const auto header, parse_plan(*text).map_error(in_file));
   TRY(c.open(global));
   TRY_ASSIGN(auto proposal, propose(c, header.table, header.options).map_error(in_file));
   TRY(check_current(header, proposal).map_error(in_file));
@@ -246,10 +254,8 @@ base::Result<int> table(const daemon::GlobalFlags& global, const Flags& flags) {
   TRY_ASSIGN(const auto map, c.cluster->map(flags.table));
   daemon::Printer out(global.format, {"region", "begin", "servers", "leader", "preferred_leader", "goal"});
   for (const auto& p : map->partitions)
-    out.row({p.region.value,
-             daemon::Bytes{map->keyspace == model::Keyspace::hash ? base::to_hex(p.interval.begin) : p.interval.begin},
-             names_cell(global.format, model::settled_servers(p)), text_cell(elected_leader(c, *map, p.region)),
-             text_cell(p.preferred_leader.name),
+    out.row({p.region.value, first_key(*map, p.interval.begin), names_cell(global.format, model::settled_servers(p)),
+             text_cell(elected_leader(c, *map, p.region)), text_cell(p.preferred_leader.name),
              names_cell(global.format, route::in_transition(p) ? route::target_servers(p) : route::ServerIds{})});
   return daemon::kExitDone;
 }

@@ -6,6 +6,7 @@
 #include <rapidjson/writer.h>
 
 #include <algorithm>
+#include <cmath>
 
 #include "lib/base/bytes.h"
 #include "lib/daemon/json.h"
@@ -28,9 +29,18 @@ std::string compact(const Value& v) {
   return {buffer.GetString(), buffer.GetSize()};
 }
 
+// Some JSON tools write 3 as 3.0.
+std::optional<uint64_t> whole_number(const Value& v) {
+  if (v.IsUint64()) return v.GetUint64();
+  const double d = v.IsDouble() ? v.GetDouble() : -1;
+  if (d < 0 || d > 0x1p53 || d != std::floor(d)) return std::nullopt;
+  return static_cast<uint64_t>(d);
+}
+
 // Compact JSON with sorted members, without the checksum. No plan is nested deeper than the limit.
 std::string canonical(const Value& v, int depth = 0) {
   if (depth > kPlanDepthMax) return "?";
+  if (const auto n = whole_number(v)) return std::to_string(*n);
   if (!v.IsArray() && !v.IsObject()) return compact(v);
   std::vector<std::string> parts;
   if (v.IsArray()) {
@@ -67,7 +77,7 @@ std::string input_hash(const Proposal& p) {
   j.array().text(to_string(p.map->txnid));
   for (const auto& load : p.plan.servers) {
     add_server(j.object(), load.server);
-    j.member("live", load.server.live).end();
+    j.member("live", load.server.live).member("number", load.server.number).end();
   }
   return digest(j.end().str());
 }
@@ -147,7 +157,7 @@ base::Result<PlanHeader> parse_plan(std::string_view text) {
   const auto field = [&](const char* name) -> const Value& {
     return document.IsObject() && document.HasMember(name) ? document[name] : missing;
   };
-  const auto number = [&](const char* name) { return field(name).IsUint64() ? field(name).GetUint64() : 0; };
+  const auto number = [&](const char* name) { return whole_number(field(name)).value_or(0); };
   const auto word = [&](const char* name) { return field(name).IsString() ? string_of(field(name)) : ""; };
   if (field("routegen_plan").IsNull()) return refuse(kInvalid, "not a routegen plan: it has no routegen_plan member");
   if (number("routegen_plan") <= kPlanFormat && word("checksum") != digest(canonical(document)))

@@ -16,9 +16,10 @@ constexpr double kMargin = 20, kGridLeft = 250, kGridWidth = 768, kGridTop = 100
 constexpr double kReplicasColumn = 1140, kLeadersColumn = 1260;
 constexpr size_t kColumnsMax = 256;  // more partitions share columns, drawn as stacked bars
 
-enum Role : uint8_t { kLeader, kReplica, kIncoming, kOutgoing, kRoles };
-constexpr std::array<const char*, kRoles> kColours{"#08519c", "#9ecae1", "#009e73", "#e69f00"};
-constexpr std::array<const char*, kRoles> kRoleNames{"preferred leader", "replica", "incoming", "outgoing"};
+enum Role : uint8_t { kLeader, kReplica, kIncomingLeader, kIncoming, kOutgoing, kRoles };
+constexpr std::array<const char*, kRoles> kColours{"#08519c", "#9ecae1", "#00682f", "#7fcf9a", "#e69f00"};
+constexpr std::array<const char*, kRoles> kRoleNames{"preferred leader", "replica", "incoming leader", "incoming",
+                                                     "outgoing"};
 constexpr const char* kMuted = R"(fill="#555" font-size="12")";
 constexpr const char* kRightAligned = R"(text-anchor="end")";
 
@@ -72,7 +73,7 @@ Grid count_roles(const model::Metadata& map, const route::TablePlan& plan) {
       if (std::count(target.begin(), target.end(), id) == 0) ++grid.counts.at(id)[column][kOutgoing];
     for (const auto& id : target) {
       const bool held = std::count(now.begin(), now.end(), id) > 0;
-      ++grid.counts.at(id)[column][!held ? kIncoming : id == leader ? kLeader : kReplica];
+      ++grid.counts.at(id)[column][id == leader ? (held ? kLeader : kIncomingLeader) : (held ? kReplica : kIncoming)];
     }
   }
   return grid;
@@ -141,9 +142,11 @@ std::string render_svg(const model::Metadata& map, const route::TablePlan& plan)
     y += kRowPitch;
   }
   double x = kGridLeft;
-  for (size_t role = quorum ? kLeader : kReplica; role < kRoles; ++role, x += 160) {
+  for (size_t role = 0; role < kRoles; ++role) {
+    if (!quorum && (role == kLeader || role == kIncomingLeader)) continue;
     canvas.rect(x, y + 8, 14, 14, kColours[role]);
     canvas.text(x + 20, y + 20, kRoleNames[role], kMuted);
+    x += 150;
   }
   return canvas.finish();
 }

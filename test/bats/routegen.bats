@@ -37,7 +37,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   assert_equal "$(routegen diff "$T" --moves --json | jq -s 'map(.to - .from | length) | add')" 12
   run -0 routegen plan "$T" --repair
   run -2 routegen apply plan.json --dry-run
-  jq -S . plan.json | sed 's/$/\r/' | routegen apply - --copies 5 --rate 50000000
+  jq -S . plan.json | sed 's/: 3,/: 3.0,/; s/$/\r/' | routegen apply - --copies 5 --rate 50000000
   assert_equal "$(zkctl table show "$T" --json | jq -c '.options | [.move_copies, .move_rate]')" '["5","50000000"]'
   assert_equal "$(replicas)" 'p1=12 p2=12 p3=12 p4=12'
   wait_for 60 leaders_are 'p1=4 p2=4 p3=4 p4=4'
@@ -86,6 +86,14 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   routegen cancel "$T" --timeout 60s
   state_is unbalanced
   verified "$T" --against data --format tsv
+}
+
+@test "a new hash table is balanced over all servers" {
+  zkctl table drop "$T" --accept-loss
+  zkctl table create "$T" --keyspace hash --buckets 16 --replication quorum
+  assert_equal "$(replicas)" 'p1=12 p2=12 p3=12 p4=12'
+  wait_for 60 leaders_are 'p1=4 p2=4 p3=4 p4=4'
+  run -0 routegen plan "$T" --leaders
 }
 
 @test "ring placement puts a leader's partitions on one group of servers" {
