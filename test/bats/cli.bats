@@ -6,7 +6,7 @@ PROGRAMS=(mdserver partd replpush splitter zkctl partc)
 COMPLETION=$BATS_TEST_DIRNAME/../../etc/completion
 
 setup() {
-  export CANTLE_CONFIG=$BATS_TEST_TMPDIR/conf
+  export CANTLE_CONFIG=$BATS_TEST_TMPDIR/conf CANTLE_COORD=file://$BATS_TEST_TMPDIR/coord
   : >"$CANTLE_CONFIG"
 }
 teardown() {
@@ -39,7 +39,6 @@ bash_completes() { # LINE
 }
 
 @test "run-time errors are JSON with --json, or with json set in the file" {
-  export CANTLE_COORD=file://$BATS_TEST_TMPDIR/coord
   zkctl init
   json_error 3 NO_SUCH_TABLE zkctl table show t --json
   json_error 3 NO_SUCH_TABLE splitter split t 1 --json
@@ -106,7 +105,6 @@ END
 }
 
 @test "splitter auto reloads its log level on SIGHUP" {
-  export CANTLE_COORD=file://$BATS_TEST_TMPDIR/coord
   zkctl init
   echo 'log-level = "error"' >"$CANTLE_CONFIG"
   spawn "$BATS_TEST_TMPDIR/log" splitter auto

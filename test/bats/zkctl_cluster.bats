@@ -168,7 +168,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 @test "a table is not made with its map on one metadata server by chance" {
   server stop m2 m3
   run -69 zkctl table create few --replicas 1
-  assert_output --partial "of 3 metadata servers 1 lives (down: m2,m3)"
+  assert_output --partial "1 of 3 metadata servers is live (down: m2,m3)"
   run -0 zkctl table create few --replicas 1 --metadata-servers m1
   server start m2
   run -0 zkctl table create more --replicas 1

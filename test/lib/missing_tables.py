@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""missing_tables.py SOCKET COUNT: send COUNT gets for distinct missing tables, each on a new connection."""
+"""missing_tables.py SOCKET COUNT: get COUNT missing tables, reconnecting."""
 import socket
 import sys
 import uuid
