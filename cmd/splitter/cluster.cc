@@ -49,8 +49,12 @@ const bool& Cluster::interrupted() {
 
 base::Result<MapPtr> Cluster::map(const std::string& table) {
   TRY(model::validate_table_name(table));
-  TRY_ASSIGN(auto map, client::wait_for<MapPtr>(loop_, kMapTimeout + std::chrono::seconds(1),
-                                                [&](auto done) { md_->get(table, {}, kMapTimeout, done); }));
+  const auto answer = std::make_shared<std::optional<base::Result<MapPtr>>>();
+  md_->get(table, {}, kMapTimeout, [answer](base::Result<MapPtr> map) { *answer = std::move(map); });
+  const bool was_interrupted = interrupted_;
+  TRY(client::turn_until(loop_, kMapTimeout + std::chrono::seconds(1),
+                         [&] { return answer->has_value() || interrupted_ != was_interrupted; }));
+  TRY_ASSIGN(auto map, answer->value_or(base::fail(Code::cancelled, "interrupted")));
   if (map->dropped) return base::fail(Code::no_such_table, "table " + table + " was dropped");
   return map;
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/client/md_client_core.h"
-#include "lib/io/timer.h"
 
 namespace cantle::client {
 
@@ -24,14 +23,7 @@ bool worth_asking_another(Code code) {
 
 // --- the core -------------------------------------------------------------------------------------------------
 
-void MdClient::Core::after(base::Duration delay, std::function<void()> fn) {
-  auto timer = std::make_shared<std::unique_ptr<io::Timer>>();
-  *timer = std::make_unique<io::Timer>(loop, [weak = weak_from_this(), timer, fn = std::move(fn)] {
-    const auto keep = std::move(*timer);
-    if (weak.lock()) fn();
-  });
-  (*timer)->start(delay);
-}
+void MdClient::Core::after(base::Duration delay, std::function<void()> fn) { timers.after(delay, std::move(fn)); }
 
 void MdClient::Core::read_config(const std::string& table, base::Instant deadline, Done<model::TableConfig> done) {
   const auto d = coord::distribution(model::Keyspace::range, table);

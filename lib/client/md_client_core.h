@@ -10,6 +10,7 @@
 
 #include "lib/base/random.h"
 #include "lib/client/md_client.h"
+#include "lib/coord/timers.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
@@ -30,6 +31,7 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   Servers& servers;
   rpc::Identity identity;
   base::SystemRandom random;
+  coord::LoopTimers timers{loop};
   std::map<model::ServerId, std::unique_ptr<rpc::Peer>> peers;
   std::map<std::string, wire::MetadataFile> maps;     // newest handed out, by table
   std::map<std::string, model::TableConfig> configs;  // as last read: who to ask when the service is away

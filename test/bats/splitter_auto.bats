@@ -69,3 +69,17 @@ below() { partc hash "$1" --json | jq -se "all(.bytes != null and .bytes <= $2)"
   kill -TERM "${STARTED[1]}"
   wait "${STARTED[1]}"
 }
+
+@test "it stops cleanly, like partd, while the metadata servers are down" {
+  zkctl table create idle
+  server stop p4 m1
+  server start p4 --no-wait
+  start_auto late
+  wait_for 30 logged late state=
+  wait_for 30 zkctl cat nodes/active/p4
+  kill -TERM "${STARTED[@]}"
+  for pid in "${STARTED[@]}"; do wait "$pid"; done
+  server stop p4
+  server start m1 p4
+  run ! grep check-failed "$CLUSTER_DIR/run/p4.log"
+}
