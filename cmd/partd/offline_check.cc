@@ -5,6 +5,7 @@
 
 #include "cmd/partd/offline.h"
 #include "lib/base/bytes.h"
+#include "lib/base/newer_format.h"
 #include "lib/coord/recovery_text.h"
 #include "lib/store/data_dir.h"
 #include "lib/store/direct_reader.h"
@@ -145,6 +146,7 @@ base::Status verify_index(const Offline& what, bool compare, Findings& findings,
                           const std::map<model::PartitionId, model::LogPoint>& ends) {
   const auto dir = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
   auto reader = store::DirectReader::open(what.data_dir, what.index_dir);
+  if (!reader && base::is_newer_format(reader.error())) return base::fail(reader.error());
   if (!reader) return findings.add(dir, reader.error().text), base::ok();
   TRY((*reader)->refresh());
   TRY_ASSIGN(const auto tenures, (*reader)->tenures());
@@ -196,6 +198,8 @@ base::Result<int> verify(const Offline& what) {
   const auto lock = disk.lock("id.lock");
   Findings findings(what.format);
   std::map<model::PartitionId, model::LogPoint> ends;
+  if (const auto roots = store::Roots::read(disk); !roots && base::is_newer_format(roots.error()))
+    return base::fail(roots.error());
   verify_roots(disk, findings);
   TRY(verify_journal(disk, findings, ends));
   TRY(verify_index(what, lock.has_value(), findings, lock ? ends : std::map<model::PartitionId, model::LogPoint>{}));

@@ -28,15 +28,17 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
     before=$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})
     run -78 start_by_hand partd p1
     assert_output --partial "has format 9, but this build supports"
+    run -78 partd verify --data-dir "$CLUSTER_DIR/p1"
     assert_equal "$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})" "$before"
     set_format "$what" p1 1
     server start p1
     run -0 partc get t "$what"
   done
   assert_equal "$(partc scan t -o name | xargs)" "block first frame id index root"
+  partition=$(partc route t --json | jq -r .partition)
   server stop p1
   printf 'CSNP\0\0\0\11' >"$BATS_TEST_TMPDIR/snapshot"
-  run -78 partd restore --data-dir "$CLUSTER_DIR/p1" <"$BATS_TEST_TMPDIR/snapshot"
+  run -78 partd restore --data-dir "$CLUSTER_DIR/p1" --partition "$partition" <"$BATS_TEST_TMPDIR/snapshot"
   assert_output --partial "the snapshot has format 9"
 }
 

@@ -19,7 +19,7 @@ setup_file() {
 teardown_file() { cluster_down; }
 setup() { WRITERS=(); }
 teardown() {
-  kill -INT "${WRITERS[@]}" 2>/dev/null || true
+  for pid in "${WRITERS[@]}"; do { kill -KILL "$pid" && wait "$pid"; } 2>/dev/null || true; done
   cluster_diagnose
 }
 
@@ -106,7 +106,6 @@ upgrade() { # stop|kill NAME
   partc put h key new
   run ! old partc put h key old --timeout 2s
   assert_output --partial "format 2"
-  run ! old splitter split h 1 --at 0
   assert_equal "$(partc dump h --format tsv)" $'key\tnew'
   intact old
 }

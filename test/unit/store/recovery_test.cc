@@ -53,6 +53,28 @@ TEST(Recovery, a_torn_tail_of_any_length_hides_nothing_that_comes_after) {  // R
   }
 }
 
+TEST(Recovery, a_frame_of_a_newer_format_is_neither_damage_nor_a_torn_tail) {
+  for (const size_t after : {3U, 8U}) {
+    Filled s;
+    const auto set_format = [&](char format) {
+      auto& bytes = s.disk.bytes(kSegment);
+      char* frame = bytes.data() + s.ends[after].offset;
+      frame[4] = format;
+      const uint32_t crc = base::crc32c({frame, kFrameSize - 4});
+      std::memcpy(frame + kFrameSize - 4, &crc, 4);
+      return s.disk.files.find(kSegment)->second->synced = bytes;
+    };
+    const auto written = set_format(2);
+    const auto opened = s.open();
+    ASSERT_FALSE(opened);
+    EXPECT_EQ(opened.error().code, base::Code::identity);
+    EXPECT_TRUE(s.disk.bytes(kSegment) == written);
+    set_format(1);
+    ASSERT_TRUE(s.open());
+    EXPECT_EQ(s.all(1).size(), 10U);
+  }
+}
+
 TEST(Recovery, a_flipped_bit_before_a_synced_group_is_damage_and_is_passed_over) {  // S62
   Filled probe;
   for (int victim = 0; victim < 9; victim++)
