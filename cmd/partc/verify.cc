@@ -9,6 +9,7 @@
 #include "lib/client/pages.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::partc {
 
@@ -183,17 +184,19 @@ base::Result<int> hash(Tool& tool, const CommonFlags& flags) {
   TRY_ASSIGN(const auto partitions, client::compare_replicas(*c, flags.table, timeout));
   daemon::Printer out(tool.flags().format,
                       {"region", "partition", "server", "records", "tombstones", "bytes", "hash", "serving", "error"});
+  const auto map = c->map_in_hand(flags.table);
+  const auto& mapping = map ? model::key_mapping(*map) : model::identity_mapping();
   bool answered = false;
   for (const auto& p : partitions)
     for (const auto& r : p.replicas) {
       if (!r.held) {
-        out.row({p.region.value, to_string(p.interval), r.assignment.server.name, daemon::Missing{}, daemon::Missing{},
-                 daemon::Missing{}, daemon::Missing{}, false, to_string(r.held.error())});
+        out.row({p.region.value, mapping.describe(p.interval), r.assignment.server.name, daemon::Missing{},
+                 daemon::Missing{}, daemon::Missing{}, daemon::Missing{}, false, to_string(r.held.error())});
         continue;
       }
       answered = true;
-      out.row({p.region.value, to_string(p.interval), r.assignment.server.name, r.held->records, r.held->tombstones,
-               r.held->bytes, base::to_hex(r.held->hash), r.held->serving, daemon::Missing{}});
+      out.row({p.region.value, mapping.describe(p.interval), r.assignment.server.name, r.held->records,
+               r.held->tombstones, r.held->bytes, base::to_hex(r.held->hash), r.held->serving, daemon::Missing{}});
     }
   if (!answered) return base::fail(Code::unavailable, "no server responded; check partc status");
   return daemon::kExitDone;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/random.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::splitter {
 
@@ -52,8 +53,9 @@ base::Result<MergePlan> make_merge(Cluster& cluster, const MergeFlags& flags) {
   const auto *stays = low, *moved = high;
   if (low->interval.begin > high->interval.begin) std::swap(low, high);
   if (low->interval.end != high->interval.begin)
-    return base::fail(Code::invalid, name_of(*low) + ", " + to_string(low->interval) + ", and " + name_of(*high) +
-                                         ", " + to_string(high->interval) + ", are not adjacent");
+    return base::fail(Code::invalid, name_of(*low) + ", " + model::key_mapping(*map).describe(low->interval) +
+                                         ", and " + name_of(*high) + ", " +
+                                         model::key_mapping(*map).describe(high->interval) + ", are not adjacent");
   TRY(check_still(*low));
   TRY(check_still(*high));
   std::vector<model::ServerId> servers;

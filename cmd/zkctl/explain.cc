@@ -229,7 +229,7 @@ base::Result<int> tell_partition(Tool& tool, const Found& found, const std::stri
   Story story("partition", to_string(p.id));
   if (!about.empty()) story.say(about);
   story.say("Partition " + to_string(now->id) + " is region " + to_string(now->region) + " of table " +
-            found.map->name + " and holds " + to_string(now->interval) + ".");
+            found.map->name + " and holds " + model::key_mapping(*found.map).describe(now->interval) + ".");
   const auto partds = ask_partds(tool, nodes, timeout);
   const auto reach = reach_of(*world.map, *now, nodes, partds);
   add_partition_fields(story.fields(), *world.map, *now, nodes, partds);
@@ -318,7 +318,7 @@ base::Result<std::optional<int>> tell_former(Tool& tool, const model::PartitionI
 base::Result<int> tell_ended(Tool& tool, const model::Metadata& map, const model::EndedPartition& e) {
   Story story("partition", to_string(e.id));
   story.say("Partition " + to_string(e.id) + " was region " + to_string(e.region) + " of table " + map.name + ", " +
-            to_string(e.interval) + ". It was " +
+            model::key_mapping(map).describe(e.interval) + ". It was " +
             (e.was_merged() ? "merged" : "split at \"" + base::escape(e.point) + "\"") + " in txnseq " +
             to_string(e.at) + ".");
   story.say(e.was_merged() ? "It is a part of partition " + to_string(e.into) + " now."
@@ -412,7 +412,8 @@ base::Status tell_reach(Tool& tool, Story& story, const model::Metadata& map, ba
     whole += reach.reads == model::Level::all && reach.writes == model::Level::all;
     none += reach.none();
     if (!reach.why.empty())
-      lines.push_back("  region " + to_string(p.region) + " " + to_string(p.interval) + ": " + in_words(reach));
+      lines.push_back("  region " + to_string(p.region) + " " + model::key_mapping(map).describe(p.interval) + ": " +
+                      in_words(reach));
   }
   json.end();
   const auto count = map.partitions.size();

@@ -9,6 +9,7 @@
 #include "lib/base/bytes.h"
 #include "lib/coord/path.h"
 #include "lib/daemon/json.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::zkctl {
 
@@ -40,10 +41,6 @@ base::Result<Regions> read_regions(coord::SyncSession& session, const coord::Lay
   return regions;
 }
 
-std::string interval_text(const std::string& begin, const std::string& end) {
-  return to_string(model::Interval{begin, end});
-}
-
 // Draws a region and, below it, what it was split into. The interval follows from the split points above.
 class RegionTree {
  public:
@@ -69,9 +66,10 @@ class RegionTree {
     if (!all_ && node.state == coord::RegionState::aborted) return;
     const auto* partition = map_ ? map_->find(node.partition) : nullptr;
     const Known shown = partition ? Known(partition->interval) : interval;
+    const auto& mapping = map_ ? model::key_mapping(*map_) : model::identity_mapping();
     std::string line = indent + "region " + to_string(region) + "  " +
                        std::string(coord::region_state_name(node.state)) +
-                       (shown ? "  " + interval_text(shown->begin, shown->end) : "");
+                       (shown ? "  " + mapping.describe(*shown) : "");
     if (node.has_children) line += "  split at \"" + base::escape(node.split) + "\"";
     if (node.has_target)
       line += (node.state == coord::RegionState::merged ? "  merged into region " : "  into region ") +

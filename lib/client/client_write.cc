@@ -55,8 +55,10 @@ class BatchFlow final : public WriteFlow {
       if (options_.may_divide)
         divide(map);
       else
-        give_up({Code::invalid, "a batch must stay within one partition; keys " + base::escape(ops_.front().key) +
-                                    " and " + base::escape(op.key) + " are in different partitions"});
+        give_up(
+            {Code::invalid, "a batch must stay within one partition; keys " + base::escape(ops_.front().key) + " and " +
+                                base::escape(op.key) +
+                                " are in different partitions (partc batch --per-partition sends one batch to each)"});
       return nullptr;
     }
     return partition;

@@ -25,6 +25,10 @@ HashRange hash_range(const Interval& interval) {
   return {hash_at(interval.begin), interval.end.empty() ? kHashValues : hash_at(interval.end)};
 }
 
+bool is_bucket_boundary(const std::string& routing_key) {
+  return routing_key.size() == kKeyHashBytes && hash_at(routing_key) != 0;
+}
+
 std::vector<std::string> bucket_boundaries(uint32_t count) {
   CHECK(std::has_single_bit(count));
   std::vector<std::string> out;

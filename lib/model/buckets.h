@@ -18,6 +18,7 @@ struct HashRange {
   uint64_t width() const { return end - begin; }
 };
 HashRange hash_range(const Interval& interval);
+bool is_bucket_boundary(const std::string& routing_key);
 
 // The boundaries between `count` equal buckets, ascending. `count` is a power of two.
 std::vector<std::string> bucket_boundaries(uint32_t count);

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "lib/base/bytes.h"
+#include "lib/model/buckets.h"
 #include "lib/model/operation.h"
 #include "lib/model/record.h"
 #include "lib/model/table_config.h"
@@ -277,6 +278,9 @@ base::Status check_regions(const Metadata& file, const Partition& p) {
 }
 
 base::Status check_partition(const Metadata& file, const Partition& p) {
+  if (file.keyspace == Keyspace::hash && ((!p.interval.end.empty() && !is_bucket_boundary(p.interval.end)) ||
+                                          (p.split && !is_bucket_boundary(p.split->point))))
+    return broken("limits", name_of(p) + ": a bucket boundary must be a nonzero 4-byte hash value");
   if (p.interval.begin.size() > kKeyMax || p.interval.end.size() > kKeyMax)
     return broken("limits",
                   name_of(p) + ": a range boundary is too long (limit " + std::to_string(kKeyMax) + " bytes)");

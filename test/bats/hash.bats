@@ -82,6 +82,27 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   done
 }
 
+@test "batch --per-partition, count, get - and delete --prefix take the user's keys" {
+  for table in push quorum; do
+    seq -f $'b%g\tv' 20 | partc batch "$table" --format tsv --per-partition
+    assert_equal "$(partc count "$table" --prefix b1)" 11
+    assert_equal "$(seq -f b%g 3 | partc get "$table" - -o name | xargs)" "b1 b2 b3"
+    assert_equal "$(partc delete "$table" --prefix b)" 20
+    intact "$table"
+  done
+}
+
+@test "a dropped table's name can be reused with another keyspace" {
+  for keyspace in range hash range; do
+    zkctl table create reused --keyspace "$keyspace"
+    rpc p2 put '{"table": "reused", "key": "'$keyspace'", "value": "v"}'
+    assert_equal "$(keys reused)" "$keyspace"
+    run -0 partc get reused "$keyspace"
+    assert_equal "$(keys reused --after a)$(keys reused --after a --reverse)" "$keyspace"
+    zkctl table drop reused --accept-loss
+  done
+}
+
 @test "480-byte keys survive a crash and reach a replica that was down" {
   key=$(printf 'x%.0s' {1..480})
   value=$(head -c 100000 /dev/zero | tr '\0' v)
@@ -145,5 +166,15 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
     assert_equal "$(buckets "busy-$kind")" 16
     verified "busy-$kind"
     "$BATS_TEST_DIRNAME/../lib/acked.py" <(partc scan "busy-$kind" --json) "$history"
+  done
+}
+
+# bats test_tags=slow
+@test "tables with 4,096 buckets store and return every record" {
+  for kind in push quorum; do
+    zkctl table create "wide-$kind" --keyspace hash --buckets 4096 --replication "$kind" --timeout 10m
+    partc load "wide-$kind" "$INPUT" --format tsv --timeout 2m
+    VERIFY_TIMEOUT=5m intact "wide-$kind"
+    assert_equal "$(buckets "wide-$kind")" 4096
   done
 }

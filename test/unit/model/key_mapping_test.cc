@@ -66,6 +66,12 @@ TEST(Buckets, an_uneven_bucket_is_split_at_a_regular_boundary) {
   EXPECT_EQ(bucket_split_point({at("ffffffff"), ""}), std::nullopt);
 }
 
+TEST(Buckets, a_split_point_must_be_a_hash_value) {
+  BucketTable table(1);
+  for (const auto& point : {std::string("m"), std::string("libc6"), std::string(4, '\0')})
+    EXPECT_FALSE(table.apply(draw_split(table.map->partitions[0], point, {}, {}, table.random)));
+}
+
 TEST(ScanFilter, pages_return_each_matching_key_once) {
   const auto& mapping = key_mapping(*BucketTable(1).map);
   std::set<std::string> stored;
