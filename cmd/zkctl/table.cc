@@ -202,11 +202,15 @@ base::Status wait_until_served(Tool& tool, const std::string& table, const std::
                                base::Duration timeout) {
   const auto deadline = tool.loop().refresh_now() + timeout;
   for (;;) {
+    const auto asked = tool.loop().refresh_now();
     const auto missing = not_serving(tool, table, servers);
     if (missing.empty()) return base::ok();
     if (tool.loop().refresh_now() >= deadline)
       return fail(Code::catching_up, "table " + table + " was created but is not yet served by " + join(missing, ", "));
-    tool.loop().run_for(std::chrono::milliseconds(20), [] { return false; });
+    // The status of thousands of partitions is expensive, and the servers need the time for their elections.
+    const auto pause = std::clamp<base::Duration>(4 * (tool.loop().now() - asked), std::chrono::milliseconds(20),
+                                                  std::chrono::seconds(2));
+    tool.loop().run_for(pause, [] { return false; });
   }
 }
 
