@@ -97,16 +97,16 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     if (const auto* option = option_of(setting)) add_setting(section == program_ ? own : shared, *option, setting);
   }
   own.merge(shared);  // the program's section overrides the top of the file
-  std::vector<CLI::ConfigItem> items;
+  std::vector<CLI::ConfigItem> result;
   for (const auto& [option, setting] : own) {
     if (!option->get_envname().empty() && set_in_environment(option->get_envname())) continue;
     if (setting.sections.empty()) {
       taken_.insert(setting.name);
       lines_[setting.name] = setting.line;
     }
-    items.push_back({setting.sections, setting.name, setting.values});
+    result.push_back({setting.sections, setting.name, setting.values});
   }
-  return items;
+  return result;
 }
 
 // Null for a shared setting that this program does not have. Throws for an unknown one.

@@ -93,9 +93,9 @@ void add(const Source& from, const Partition& p, const model::PartitionId& parti
     if (a.server != from.self && a.server != to.server && answers_reads(a.state)) t.others.push_back(a.server);
   // The key names the server, so a replacement never inherits what another server confirmed.
   const bool by_merge = partition == p.id && p.made_by_merge();
-  for (const auto& own : from.line)
+  for (const auto& ours : from.line)
     for (const auto& target : target_line(from.map, partition, by_merge, to, t.interval))
-      t.marks.push_back({own, to.server, target});
+      t.marks.push_back({ours, to.server, target});
   if (!t.interval.empty()) out->push_back(std::move(t));
 }
 

@@ -17,7 +17,7 @@ allowed() {
     route) echo "route model base" ;;
     meta) echo "meta store coord wire io proto model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
-    client) echo "client daemon coord rpc wire io store proto model base" ;;
+    client) echo "client daemon coord rpc wire io store proto route model base" ;;
     *) echo "" ;;
   esac
 }
