@@ -39,6 +39,7 @@ CCACHE := $(shell command -v ccache 2>/dev/null)
 # Sources are named relative to this directory: another clone finds what is cached.
 export CCACHE_NOHASHDIR := 1
 export CCACHE_DEPEND := 1
+export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
 VERSION := 0.1.0
 OPT := $(if $(DEBUG),-O0,$(if $(SAN),-O1 -g1,-O2 -g1))
@@ -92,8 +93,13 @@ $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Mak
 	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
 include $(UNITY_DIR)/units.mk
 objects = $(call obj,$(UNITS_$(1)))
-# Optimising these costs more time than it saves when they run.
-$(foreach d,test/unit test/conformance,$(B)/obj/$(d)/%.o $(B)/obj/$(UNITY_DIR)/$(d)/%.o): OPT += -O0
+# Code off the data path is optimised less, which compiles faster.
+objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
+ifeq ($(DEBUG)$(SAN),)
+$(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ cmd/partd/main cmd/partc/main \
+  cmd/replpush/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
+$(call objects_under,test/unit/ test/conformance/): private OPT := -Og -Wno-maybe-uninitialized
+endif
 
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
@@ -130,10 +136,14 @@ peers-deps: deps
 
 # --- compiling. Outputs are written aside and renamed, so that two makes at once do no harm; the lock has the
 # second wait for the first, whose result it then finds in the compiler's cache.
-$(B)/obj/%.o: %.cc
+PCH := $(B)/common.h
+$(PCH).gch: .build/common.h
+	@install -D -m 644 $< $(PCH)
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -x c++-header -c $(PCH) -o $@.$$$$ && mv $@.$$$$ $@
+$(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
 	@mkdir -p $(@D)
 	@echo "  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
-	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
+	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
 define room_rules
 $(call archive,$(1)): $(call objects,$(2))
