@@ -149,6 +149,7 @@ class Leader {
 
   // Replicas that get every block, whether they vote or not; voters get them anyway.
   void feed(base::Instant now, std::vector<model::Hop> replicas, Effects& out);
+  void prefer_snapshot(const model::AssignmentId& replica) { by_snapshot_ = replica; }
   void use(base::Instant now, Pipeline pipeline, Effects& out);
   // The government may be swapped for one with these voters from now on.
   void reform(base::Instant now, model::Voters next, Effects& out);
@@ -250,6 +251,7 @@ class Leader {
   model::Voters voters_;
   std::optional<model::Voters> next_voters_;  // of a swap whose outcome is not known
   std::vector<model::Hop> fed_;
+  model::AssignmentId by_snapshot_;
   Log& log_;
   Gatherer& gatherer_;
   Pipeline pipeline_;

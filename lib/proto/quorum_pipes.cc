@@ -15,6 +15,7 @@ using model::Lsn;
 
 namespace {
 constexpr Duration kResendEvery = std::chrono::milliseconds(50);
+constexpr Lsn kShortLog{16};  // cheaper to send than a snapshot
 
 // What cannot be sent, now or later: the log does not go back so far, or is damaged there (R16). A snapshot has it.
 bool lost(const base::Error& e) { return e.code == Code::not_found || e.code == Code::corrupt; }
@@ -171,6 +172,10 @@ void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
   }
   peer->end = reply->end;
   peer->commit = reply->commit;
+  if (hop.assignment == by_snapshot_ && peer->end.lsn.value == 0 && log_.commit() > kShortLog) {
+    peer->why = "it is a new replica";  // expected, so outside() logs no warning
+    return outside(now, *peer, peer->why, out);
+  }
   const Lsn common = last_common(log_.end(), log_.epochs(), reply->end, reply->epochs);
   if (common.value == 0) {
     point_found(now, hop, generation, LogPoint{}, out);

@@ -109,6 +109,7 @@ void QuorumReplica::lead(Instant now, const election::Lead& e, Out& out) {
   rebuild_.stop();
   leader_ = std::make_unique<Leader>(self_, e.epoch, e.government.voters, log_, gatherer_, pipeline_, kept_room_);
   leader_->adopt(std::move(under_way));
+  if (members_) leader_->prefer_snapshot(members_->by_snapshot);
   if (members_) leader_->feed(now, members_->fed, effects);
   leader_->begin(now, effects);
   pass(now, effects, out);
@@ -267,6 +268,7 @@ void QuorumReplica::members(Instant now, Members members, Out& out) {
   pipeline_ = members_->pipeline;
   at_leader(now, out, [&](Leader& leader, Effects& effects) {
     leader.use(now, pipeline_, effects);
+    leader.prefer_snapshot(members_->by_snapshot);
     leader.feed(now, members_->fed, effects);
   });
   reform_if_due(now, out);

@@ -15,6 +15,8 @@ using base::Instant;
 
 namespace {
 
+// With more partitions, each log consists of small blocks scattered over the journal, and a snapshot is much cheaper.
+constexpr size_t kDenseLogsMax = 16;
 constexpr std::string_view kReplaced = "the replica was replaced";
 
 std::string place(const Held& held) {
@@ -205,6 +207,7 @@ void QuorumTables::tell(Copy& c, const model::Metadata& map, const model::Partit
     if (a.state != model::AssignmentState::proposed) m.fed.push_back({a.server, a.id});
   m.pipeline = model::option(map, "pipeline") == "star" ? quorum::Pipeline::star : quorum::Pipeline::chain;
   for (const auto& move : p.moves) {
+    if (map.partitions.size() > kDenseLogsMax) m.by_snapshot = move.to;
     m.acknowledge = std::max(m.acknowledge, move.cancelled);
     // Whoever leads by the map in which it was cancelled might give the vote back yet.
     if (model::taken_up_again(p, move) || move.removes()) m.acknowledge = std::max(m.acknowledge, move.since);

@@ -52,6 +52,7 @@ struct Members {
   model::TxnSeq acknowledge;
   Pipeline pipeline = Pipeline::chain;
   model::AssignmentId preferred_leader{};  // one of `voters`, or none
+  model::AssignmentId by_snapshot{};       // a new replica that should start from a snapshot, not from the log
   bool operator==(const Members&) const = default;
 };
 

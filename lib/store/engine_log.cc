@@ -213,6 +213,7 @@ void Engine::Impl::stream_log(const model::PartitionId& partition, Lsn from, siz
     EpochTable epochs;
     Lsn from, next, end;
     size_t bytes_max = 0;
+    uint64_t last_mark = UINT64_MAX;  // journal sequence
     SeeBlock see;
   };
   auto work = std::make_shared<Work>();
@@ -226,6 +227,8 @@ void Engine::Impl::stream_log(const model::PartitionId& partition, Lsn from, siz
     TRY_ASSIGN(const auto at, place_of(*log, work->next));
     work->walk = {partition, log->quorum->begins, work->next, at, journal->durable()};
     work->index = log->quorum->index.ahead(work->next);
+    // Past the copied marks, the thread would have to read every other partition's blocks to find the next one.
+    if (work->index.marks() == kMarksAhead) work->last_mark = work->index.find(work->end)->sequence;
     work->epochs = log->quorum->epochs;
     return ok();
   };
@@ -243,6 +246,7 @@ void Engine::Impl::stream_log(const model::PartitionId& partition, Lsn from, siz
       if (h.last() > work->end || h.first > work->next) return false;
       work->see(h, {payload.data() - wire::kBlockHeaderSize, wire::kBlockHeaderSize + payload.size()});
       work->next = h.last().next();
+      if (f.at.sequence >= work->last_mark) work->end = h.last();
       bytes += payload.size();
       return bytes < work->bytes_max && work->next <= work->end &&
              !work->index.lies_far(work->next, f.at, payload.size());

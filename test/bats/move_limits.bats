@@ -5,10 +5,10 @@ load ../lib/cluster
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }
 teardown() { own_cluster_down; }
 
-# 4 MB in 32 partitions, on three of four servers.
+# loaded_table PARTITIONS: 4 MB on three of four servers.
 loaded_table() {
   cluster_up --servers 4 --mdservers 1
-  seq -f 'k%04.0f' 125 125 3875 >"$BATS_TEST_TMPDIR/points"
+  seq -f 'k%04.0f' $((4000 / $1)) $((4000 / $1)) 3999 >"$BATS_TEST_TMPDIR/points"
   zkctl table create t --replication quorum --servers p1,p2,p3 --points "$BATS_TEST_TMPDIR/points"
   seq -f "k%04.0f"$'\t'"$(printf '%01000d' 0)" 0 3999 >"$BATS_TEST_TMPDIR/records"
   partc load t "$BATS_TEST_TMPDIR/records" --format tsv
@@ -26,21 +26,19 @@ throttled_then_released() {
 }
 
 @test "node replace needs fewer transactions than partitions, and keeps format 1" {
-  loaded_table
+  loaded_table 32
   run -0 zkctl node replace p3 p4 --timeout 60s
   assert_equal "$(replicas_on p4)" 32
   zkctl table show t --json | jq -e '.txnseq < 32 and .format == 1'
 }
 
 @test "move_rate holds back copies from the log until it is raised" {
-  loaded_table
+  loaded_table 8
   throttled_then_released
 }
 
 @test "move_rate holds back snapshots until it is raised" {
-  loaded_table
-  # The log of a split's child does not reach back to its first record.
-  for partition in $(partc route t -o name | head -8); do splitter split t "$partition"; done
+  loaded_table 32
   throttled_then_released
   grep -q rebuilt "$CLUSTER_DIR/run/p4.log"
 }
