@@ -63,6 +63,10 @@ upgrade() { # stop|kill NAME
   # Old and new servers must compute the same METADATA and exchange replicas.
   for kind in push quorum; do splitter split "busy-$kind" 1 --timeout 60s; done
   zkctl node replace p3 p4 --timeout 120s
+  # An upgraded replpush bootstraps an old partd, and later verifies its own replica against it.
+  zkctl node replace p2 p3 --table push --timeout 120s
+  wait_for 60 grep -q dropped "$CLUSTER_DIR/run/p2.log"
+  zkctl node replace p3 p2 --table push --timeout 120s
   for name in m2 r1 p2 p3 r4 m3; do upgrade stop "$name"; done
   refused_by "p3 (its replpush)"
   upgrade kill r3
