@@ -217,8 +217,8 @@ void Service::ask_about_dropped() {
   };
   for (const auto& name : machine_->tables()) classify(name, machine_->installed(name)->table);
   for (const auto& name : quorum_->tables().tables()) classify(name, quorum_->tables().installed(name)->table);
-  for (const auto& held : machine_->held())
-    if (!known.contains(held.table_uuid)) unknown.insert(held.table_uuid);
+  for (const auto& uuid : machine_->held_tables())
+    if (!known.contains(uuid)) unknown.insert(uuid);
   for (const auto& uuid : quorum_->tables().uuids())
     if (!known.contains(uuid)) unknown.insert(uuid);
   for (const auto& uuid : unknown)
@@ -318,7 +318,11 @@ void Service::submit_reports(const std::string& table, std::vector<model::Operat
 // regions/<n>/systems/<server>: tenure and log end, for people and for a rebuild. Written at start, fill, split and
 // stop.
 void Service::publish_systems() {
-  for (const auto& c : copies()) {
+  systems_stale_ = !draining_ && loop_.now() < systems_at_;
+  if (systems_stale_) return;
+  const auto all = copies();
+  systems_at_ = loop_.now() + kSweepPausePerReplica * std::ssize(all);
+  for (const auto& c : all) {
     if (c.copy.aside || c.role == "unknown" || c.role == "child") continue;
     const auto map = installed(c.table);
     const auto* p = map ? map->partitions.find(c.copy.partition) : nullptr;
@@ -385,6 +389,7 @@ void Service::read_positions() {
   for (const auto& [key, position] : *all) input(push::PushedTo{key.own, key.target, position.confirmed.lsn});
   const auto needed = machine_->needed();
   if (needed.empty()) return;
+  positions_at_ = std::max(positions_at_, loop_.now() + kSweepPausePerReplica * std::ssize(needed));
   std::map<model::AssignmentId, store::TenureId> ids;
   for (const auto& t : engine_->tenures()) ids[t.id.assignment] = t.id;
   for (const auto& [own, lsn] : needed)

@@ -393,14 +393,22 @@ void Service::serve_view(const rpc::Call& call, rpc::Responder responder) {
   view.cluster = cluster_;
   view.number = dir_->identity().number;
   view.incarnation = dir_->identity().incarnation;
+  machine_->next_view(request->since, &view);
+  auto viewed = std::exchange(viewed_maps_, {});
   for (const auto& name : machine_->tables()) {
     const auto map = machine_->settled(name);
     if (!map) continue;
     const auto have = request->have.find(name);
     const bool same = have != request->have.end() && have->second == map->txnseq.value;
-    view.tables.push_back({name, map->table, map->txnseq, same ? "" : wire::encode_whole_map(*map)});
+    view.tables.push_back({name, map->table, map->txnseq, ""});
+    auto& file = viewed_maps_[name] = std::move(viewed[name]);
+    if (same) continue;
+    const bool has_base = view.delta && file.map && file.map->table == map->table && have != request->have.end() &&
+                          have->second == file.map->txnseq.value;
+    const auto encoded = wire::encode_next(has_base ? &file : nullptr, map);
+    view.tables.back().map = wire::encode_map_delta(encoded);
+    file = encoded.file;
   }
-  view.held = machine_->held();
   for (auto& h : view.held)
     if (const auto tenure = engine_->find(store::TenureId{h.partition, h.assignment})) h.hollow = tenure->hollow;
   for (const auto& entry : servers_->all()) {

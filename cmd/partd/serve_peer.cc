@@ -166,9 +166,9 @@ void Service::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Res
     if (proto::too_far_ahead(seen->newest, loop_.wall_ms()))
       return responder.fail({Code::invalid, "a version is ahead of this server's clock"});
     input(push::VersionSeen{seen->newest});
-    input(push::FillSeen{log, message->envelope.from});
-    const auto done = [alive = alive_, responder](base::Status s) {
+    const auto done = [this, alive = alive_, responder, log, from = message->envelope.from](base::Status s) {
       if (!*alive) return;
+      input(push::FillSeen{log, from});
       s ? responder.ok(wire::encode(model::BulkBlockReply{})) : responder.fail(s.error());
     };
     store::Engine::Chunk chunk{message->snapshot, std::move(message->records), std::move(message->through_key),
@@ -198,11 +198,11 @@ void Service::serve_bulk_begin(const rpc::Call& call, rpc::Responder responder) 
 void Service::serve_bulk_end(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::BulkEnd>(call, responder);
   if (!message) return;
-  admitted(message, push::Purpose::bulk_end, responder, [this, message, responder](const model::PartitionId&) {
+  admitted(message, push::Purpose::bulk_end, responder, [this, message, responder](const model::PartitionId& log) {
     push::BulkEndArrived in;
     in.message = message.get();
     input(in);
-    responder.ok();
+    responder.ok(wire::encode(machine_->end_reply(log)));
     maybe_ready();  // that was perhaps the last that it waited for
   });
 }

@@ -361,6 +361,7 @@ void Service::tick() {
   input(push::Tick{});
   links_->want(partners());
   expire_parked();
+  if (systems_stale_) publish_systems();
   if (at >= positions_at_) {
     positions_at_ = at + kPositionsEvery;
     read_positions();

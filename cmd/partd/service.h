@@ -55,6 +55,7 @@
 #include "lib/store/lmdb_index.h"
 #include "lib/store/position_store.h"
 #include "lib/wire/client_request.h"
+#include "lib/wire/map_delta.h"
 
 namespace cantle::partd {
 
@@ -62,6 +63,8 @@ namespace push = proto::push;
 
 constexpr base::Duration kStoreTickEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kPositionsEvery = std::chrono::milliseconds(500);
+// Bookkeeping that visits every replica is spaced out in proportion, which bounds its share of the CPU.
+constexpr base::Duration kSweepPausePerReplica = std::chrono::milliseconds(1);
 constexpr base::Duration kReconcileEvery = std::chrono::seconds(2);     // the slow timer behind every watch (R29)
 constexpr base::Duration kRetryEvery = std::chrono::milliseconds(250);  // of what the coordination service did not take
 constexpr base::Duration kForwardTimeout = std::chrono::seconds(30);
@@ -334,6 +337,7 @@ class Service {
   std::unique_ptr<rpc::Peer> pusher_;
   std::set<uint64_t> pusher_connections_;  // those that asked for mover.view
   std::optional<base::Instant> pusher_asked_;
+  std::map<std::string, wire::MetadataFile> viewed_maps_;  // as last sent in mover.view
   daemon::Listening listening_;
   model::ClusterUuid cluster_;
   bool checking_cluster_ = false, active_readonly_ = false, known_name_ = false;
@@ -349,6 +353,8 @@ class Service {
   std::deque<std::pair<std::string, std::string>> systems_;  // path and text to write
   std::map<model::AssignmentId, uint32_t> systems_done_;     // and the slot that was written
   size_t writing_systems_ = 0;
+  bool systems_stale_ = false;
+  base::Instant systems_at_;  // not published again before this
   ChangeBatcher reports_{loop_, std::bind_front(&Service::submit_reports, this)};
   struct Numbered {
     std::string instance;  // the data directory that had it

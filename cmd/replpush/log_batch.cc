@@ -119,14 +119,15 @@ bool add_logs(const store::JournalReader& journal, const model::PartitionId& par
   return true;
 }
 
-HeldLogs held_logs(const std::vector<model::HeldPartition>& held) {
-  HeldLogs logs;
-  for (const auto& h : held) logs[h.partition] = h.assignment;
-  return logs;
+HeldLogs held_logs(HeldLogs before, const mv::View& view) {
+  const std::set<model::AssignmentId> gone(view.gone.begin(), view.gone.end());
+  std::erase_if(before, [&](const auto& log) { return !view.delta || gone.contains(log.second); });
+  for (const auto& h : view.held) before[h.partition] = h.assignment;
+  return before;
 }
 
 std::map<model::PartitionId, mv::LogState> changed_logs(store::JournalReader& journal, store::DirectReader& index,
-                                                        const HeldLogs& held, bool all) {
+                                                        const HeldLogs& held, std::set<model::PartitionId> wanted) {
   std::map<model::PartitionId, mv::LogState> logs;
   bool reading = false;
   const auto add = [&](const model::PartitionId& partition, const model::AssignmentId& assignment) {
@@ -138,10 +139,11 @@ std::map<model::PartitionId, mv::LogState> changed_logs(store::JournalReader& jo
     if (!reading) return;
     if (const auto state = applied_state(index, {partition, assignment})) logs[partition] = *state;
   };
-  if (const auto changes = journal.take_changes(); all || changes.all) {
+  if (auto changes = journal.take_changes(); changes.all) {
     for (const auto& [partition, assignment] : held) add(partition, assignment);
   } else {
-    for (const auto& partition : changes.grown)
+    wanted.merge(changes.logs);
+    for (const auto& partition : wanted)
       if (const auto it = held.find(partition); it != held.end()) add(partition, it->second);
   }
   if (reading) index.release();

@@ -53,11 +53,11 @@ bool add_logs(const store::JournalReader& journal, const model::PartitionId& par
               std::map<model::PartitionId, proto::mover::LogState>* logs);
 
 using HeldLogs = std::map<model::PartitionId, model::AssignmentId>;
-HeldLogs held_logs(const std::vector<model::HeldPartition>& held);
-// The logs of the held replicas that changed since the last call, or all of them.
+HeldLogs held_logs(HeldLogs before, const proto::mover::View& view);
+// The logs of the held replicas that changed since the last call, and those `wanted`.
 std::map<model::PartitionId, proto::mover::LogState> changed_logs(store::JournalReader& journal,
                                                                   store::DirectReader& index, const HeldLogs& held,
-                                                                  bool all);
+                                                                  std::set<model::PartitionId> wanted);
 
 base::Result<proto::mover::SnapshotChunk> read_chunk(store::DirectReader& index, const proto::mover::ReadSnapshot& ask);
 

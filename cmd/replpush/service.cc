@@ -1,5 +1,6 @@
 #include "cmd/replpush/service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/base/log.h"
@@ -18,7 +19,7 @@ constexpr base::Duration kTickEvery = std::chrono::milliseconds(50);
 constexpr base::Duration kTickHurried = std::chrono::milliseconds(10);
 constexpr base::Duration kViewEvery = std::chrono::seconds(1);
 // A view costs time for each replica held, so requests for one are spaced out in proportion.
-constexpr base::Duration kViewPausePerReplica = std::chrono::microseconds(50);
+constexpr base::Duration kViewPausePerReplica = std::chrono::microseconds(10);
 constexpr base::Duration kAttachEvery = std::chrono::milliseconds(200);
 constexpr base::Duration kLookEvery = std::chrono::milliseconds(5);  // at most so often, however busy the journal
 constexpr base::Duration kLiveEvery = std::chrono::milliseconds(20);
@@ -115,7 +116,8 @@ void Service::refresh_view() {
   asking_view_ = true;
   model::MoverViewRequest request;
   request.format_max = model::kFormatMax;
-  for (const auto& [name, map] : maps_) request.have[name] = map->txnseq.value;
+  for (const auto& [name, file] : maps_) request.have[name] = file.map->txnseq.value;
+  request.since = attached_ ? view_serial_ : 0;
   partd_.call("mover.view", wire::encode(request), kViewTimeout,
               [this](base::Result<std::string_view> r) { view_answered(r); });
 }
@@ -153,20 +155,25 @@ Status Service::take_view(std::string_view bytes) {
   view.incarnation = reply.incarnation;
   view.held = std::move(reply.held);
   view.peers = std::move(reply.peers);
+  view.delta = reply.delta;
+  view.gone = std::move(reply.gone);
+  std::map<std::string, wire::MetadataFile> files;
   for (auto& t : reply.tables) {
     auto known = maps_.find(t.name);
     if (t.map.empty()) {
-      if (known == maps_.end() || known->second->table != t.uuid || known->second->txnseq != t.txnseq)
+      if (known == maps_.end() || known->second.map->table != t.uuid || known->second.map->txnseq != t.txnseq)
         return maps_.erase(t.name), base::fail(Code::unavailable, "the reply has no partition map for table " + t.name);
-      view.maps[t.name] = known->second;
+      files[t.name] = known->second;
       continue;
     }
-    auto map = wire::decode_whole_map(t.map);
+    auto map = wire::decode_map_delta(t.map, reply.delta && known != maps_.end() ? &known->second : nullptr);
     if (!map) return base::fail(std::move(map).error().wrap("partition map of table " + t.name));
-    view.maps[t.name] = map->map;
+    files[t.name] = *map;
   }
   cluster_ = reply.cluster;
-  maps_ = view.maps;
+  view_serial_ = reply.serial;
+  maps_ = std::move(files);
+  for (const auto& [name, file] : maps_) view.maps[name] = file.map;
   targets_.set(view.peers, cluster_);
   if (attached_ && attached_to_ == view.incarnation) return show(std::move(view)), base::ok();
   // A life of the partd that we have not read yet.
@@ -198,8 +205,10 @@ Status Service::take_view(std::string_view bytes) {
 void Service::show(mv::View view) {
   waits_for_.clear();
   number_ = view.number;
-  held_ = std::make_shared<const HeldLogs>(held_logs(view.held));
-  next_view_at_ = loop_.now() + std::min(kViewEvery, kViewPausePerReplica * static_cast<int64_t>(view.held.size()));
+  const bool same_logs = view.delta && view.gone.empty() &&
+                         std::ranges::all_of(view.held, [&](const auto& h) { return held_->contains(h.partition); });
+  if (!same_logs) held_ = std::make_shared<const HeldLogs>(held_logs(*held_, view));
+  next_view_at_ = loop_.now() + std::min(kViewEvery, kViewPausePerReplica * std::ssize(*held_));
   feed(mv::ViewSeen{loop_.now(), std::move(view)});
   show_live();
   moved();
@@ -226,11 +235,11 @@ void Service::look_at_logs() {
   looked_at_ = loop_.now();
   // What was asked to be measured until now is: the lane reads the durable end after this moment.
   const uint64_t measure = measure_;
-  source_.logs(held_, std::exchange(look_at_all_, false), [this, measure](Source::Logs logs) {
+  source_.logs(held_, std::exchange(to_measure_, {}), [this, measure](Source::Logs logs) {
     looking_ = false;
     if (!attached_) return;
     if (!logs.status) {
-      look_at_all_ = true;
+      for (const auto& [partition, own] : *held_) to_measure_.insert(partition);
       base::log(Level::warn, "journal", {{"error", base::to_string(logs.status.error())}});
       if (logs.status.error().code != Code::unavailable) attached_to_ = {};  // opened anew with the next view
       return refresh_view();
@@ -246,7 +255,9 @@ void Service::show_live() {
   if (!attached_ || now - live_at_ < kLiveEvery) return;
   live_at_ = now;
   // A new stream has missed the marks that were published before it existed.
-  const bool all = std::exchange(live_streams_, mover_.counters().streams) != mover_.counters().streams;
+  const bool all = now - all_live_at_ >= kViewEvery &&
+                   std::exchange(live_streams_, mover_.counters().streams) != mover_.counters().streams;
+  if (all) all_live_at_ = now;
   for (const auto& [id, point] : source_.live(all)) feed(mv::LiveSeen{now, id, point});
 }
 

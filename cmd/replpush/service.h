@@ -21,6 +21,7 @@
 #include "lib/io/timer.h"
 #include "lib/proto/mover.h"
 #include "lib/rpc/server.h"
+#include "lib/wire/map_delta.h"
 
 namespace cantle::replpush {
 
@@ -109,15 +110,17 @@ class Service {
 
   bool asking_view_ = false, ask_view_again_ = false;
   int view_failures_ = 0;
-  std::map<std::string, std::shared_ptr<const model::Metadata>> maps_;  // as shown last
+  std::map<std::string, wire::MetadataFile> maps_;  // as shown last
   model::ServerNumber number_;
-  std::shared_ptr<const HeldLogs> held_;
+  std::shared_ptr<const HeldLogs> held_ = std::make_shared<const HeldLogs>();
+  uint64_t view_serial_ = 0;
   base::Instant next_view_at_;  // no view is requested earlier
   uint64_t live_streams_ = 0;   // Counters::streams when all live marks were last shown
 
-  bool looking_ = false, look_again_ = false, look_at_all_ = true;
+  bool looking_ = false, look_again_ = false;
+  std::set<model::PartitionId> to_measure_;
   uint64_t measure_ = 0;
-  base::Instant looked_at_, live_at_;
+  base::Instant looked_at_, live_at_, all_live_at_;
   std::deque<mv::Input> inputs_;
   bool stepping_ = false;
   std::shared_ptr<bool> here_ = std::make_shared<bool>(true);

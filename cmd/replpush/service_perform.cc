@@ -73,7 +73,7 @@ void Service::perform(mv::RecordMark& e) { source_.record_mark(std::move(e)); }
 void Service::perform(mv::ForgetMark& e) { source_.forget_mark(e.key); }
 void Service::perform(mv::Measure& e) {
   measure_ = e.number;
-  look_at_all_ = true;
+  to_measure_.insert(e.partitions.begin(), e.partitions.end());
   moved();
 }
 void Service::perform(mv::RefreshView&) { refresh_view(); }
@@ -160,7 +160,8 @@ void Service::perform(mv::SendEnd& e) {
   CRASH_POINT("replpush.before_end");
   targets_.call(e.to, "bulk.end", wire::encode(e.message), kShort,
                 [this, stream = e.stream, ticket = e.ticket](auto r) {
-                  feed(mv::EndTold{loop_.now(), stream, ticket, status_of(r)});
+                  const auto reply = as<model::BulkEndReply>(r);
+                  feed(mv::EndTold{loop_.now(), stream, ticket, status_of(r), reply && reply->caught_up});
                 });
 }
 void Service::perform(mv::AskProof& e) {

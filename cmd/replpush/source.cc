@@ -184,7 +184,7 @@ void Source::Impl::stop_waiting() {
 
 // --- The log -----------------------------------------------------------------------------------------
 
-void Source::logs(std::shared_ptr<const HeldLogs> held, bool all, Done<Logs> done) {
+void Source::logs(std::shared_ptr<const HeldLogs> held, std::set<model::PartitionId> wanted, Done<Logs> done) {
   auto self = impl_;
   if (!self->page)
     return self->loop.defer([done] {
@@ -192,7 +192,8 @@ void Source::logs(std::shared_ptr<const HeldLogs> held, bool all, Done<Logs> don
     });
   self->run<Logs>(
       kLog,
-      [self = self.get(), page = self->page, incarnation = self->incarnation, held = std::move(held), all] {
+      [self = self.get(), page = self->page, incarnation = self->incarnation, held = std::move(held),
+       wanted = std::move(wanted)] {
         Logs out;
         const auto state = page->read();
         if (!self->log.journal || !state.valid || state.incarnation != incarnation) {
@@ -202,7 +203,7 @@ void Source::logs(std::shared_ptr<const HeldLogs> held, bool all, Done<Logs> don
         if (held->empty()) return out;  // of quorum tables alone it reads nothing here
         out.status = self->log.journal->advance(state.durable);
         if (!out.status) return out;
-        out.logs = changed_logs(*self->log.journal, *self->log.direct, *held, all);
+        out.logs = changed_logs(*self->log.journal, *self->log.direct, *held, wanted);
         return out;
       },
       std::move(done));

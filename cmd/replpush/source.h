@@ -63,8 +63,8 @@ class Source {
     base::Status status;
     std::map<model::PartitionId, mv::LogState> logs;
   };
-  // The logs, and the confirmations by live sends, that changed since the last call; or all of them.
-  void logs(std::shared_ptr<const HeldLogs> held, bool all, Done<Logs> done);
+  // The logs, and the confirmations by live sends, that changed since the last call; also those asked for.
+  void logs(std::shared_ptr<const HeldLogs> held, std::set<model::PartitionId> wanted, Done<Logs> done);
   std::vector<std::pair<mv::StreamId, model::LogPoint>> live(bool all);
 
   void read_log(mv::ReadLog ask, model::ServerNumber self, Done<mv::LogRead> done);

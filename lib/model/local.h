@@ -25,7 +25,8 @@ namespace cantle::model {
 struct MoverViewRequest {
   std::map<std::string, uint64_t> have;  // table name → txnseq of the map the asker holds; such a map is not sent again
   uint32_t format_max = 1;               // the highest cluster format that the asker supports
-  CANTLE_FIELDS(have, format_max)
+  uint64_t since = 0;                    // serial of the view that the asker holds; 0: none
+  CANTLE_FIELDS(have, format_max, since)
 };
 
 struct TableView {
@@ -78,7 +79,17 @@ struct MoverView {
   std::vector<TableView> tables;
   std::vector<HeldPartition> held;
   std::vector<PeerView> peers;
-  CANTLE_FIELDS(self, cluster, number, incarnation, tables, held, peers)
+  uint64_t serial = 0;
+  // Relative to the view `since`: `held` has only new and changed copies, and maps may omit unchanged nodes.
+  bool delta = false;
+  std::vector<AssignmentId> gone = {};
+  CANTLE_FIELDS(self, cluster, number, incarnation, tables, held, peers, serial, delta, gone)
+};
+
+// The reply of any partd to a replpush's bulk.end.
+struct BulkEndReply {
+  bool caught_up = false;  // the replica needs no further bulk.end until its server restarts
+  CANTLE_FIELDS(caught_up)
 };
 
 // --- Over the replpush's own socket ------------------------------------------------------------------

@@ -24,10 +24,6 @@ bool same(const model::HeldPartition& a, const model::HeldPartition& b) {
          });
 }
 
-bool same_within(const model::Metadata& a, const model::Metadata& b, const model::Interval& interval) {
-  return std::ranges::equal(overlapping(a, interval), overlapping(b, interval), std::equal_to<model::Partition>());
-}
-
 }  // namespace
 
 Mover::Mover(base::Random& random) : shared_(random) {}
@@ -57,10 +53,9 @@ void Mover::on(In& in, Effects& out) {
 }
 
 void Mover::on(Tick& in, Effects& out) {
-  if (in.now >= shared_.next_due) {
-    shared_.next_due = kNever;
-    for (auto& [id, stream] : streams_) stream->tick(in.now, out);
-  }
+  std::vector<StreamId> due;
+  for (auto it = shared_.due.begin(); it != shared_.due.end() && it->first <= in.now; ++it) due.push_back(it->second);
+  for (const auto& id : due) streams_.at(id)->tick(in.now, out);
   to_prove_ = unloading_;
   retire(in.now, out);
   forget_marks(in.now, out);
@@ -77,12 +72,14 @@ void Mover::on(ViewSeen& in, Effects& out) {
   shared_.paused = false;
   shared_.paused_why.clear();
   if (changed) ++shared_.measure;
-  bool unmeasured = changed;
-  for (auto& [own, copy] : copies_) {
-    if (plan_all || !copy.planned) plan_streams(copy, in.now, out);
-    unmeasured = unmeasured || !shared_.logs.contains(copy.held.partition);
-  }
-  if (unmeasured) measure(out);
+  std::erase_if(unmeasured_, [&](const auto& own) { return shared_.logs.contains(copies_.at(own).held.partition); });
+  if (plan_all)
+    for (const auto& [own, copy] : copies_) {
+      unplanned_.insert(own);
+      if (changed) unmeasured_.insert(own);  // changes of the logs are ignored during a pause
+    }
+  for (const auto& own : std::exchange(unplanned_, {})) plan_streams(copies_.at(own), in.now, out);
+  if (changed || !unmeasured_.empty()) measure(out);
   to_prove_ = unloading_;
   for (const auto& own : unloading_)
     if (Copy& copy = copies_.at(own); copy.proof->waits_for_view())
@@ -91,24 +88,35 @@ void Mover::on(ViewSeen& in, Effects& out) {
 
 bool Mover::take_maps(View& view) {
   const auto before = std::exchange(shared_.maps, std::move(view.maps));
-  if (before == shared_.maps) return false;
-  bool changed = before.size() != shared_.maps.size();
-  std::set<std::string> comparable;  // tables of which at most some partitions have changed
+  bool changed = before.size() != shared_.maps.size(), plan_all = changed;
   std::erase_if(shared_.throttles, [&](const auto& t) { return !shared_.maps.contains(t.first); });
   for (const auto& [name, map] : shared_.maps) {
-    shared_.throttles[name].rate = model::number_option(*map, "move_rate");
     const auto* old = before.contains(name) ? before.at(name).get() : nullptr;
+    if (old == map.get()) continue;
+    shared_.throttles[name].rate = model::number_option(*map, "move_rate");
     changed = changed || old == nullptr || old->txnseq != map->txnseq;
     if (old != nullptr && old->table == map->table && old->dropped == map->dropped && old->ended == map->ended)
-      comparable.insert(name);
+      note_changes(*old, *map);
+    else
+      plan_all = true;
   }
-  for (auto& [own, copy] : copies_) {
-    const auto& table = copy.held.table;
-    copy.planned = copy.planned && comparable.contains(table) &&
-                   (before.at(table) == shared_.maps.at(table) ||
-                    same_within(*before.at(table), *shared_.maps.at(table), copy.held.interval));
-  }
+  if (plan_all)
+    for (const auto& [own, copy] : copies_) unplanned_.insert(own);
   return changed;
+}
+
+void Mover::note_changes(const model::Metadata& before, const model::Metadata& after) {
+  for (const auto region : model::Partitions::changed(before.partitions, after.partitions))
+    for (const auto* p : {before.partitions.get(region), after.partitions.get(region)}) {
+      if (p == nullptr) continue;
+      for (auto it = by_partition_.lower_bound({p->id, {}}); it != by_partition_.end() && it->first == p->id; ++it)
+        unplanned_.insert(it->second);
+    }
+  // The targets of a partition that has ended belong to other partitions.
+  for (const auto& own : unloading_)
+    if (const auto& held = copies_.at(own).held;
+        held.table_uuid == after.table && after.find(held.partition) == nullptr)
+      unplanned_.insert(own);
 }
 
 void Mover::take_identity(const View& view, Instant now) {
@@ -154,25 +162,38 @@ bool Mover::take_peers(const View& view, Instant now) {
 }
 
 void Mover::take_held(View& view, Instant now) {
-  auto gone = std::exchange(copies_, {});
-  unloading_.clear();
+  if (!view.delta) {
+    auto missing = by_partition_;
+    for (const auto& held : view.held) missing.erase({held.partition, held.assignment});
+    for (const auto& [partition, own] : missing) forget(own);
+  }
+  for (const auto& own : view.gone) forget(own);
   for (auto& held : view.held) {
-    const auto known = gone.find(held.assignment);
-    const bool kept = known != gone.end() && known->second.held.partition == held.partition;
-    Copy& copy = kept ? copies_.insert(copies_.end(), gone.extract(known))->second : copies_[held.assignment];
-    if (!held.unload || copy.held.interval != held.interval) copy.proof.reset();
-    if (held.unload && !copy.proof) copy.proof = std::make_unique<Proof>(shared_, held, now);
-    if (held.unload) unloading_.insert(held.assignment);
-    copy.planned = copy.planned && same(copy.held, held);
+    const auto own = held.assignment;
+    Copy& copy = copies_[own];
+    if (by_partition_.emplace(held.partition, own).second)
+      unmeasured_.insert(own);
+    else if (same(copy.held, held))
+      continue;
+    if (!held.unload || copy.held.interval != held.interval) {
+      copy.proof.reset();
+      unloading_.erase(own);
+      proving_.erase(own);
+    }
+    if (held.unload && unloading_.insert(own).second) copy.proof = std::make_unique<Proof>(shared_, held, now);
+    unplanned_.insert(own);
     copy.held = std::move(held);
   }
-  for (const auto& [own, copy] : gone) forget(copy);
-  std::erase_if(proving_, [&](const auto& own) { return !unloading_.contains(own); });
 }
 
 // A later replica of the same partition has another log, so nothing measured for this one may remain.
-void Mover::forget(const Copy& copy) {
-  retiring_.erase(copy.held.assignment);
+void Mover::forget(const model::AssignmentId& own) {
+  const auto node = copies_.extract(own);
+  if (!node) return;
+  const Copy& copy = node.mapped();
+  by_partition_.erase({copy.held.partition, own});
+  retiring_.erase(own);
+  for (auto* set : {&unplanned_, &unmeasured_, &unloading_, &proving_}) set->erase(own);
   for (const auto& id : copy.streams) erase_stream(id);
   if (const auto log = shared_.logs.extract(copy.held.partition))
     for (const auto& joined : log.mapped().joined) shared_.logs.erase(joined.partition);
@@ -204,7 +225,8 @@ void Mover::plan_streams(Copy& copy, Instant now, Effects& out) {
     retiring_.try_emplace(copy.held.assignment);
   else
     retiring_.erase(copy.held.assignment);
-  copy.planned = wanted.size() == copy.targets.size();  // a later view ends the streams of joined logs
+  // A later view ends the streams of joined logs.
+  if (wanted.size() != copy.targets.size()) unplanned_.insert(copy.held.assignment);
   for (const auto& id : std::exchange(copy.streams, {}))
     if (!wanted.contains(id)) erase_stream(id);
   for (auto& [id, target] : wanted) {
@@ -253,7 +275,7 @@ void Mover::measure(Effects& out) {
   Measure m;
   m.number = shared_.measure;
   std::set<model::PartitionId> partitions;
-  for (const auto& [own, copy] : copies_) partitions.insert(copy.held.partition);
+  for (const auto& own : unmeasured_) partitions.insert(copies_.at(own).held.partition);
   m.partitions.assign(partitions.begin(), partitions.end());
   out.emplace_back(std::move(m));
 }
@@ -291,8 +313,10 @@ void Mover::on(LogsSeen& in, Effects& out) {
     for (auto it = readers_.lower_bound({partition, {}}); it != readers_.end() && it->first == partition; ++it)
       advance(it->second, in.now, out);
   if (answered)
-    for (auto& [id, stream] : streams_)
-      if (!stream->measured()) advance(id, in.now, out);
+    std::erase_if(shared_.without_goal, [&](const StreamId& id) {
+      advance(id, in.now, out);
+      return streams_.at(id)->measured();
+    });
 }
 
 void Mover::advance(const StreamId& id, Instant now, Effects& out) {

@@ -74,7 +74,6 @@ class Mover {
     model::HeldPartition held;
     std::vector<Target> targets;
     std::vector<StreamId> streams;  // of `targets`, and of the logs joined into this one
-    bool planned = false;
     bool covered = false, needed = false;
     std::unique_ptr<Proof> proof;  // while it is to be unloaded
   };
@@ -95,7 +94,8 @@ class Mover {
   bool take_peers(const View& view, base::Instant now);  // true: one has started or come back
   void take_held(View& view, base::Instant now);
   bool take_maps(View& view);  // true: one has changed
-  void forget(const Copy& copy);
+  void forget(const model::AssignmentId& own);
+  void note_changes(const model::Metadata& before, const model::Metadata& after);
   void plan_streams(Copy& copy, base::Instant now, Effects& out);
   void erase_stream(const StreamId& id);
   void advance(const StreamId& id, base::Instant now, Effects& out);
@@ -116,6 +116,8 @@ class Mover {
 
   Shared shared_;
   std::map<model::AssignmentId, Copy> copies_;
+  std::set<std::pair<model::PartitionId, model::AssignmentId>> by_partition_;
+  std::set<model::AssignmentId> unplanned_, unmeasured_;  // copies that the next view plans, or measures the log of
   std::map<StreamId, std::unique_ptr<MoverStream>> streams_;
   std::set<std::pair<model::PartitionId, StreamId>> readers_;  // the streams, by the log that they read
   std::set<StreamId> joining_;                                 // may wait for the logs joined into theirs

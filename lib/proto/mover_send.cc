@@ -576,6 +576,7 @@ Instant MoverStream::end_due(Instant now) const {
   if ((mark_.at.lsn < goal_->lsn || (!verified_ && behind())) && !MUTANT("bulk_end_too_early")) return kNever;
   const bool filling = target_.state == AssignmentState::initializing;
   if (filling && target_.catching_up) return kNever;  // what it lacks may be what the target has to have (S62)
+  if (told_ && told_->enough && !target_.retiring) return kNever;
   if (!told_ || told_->txnseq != goal_txnseq_) return now;
   const bool news = mark_.at.lsn > told_->through.lsn;
   auto peer = shared_.peers.find(target_.server);
@@ -607,7 +608,7 @@ void MoverStream::on(const EndTold& in, Effects& out) {
   backoff_ = {};
   failure_.clear();
   if (end_healed_ == healing_) healing_ = 0;
-  told_ = Told{end_through_, end_txnseq_, in.now};
+  told_ = Told{end_through_, end_txnseq_, in.now, in.caught_up};
   advance(in.now, out);
 }
 

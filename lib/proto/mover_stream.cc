@@ -33,7 +33,11 @@ MoverStream::MoverStream(Shared& shared, Target target, Instant now)
   note_goal();
 }
 
-MoverStream::~MoverStream() { reset(); }
+MoverStream::~MoverStream() {
+  reset();
+  tick_at(kNever);
+  shared_.without_goal.erase(target_.id);
+}
 
 // --- Inputs ----------------------------------------------------------------------------------------
 
@@ -51,6 +55,7 @@ void MoverStream::retarget(Target target, std::vector<model::SettledMark> settle
       (bootstrapped || (target.retiring && !target_.retiring))) {
     reset();
     sync_index_ = true;
+    told_.reset();
     index_sent_ = false;
   }
   sync_index_ = sync_index_ || target.state == AssignmentState::initializing;
@@ -60,7 +65,7 @@ void MoverStream::retarget(Target target, std::vector<model::SettledMark> settle
   target_ = std::move(target);
   if (changed) {
     note_goal();
-    told_.reset();
+    if (told_ && (!told_->enough || target_.retiring)) told_.reset();
     retry_at_ = now;  // what refused us may have gone with the old map
   }
   advance(now, out);
@@ -73,6 +78,7 @@ void MoverStream::advance(Instant now, Effects& out) {
   if (shared_.paused || held_) return;
   note_log(now);
   take_live(now, out);
+  if (loaded_ && now - recorded_at_ >= kRecordLiveEvery) record(now, true, out);
   if (at_end_) progressed_at_ = now;
   at_end_ = loaded_ && !behind();
   if (at_end_) stepped_in_ = false;
@@ -112,11 +118,9 @@ void MoverStream::note_log(Instant now) {
 }
 
 void MoverStream::tick(Instant now, Effects& out) {
-  if (now < due_) return void(shared_.next_due = std::min(shared_.next_due, due_));
-  const Instant others = shared_.next_due;
   advance(now, out);
-  due_ = next_due(now);
-  shared_.next_due = std::min(others, due_);
+  const Instant due = next_due(now);
+  if (due > now) tick_at(due);
 }
 
 // When advance() has work without any input. Every input asks for the next tick again.
@@ -127,10 +131,15 @@ Instant MoverStream::next_due(Instant now) const {
   if (now < retry_at_) return retry_at_;
   if (!failure_.empty() || work_waits(now)) return now;
   if (behind()) return target_.catching_up ? now : progressed_at_ + kGrace;
-  return end_due(now);
+  return std::min(end_due(now), mark_ == recorded_ ? kNever : recorded_at_ + kRecordLiveEvery);
 }
 
-void MoverStream::tick_soon() { shared_.next_due = due_ = {}; }
+void MoverStream::tick_at(Instant due) {
+  if (due == due_) return;
+  if (due_ != kNever) shared_.due.erase({due_, target_.id});
+  due_ = due;
+  if (due_ != kNever) shared_.due.emplace(due_, target_.id);
+}
 
 void MoverStream::on(const LiveSeen& in, Effects& out) {
   if (in.to.lsn <= mark_.at.lsn) return;
@@ -145,7 +154,6 @@ void MoverStream::take_live(Instant now, Effects& out) {
   mark_.at = live_;
   verified_ = true;
   progressed_at_ = now;
-  if (now - recorded_at_ >= kRecordLiveEvery) record(now, true, out);
 }
 
 // Live marks build on the position that is being discarded, so they would skip what has to be sent again.
@@ -370,6 +378,7 @@ bool MoverStream::behind() const {
 
 // The log end is to be measured anew, after the map that is in force now.
 void MoverStream::note_goal() {
+  shared_.without_goal.insert(target_.id);
   goal_.reset();
   goal_measure_ = shared_.measure;
   auto it = shared_.maps.find(target_.table);

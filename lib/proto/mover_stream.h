@@ -90,10 +90,11 @@ struct Shared {
     uint64_t rate = 0;  // move_rate
     SendSchedule schedule;
   };
-  std::map<std::string, Throttle> throttles;  // by table
-  base::Instant next_due;                     // no stream needs a tick earlier
-  bool freed = false;                         // a slot or bytes came free: somebody may be waiting for them
-  base::Instant hurry_until;                  // somebody waits for what other movers say: ticks should come often
+  std::map<std::string, Throttle> throttles;         // by table
+  std::set<std::pair<base::Instant, StreamId>> due;  // when each stream next needs a tick
+  std::set<StreamId> without_goal;
+  bool freed = false;         // a slot or bytes came free: somebody may be waiting for them
+  base::Instant hurry_until;  // somebody waits for what other movers say: ticks should come often
   Counters counters;
 };
 
@@ -110,7 +111,7 @@ class MoverStream {
   // Inputs. Each does what can be done next.
   void retarget(Target target, std::vector<model::SettledMark> settled, base::Instant now, Effects& out);
   void advance(base::Instant now, Effects& out);
-  void tick(base::Instant now, Effects& out);  // advances only if one of its timers is due
+  void tick(base::Instant now, Effects& out);  // advances, and schedules its next tick
   void on(const LiveSeen& in, Effects& out);
   void on(MarkLoaded in, Effects& out);
   void on(LogRead in, Effects& out);
@@ -184,7 +185,8 @@ class MoverStream {
   void take_live(base::Instant now, Effects& out);
   void ignore_live();
   base::Instant next_due(base::Instant now) const;
-  void tick_soon();
+  void tick_soon() { tick_at({}); }
+  void tick_at(base::Instant due);
   bool begin_read(size_t bytes, size_t total_max);
   void end_read();
   bool work_waits(base::Instant now) const;
@@ -258,7 +260,7 @@ class MoverStream {
   Phase phase_ = Phase::loading;
   bool loaded_ = false, held_ = false, wants_turn_ = false, open_ = false;
   std::optional<StreamSlots::Pool> slot_;
-  base::Instant due_;
+  base::Instant due_ = kNever;
   size_t reading_ = 0;
   bool at_end_ = false;   // nothing was left to send at the last advance()
   model::LogPoint live_;  // confirmed by live sends
@@ -323,6 +325,7 @@ class MoverStream {
     model::LogPoint through;
     model::TxnSeq txnseq;
     base::Instant at;
+    bool enough = false;  // the target needs no more of them
   };
   std::optional<Told> told_;
   model::LogPoint end_through_;

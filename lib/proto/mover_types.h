@@ -94,6 +94,8 @@ struct View {
   std::map<std::string, std::shared_ptr<const model::Metadata>> maps;  // by table name
   std::vector<model::HeldPartition> held;
   std::vector<model::PeerView> peers;
+  bool delta = false;  // `held` and `gone` are changes to the previous view
+  std::vector<model::AssignmentId> gone = {};
 };
 
 // A log that ended in a merge; the target's goes on from it and another one.
@@ -238,6 +240,7 @@ struct EndTold {
   StreamId stream;
   uint64_t ticket = 0;
   base::Status status;
+  bool caught_up = false;  // model::BulkEndReply
 };
 
 struct ProofChunk {

@@ -175,24 +175,59 @@ bool catching_up(const Copy& c) {
   if (c.held.aside) return !c.held.whole;  // and nobody ever will
   return !c.caught_up || (c.heal != 0 && !model::answers_reads(c.state));
 }
+
+model::HeldPartition held_of(const Copy& c, const Table* t, bool setting_aside) {
+  return {.table = t == nullptr ? "" : t->name,
+          .table_uuid = c.held.table,
+          .partition = c.held.partition,
+          .region = c.held.region,
+          .assignment = c.held.assignment,
+          .interval = c.held.interval,
+          .unload = c.held.aside && !setting_aside,
+          .settled = c.track.marks(),
+          .catching_up = catching_up(c)};
+}
 }  // namespace
 
 std::vector<model::HeldPartition> PushServer::held() const {
   std::vector<model::HeldPartition> all;
-  for (const auto& [own, c] : impl_->copies) {
-    if (c->creating || c->dropping) continue;
-    const Table* t = impl_->table(c->held.table);
-    all.push_back({.table = t == nullptr ? "" : t->name,
-                   .table_uuid = c->held.table,
-                   .partition = c->held.partition,
-                   .region = c->held.region,
-                   .assignment = c->held.assignment,
-                   .interval = c->held.interval,
-                   .unload = c->held.aside && !impl_->setting_aside.contains(own),
-                   .settled = c->track.marks(),
-                   .catching_up = catching_up(*c)});
-  }
+  for (const auto& [own, c] : impl_->copies)
+    if (!c->creating && !c->dropping)
+      all.push_back(held_of(*c, impl_->table(c->held.table), impl_->setting_aside.contains(own)));
   return all;
+}
+
+void PushServer::next_view(uint64_t since, model::MoverView* view) {
+  view->delta = since != 0 && since == impl_->view_serial;
+  view->serial = ++impl_->view_serial;
+  view->gone = std::exchange(impl_->view_gone, {});
+  for (const auto& [own, c] : impl_->copies) {
+    if (c->creating || c->dropping) {
+      if (std::exchange(c->viewed_as, 0) != 0) view->gone.push_back(own);
+      continue;
+    }
+    const Table* t = impl_->table(c->held.table);
+    const bool setting_aside = c->held.aside && impl_->setting_aside.contains(own);
+    uint8_t flags = 1;
+    for (const bool flag : {t != nullptr, c->held.aside, setting_aside, catching_up(*c)})
+      flags = static_cast<uint8_t>(flags * 2 + flag);
+    if (!view->delta || c->view_stale || c->viewed_as != flags) view->held.push_back(held_of(*c, t, setting_aside));
+    c->viewed_as = flags;
+    c->view_stale = false;
+  }
+  if (!view->delta) view->gone.clear();
+}
+
+std::set<TableUuid> PushServer::held_tables() const {
+  std::set<TableUuid> all;
+  for (const auto& [own, c] : impl_->copies)
+    if (!c->creating && !c->dropping) all.insert(c->held.table);
+  return all;
+}
+
+model::BulkEndReply PushServer::end_reply(const PartitionId& log) const {
+  const Copy* c = impl_->live(log);
+  return {c != nullptr && c->role == Role::serving && model::answers_reads(c->state) && c->caught_up && c->heal == 0};
 }
 
 std::vector<CopyStatus> PushServer::copies() const {

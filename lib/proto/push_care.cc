@@ -199,7 +199,8 @@ void PushServer::Impl::on(const Dropped& in) {
       if (std::erase_if(self.children, [&](const auto& known) { return known.child == c->held.partition; }) > 0)
         remember();
     if (const Copy* c = copy(in.assignment))
-      if (Table* t = table(c->held.table)) t->arrange_at = now.at;  // another tenure of it may be due
+      if (Table* t = table(c->held.table); t != nullptr && t->arrange_at)
+        t->arrange_at = now.at;  // another tenure of it may be due
     remove(in.assignment);
   } else if (Copy* c = copy(in.assignment)) {
     c->dropping = false;

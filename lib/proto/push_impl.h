@@ -82,6 +82,8 @@ struct Copy {
   base::Instant mark_next;                  // MARK_AVAILABLE is asked again then
   std::vector<model::Delivered> delivered;  // one a stamper, as its mover said in this life of ours
   FillClaim claim;
+  uint8_t viewed_as = 0;    // its flags in the last mover.view; 0: it was not listed
+  bool view_stale = false;  // something else that the view reports may have changed
 
   LogTrack track;
   std::shared_ptr<const Plan> plans[4];  // by Side, of the installed map; made when needed
@@ -263,6 +265,9 @@ struct PushServer::Impl {
   bool child_in_split(const push::Table& t, push::Copy& c) const;
   bool aborted(const push::Table& t, const push::Copy& c) const;
   void rebuild(push::Table& t);
+  bool arrange_changes(push::Table& t, const model::Metadata& before);
+  void replan(push::Table& t, const model::Partition& p, push::Copy& c);
+  void tend(push::Table& t, const push::Copy& c);
   std::vector<push::Target> others(const push::Plan& plan) const;
   void find_partners();
   model::TxnSeq hold_back(push::Table& t);
@@ -352,6 +357,9 @@ struct PushServer::Impl {
   std::map<model::AssignmentId, push::HeldBack> setting_aside, dropping;
   std::map<model::AssignmentId, push::CallId> drops;
   std::map<model::AssignmentId, model::TableUuid> unmade;  // copies that the store could not make yet
+
+  uint64_t view_serial = self.incarnation.value << 32;
+  std::vector<model::AssignmentId> view_gone;  // listed in the last mover.view, and removed since
 
   bool live_known = false;
   std::set<model::ServerId> live_servers, partners;

@@ -36,13 +36,13 @@ void PushServer::Impl::on(const MapRead& in) {
   if (!first && in.map->txnseq <= t.map->txnseq) return;
 
   close_open(t.uuid);  // what was gathered belongs to the map it was gathered under
-  t.map = in.map;
+  const auto before = std::exchange(t.map, in.map);
   t.maps[t.map->txnseq] = t.map;
   if (t.map->dropped) {
     drop_table(t);
     return settle(t);
   }
-  if (!arrange(t, first)) return;
+  if ((first || !arrange_changes(t, *before)) && !arrange(t, first)) return;
   if (first)
     for (auto& serve : t.serves) start_catch_up(*serve.copy);
   recount(t);
@@ -58,6 +58,43 @@ bool PushServer::Impl::arrange(Table& t, bool first) {
   if (!begin_copies(t, first)) return false;
   explain_copies(t);
   rebuild(t);
+  return true;
+}
+
+// arrange() for a map that changes only assignments, as moves do: visits just the changed partitions. False: this is
+// not such a map, and nothing was done.
+bool PushServer::Impl::arrange_changes(Table& t, const model::Metadata& before) {
+  if (t.arrange_at || !t.joining.empty() || !unmade.empty() || before.dropped || before.ended != t.map->ended ||
+      before.next_region != t.map->next_region || before.partitions.size() != t.map->partitions.size())
+    return false;
+  std::vector<const model::Partition*> changed;
+  auto old = before.partitions.begin();
+  for (const auto& p : t.map->partitions) {
+    const auto& was = *old++;
+    if (&was == &p) continue;  // shared by both maps, so its entry in `serves` stays valid
+    if (was.id != p.id || being_reshaped(was) || being_reshaped(p)) return false;
+    changed.push_back(&p);
+  }
+  for (const auto* p : changed) {
+    if (const auto* a = model::find_assignment(*p, self.server))
+      begin_copy(t, p->id, p->region, p->interval, *a, p, false);
+    Copy* c = live(p->id);
+    if (c != nullptr && !c->dropping) {
+      explain(t, *c);
+      tend(t, *c);
+    }
+    auto at = std::ranges::lower_bound(
+        t.serves, p->interval.begin, {},
+        [](const Table::Serve& s) -> const std::string& { return s.partition->interval.begin; });
+    const bool listed = at != t.serves.end() && at->partition->id == p->id;
+    if (c != nullptr && c->role == Role::serving) {
+      *(listed ? at : t.serves.emplace(at)) = {p, c};
+      replan(t, *p, *c);
+    } else if (listed) {
+      t.serves.erase(at);
+    }
+  }
+  find_partners();
   return true;
 }
 
@@ -165,6 +202,7 @@ void PushServer::Impl::inherit(Table& t, Copy& parent, const Child& child, Side 
 
 void PushServer::Impl::set_aside(Table& t, Copy& c) {
   c.role = Role::old;
+  t.unfilled.erase(c.held.assignment);
   if (c.held.aside || c.dropping) return;
   c.held.aside = true;
   if (auto it = live_by_partition.find(c.held.partition);
@@ -315,10 +353,14 @@ void PushServer::Impl::explain_copies(Table& t) {
   t.unfilled.clear();
   for (Copy* c : here) {
     explain(t, *c);
-    const bool filling = c->state == model::AssignmentState::initializing && !c->held.aside;
-    if (filling && c->mark_next == base::Instant{}) t.unfilled.insert(c->held.assignment);
-    if (filling || !c->caught_up || c->heal != 0) t.tended.insert(c->held.assignment);
+    tend(t, *c);
   }
+}
+
+void PushServer::Impl::tend(Table& t, const Copy& c) {
+  const bool filling = c.state == model::AssignmentState::initializing && !c.held.aside;
+  if (filling && c.mark_next == base::Instant{}) t.unfilled.insert(c.held.assignment);
+  if (filling || !c.caught_up || c.heal != 0) t.tended.insert(c.held.assignment);
 }
 
 void PushServer::Impl::explain(Table& t, Copy& c) {
@@ -380,16 +422,21 @@ void PushServer::Impl::rebuild(Table& t) {
     Copy* c = live(p.id);
     if (c == nullptr || c->role != Role::serving) continue;
     t.serves.push_back({&p, c});
-    const Side side = p.split ? Side::both : Side::whole;
-    if (const auto& plan = c->plans[static_cast<size_t>(side)]; plan && plan->txnseq >= p.min_txnseq) continue;
-    for (auto& plan : c->plans) plan.reset();
-    if (const auto plan = plan_for(t, p, *c, side)) {
-      unpublished.insert(c->held.assignment);
-      c->track.set_targets(others(*plan));
-      for (const auto& gone : c->track.take_gone()) emit(ForgetLive{c->held.assignment, gone});
-    }
+    replan(t, p, *c);
   }
   find_partners();
+}
+
+void PushServer::Impl::replan(Table& t, const model::Partition& p, Copy& c) {
+  const Side side = p.split ? Side::both : Side::whole;
+  if (const auto& plan = c.plans[static_cast<size_t>(side)]; plan && plan->txnseq >= p.min_txnseq) return;
+  for (auto& plan : c.plans) plan.reset();
+  c.view_stale = true;
+  if (const auto plan = plan_for(t, p, c, side)) {
+    unpublished.insert(c.held.assignment);
+    c.track.set_targets(others(*plan));
+    for (const auto& gone : c.track.take_gone()) emit(ForgetLive{c.held.assignment, gone});
+  }
 }
 
 std::vector<Target> PushServer::Impl::others(const Plan& plan) const {
@@ -475,6 +522,7 @@ TxnSeq PushServer::Impl::ended_here(const Table& t) const {
 bool PushServer::Impl::wants_observed(const Table& t) const {
   const auto& map = *t.maps.begin()->second;
   for (const auto& p : map.partitions) {
+    if (!map.dropped && p.min_txnseq <= t.published) continue;
     bool mine = model::find_assignment(p, self.server) != nullptr;
     if (mine && map.dropped) return true;  // its copies are in the trash: the table can be forgotten
     if (p.split) {

@@ -12,7 +12,9 @@ void PushServer::Impl::on(const WriteArrived& in) {
   receive(in.call, m.envelope, in.seen, Purpose::write,
           in.seen.one_stamper ? LogTrack::Entry::Kind::received : LogTrack::Entry::Kind::unknown);
   if (!receiving.contains(in.call)) return;  // refused
-  live(m.envelope.partition)->track.settled({m.settled, m.envelope.txnseq});
+  Copy& c = *live(m.envelope.partition);
+  c.track.settled({m.settled, m.envelope.txnseq});
+  c.view_stale = true;
   unpublished.insert(m.envelope.to_assignment);
 }
 
@@ -138,6 +140,7 @@ void PushServer::Impl::on(const BulkEndArrived& in) {
 void PushServer::Impl::on(const FillSeen& in) {
   Copy* c = live(in.log);
   if (c == nullptr) return;
+  c->view_stale = true;  // a snapshot chunk makes it hollow
   if (in.asks)
     c->claim.ask(in.from, !live_known || live_servers.contains(c->claim.holder()), now.at);
   else

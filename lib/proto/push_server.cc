@@ -66,6 +66,7 @@ void PushServer::Impl::remove(const AssignmentId& own) {
   if (l != live_by_partition.end() && l->second == own) live_by_partition.erase(l);
   for (auto& [uuid, t] : tables) std::erase_if(t->serves, [&](const auto& s) { return s.copy == it->second.get(); });
   by_partition.erase({it->second->held.partition, own});
+  if (it->second->viewed_as != 0) view_gone.push_back(own);
   copies.erase(it);
 }
 

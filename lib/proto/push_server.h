@@ -118,6 +118,8 @@ class PushServer {
 
   push::Effects step(const push::Now& now, const push::Input& input);
   void step(const push::Now& now, const push::Input& input, push::Effects* out);  // the same, appended to `out`
+  // Sets held, serial, delta and gone. It is a delta if `since` is the serial that the previous call set.
+  void next_view(uint64_t since, model::MoverView* view);
 
   // --- questions, as of the last step(); they change nothing ---
   // Where a read of this key goes. txnseq 0: the caller has no map. `one`: the own copy may answer.
@@ -136,6 +138,8 @@ class PushServer {
   bool caught_up() const;
   std::string read_only_reason() const;            // empty: takes clients' writes
   std::vector<model::HeldPartition> held() const;  // for mover.view
+  std::set<model::TableUuid> held_tables() const;
+  model::BulkEndReply end_reply(const model::PartitionId& log) const;
   std::vector<push::CopyStatus> copies() const;
   // For bulk.begin's answer: not 0 while records may be missing in this copy.
   uint64_t heal(const model::PartitionId& log) const;

@@ -139,7 +139,7 @@ struct BulkEndArrived {
 struct FillSeen {  // a message that was admitted to the copy `log`
   model::PartitionId log;
   model::ServerId from;
-  bool asks = false;  // a bulk.begin that wants a role; otherwise a snapshot chunk or a digest
+  bool asks = false;  // a bulk.begin that wants a role; otherwise a digest, or a snapshot chunk that is stored
 };
 struct BeaconArrived {
   model::Beacon beacon;

@@ -175,9 +175,9 @@ base::Status JournalReader::Impl::take(const Frame& frame, SegmentScanner&) {
     take_block(frame);
     return ok();
   }
-  changes.all = changes.all || frame.header.kind != model::BlockKind::seal;
   if (frame.header.kind == model::BlockKind::truncate) {
     take_truncate(frame);
+    changes.logs.insert(frame.header.partition);
     return ok();
   }
   const bool image = frame.header.kind == model::BlockKind::root_image;
@@ -189,6 +189,7 @@ base::Status JournalReader::Impl::take(const Frame& frame, SegmentScanner&) {
     damaged++;
     return ok();
   }
+  changes.all = changes.all || !image;
   if (merge) return take_merge(payload, frame.at.segment);
   if (!image) return take_divide(payload, frame.at.segment);
   take_image(payload);
@@ -220,7 +221,11 @@ void JournalReader::Impl::take_image(std::string_view payload) {
   if (next_part != image->parts) return;
   for (const auto& d : divides) listed.insert(d.parent);
   for (const auto& [partition, at] : merged_at) listed.insert(partition);
-  const auto dropped = [&](const auto& entry) { return !listed.contains(entry.first); };
+  const auto dropped = [&](const auto& entry) {
+    if (listed.contains(entry.first)) return false;
+    changes.logs.insert(entry.first);
+    return true;
+  };
   std::erase_if(logs, dropped);
   std::erase_if(origins, dropped);
   std::erase_if(merges, dropped);
@@ -229,6 +234,7 @@ void JournalReader::Impl::take_image(std::string_view payload) {
 
 // Blocks name only their partition. A new replica of it must not inherit the blocks, split or merge of an earlier one.
 void JournalReader::Impl::forget_log(const PartitionId& partition) {
+  changes.logs.insert(partition);
   logs.erase(partition);
   origins.erase(partition);
   merges.erase(partition);
@@ -302,7 +308,7 @@ void JournalReader::Impl::take_block(const Frame& frame) {
     mark_count++;
   }
   log.marks.back().end = frame.end().offset;
-  changes.grown.insert(h.partition);
+  changes.logs.insert(h.partition);
   log.end = point_of(h);
 }
 

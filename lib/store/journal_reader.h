@@ -89,7 +89,7 @@ class JournalReader {
   JournalPosition seen() const;
   // The logs that advance() changed since the last call.
   struct Changes {
-    std::set<model::PartitionId> grown;
+    std::set<model::PartitionId> logs;
     bool all = false;  // any log may have changed
   };
   Changes take_changes();

@@ -7,6 +7,7 @@
 #include "lib/base/check.h"
 #include "lib/base/newer_format.h"
 #include "lib/model/validate.h"
+#include "lib/wire/map_delta.h"
 #include "lib/wire/metadata_nodes.h"
 #include "lib/wire/msgpack.h"
 
@@ -275,7 +276,10 @@ base::Result<RootHead> decode_root_head(std::string_view root_bytes) {
 std::string encode_whole_map(const Metadata& metadata) {
   // The metadata belongs to the caller for the time of the call.
   const std::shared_ptr<const Metadata> borrowed(std::shared_ptr<const Metadata>(), &metadata);
-  const auto encoded = encode_next(nullptr, borrowed);
+  return encode_map_delta(encode_next(nullptr, borrowed));
+}
+
+std::string encode_map_delta(const EncodedFile& encoded) {
   std::string out;
   Writer w(out);
   w.array(encoded.fresh.size());
@@ -283,7 +287,9 @@ std::string encode_whole_map(const Metadata& metadata) {
   return out;
 }
 
-base::Result<MetadataFile> decode_whole_map(std::string_view bytes) {
+base::Result<MetadataFile> decode_whole_map(std::string_view bytes) { return decode_map_delta(bytes, nullptr); }
+
+base::Result<MetadataFile> decode_map_delta(std::string_view bytes, const MetadataFile* base) {
   Reader in(bytes);
   uint32_t count = 0;
   if (!in.array(&count) || count == 0) return base::fail(base::Code::malformed, "not a partition map");
@@ -298,10 +304,13 @@ base::Result<MetadataFile> decode_whole_map(std::string_view bytes) {
     nodes.emplace(hash, node);
   }
   if (!in.done()) return base::fail(base::Code::malformed, "trailing bytes after the partition map");
-  auto file = decode_metadata(*root, [&](const NodeHash& h) {
-    const auto it = nodes.find(h);
-    return it != nodes.end() ? &it->second : nullptr;
-  });
+  auto file = decode_metadata(
+      *root,
+      [&](const NodeHash& h) {
+        const auto it = nodes.find(h);
+        return it != nodes.end() ? &it->second : nullptr;
+      },
+      base);
   if (!file && file.error().code == base::Code::not_found)
     return base::fail(base::Code::malformed, "the partition map has missing nodes");
   return file;

@@ -21,7 +21,9 @@ namespace cantle::sim {
 struct Ping {};  // is there somebody: what a transport's connection attempt finds out
 
 // mover.view, with maps as values instead of encoded.
-struct ViewAsk {};
+struct ViewAsk {
+  uint64_t since = 0;
+};
 struct ViewAnswer {
   model::MoverView view;  // `map` of its tables is empty
   std::map<std::string, MapPtr> maps;
@@ -125,7 +127,7 @@ class PartdNode {
   void bulk_begin(const model::BulkBegin& m, Network::Reply reply);
   void bulk_block(const model::BulkBlock& m, Network::Reply reply);
   void digest(const model::Digest& m, Network::Reply reply);
-  ViewAnswer view();
+  ViewAnswer view(uint64_t since);
 
   Cluster& cluster_;
   Host& host_;

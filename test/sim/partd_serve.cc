@@ -80,9 +80,9 @@ void PartdNode::serve(const std::string&, const std::any& request, Network::Repl
   if (is(bulk)) return bulk_begin(*bulk, std::move(reply));
   if (is(block)) return bulk_block(*block, std::move(reply));
   if (is(end))
-    return admitted(end->envelope, push::Purpose::bulk_end, reply, [this, m = *end, reply](const PartitionId&) {
+    return admitted(end->envelope, push::Purpose::bulk_end, reply, [this, m = *end, reply](const PartitionId& log) {
       input(push::BulkEndArrived{&m});
-      reply(std::any(base::Nothing{}));
+      reply(std::any(machine_->end_reply(log)));
     });
   if (is(offers)) return digest(*offers, std::move(reply));
   if (is(epochs))
@@ -101,7 +101,7 @@ void PartdNode::serve(const std::string&, const std::any& request, Network::Repl
     if (live && live->id.assignment == drop->assignment) in.end = engine_->log_end(drop->partition);
     return input(in);
   }
-  if (std::any_cast<ViewAsk>(&request)) return reply(std::any(view()));
+  if (const auto* ask = std::any_cast<ViewAsk>(&request)) return reply(std::any(view(ask->since)));
   if (std::any_cast<Ping>(&request)) return reply(std::any(base::Nothing{}));
   if (const auto* changed = std::any_cast<MapChanged>(&request)) return fetch_map(changed->table);
   reply(base::fail(Code::invalid, "unknown method"));
@@ -296,8 +296,8 @@ void PartdNode::bulk_block(const model::BulkBlock& m, Network::Reply reply) {
   admitted(m.envelope, push::Purpose::bulk, reply, [this, m, reply](const model::PartitionId& log) {
     const auto tenure = engine_->find(log);
     if (!tenure) return reply(base::fail(Code::unavailable, "no such copy"));
-    input(push::FillSeen{log, m.envelope.from});
-    const auto done = [reply](base::Status s) {
+    const auto done = [this, reply, log, from = m.envelope.from](base::Status s) {
+      input(push::FillSeen{log, from});
       if (!s) return reply(base::fail(s.error()));
       reply(std::any(model::BulkBlockReply{}));
     };
@@ -318,14 +318,14 @@ void PartdNode::digest(const model::Digest& m, Network::Reply reply) {
   });
 }
 
-ViewAnswer PartdNode::view() {
+ViewAnswer PartdNode::view(uint64_t since) {
   ViewAnswer answer;
   auto& v = answer.view;
   v.self = host_.id;
   v.cluster = cluster_.uuid;
   v.number = dir_->identity().number;
   v.incarnation = incarnation();
-  v.held = machine_->held();
+  machine_->next_view(since, &v);
   for (auto& h : v.held)
     if (const auto tenure = engine_->find(store::TenureId{h.partition, h.assignment})) h.hollow = tenure->hollow;
   for (const auto& table : machine_->tables())

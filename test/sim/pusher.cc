@@ -115,7 +115,7 @@ void PushNode::refresh_view() {
   }
   asking_view_ = true;
   view_at_ = now();
-  cluster_.network.call(process_, host_.id.name + "/partd", ViewAsk{}, 1s, [this](Network::Answer r) {
+  cluster_.network.call(process_, host_.id.name + "/partd", ViewAsk{view_serial_}, 1s, [this](Network::Answer r) {
     if (!*here_) return;
     asking_view_ = false;
     if (!r) {
@@ -136,8 +136,10 @@ void PushNode::refresh_view() {
             direct_ = std::make_unique<store::DirectReader>(*index_);
           }
         }
-        view_ = {answer.view.self, answer.view.number, answer.view.incarnation,
-                 answer.maps,      answer.view.held,   answer.view.peers};
+        view_ = {answer.view.self, answer.view.number, answer.view.incarnation, answer.maps,
+                 answer.view.held, answer.view.peers,  answer.view.delta,       answer.view.gone};
+        view_serial_ = answer.view.serial;
+        held_ = replpush::held_logs(held_, view_);
         input(mover::ViewSeen{now(), view_});
         logs_seen(0);
         live_seen();
@@ -176,7 +178,7 @@ void PushNode::logs_seen(uint64_t measure) {
   }
   seen_ = state.durable;
   input(mover::LogsSeen{now(), measure,
-                        replpush::changed_logs(*journal_, *direct_, replpush::held_logs(view_.held), measure != 0)});
+                        replpush::changed_logs(*journal_, *direct_, held_, std::exchange(to_measure_, {}))});
 }
 
 void PushNode::live_seen() {
@@ -243,6 +245,7 @@ void PushNode::perform(mover::ForgetMark& e) {
 }
 
 void PushNode::perform(mover::Measure& e) {
+  to_measure_.insert(e.partitions.begin(), e.partitions.end());
   soon([this, number = e.number] { logs_seen(number); });
 }
 
@@ -320,7 +323,9 @@ void PushNode::perform(mover::SendDigest& e) {
 void PushNode::perform(mover::SendEnd& e) {
   cluster_.network.call(process_, e.to.name + "/partd", e.message, kCallTimeout,
                         [this, stream = e.stream, ticket = e.ticket](Network::Answer r) {
-                          if (*here_) input(mover::EndTold{now(), stream, ticket, status_of(r)});
+                          const auto reply = as<model::BulkEndReply>(r);
+                          if (*here_)
+                            input(mover::EndTold{now(), stream, ticket, status_of(r), reply && reply->caught_up});
                         });
 }
 

@@ -72,7 +72,9 @@ class PushNode {
   std::unique_ptr<store::JournalReader> journal_;
   bool attached_ = false, asking_view_ = false, ask_again_ = false, looking_ = false, pumping_ = false, listed_ = false;
   std::deque<proto::mover::Input> inputs_;
-  uint64_t live_streams_ = 0;
+  uint64_t live_streams_ = 0, view_serial_ = 0;
+  std::map<model::PartitionId, model::AssignmentId> held_;
+  std::set<model::PartitionId> to_measure_;
   proto::mover::View view_;
   model::Incarnation page_incarnation_;
   store::JournalPosition seen_;
