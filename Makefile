@@ -160,6 +160,8 @@ $(B)/bin/$(1): $(call objects,cmd/$(1)) $(ALL_ARCHIVES)
 	$$(call link,$$(ALLOCATOR))
 endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
+# Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
+$(B)/bin/partc: ALLOCATOR :=
 
 $(B)/bin/cantle-local: cmd/cantle-local/cantle-local
 	@install -D -m 755 $< $@
