@@ -16,7 +16,8 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
                                 .value_field = flags.value_field,
                                 .skip_lines = flags.skip_lines,
                                 .encoding = flags.encoding,
-                                .check_format = true};
+                                .check_format = true,
+                                .check_only = flags.check_only};
   const std::string delimiter = flags.delimiter == "tab" || flags.delimiter == "\\t" ? "\t" : flags.delimiter;
   if (delimiter.size() > 1 || delimiter.find_first_of("\"\r\n") != std::string::npos)
     return base::fail(base::Code::usage,

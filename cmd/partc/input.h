@@ -13,6 +13,7 @@ struct InputFlags {
   std::string format = "auto", key_field, value_field, delimiter, escapes, encoding;
   bool header = false, no_header = false;
   uint64_t skip_lines = 0;
+  bool check_only = false;  // see client::ParserOptions
 };
 
 base::Result<client::ParserOptions> parser_options(const InputFlags& flags);

@@ -61,7 +61,8 @@ void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& 
 
 // Parses a regular file once without storing it, so that an ambiguous or truncated file stores nothing. A pipe cannot
 // be read twice. If the input starts with invalid records only, the loader will refuse it and say why.
-base::Status check_file(const LoadFlags& flags) {
+base::Status check_file(LoadFlags flags) {
+  flags.check_only = true;
   struct stat file {};
   const bool from_stdin = flags.file == "-";
   const int found = from_stdin ? ::fstat(STDIN_FILENO, &file) : ::stat(flags.file.c_str(), &file);

@@ -37,7 +37,9 @@ bool eight_ascii_bytes(const char* bytes) {
 
 }  // namespace
 
-size_t utf8_sequence(std::string_view s, size_t at) { return at < s.size() ? character_at(s, at).size : 1; }
+size_t utf8_sequence(std::string_view s, size_t at) {
+  return at < s.size() && (s[at] & 0x80) != 0 ? character_at(s, at).size : 1;
+}
 
 bool is_utf8(std::string_view bytes) {
   for (size_t i = 0; i < bytes.size();) {

@@ -56,6 +56,7 @@ void Parser::emit(Entry&& entry) {
     return reject(entry.line, "the value has " + std::to_string(entry.value.size()) + " bytes; the limit is " +
                                   std::to_string(model::kValueMax));
   at_start_ = false;
+  emitted_ = true;
   sink_.entry(std::move(entry));
 }
 

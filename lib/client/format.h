@@ -68,6 +68,7 @@ struct ParserOptions {
   std::string encoding{};     // for daemon::TextInput, which decodes a file before it is parsed
   bool check_format = false;  // a first line in another format is an error, not only a rejected record
   bool inferred = false;      // the user did not name the format, so its defaults cannot settle an ambiguity
+  bool check_only = false;    // only error() matters: records after the first valid one may be skipped
 };
 
 constexpr const char* kNotUtf8 = "not valid UTF-8; name the encoding, for example --encoding windows-1252";
@@ -88,6 +89,7 @@ class Parser {
   virtual void end() {}
 
   const ParserOptions& options() const { return options_; }
+  bool skips_records() const { return options_.check_only && emitted_; }
   uint64_t line_number() const { return line_; }
   // Hands the entry on, or rejects it for its sizes.
   void emit(Entry&& entry);
@@ -105,7 +107,7 @@ class Parser {
   std::optional<base::Error> error_;
   bool at_start_ = true;  // nothing was emitted or rejected yet
   std::string part_;      // of a line whose newline has not come
-  bool too_long_ = false;
+  bool too_long_ = false, emitted_ = false;
   uint64_t line_ = 0;
 };
 

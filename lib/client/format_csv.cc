@@ -179,6 +179,7 @@ class CsvParser final : public Parser {
       return emit({.key = std::string(row[key_]), .value = std::string(row[*value_]), .line = begins_});
     for (size_t i = 0; i < filled; ++i)
       if (!base::is_utf8(row[i])) return stop(begins_, kNotUtf8);
+    if (skips_records()) return;
     emit({.key = std::string(row[key_]), .value = value_ ? std::string(row[*value_]) : to_json(row), .line = begins_});
   }
 

@@ -106,7 +106,7 @@ class JsonlParser final : public Parser {
  private:
   void line(std::string_view text, bool) override {
     const auto content = daemon::trim_blanks(text);
-    if (content.empty()) return;
+    if (content.empty() || (skips_records() && base::is_utf8(text))) return;
     if (content.starts_with('[') || content == "{")
       return reject_format("expected one JSON object per line; use --format json for arrays and indented JSON");
     auto entry = json_entry(text, options());
@@ -191,6 +191,7 @@ class JsonArrayParser final : public Parser {
     in_string_ = c == '"';
     if (c == '{' || c == '[') ++depth_;
     if ((c != '}' && c != ']') || --depth_ > 0) return;
+    if (skips_records() && base::is_utf8(object_)) return object_.clear();
     auto entry = json_entry(object_, options());
     object_.clear();
     if (!entry) return reject(begins_, entry.error().text);

@@ -64,6 +64,8 @@ void check_input_layer(uint8_t choice, std::string_view bytes) {
   if (!make_parser(format, options, {})) return;
   const auto whole = read(format, *text, kTextMax, options), pieces = read(format, *text, 5, options);
   CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected && whole.error == pieces.error);
+  options.check_only = true;
+  CHECK(read(format, *text, kTextMax, options).error == whole.error);
   for (const auto& r : whole.rejected) CHECK(cantle::base::printable(r.why) == r.why);
   if (format != Format::automatic && !options.key_field.empty())
     for (const auto& e : whole.entries) CHECK(parse_json_object(e.value).has_value());
