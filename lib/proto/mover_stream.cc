@@ -77,7 +77,7 @@ void MoverStream::advance(Instant now, Effects& out) {
   tick_soon();
   if (shared_.paused || held_) return;
   note_log(now);
-  take_live(now, out);
+  take_live(now);
   if (loaded_ && now - recorded_at_ >= kRecordLiveEvery) record(now, true, out);
   if (at_end_) progressed_at_ = now;
   at_end_ = loaded_ && !behind();
@@ -147,7 +147,7 @@ void MoverStream::on(const LiveSeen& in, Effects& out) {
   advance(in.now, out);
 }
 
-void MoverStream::take_live(Instant now, Effects& out) {
+void MoverStream::take_live(Instant now) {
   if (!loaded_ || mark_.snapshot != 0 || healing_ != 0 || live_.lsn <= mark_.at.lsn) return;
   if (rest_owed() || want_snapshot_) return;  // live sends bring what is new, not what is in no log
   if (mark_.at.lsn < std::min(resend_to_, seen_end_)) return;

@@ -182,7 +182,7 @@ class MoverStream {
   // mover_stream.cc
   void load(Effects& out);
   void note_log(base::Instant now);
-  void take_live(base::Instant now, Effects& out);
+  void take_live(base::Instant now);
   void ignore_live();
   base::Instant next_due(base::Instant now) const;
   void tick_soon() { tick_at({}); }
