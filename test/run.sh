@@ -105,7 +105,7 @@ bats_dir() {
   local name=$1 tests=$2 filter=$3 out=$log/$1.tap start=$SECONDS
   local args=(-F tap -T -r)
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
-  if command -v parallel >/dev/null; then args+=(--jobs 2 --no-parallelize-within-files); fi
+  if command -v parallel >/dev/null; then args+=(--jobs "${TEST_JOBS:-$((2 * $(nproc)))}" --no-parallelize-within-files); fi
   BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "$tests" >"$out" 2>"$out.err"
   local status=$? p f s
   p=$(grep -E '^ok ' "$out" | grep -cvE '# skip')
