@@ -14,7 +14,7 @@ FNR == 1 { files[++count] = FILENAME; anonymous = 0 }
 /^namespace \{/ { anonymous = 1; next }
 /^\}  \/\/ namespace$/ { anonymous = 0 }
 /^using namespace / { if ($0 !~ /literals/) directives[FILENAME] = directives[FILENAME] $3; next }
-/^#include <CLI\// || /^#define / { single[FILENAME] = 1 }
+/^int main\(/ || /^#include <CLI\// || /^#define / { single[FILENAME] = 1 }
 {
   line = $0
   gsub(/"([^"\\]|\\.)*"/, "", line)
@@ -25,6 +25,7 @@ FNR == 1 { files[++count] = FILENAME; anonymous = 0 }
 
 function note_private(text) {
   if (text ~ /^(template|static_assert|TEST|TYPED_TEST|INSTANTIATE|namespace)/ || text ~ /^using [^=]*$/) return
+  if (match(text, /, k[A-Z][A-Za-z0-9]* = /)) note_private(substr(text, RSTART + 2))
   while (gsub(/<[^<>]*>/, "", text)) continue
   sub(/( final)?( : | ?[({=;]|\[[0-9]*\]).*/, "", text)
   sub(/.*[ *&]/, "", text)
