@@ -8,6 +8,7 @@
 namespace cantle::route {
 namespace {
 
+constexpr size_t kMissesBeforeSweep = 512;
 constexpr int kReceiverTries = 48;  // random picks per slot; refine() places what they miss
 
 // Copies the replicas that may stay into the draft. Where not all can, the least loaded servers keep theirs.
@@ -72,9 +73,16 @@ void hand_out(Draft& d, base::Random& random, Gives gives, int64_t Share::*bound
   if (vacancies.empty()) return;
   for (uint32_t cell = 0; cell < d.plan.table.cells.size(); ++cell)
     if (gives(d.plan.table.cells[cell])) cells.push_back(cell);
-  while (!cells.empty() && !vacancies.empty()) {
+  for (size_t misses = 0; !cells.empty() && !vacancies.empty();) {
     const auto cell = take_at(cells, random.below(cells.size()));
-    if (!gives(d.plan.table.cells[cell])) continue;
+    if (!gives(d.plan.table.cells[cell])) {
+      // In a large table, one sequential sweep is much cheaper than drawing every exhausted cell at random.
+      if (++misses > kMissesBeforeSweep + cells.size() / 64) {
+        std::erase_if(cells, [&](uint32_t c) { return !gives(d.plan.table.cells[c]); });
+        misses = 0;
+      }
+      continue;
+    }
     for (int tries = 0; tries < kReceiverTries; ++tries) {
       const auto i = random.below(vacancies.size());
       if (!d.fits(cell, vacancies[i])) continue;
