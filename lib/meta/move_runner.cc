@@ -112,6 +112,11 @@ void MoveRunner::commit() {
   last_ = std::move(*round_);
   const auto operations = proto::next_move_batch(last_, host_.random());
   if (operations.empty()) return round_.reset();
+  if (const auto due = committed_at_ + proto::batch_delay(*last_.world.map, operations.size()); now() < due) {
+    next_round_ = std::min(next_round_, due);
+    return round_.reset();
+  }
+  committed_at_ = now();
   model::MdChange request;
   request.table = agent_.name();
   request.change = model::ChangeId::draw(host_.random());

@@ -49,7 +49,7 @@ class MoveRunner {
   proto::MoveView last_;                    // of the last round that read everything
   model::TxnId seen_;                       // the map of the last round
   bool pending_ = false;                    // that map has moves or goals
-  base::Instant next_round_, round_deadline_;
+  base::Instant next_round_, round_deadline_, committed_at_;
   std::map<model::AttemptId, base::Instant> first_seen_;
   coord::WatchSet watches_{[this] { next_round_ = {}; }};
 };

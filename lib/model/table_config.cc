@@ -160,7 +160,7 @@ constexpr std::array kOptions = {
     OptionRule{"pipeline", "chain",
                "how a quorum table replicates blocks: along a chain, or from the leader to each follower", kPipelines},
     OptionRule{"write_level", "majority", "default consistency level for writes", kWriteLevels},
-    OptionRule{"move_copies", "128", "replicas that are copied at the same time during moves", {}, 2, 1, 4096},
+    OptionRule{"move_copies", "256", "replicas that are copied at the same time during moves", {}, 2, 1, 4096},
     OptionRule{"move_rate", "64M", "bytes per second that each server sends to new replicas (0: no limit)", {}, 2},
     OptionRule{"placement", "spread", "how routegen chooses the followers of a partition", kPlacements, 2},
     OptionRule{"hash", "murmur3", "hash function of a hash table, fixed at creation", kHashFunctions, 2},

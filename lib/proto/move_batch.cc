@@ -168,4 +168,12 @@ std::vector<model::Operation> next_move_batch(const MoveView& view, base::Random
   return MoveBatch(view, random).decide();
 }
 
+base::Duration batch_delay(const model::Metadata& map, size_t operations) {
+  constexpr base::Duration kPerPartition = std::chrono::microseconds(200);
+  const uint64_t moving =
+      std::count_if(map.partitions.begin(), map.partitions.end(), [](const auto& p) { return !p.moves.empty(); });
+  if (operations >= std::min(moving, model::number_option(map, "move_copies"))) return {};
+  return std::min<base::Duration>(kPerPartition * map.partitions.size(), kDriverLookEvery);
+}
+
 }  // namespace cantle::proto

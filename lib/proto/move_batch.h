@@ -35,5 +35,8 @@ bool has_moves(const model::Metadata& map);
 std::vector<std::pair<model::PartitionId, model::Region>> moves_awaiting_leader(const model::Metadata& map);
 // At most model::kOperationsMax operations. Empty: every move is waiting.
 std::vector<model::Operation> next_move_batch(const MoveView& view, base::Random& random);
+// How long after the previous transaction a batch of this size should wait to grow. Each new map costs every server
+// time in proportion to the number of partitions.
+base::Duration batch_delay(const model::Metadata& map, size_t operations);
 
 }  // namespace cantle::proto

@@ -81,6 +81,14 @@ TEST(MoveBatch, move_copies_also_limits_replacements_ordered_by_hand) {
   EXPECT_EQ(w.converge(), 4);
 }
 
+TEST(MoveBatch, only_a_small_batch_waits_to_grow) {
+  GoalWorld w(100);
+  w.aim({1, 2, 4});
+  w.round();
+  EXPECT_GT(batch_delay(*w.map, 3).count(), 0);
+  EXPECT_EQ(batch_delay(*w.map, 100).count(), 0);
+}
+
 TEST(MoveBatch, s58_a_dead_replica_is_replaced_first) {
   GoalWorld w(1);
   w.live.erase({"p3"});
