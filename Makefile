@@ -85,7 +85,7 @@ obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links them too, or one of their private names collides with a name in a header.
 UNITY ?= 16
-ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc
+ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard lib/*/*.cc cmd/*/*.cc test/*/*.cc test/unit/*/*.cc)))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
@@ -137,6 +137,8 @@ peers-deps: deps
 # --- compiling. Outputs are written aside and renamed, so that two makes at once do no harm; the lock has the
 # second wait for the first, whose result it then finds in the compiler's cache.
 PCH := $(B)/common.h
+# With it, g++ 12 reports false array-bounds errors inside std::string in these files.
+$(call objects_under,test/models/): private PCH :=
 $(PCH).gch: .build/common.h
 	@install -D -m 644 $< $(PCH)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -x c++-header -c $(PCH) -o $@.$$$$ && mv $@.$$$$ $@
