@@ -59,7 +59,8 @@ upgrade() { # stop|kill NAME
   upgrade kill p1
   upgrade stop r2
   upgrade stop p4
-  refused_by "m2, m3, p1 (its replpush), p2, p3, p4 (its replpush)"
+  # A restarted partd learns the version of its replpush from the first request.
+  wait_for 30 refused_by "m2, m3, p1 (its replpush), p2, p3, p4 (its replpush)"
   # Old and new servers must compute the same METADATA and exchange replicas.
   for kind in push quorum; do splitter split "busy-$kind" 1 --timeout 60s; done
   zkctl node replace p3 p4 --timeout 120s
