@@ -48,12 +48,12 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   assert_output ""
   run -4 partc cas q l you --expect-absent
   assert_output --partial CONDITION_FAILED
-  assert_output --partial "the value me"
+  assert_output --partial "the value is me"
   run -4 partc cas q l you --expect-value him
-  assert_output --partial "the value me"
+  assert_output --partial "the value is me"
   run -0 partc cas q l you --expect-value me -o json
   run -4 partc cas q l --delete --expect-version "$(printf '%040d' 0)"
-  assert_output --partial "the value you"
+  assert_output --partial "the value is you"
   run -0 partc cas q l --delete --expect-version "$(partc get q l -o json | jq -r .version)"
   run -3 partc get q l
   run -4 partc cas q l --delete --expect-value you

@@ -576,7 +576,7 @@ void MdWorld::check_rest() {
   if (!violation_.empty()) return;
   // And it still takes changes.
   std::optional<Told> told;
-  change({model::ops::SetOption{"write_level", "all"}}, 5, [&](const Told& t) { told = t; });
+  change({model::ops::SetOption{"write_level", "one"}}, 5, [&](const Told& t) { told = t; });
   wait([&] { return told.has_value(); }, 30s);
   if (!told || told->what != Told::What::made) violation("no change could be made once the faults had stopped");
 }
