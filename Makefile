@@ -209,7 +209,7 @@ test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
 TEST_SEEDS := 100
 test: deps ## everything but the long tests; ends with N passed, N failed, N skipped
 	+@$(BUILD) test-build
-	@test/run.sh $(B) unit models conformance beside=sim:$(TEST_SEEDS) bats:'!slow' faults:'!slow'
+	@test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) unit conformance processes:'!slow'
 test-unit: deps ## unit tests alone
 	+@$(BUILD) $(UNIT_TESTS)
 	@test/run.sh $(B) unit

@@ -10,6 +10,7 @@
 #   mutants         the simulation's mutants (a TESTING=1 build)
 #   conformance     the coordination backends
 #   bats[:FILTER]   test/bats/*.bats;  faults[:FILTER]  test/faults/*.bats; FILTER is a tag expression
+#   processes[:FILTER]  both in one pool of TEST_JOBS parallel files (default: two per core)
 # beside=SUITE, of one with a single program: what comes after it runs beside it, and has the processors first (SCHED_IDLE).
 # Bats waits more than it works.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
@@ -102,11 +103,11 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 
 bats_dir() {
-  local name=$1 tests=$2 filter=$3 out=$log/$1.tap start=$SECONDS
+  local name=$1 filter=$2 out=$log/$1.tap start=$SECONDS
   local args=(-F tap -T -r)
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
   if command -v parallel >/dev/null; then args+=(--jobs "${TEST_JOBS:-$((2 * $(nproc)))}" --no-parallelize-within-files); fi
-  BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "$tests" >"$out" 2>"$out.err"
+  BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "${@:3}" >"$out" 2>"$out.err"
   local status=$? p f s
   p=$(grep -E '^ok ' "$out" | grep -cvE '# skip')
   s=$(grep -cE '^ok .*# skip' "$out")
@@ -140,7 +141,8 @@ for suite in "$@"; do
     sim) SEEDS=${arg:-1000} NARROW_SEEDS=$((${arg:-1000} < 8000 ? ${arg:-1000} / 4 : 2000)) gtest sim "$dir/test/sim" --gtest_color=no ;;
     mutants) gtest mutants "$dir/test/sim" --mutants ;;
     conformance) gtest conformance "$dir/test/conformance" --gtest_color=no ;;
-    bats | faults) bats_dir "$kind" "test/$kind" "$arg" ;;
+    bats | faults) bats_dir "$kind" "$arg" "test/$kind" ;;
+    processes) bats_dir "$kind" "$arg" test/faults test/bats ;;
     *) echo "test/run.sh: unknown suite $suite"; failed=$((failed + 1)) ;;
   esac
 done
