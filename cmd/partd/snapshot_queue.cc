@@ -1,5 +1,8 @@
 #include "cmd/partd/snapshot_queue.h"
 
+#include <algorithm>
+
+#include "lib/io/loop.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

@@ -18,7 +18,8 @@ if [ -z "${COMPAT_BIN:-}" ]; then
     mv "$tree.new" "$tree"
   fi
   # Variables given to the calling make must not change where or how the release is built.
-  env -u MAKEFLAGS -u SAN -u TESTING make -C "$tree" -j"$(nproc)" all
+  env -u MAKEFLAGS -u SAN -u TESTING -u CCACHE_DEPEND -u CCACHE_SLOPPINESS \
+    make -C "$tree" -j"$(nproc)" all
   COMPAT_BIN=$tree/build/release/bin
 fi
 if [ ! -x "$COMPAT_BIN/partd" ]; then

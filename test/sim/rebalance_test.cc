@@ -15,7 +15,9 @@ void commit_batch(QuorumWorld& w, const std::vector<model::Operation>& operation
   auto& random = w.scheduler.random();
   const model::ApplyContext context{model::TxnId::draw(random), model::ChangeId::draw(random), std::string(32, 'h')};
   const auto next = model::apply(w.map(0).get(), operations, context);
-  if (!next && next.error().code == base::Code::invalid && next.error().detail != "server-twice")
+  // A late transaction can name a server that has the partition by now, or goals for an earlier replica count.
+  if (!next && next.error().code == base::Code::invalid && next.error().detail != "server-twice" &&
+      next.error().detail != "goal")
     w.violation("a transaction is invalid: " + next.error().text);
   if (next)
     for (const auto& operation : operations) (void)w.commit(0, operation);

@@ -65,7 +65,7 @@ void Rebalancer::watch() {
     if (const auto* e = std::get_if<Watch::Revive>(&effect))
       server(e->server).dead = server(e->server).timed_out = false;
     if (const auto* e = std::get_if<Watch::Enlist>(&effect)) server(e->server).reserve = false;
-    if (const auto* e = std::get_if<Watch::Commit>(&effect)) submit({e->goals}, true);
+    if (const auto* e = std::get_if<Watch::Commit>(&effect)) submit({e->goals}, false);
   }
 }
 
