@@ -615,7 +615,7 @@ void QuorumReplica::snapshot_installed(Instant now, base::Result<Rebuilt> log, O
     hole_ = false;
     mend_.stop();
     // Prompts the leader to reopen the stream now instead of after kOutsideAgain.
-    if (const auto& source = rebuild_.source())
+    if (const auto& source = rebuild_.source(); source && election_.admits(election_.follows()))
       effects.emplace_back(SendAck{*source, election_.follows(), 0, {}, false, {}, {}, {}});
   } else {
     status = base::fail(log.error());
