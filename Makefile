@@ -79,20 +79,20 @@ NEEDS_client := daemon coord rpc wire io route proto model base
 NEEDS_support := base
 archive = $(B)/lib$(1).a
 archives = $(foreach r,$(1) $(NEEDS_$(1)),$(call archive,$(r)))
-ALL_ARCHIVES := $(foreach r,client meta daemon store coord rpc wire io route proto model base,$(if $(wildcard lib/$(r)/*.cc),$(call archive,$(r))))
+ALL_ARCHIVES := $(foreach r,client meta daemon store coord rpc wire io route proto model base,$(call archive,$(r)))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links them too, or one of their private names collides with a name in a header.
 UNITY ?= 16
-ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
-GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard lib/*/*.cc cmd/*/*.cc test/*/*.cc test/unit/*/*.cc)))
+ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
+GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
 	@mkdir -p $(@D)
 	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
 include $(UNITY_DIR)/units.mk
-objects = $(call obj,$(UNITS_$(1)))
+objects = $(call obj,$(foreach v,$(sort $(filter UNITS_$(1) UNITS_$(1)/%,$(.VARIABLES))),$($(v))))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG)$(SAN),)
@@ -109,8 +109,12 @@ UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 .PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
-programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
+programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
 	@:
+
+# Forwarding headers: with -Ibuild/include, programs still find released headers that have moved.
+build/include: .build/moved-headers
+	@while read -r old new; do mkdir -p $@/$${old%/*}; echo "#include \"$$new\"" >$@/$$old; done <$<; touch $@
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 20
@@ -148,12 +152,14 @@ $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
 	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
 define room_rules
-$(call archive,$(1)): $(call objects,$(2))
+$(call archive,$(1)): $(filter-out %/main.o,$(call objects,$(2)))
 	@mkdir -p $$(@D)
 	@rm -f $$@.$$$$$$$$ && ar rcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
 endef
 $(foreach r,$(ROOMS),$(eval $(call room_rules,$(r),lib/$(r))))
 $(eval $(call room_rules,support,test/support))
+# Each program without its main(), for the tests.
+$(foreach b,$(BINARIES),$(eval $(call room_rules,$(b),cmd/$(b))))
 
 link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
@@ -174,6 +180,7 @@ $(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(call archives,$(1))
 	$$(call link,-lgtest_main -lgtest)
 endef
 $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
+$(B)/test/unit_client: $(call archive,partc) $(call archive,splitter)
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # What of a shell has logic worth simulating is linked in.
@@ -201,7 +208,7 @@ demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEE
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
 TEST_PROGRAMS := $(UNIT_TESTS) $(B)/test/models $(if $(wildcard test/sim/*.cc),$(B)/test/sim) $(if $(wildcard test/conformance/*.cc),$(B)/test/conformance)
 TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc))
-$(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,support)
+$(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(call archive,partc) $(ALL_ARCHIVES) $(call archive,support)
 	$(call link)
 
 test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
@@ -250,9 +257,9 @@ bench-peers: peers-deps ## the figures of quorum tables beside etcd's and Redis'
 # --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
 FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
 FUZZ_SECONDS ?= 300
-FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/wire/*.cc lib/store/*.cc lib/io/*.cc lib/rpc/*.cc)
-FUZZ_SOURCES += $(addprefix lib/client/,split_plan.cc json.cc $(notdir $(wildcard lib/client/format*.cc))) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
-FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(addprefix lib/proto/,quorum_recovery.cc quorum_log.cc)
+FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/wire/*.cc lib/store/*/*.cc lib/io/*.cc lib/rpc/*.cc)
+FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
+FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(addprefix lib/proto/quorum/,quorum_recovery.cc quorum_log.cc)
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc

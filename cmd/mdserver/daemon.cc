@@ -5,7 +5,7 @@
 
 #include "cmd/mdserver/methods.h"
 #include "lib/base/log.h"
-#include "lib/store/lmdb_index.h"
+#include "lib/store/index/lmdb_index.h"
 
 namespace cantle::mdserver {
 

@@ -17,7 +17,7 @@
 #include "lib/io/timer.h"
 #include "lib/meta/service.h"
 #include "lib/rpc/server.h"
-#include "lib/store/data_dir.h"
+#include "lib/store/disk/data_dir.h"
 
 namespace cantle::mdserver {
 

@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <string>
 
-#include "lib/store/disk.h"
+#include "lib/store/disk/disk.h"
 
 namespace cantle::mdserver {
 

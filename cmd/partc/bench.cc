@@ -3,11 +3,11 @@
 #include <csignal>
 #include <cstdio>
 
+#include "cmd/partc/bulk/stats.h"
 #include "cmd/partc/direct.h"
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
-#include "lib/client/stats.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"

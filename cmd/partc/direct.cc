@@ -3,7 +3,7 @@
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
 #include "lib/model/scan_filter.h"
-#include "lib/store/direct_reader.h"
+#include "lib/store/index/direct_reader.h"
 
 namespace cantle::partc {
 

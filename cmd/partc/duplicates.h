@@ -8,9 +8,9 @@
 
 #include <string>
 
+#include "cmd/partc/formats/format.h"
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
-#include "lib/client/format.h"
 
 namespace cantle::partc {
 

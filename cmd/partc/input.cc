@@ -1,7 +1,7 @@
 #include "cmd/partc/input.h"
 
+#include "cmd/partc/bulk/input_feed.h"
 #include "lib/base/printable.h"
-#include "lib/client/input_feed.h"
 #include "lib/daemon/text_input.h"
 #include "lib/wire/client_request.h"
 

@@ -1,5 +1,5 @@
 // load: an input into a table, with figures.
-#include "lib/client/load.h"
+#include "cmd/partc/bulk/load.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -7,11 +7,11 @@
 #include <csignal>
 #include <cstdio>
 
+#include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/duplicates.h"
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
-#include "lib/client/input_feed.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"

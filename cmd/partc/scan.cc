@@ -1,13 +1,13 @@
 // scan, count, dump, delete --prefix: all records of a range, page after page.
 #include <cstdio>
 
+#include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/direct.h"
+#include "cmd/partc/formats/format.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
-#include "lib/client/format.h"
-#include "lib/client/pages.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/partc/formats/format.h"
 #include "lib/base/result.h"
 #include "lib/client/client.h"
-#include "lib/client/format.h"
 #include "lib/daemon/app.h"
 
 namespace cantle::partc {

@@ -1,12 +1,12 @@
 // verify, hash: do all replicas hold the same, and is it what was loaded?
-#include "lib/client/verify.h"
+#include "cmd/partc/bulk/verify.h"
 
 #include <cstdio>
 
+#include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
-#include "lib/client/pages.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"

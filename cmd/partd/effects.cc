@@ -3,7 +3,7 @@
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
-#include "lib/store/live_page.h"
+#include "lib/store/disk/live_page.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 

@@ -14,7 +14,7 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/client_messages.h"
-#include "lib/store/engine.h"
+#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

@@ -7,9 +7,9 @@
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/store/direct_reader.h"
-#include "lib/store/engine.h"
-#include "lib/store/lmdb_index.h"
+#include "lib/store/engine/engine.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/lmdb_index.h"
 #include "lib/wire/block.h"
 #include "lib/wire/snapshot_file.h"
 

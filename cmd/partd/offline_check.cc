@@ -7,14 +7,14 @@
 #include "lib/base/bytes.h"
 #include "lib/base/newer_format.h"
 #include "lib/coord/recovery_text.h"
-#include "lib/store/data_dir.h"
-#include "lib/store/direct_reader.h"
-#include "lib/store/live_page.h"
-#include "lib/store/lmdb_index.h"
-#include "lib/store/quorum_log.h"
-#include "lib/store/recovery.h"
-#include "lib/store/root.h"
-#include "lib/store/rows.h"
+#include "lib/store/disk/data_dir.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/disk/root.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/rows.h"
+#include "lib/store/journal/quorum_log.h"
+#include "lib/store/journal/recovery.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {
@@ -244,7 +244,7 @@ base::Result<int> dump_journal(const Offline& what) {
 
 namespace {
 
-// A quorum table's log, put together as recovery does it (lib/store/engine_open.cc): from its row, and from where that
+// A quorum table's log, put together as recovery does it (lib/store/engine/engine_open.cc): from its row, and from where that
 // says on in the journal.
 struct LyingLog {
   model::CopyReport report;

@@ -16,7 +16,7 @@
 //   * A replica's effects are performed in order; what they lead to at once is queued, never stepped inside.
 //   * A linearizable read is answered only if the lease still holds after it was read, by the clock then (S7).
 //   * A request that needs a leader is answered NOT_LEADER only with a leader's name, or when none was found in time.
-//   * Writes are judged in the order of the log, when they get there (lib/proto/quorum_judge.h).
+//   * Writes are judged in the order of the log, when they get there (lib/proto/quorum/quorum_judge.h).
 //   * A request's bytes are used during its own step only; what must wait is copied.
 // Threads: the loop's; the store has threads of its own.
 #pragma once
@@ -40,11 +40,11 @@
 #include "lib/io/timer.h"
 #include "lib/model/client_messages.h"
 #include "lib/model/operation.h"
-#include "lib/proto/quorum_judge.h"
-#include "lib/proto/quorum_replica.h"
-#include "lib/proto/quorum_tables.h"
+#include "lib/proto/quorum/quorum_judge.h"
+#include "lib/proto/quorum/quorum_replica.h"
+#include "lib/proto/quorum/quorum_tables.h"
 #include "lib/rpc/server.h"
-#include "lib/store/engine.h"
+#include "lib/store/engine/engine.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd {

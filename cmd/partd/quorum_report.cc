@@ -1,7 +1,7 @@
 // quorum.report: how far each copy of one partition of a quorum table goes, for an operator who has lost its majority.
 #include "cmd/partd/service.h"
 #include "lib/model/recovery.h"
-#include "lib/store/log_report.h"
+#include "lib/store/engine/log_report.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

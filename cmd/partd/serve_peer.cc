@@ -1,7 +1,7 @@
 // What other servers and movers ask.
 #include "cmd/partd/service.h"
-#include "lib/proto/hlc.h"
-#include "lib/store/digest_ranges.h"
+#include "lib/proto/push/hlc.h"
+#include "lib/store/engine/digest_ranges.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 

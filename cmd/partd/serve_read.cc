@@ -6,7 +6,7 @@
 
 #include "lib/model/default_levels.h"
 #include "lib/model/scan_filter.h"
-#include "lib/proto/quorum_read.h"
+#include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

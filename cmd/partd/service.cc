@@ -7,7 +7,7 @@
 #include "lib/base/testing.h"
 #include "lib/coord/format_survey.h"
 #include "lib/daemon/sockets.h"
-#include "lib/store/live_page.h"
+#include "lib/store/disk/live_page.h"
 
 namespace cantle::partd {
 

@@ -11,9 +11,9 @@
 
 #include "lib/io/timer.h"
 #include "lib/model/quorum_snapshot.h"
-#include "lib/proto/copy_throttle.h"
+#include "lib/proto/quorum/copy_throttle.h"
 #include "lib/rpc/server.h"
-#include "lib/store/engine.h"
+#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

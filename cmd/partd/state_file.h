@@ -14,8 +14,8 @@
 
 #include "lib/base/random.h"
 #include "lib/base/result.h"
-#include "lib/proto/push_types.h"
-#include "lib/store/disk.h"
+#include "lib/proto/push/push_types.h"
+#include "lib/store/disk/disk.h"
 
 namespace cantle::partd {
 

@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "lib/base/result.h"
-#include "lib/proto/mover_types.h"
-#include "lib/store/direct_reader.h"
-#include "lib/store/journal_reader.h"
+#include "lib/proto/mover/mover_types.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/journal/journal_reader.h"
 
 namespace cantle::replpush {
 

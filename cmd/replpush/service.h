@@ -19,7 +19,7 @@
 #include "cmd/replpush/source.h"
 #include "lib/base/random.h"
 #include "lib/io/timer.h"
-#include "lib/proto/mover.h"
+#include "lib/proto/mover/mover.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/map_delta.h"
 

@@ -5,7 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/model/client_messages.h"
-#include "lib/store/digest_ranges.h"
+#include "lib/store/engine/digest_ranges.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::replpush {

@@ -10,11 +10,11 @@
 #include "lib/base/testing.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/store/direct_reader.h"
-#include "lib/store/executor.h"
-#include "lib/store/journal_reader.h"
-#include "lib/store/live_page.h"
-#include "lib/store/position_store.h"
+#include "lib/store/disk/executor.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/position_store.h"
+#include "lib/store/journal/journal_reader.h"
 
 namespace cantle::replpush {
 

@@ -26,8 +26,8 @@
 
 #include "cmd/replpush/log_batch.h"
 #include "lib/base/result.h"
-#include "lib/proto/mover_types.h"
-#include "lib/store/data_dir.h"
+#include "lib/proto/mover/mover_types.h"
+#include "lib/store/disk/data_dir.h"
 
 namespace cantle::io {
 class Loop;

@@ -9,7 +9,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/signal.h"
-#include "lib/proto/auto_split.h"
+#include "lib/proto/reshape/auto_split.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::splitter {

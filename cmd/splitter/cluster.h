@@ -16,7 +16,7 @@
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
 #include "lib/model/client_messages.h"
-#include "lib/proto/drivers.h"
+#include "lib/proto/reshape/drivers.h"
 
 namespace cantle::splitter {
 

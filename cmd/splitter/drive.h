@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cmd/splitter/cluster.h"
-#include "lib/proto/drivers.h"
+#include "lib/proto/reshape/drivers.h"
 
 namespace cantle::splitter {
 

@@ -11,7 +11,7 @@
 #include "lib/model/key_mapping.h"
 #include "lib/model/record.h"
 #include "lib/model/validate.h"
-#include "lib/store/direct_reader.h"
+#include "lib/store/index/direct_reader.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::splitter {

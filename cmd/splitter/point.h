@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cmd/splitter/cluster.h"
-#include "lib/client/split_plan.h"
+#include "cmd/splitter/split_plan.h"
 
 namespace cantle::splitter {
 

@@ -13,8 +13,8 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/output.h"
 #include "lib/daemon/text_input.h"
-#include "lib/proto/merge_driver.h"
-#include "lib/proto/split_driver.h"
+#include "lib/proto/reshape/merge_driver.h"
+#include "lib/proto/reshape/split_driver.h"
 
 namespace cantle::splitter {
 

@@ -12,8 +12,8 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/key_mapping.h"
-#include "lib/proto/merge_driver.h"
-#include "lib/proto/split_driver.h"
+#include "lib/proto/reshape/merge_driver.h"
+#include "lib/proto/reshape/split_driver.h"
 
 namespace cantle::zkctl {
 

@@ -1,5 +1,5 @@
 // quorum show and recover: a partition of a quorum table, how far each of its replicas goes, and how it goes on when a
-// majority of them is gone for good. What may be done, and what is lost by it, is decided in proto/quorum_recovery.h.
+// majority of them is gone for good. What may be done, and what is lost by it, is decided in proto/quorum/quorum_recovery.h.
 //
 // Applying a plan is one multi: the government is swapped at the version that the plan names, and a note of the plan is
 // put beside it, by which a second run knows that the first one did it. Before it nothing has been changed, behind it
@@ -21,7 +21,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/key_mapping.h"
-#include "lib/proto/quorum_recovery.h"
+#include "lib/proto/quorum/quorum_recovery.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {

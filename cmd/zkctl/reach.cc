@@ -4,7 +4,7 @@
 #include <list>
 #include <set>
 
-#include "lib/proto/push_plan.h"
+#include "lib/proto/push/push_plan.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 

@@ -1,5 +1,5 @@
 // Reach: what of a partition works now, and why not more. The rules are those that the servers act on themselves
-// (lib/proto/push_plan.h), applied to who is registered and to what each says of itself.
+// (lib/proto/push/push_plan.h), applied to who is registered and to what each says of itself.
 //
 //   const auto reach = reach_of(*map, partition, nodes, ask_partds(tool, nodes, timeout));
 //   story.say(in_words(reach));        // "Reads work at one and majority, writes at …: p3 is down."

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/proto/drivers.h"
+#include "lib/proto/reshape/drivers.h"
 
 namespace cantle::zkctl {
 

@@ -10,7 +10,7 @@
 #include "lib/coord/watch_set.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/proto/drivers.h"
+#include "lib/proto/reshape/drivers.h"
 
 namespace cantle::client {
 

@@ -1,5 +1,5 @@
 // OpDriver: drives a split, a merge or a replacement from a tool (design/reshape.md, "Driver"): holds the ephemeral
-// /tasks/op-<attempt> and performs what the operation's machine decides (lib/proto/drivers.h).
+// /tasks/op-<attempt> and performs what the operation's machine decides (lib/proto/reshape/drivers.h).
 //
 // Use
 //   OpDriver driver(loop, md, "orders", attempt, std::make_unique<proto::SplitDriver>(attempt),
@@ -22,7 +22,7 @@
 #include <string>
 
 #include "lib/client/md_client.h"
-#include "lib/proto/driver.h"
+#include "lib/proto/reshape/driver.h"
 
 namespace cantle::client {
 

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "lib/meta/host.h"
-#include "lib/proto/metadata_types.h"
+#include "lib/proto/metadata/metadata_types.h"
 
 namespace cantle::meta {
 

@@ -26,9 +26,9 @@
 
 #include "lib/base/result.h"
 #include "lib/model/ids.h"
-#include "lib/proto/metadata_replica.h"
-#include "lib/store/executor.h"
-#include "lib/store/index.h"
+#include "lib/proto/metadata/metadata_replica.h"
+#include "lib/store/disk/executor.h"
+#include "lib/store/index/index.h"
 #include "lib/wire/metadata_codec.h"
 
 namespace cantle::meta {

@@ -5,7 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/coord/governments.h"
 #include "lib/meta/op_runner.h"
-#include "lib/proto/replace_driver.h"
+#include "lib/proto/reshape/replace_driver.h"
 
 namespace cantle::meta {
 

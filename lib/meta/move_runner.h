@@ -14,7 +14,7 @@
 
 #include "lib/coord/watch_set.h"
 #include "lib/meta/table_agent.h"
-#include "lib/proto/move_batch.h"
+#include "lib/proto/reshape/move_batch.h"
 
 namespace cantle::meta {
 

@@ -1,5 +1,5 @@
 // OpRunner: drives one split, merge or replacement that nobody else drives (design/reshape.md, "Driver"): holds the
-// ephemeral /tasks/op-<attempt> and performs what the operation's machine decides (lib/proto/drivers.h).
+// ephemeral /tasks/op-<attempt> and performs what the operation's machine decides (lib/proto/reshape/drivers.h).
 //
 // Use
 //   OpRunner runner(host, agent, attempt, kind);
@@ -16,7 +16,7 @@
 #include <string>
 
 #include "lib/meta/table_agent.h"
-#include "lib/proto/drivers.h"
+#include "lib/proto/reshape/drivers.h"
 
 namespace cantle::meta {
 

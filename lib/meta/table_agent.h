@@ -25,8 +25,8 @@
 
 #include "lib/meta/config_reader.h"
 #include "lib/meta/table_replica.h"
-#include "lib/proto/metadata_commit.h"
-#include "lib/proto/metadata_member.h"
+#include "lib/proto/metadata/metadata_commit.h"
+#include "lib/proto/metadata/metadata_member.h"
 
 namespace cantle::meta {
 

@@ -18,7 +18,7 @@
 
 #include "lib/meta/fetch_job.h"
 #include "lib/meta/host.h"
-#include "lib/proto/metadata_replica.h"
+#include "lib/proto/metadata/metadata_replica.h"
 
 namespace cantle::meta {
 

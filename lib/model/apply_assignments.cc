@@ -88,7 +88,7 @@ base::Status apply(Draft& draft, const ops::Replace& op) {
   const auto from = iterator_of(p, op.from);
   if (from == p.assignments.end())
     return conflict("assignment", "partition " + to_string(p.id) + " has no assignment " + to_string(op.from));
-  // Repair goes before: the one that is replaced may be needed for what is being filled (lib/proto/push_fill.h).
+  // Repair goes before: the one that is replaced may be needed for what is being filled (lib/proto/push/push_fill.h).
   if (!may_move(p, &*from, op.from_dead))
     return conflict("filling", "a replica of partition " + to_string(p.id) + " is still being backfilled; retry later");
   if (find_assignment(p, op.to.server) != nullptr)  // S55

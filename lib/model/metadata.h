@@ -62,7 +62,7 @@ std::vector<AssignmentId> merged_tenures(const Metadata& metadata, const Partiti
 // A merge's other one of the two, while it is going on.
 const Partition* find_neighbour(const Metadata& metadata, const Partition& merging);
 // A partition that meets the interval has a replica that is being filled: what the interval belonged to before may be
-// needed for it (lib/proto/push_fill.h).
+// needed for it (lib/proto/push/push_fill.h).
 bool being_filled(const Metadata& metadata, const Interval& interval);
 
 // A stand-in for the final map of a table that was dropped and removed while this server was disconnected.

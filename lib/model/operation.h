@@ -155,7 +155,7 @@ struct MergePartitions {
 // government counts all of the target's from the beginning, and who has not both cuts votes with an empty log.
 //
 // Of a push table those who are ready have observed the MERGE: they hold both, and join them on seeing this. What one
-// has not sent to another yet it sends from its logs of the two (lib/proto/mover.h).
+// has not sent to another yet it sends from its logs of the two (lib/proto/mover/mover.h).
 struct FinalCuts {
   FinalCut low, high;
   CANTLE_FIELDS(low, high)
@@ -246,7 +246,7 @@ struct Goal {
   CANTLE_FIELDS(partition, servers, leader)
   friend bool operator==(const Goal&, const Goal&) = default;
 };
-// Replaces the goals of the named partitions; the table's metadata server then moves them (lib/proto/move_batch.h).
+// Replaces the goals of the named partitions; the table's metadata server then moves them (lib/proto/reshape/move_batch.h).
 // A new replica count needs a goal for every partition.
 struct SetGoals {
   uint32_t replicas = 0;  // 0: unchanged

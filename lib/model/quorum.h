@@ -128,7 +128,7 @@ struct Released {
 };
 
 // quorum.beacon: ten a second between servers that share a quorum partition. To answer is to promise not to seal
-// against the asker as a leader for kPromise (lib/proto/beacons.h).
+// against the asker as a leader for kPromise (lib/proto/election/beacons.h).
 struct QuorumBeacon {
   ServerId from;
   Incarnation incarnation;

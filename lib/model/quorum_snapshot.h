@@ -3,8 +3,8 @@
 //
 //   quorum.outside    a notification of the leader: you need a snapshot
 //   quorum.snapshot   the next part of one, please; pulled, part after part, from whoever has the copy
-//   quorum.blocks     some blocks of the log, please, which cannot be read here (lib/proto/quorum_mend.h)
-//   quorum.lend       what the log here lacks, please, so that somebody can be elected (lib/proto/quorum_borrow.h)
+//   quorum.blocks     some blocks of the log, please, which cannot be read here (lib/proto/quorum/quorum_mend.h)
+//   quorum.lend       what the log here lacks, please, so that somebody can be elected (lib/proto/quorum/quorum_borrow.h)
 //
 // A snapshot is what one transaction of the answerer's index has: the records and the clients' series as the log up to
 // `at` makes them, nothing that is not committed. First come the records, in key order, then the series, by client.

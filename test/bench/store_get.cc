@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "lib/base/check.h"
-#include "lib/store/direct_reader.h"
+#include "lib/store/index/direct_reader.h"
 #include "test/bench/bench.h"
 #include "test/bench/store_fixture.h"
 

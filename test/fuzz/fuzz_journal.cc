@@ -13,9 +13,9 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
-#include "lib/store/journal_format.h"
-#include "lib/store/journal_reader.h"
-#include "lib/store/recovery.h"
+#include "lib/store/journal/journal_format.h"
+#include "lib/store/journal/journal_reader.h"
+#include "lib/store/journal/recovery.h"
 #include "test/unit/store/mem_disk.h"
 
 namespace {

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/partc/formats/format.h"
+#include "cmd/partc/formats/json.h"
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
-#include "lib/client/format.h"
-#include "lib/client/json.h"
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/text_input.h"
 

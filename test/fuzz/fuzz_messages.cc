@@ -14,7 +14,7 @@
 #include "lib/model/messages.h"
 #include "lib/model/recovery.h"
 #include "lib/rpc/hello.h"
-#include "lib/store/position_store.h"
+#include "lib/store/index/position_store.h"
 #include "lib/wire/codec.h"
 
 namespace {

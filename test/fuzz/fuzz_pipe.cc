@@ -15,7 +15,7 @@
 #include "lib/model/quorum.h"
 #include "lib/model/quorum_snapshot.h"
 #include "lib/model/record.h"
-#include "lib/store/rows.h"
+#include "lib/store/index/rows.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/pipe_block.h"

@@ -10,11 +10,11 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
-#include "lib/store/content.h"
-#include "lib/store/divide.h"
-#include "lib/store/merge.h"
-#include "lib/store/root.h"
-#include "lib/store/rows.h"
+#include "lib/store/disk/root.h"
+#include "lib/store/index/content.h"
+#include "lib/store/index/divide.h"
+#include "lib/store/index/merge.h"
+#include "lib/store/index/rows.h"
 
 namespace {
 

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "cmd/splitter/split_plan.h"
 #include "lib/base/check.h"
-#include "lib/client/split_plan.h"
 #include "lib/model/record.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

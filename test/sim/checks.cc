@@ -3,8 +3,8 @@
 #include <set>
 
 #include "lib/coord/layout.h"
-#include "lib/proto/push_plan.h"
-#include "lib/store/direct_reader.h"
+#include "lib/proto/push/push_plan.h"
+#include "lib/store/index/direct_reader.h"
 #include "test/sim/partd.h"
 
 namespace cantle::sim {

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "lib/model/ids.h"
-#include "lib/store/engine.h"
-#include "lib/store/mem_index.h"
+#include "lib/store/engine/engine.h"
+#include "lib/store/index/mem_index.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"

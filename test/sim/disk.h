@@ -26,7 +26,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/store/disk.h"
+#include "lib/store/disk/disk.h"
 #include "test/sim/process.h"
 
 namespace cantle::sim {

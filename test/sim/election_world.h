@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "lib/coord/layout.h"
-#include "lib/proto/beacons.h"
-#include "lib/proto/election.h"
+#include "lib/proto/election/beacons.h"
+#include "lib/proto/election/election.h"
 #include "test/sim/coord.h"
 #include "test/sim/network.h"
 #include "test/sim/seeds.h"

@@ -4,7 +4,7 @@
 
 #include <array>
 
-#include "lib/store/executor.h"
+#include "lib/store/disk/executor.h"
 #include "test/sim/process.h"
 
 namespace cantle::sim {

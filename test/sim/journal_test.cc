@@ -7,11 +7,11 @@
 #include <map>
 #include <memory>
 
-#include "lib/store/data_dir.h"
-#include "lib/store/engine.h"
-#include "lib/store/journal_reader.h"
-#include "lib/store/live_page.h"
-#include "lib/store/mem_index.h"
+#include "lib/store/disk/data_dir.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/engine/engine.h"
+#include "lib/store/index/mem_index.h"
+#include "lib/store/journal/journal_reader.h"
 #include "lib/wire/block.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"

@@ -10,7 +10,7 @@
 #include "lib/coord/registration.h"
 #include "lib/meta/node_watch.h"
 #include "lib/meta/service.h"
-#include "lib/store/mem_index.h"
+#include "lib/store/index/mem_index.h"
 #include "test/sim/coord.h"
 #include "test/sim/executor.h"
 #include "test/sim/network.h"

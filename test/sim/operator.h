@@ -1,5 +1,5 @@
 // Operator: who splits and merges partitions, replaces servers and drives what was begun, through the same machines as
-// the tools (lib/proto/drivers.h).
+// the tools (lib/proto/reshape/drivers.h).
 //
 // Any operator resumes any operation: it looks at the maps, and for each operation in progress that nobody
 // holds /tasks/op-<attempt> of, it takes the task and drives. Killed, its ephemerals go with its session and
@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/proto/drivers.h"
+#include "lib/proto/reshape/drivers.h"
 #include "test/sim/cluster.h"
 
 namespace cantle::sim {

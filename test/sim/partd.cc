@@ -5,7 +5,7 @@
 #include "lib/base/check.h"
 #include "lib/coord/layout.h"
 #include "lib/model/table_config.h"
-#include "lib/store/position_store.h"
+#include "lib/store/index/position_store.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::sim {

@@ -12,8 +12,8 @@
 #include <set>
 
 #include "lib/coord/layout.h"
-#include "lib/proto/push_server.h"
-#include "lib/store/data_dir.h"
+#include "lib/proto/push/push_server.h"
+#include "lib/store/disk/data_dir.h"
 #include "test/sim/cluster.h"
 
 namespace cantle::sim {

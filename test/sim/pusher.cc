@@ -2,7 +2,7 @@
 
 #include "cmd/replpush/log_batch.h"
 #include "lib/base/check.h"
-#include "lib/store/data_dir.h"
+#include "lib/store/disk/data_dir.h"
 #include "lib/wire/block.h"
 #include "test/sim/partd.h"
 

@@ -7,11 +7,11 @@
 #include <deque>
 #include <memory>
 
-#include "lib/proto/mover.h"
-#include "lib/store/direct_reader.h"
-#include "lib/store/journal_reader.h"
-#include "lib/store/live_page.h"
-#include "lib/store/position_store.h"
+#include "lib/proto/mover/mover.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/position_store.h"
+#include "lib/store/journal/journal_reader.h"
 #include "test/sim/cluster.h"
 
 namespace cantle::sim {

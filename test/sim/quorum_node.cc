@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/store/log_report.h"
+#include "lib/store/engine/log_report.h"
 #include "lib/wire/block.h"
 
 namespace cantle::sim {

@@ -7,10 +7,10 @@
 
 #include "lib/coord/governments.h"
 #include "lib/model/recovery.h"
-#include "lib/proto/quorum_judge.h"
-#include "lib/proto/quorum_replica.h"
-#include "lib/proto/quorum_tables.h"
-#include "lib/store/data_dir.h"
+#include "lib/proto/quorum/quorum_judge.h"
+#include "lib/proto/quorum/quorum_replica.h"
+#include "lib/proto/quorum/quorum_tables.h"
+#include "lib/store/disk/data_dir.h"
 #include "test/sim/quorum_world.h"
 
 namespace cantle::sim {

@@ -1,7 +1,7 @@
 // Scenarios of quorum tables' writes, each forced in a small quiet world (design/scenarios.md).
 #include <tuple>
 
-#include "lib/store/journal_format.h"
+#include "lib/store/journal/journal_format.h"
 #include "test/sim/quorum_scenario.h"
 
 namespace cantle::sim {

@@ -3,7 +3,7 @@
 #include "lib/coord/governments.h"
 #include "lib/coord/ring.h"
 #include "lib/meta/config_ops.h"
-#include "lib/proto/quorum_recovery.h"
+#include "lib/proto/quorum/quorum_recovery.h"
 #include "test/sim/quorum_node.h"
 #include "test/sim/quorum_world.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "lib/coord/layout.h"
-#include "lib/proto/move_batch.h"
+#include "lib/proto/reshape/move_batch.h"
 #include "lib/route/watch.h"
 #include "test/sim/coord.h"
 

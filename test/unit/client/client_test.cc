@@ -1,7 +1,7 @@
 #include "lib/client/client.h"
 
-#include "lib/client/load.h"
-#include "lib/client/pages.h"
+#include "cmd/partc/bulk/load.h"
+#include "cmd/partc/bulk/pages.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

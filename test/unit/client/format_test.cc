@@ -1,4 +1,4 @@
-#include "lib/client/format.h"
+#include "cmd/partc/formats/format.h"
 
 #include <gtest/gtest.h>
 

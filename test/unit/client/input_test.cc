@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "cmd/partc/bulk/input_feed.h"
+#include "cmd/partc/formats/json.h"
 #include "lib/base/random.h"
-#include "lib/client/input_feed.h"
-#include "lib/client/json.h"
 
 namespace cantle::client::input_test {
 

@@ -1,4 +1,4 @@
-#include "lib/client/split_plan.h"
+#include "cmd/splitter/split_plan.h"
 
 #include <gtest/gtest.h>
 

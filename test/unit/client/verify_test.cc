@@ -1,4 +1,4 @@
-#include "lib/client/verify.h"
+#include "cmd/partc/bulk/verify.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -7,8 +7,8 @@
 
 #include <cstdlib>
 
-#include "lib/client/input_feed.h"
-#include "lib/client/json.h"
+#include "cmd/partc/bulk/input_feed.h"
+#include "cmd/partc/formats/json.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 

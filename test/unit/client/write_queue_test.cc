@@ -1,9 +1,9 @@
-#include "lib/client/write_queue.h"
+#include "cmd/partc/bulk/write_queue.h"
 
 #include <gtest/gtest.h>
 
+#include "cmd/partc/bulk/stats.h"
 #include "lib/base/random.h"
-#include "lib/client/stats.h"
 
 namespace cantle::client {
 namespace {

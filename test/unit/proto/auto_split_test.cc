@@ -1,4 +1,4 @@
-#include "lib/proto/auto_split.h"
+#include "lib/proto/reshape/auto_split.h"
 
 #include <gtest/gtest.h>
 

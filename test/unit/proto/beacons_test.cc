@@ -1,4 +1,4 @@
-#include "lib/proto/beacons.h"
+#include "lib/proto/election/beacons.h"
 
 #include <gtest/gtest.h>
 

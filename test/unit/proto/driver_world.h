@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "lib/model/operation.h"
-#include "lib/proto/driver.h"
+#include "lib/proto/reshape/driver.h"
 
 namespace cantle::proto::test {
 

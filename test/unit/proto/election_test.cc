@@ -1,4 +1,4 @@
-#include "lib/proto/election.h"
+#include "lib/proto/election/election.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/proto/metadata_commit.h"
+#include "lib/proto/metadata/metadata_commit.h"
 
 #include "test/unit/proto/metadata_rig.h"
 

@@ -1,4 +1,4 @@
-#include "lib/proto/metadata_member.h"
+#include "lib/proto/metadata/metadata_member.h"
 
 #include "test/unit/proto/metadata_rig.h"
 

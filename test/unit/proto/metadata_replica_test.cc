@@ -1,4 +1,4 @@
-#include "lib/proto/metadata_replica.h"
+#include "lib/proto/metadata/metadata_replica.h"
 
 #include "test/unit/proto/metadata_rig.h"
 

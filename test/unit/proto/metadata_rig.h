@@ -7,9 +7,9 @@
 #include <string>
 
 #include "lib/base/bytes.h"
-#include "lib/proto/metadata_commit.h"
-#include "lib/proto/metadata_member.h"
-#include "lib/proto/metadata_replica.h"
+#include "lib/proto/metadata/metadata_commit.h"
+#include "lib/proto/metadata/metadata_member.h"
+#include "lib/proto/metadata/metadata_replica.h"
 #include "test/support/random_table.h"
 
 namespace cantle::proto {

@@ -1,8 +1,8 @@
-#include "lib/proto/move_batch.h"
+#include "lib/proto/reshape/move_batch.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/proto/copy_throttle.h"
+#include "lib/proto/quorum/copy_throttle.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::proto::test {

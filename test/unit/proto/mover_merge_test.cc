@@ -1,8 +1,8 @@
 // The mover around a merge of a push table: the target's log goes on from two others.
 #include <gtest/gtest.h>
 
-#include "lib/proto/merge_driver.h"
-#include "lib/proto/mover.h"
+#include "lib/proto/mover/mover.h"
+#include "lib/proto/reshape/merge_driver.h"
 #include "test/unit/proto/mover_rig.h"
 
 namespace cantle::proto {

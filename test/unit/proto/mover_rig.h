@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/proto/mover.h"
+#include "lib/proto/mover/mover.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::proto::test {

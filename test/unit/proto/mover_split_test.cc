@@ -1,8 +1,8 @@
 // The mover around a split, a replacement and an unload: who gets what, which positions go on, what is proved.
 #include <gtest/gtest.h>
 
-#include "lib/proto/mover.h"
-#include "lib/proto/split_driver.h"
+#include "lib/proto/mover/mover.h"
+#include "lib/proto/reshape/split_driver.h"
 #include "test/unit/proto/mover_rig.h"
 
 namespace cantle::proto {

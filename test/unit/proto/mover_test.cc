@@ -1,4 +1,4 @@
-#include "lib/proto/mover.h"
+#include "lib/proto/mover/mover.h"
 
 #include <gtest/gtest.h>
 

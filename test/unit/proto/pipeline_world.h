@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "lib/base/random.h"
-#include "lib/proto/quorum_follower.h"
-#include "lib/proto/quorum_leader.h"
+#include "lib/proto/quorum/quorum_follower.h"
+#include "lib/proto/quorum/quorum_leader.h"
 
 namespace cantle::proto::quorum {
 
@@ -420,7 +420,7 @@ class PipelineWorld {
       n.kept_commit = std::min(e.lsn, n.durable > 0 ? end_of(n.log[n.durable - 1]).lsn : model::Lsn{});
   }
   void perform(Node& n, Serving& e) {
-    if (e.epoch.value != epoch_) return;  // deposed, and does not know: its lease tells (lib/proto/beacons.h)
+    if (e.epoch.value != epoch_) return;  // deposed, and does not know: its lease tells (lib/proto/election/beacons.h)
     size_t at = 0;
     for (const auto& b : n.log)
       for (const auto w : b.writes)

@@ -3,7 +3,7 @@
 //   * it is never missed by a read at majority;
 //   * with the servers that are left every replica can be filled, every operation ends, every old copy can go.
 // FILL_SERVERS, FILL_SPLITS and FILL_MOVES bound a wider search than the one that always runs.
-#include "lib/proto/push_fill.h"
+#include "lib/proto/push/push_fill.h"
 
 #include <gtest/gtest.h>
 
@@ -13,10 +13,10 @@
 #include <unordered_set>
 
 #include "lib/model/operation.h"
-#include "lib/proto/mover_plan.h"
-#include "lib/proto/push_plan.h"
-#include "lib/proto/replace_driver.h"
-#include "lib/proto/split_driver.h"
+#include "lib/proto/mover/mover_plan.h"
+#include "lib/proto/push/push_plan.h"
+#include "lib/proto/reshape/replace_driver.h"
+#include "lib/proto/reshape/split_driver.h"
 
 namespace cantle::proto::push {
 namespace {

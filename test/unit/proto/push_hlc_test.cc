@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "lib/proto/hlc.h"
+#include "lib/proto/push/hlc.h"
 
 namespace cantle::proto {
 namespace {

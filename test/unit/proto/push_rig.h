@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/proto/push_server.h"
+#include "lib/proto/push/push_server.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::proto::test {

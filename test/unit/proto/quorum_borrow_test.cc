@@ -1,8 +1,8 @@
-#include "lib/proto/quorum_borrow.h"
+#include "lib/proto/quorum/quorum_borrow.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/proto/quorum_follower.h"
+#include "lib/proto/quorum/quorum_follower.h"
 
 namespace cantle::proto::quorum {
 namespace {

@@ -1,11 +1,11 @@
-// The cut of a split at the parent's leader (lib/proto/quorum_cut.h), alone with a voter that it is itself.
+// The cut of a split at the parent's leader (lib/proto/quorum/quorum_cut.h), alone with a voter that it is itself.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <map>
 
 #include "lib/base/random.h"
-#include "lib/proto/quorum_cut.h"
+#include "lib/proto/quorum/quorum_cut.h"
 
 namespace cantle::proto::quorum {
 namespace {

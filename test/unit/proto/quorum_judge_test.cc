@@ -1,4 +1,4 @@
-#include "lib/proto/quorum_judge.h"
+#include "lib/proto/quorum/quorum_judge.h"
 
 #include <gtest/gtest.h>
 

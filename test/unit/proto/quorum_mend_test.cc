@@ -1,4 +1,4 @@
-#include "lib/proto/quorum_mend.h"
+#include "lib/proto/quorum/quorum_mend.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/proto/quorum_read.h"
+#include "lib/proto/quorum/quorum_read.h"
 
 #include <gtest/gtest.h>
 

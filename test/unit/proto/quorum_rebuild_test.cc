@@ -1,4 +1,4 @@
-#include "lib/proto/quorum_rebuild.h"
+#include "lib/proto/quorum/quorum_rebuild.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/proto/quorum_recovery.h"
+#include "lib/proto/quorum/quorum_recovery.h"
 
 #include <gtest/gtest.h>
 

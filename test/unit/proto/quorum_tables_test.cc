@@ -1,4 +1,4 @@
-#include "lib/proto/quorum_tables.h"
+#include "lib/proto/quorum/quorum_tables.h"
 
 #include <gtest/gtest.h>
 

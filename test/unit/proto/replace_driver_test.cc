@@ -1,4 +1,4 @@
-#include "lib/proto/replace_driver.h"
+#include "lib/proto/reshape/replace_driver.h"
 
 #include <gtest/gtest.h>
 

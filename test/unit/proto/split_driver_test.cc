@@ -1,4 +1,4 @@
-#include "lib/proto/split_driver.h"
+#include "lib/proto/reshape/split_driver.h"
 
 #include <gtest/gtest.h>
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/store/engine.h"
-#include "lib/store/live_page.h"
-#include "lib/store/mem_index.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/engine/engine.h"
+#include "lib/store/index/mem_index.h"
 #include "lib/wire/block.h"
 #include "test/unit/store/mem_disk.h"
 

@@ -1,4 +1,4 @@
-#include "lib/store/engine.h"
+#include "lib/store/engine/engine.h"
 
 #include <gtest/gtest.h>
 

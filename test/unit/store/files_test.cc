@@ -11,12 +11,12 @@
 #include <thread>
 #include <vector>
 
-#include "lib/store/data_dir.h"
-#include "lib/store/live_page.h"
-#include "lib/store/lmdb_index.h"
-#include "lib/store/mem_index.h"
-#include "lib/store/position_store.h"
-#include "lib/store/root.h"
+#include "lib/store/disk/data_dir.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/disk/root.h"
+#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/mem_index.h"
+#include "lib/store/index/position_store.h"
 #include "test/unit/store/engine_fixture.h"
 
 namespace cantle::store {

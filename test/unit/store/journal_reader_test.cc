@@ -1,4 +1,4 @@
-#include "lib/store/journal_reader.h"
+#include "lib/store/journal/journal_reader.h"
 
 #include <gtest/gtest.h>
 

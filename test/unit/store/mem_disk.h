@@ -10,7 +10,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/random.h"
-#include "lib/store/disk.h"
+#include "lib/store/disk/disk.h"
 
 namespace cantle::store {
 

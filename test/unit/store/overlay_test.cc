@@ -1,10 +1,10 @@
-// The overlay's order (lib/store/overlay.h), whatever keys begin with.
+// The overlay's order (lib/store/index/overlay.h), whatever keys begin with.
 #include <gtest/gtest.h>
 
 #include <map>
 
 #include "lib/base/random.h"
-#include "lib/store/overlay.h"
+#include "lib/store/index/overlay.h"
 
 namespace cantle::store {
 namespace {

@@ -1,9 +1,9 @@
 // A quorum table's partition divided at the cut.
 #include <gtest/gtest.h>
 
-#include "lib/store/divide.h"
-#include "lib/store/journal_format.h"
-#include "lib/store/rows.h"
+#include "lib/store/index/divide.h"
+#include "lib/store/index/rows.h"
+#include "lib/store/journal/journal_format.h"
 #include "test/unit/store/quorum_fixture.h"
 
 namespace cantle::store {

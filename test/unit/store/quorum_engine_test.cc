@@ -1,7 +1,7 @@
 // Logs of quorum tables through the engine.
 #include <gtest/gtest.h>
 
-#include "lib/store/journal.h"
+#include "lib/store/journal/journal.h"
 #include "test/unit/store/quorum_fixture.h"
 
 namespace cantle::store {

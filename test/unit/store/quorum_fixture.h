@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "lib/model/series.h"
-#include "lib/store/journal_format.h"
+#include "lib/store/journal/journal_format.h"
 #include "test/unit/store/engine_fixture.h"
 
 namespace cantle::store {

@@ -1,4 +1,4 @@
-#include "lib/store/quorum_log.h"
+#include "lib/store/journal/quorum_log.h"
 
 #include <gtest/gtest.h>
 

@@ -2,10 +2,10 @@
 #include <gtest/gtest.h>
 
 #include "lib/model/cut.h"
-#include "lib/store/direct_reader.h"
-#include "lib/store/journal_format.h"
-#include "lib/store/merge.h"
-#include "lib/store/rows.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/merge.h"
+#include "lib/store/index/rows.h"
+#include "lib/store/journal/journal_format.h"
 #include "test/unit/store/quorum_fixture.h"
 
 namespace cantle::store {

@@ -1,7 +1,7 @@
 // Series of quorum tables' clients in the store.
 #include <gtest/gtest.h>
 
-#include "lib/store/rows.h"
+#include "lib/store/index/rows.h"
 #include "lib/wire/codec.h"
 #include "test/unit/store/quorum_fixture.h"
 

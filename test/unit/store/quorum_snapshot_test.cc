@@ -1,7 +1,7 @@
 // Snapshots of quorum tables' copies: read from one store, put into another's in the place of what was there.
 #include <gtest/gtest.h>
 
-#include "lib/store/rows.h"
+#include "lib/store/index/rows.h"
 #include "test/unit/store/quorum_fixture.h"
 
 namespace cantle::store {

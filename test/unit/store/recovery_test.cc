@@ -1,11 +1,11 @@
 // Recovery: torn tails, damage, lost files, a lost or old index.
-#include "lib/store/recovery.h"
+#include "lib/store/journal/recovery.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/store/divide.h"
-#include "lib/store/journal_format.h"
-#include "lib/store/rows.h"
+#include "lib/store/index/divide.h"
+#include "lib/store/index/rows.h"
+#include "lib/store/journal/journal_format.h"
 #include "test/unit/store/engine_fixture.h"
 
 namespace cantle::store {

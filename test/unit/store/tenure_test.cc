@@ -1,8 +1,8 @@
 // Tenures through the engine: divide, merge, aside, drop, fill.
 #include <gtest/gtest.h>
 
-#include "lib/store/direct_reader.h"
-#include "lib/store/rows.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/rows.h"
 #include "test/unit/store/engine_fixture.h"
 
 namespace cantle::store {

@@ -7,8 +7,8 @@
 #include <mutex>
 #include <thread>
 
-#include "lib/store/direct_reader.h"
-#include "lib/store/lmdb_index.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/lmdb_index.h"
 #include "test/unit/store/mini_loop.h"
 #include "test/unit/store/quorum_fixture.h"
 

@@ -1,0 +1,121 @@
+// Infers the format from the start of the input. File names play no part, so a file and a pipe give the same result.
+#include <strings.h>
+
+#include <algorithm>
+#include <cctype>
+#include <vector>
+
+#include "cmd/partc/formats/format.h"
+#include "lib/base/printable.h"
+#include "lib/daemon/text_input.h"
+
+namespace cantle::client {
+namespace {
+
+constexpr size_t kSampleLines = 100;
+constexpr size_t kSampleBytes = size_t{1} << 20;
+
+// Looks past the bracket, so that TSV keys such as "{user}:1" and "[a,b]" are not taken for JSON.
+std::optional<Format> json_format(std::string_view line, bool complete) {
+  line = daemon::trim_blanks(line);
+  const auto rest = daemon::trim_blanks(line.substr(1));
+  if (line.front() == '[' && (rest.empty() || rest == "]" || rest.front() == '{')) return Format::json;
+  if (line.front() != '{' || !(rest.empty() || rest == "}" || rest.front() == '"')) return std::nullopt;
+  const bool continues = complete && (line.back() == '{' || line.back() == '[' || line.back() == ',');
+  return continues ? Format::json : Format::jsonl;
+}
+
+bool looks_like_deb822(const std::vector<std::string_view>& lines, const std::string& key_field) {
+  const std::string key = (key_field.empty() ? "Package" : key_field) + ":";
+  size_t keys = 0, others = 0;
+  for (const auto line : lines) {
+    const size_t end = line.find_first_of(": \t,;#\"");
+    if (end == 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#')) continue;
+    const bool field = end != std::string_view::npos && line[end] == ':' &&
+                       (end + 1 == line.size() || std::isspace(static_cast<unsigned char>(line[end + 1])) != 0);
+    if (!field) ++others;
+    if (field && end + 1 == key.size() && ::strncasecmp(line.data(), key.data(), key.size()) == 0) ++keys;
+  }
+  return keys > others;
+}
+
+class DetectingParser final : public Parser {
+ public:
+  DetectingParser(const ParserOptions& options, Sink sink) : Parser({}, options), target_(std::move(sink)) {}
+
+  void feed(std::string_view bytes) override {
+    while (!inner_ && !error() && !bytes.empty()) {
+      const size_t n = std::min(std::min(bytes.find('\n'), bytes.size() - 1) + 1, kSampleBytes - sample_.size());
+      const auto part = bytes.substr(0, n);
+      bytes.remove_prefix(n);
+      sample_ += part;
+      Parser::feed(part);
+      if (!inner_ && sample_.size() == kSampleBytes) Parser::finish();
+    }
+    if (inner_) inner_->feed(bytes);
+  }
+  void finish() override {
+    if (!inner_) Parser::finish();
+    if (inner_) inner_->finish();
+  }
+  const std::optional<base::Error>& error() const override { return inner_ ? inner_->error() : Parser::error(); }
+
+ private:
+  void line(std::string_view text, bool ended) override {
+    if (daemon::trim_blanks(text).empty()) return;
+    lines_.emplace_back(text);
+    if (lines_.size() == 1) {
+      first_line_ = line_number();
+      if (const auto json = json_format(text, ended); json && !has_row_options()) return choose(*json);
+    }
+    if (lines_.size() == kSampleLines) end();
+  }
+
+  void end() override {
+    if (inner_) return;
+    if (lines_.empty()) return choose(has_row_options() ? Format::csv : Format::jsonl);
+    const auto most = [&](auto test) {
+      return 2 * static_cast<size_t>(std::count_if(lines_.begin(), lines_.end(), test)) >= lines_.size();
+    };
+    const auto containing = [](const char* characters) {
+      return [characters](const std::string& text) { return text.find_first_of(characters) != std::string::npos; };
+    };
+    if (!has_row_options()) {
+      if (most([](const std::string& text) { return text.starts_with("{\""); })) return choose(Format::jsonl);
+      if (lines_.size() > 1 && json_format(lines_[1], true) == Format::json)
+        return stop(first_line_, base::excerpt(lines_.front()) + " comes before the JSON; use --skip-lines");
+      if (looks_like_deb822({lines_.begin(), lines_.end()}, options().key_field)) return choose(Format::deb822);
+    }
+    if (!options().key_field.empty() || options().delimiter != 0) return choose(Format::csv);
+    if (most(containing("\t"))) return choose(Format::tsv);
+    if (lines_.front().starts_with('[')) return choose(Format::json);  // reports that it expects objects
+    if (most(containing(",;|"))) return choose(Format::csv);
+    stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
+                          "; use --format jsonl, json, csv, tsv or deb822, or --key-field");
+  }
+
+  bool has_row_options() const { return options().delimiter != 0 || options().header || options().escapes; }
+
+  void choose(Format format) {
+    auto chosen = options();
+    chosen.inferred = true;
+    auto parser = make_parser(format, chosen, std::move(target_));
+    if (!parser) return stop(first_line_, parser.error().text, parser.error().code);
+    inner_ = std::move(*parser);
+    inner_->feed(sample_);
+  }
+
+  Sink target_;
+  std::string sample_;
+  std::vector<std::string> lines_;  // the non-blank lines of the sample
+  uint64_t first_line_ = 1;
+  std::unique_ptr<Parser> inner_;
+};
+
+}  // namespace
+
+std::unique_ptr<Parser> detail::detecting_parser(const ParserOptions& options, Sink sink) {
+  return std::make_unique<DetectingParser>(options, std::move(sink));
+}
+
+}  // namespace cantle::client

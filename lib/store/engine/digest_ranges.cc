@@ -1,0 +1,67 @@
+#include "lib/store/engine/digest_ranges.h"
+
+#include <algorithm>
+
+#include "lib/store/engine/engine.h"
+
+namespace cantle::store {
+namespace {
+
+constexpr size_t kScanBytesMax = size_t{4} << 20;
+
+void append_entry(std::string& out, std::string_view key, const model::Version& version) {
+  base::put_u32_be(out, static_cast<uint32_t>(key.size()));
+  out += key;
+  out += version.view();
+}
+
+}  // namespace
+
+std::vector<model::DigestRange> summarize(const std::vector<model::DigestEntry>& entries) {
+  std::vector<model::DigestRange> ranges;
+  std::string bytes;
+  for (size_t first = 0; first < entries.size(); first += kRangeEntries) {
+    const size_t end = std::min(first + kRangeEntries, entries.size());
+    bytes.clear();
+    for (size_t i = first; i < end; i++) append_entry(bytes, entries[i].key, entries[i].version);
+    ranges.push_back(
+        {entries[first].key, entries[end - 1].key, static_cast<uint32_t>(end - first), base::hash128(bytes)});
+  }
+  return ranges;
+}
+
+std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& partition,
+                                   const std::vector<model::DigestRange>& ranges) {
+  std::vector<uint32_t> equal;
+  std::string bytes;
+  size_t scanned = 0;
+  for (uint32_t i = 0; i < ranges.size() && scanned < kScanBytesMax; i++) {
+    const auto& range = ranges[i];
+    if (range.count == 0 || range.count > kRangeEntries || range.first > range.last ||
+        std::max(range.first.size(), range.last.size()) >= model::kKeyMax)
+      continue;
+    ScanRange scan;
+    scan.from = range.first;
+    scan.to = range.last + '\0';
+    scan.tombstones = true;
+    scan.records_max = range.count;
+    scan.bytes_max = kScanBytesMax - scanned;
+    bytes.clear();
+    const auto end = engine.scan(partition, scan, [&](std::string_view key, const Found& found) {
+      append_entry(bytes, key, found.version);
+      scanned += key.size() + found.value.size();
+      return true;
+    });
+    if (end && base::hash128(bytes) == range.hash) equal.push_back(i);
+  }
+  return equal;
+}
+
+std::vector<uint32_t> unmatched(size_t entries, const std::vector<uint32_t>& equal) {
+  std::vector<uint32_t> rest;
+  for (uint32_t i = 0; i < entries; i++)
+    if (!std::binary_search(equal.begin(), equal.end(), i / kRangeEntries)) rest.push_back(i);
+  return rest;
+}
+
+}  // namespace cantle::store
