@@ -20,7 +20,7 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 # --- what it needs (Debian 12) ---------------------------------------------------------------
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
-  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev
+  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq
 TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
@@ -47,8 +47,8 @@ CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
-ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_strings 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lcrypto -lxxhash -lmurmurhash -lcsv -lz $(ABSL_LIBS)
+ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map 2>/dev/null)
+LDLIBS := -luv -llmdb -lzookeeper_st -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
