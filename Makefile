@@ -83,9 +83,9 @@ ALL_ARCHIVES := $(foreach r,client meta daemon store coord rpc wire io route pro
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
-# links them too, or one of their private names collides with a name in a header.
+# links them too, or they would make partc load libsystemd, or one of their private names collides with a name in a header.
 UNITY ?= 16
-ALONE := cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
+ALONE := lib/daemon/supervisor.cc lib/daemon/sockets.cc cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile

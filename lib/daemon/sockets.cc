@@ -1,39 +1,14 @@
 #include "lib/daemon/sockets.h"
 
-#include <fcntl.h>
-#include <unistd.h>
+#include <systemd/sd-daemon.h>
 
-#include <charconv>
 #include <cstdlib>
-#include <cstring>
 
 #include "lib/base/log.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::daemon {
 namespace {
-
-constexpr int kFirstPassed = 3;
-constexpr int kPassedMax = 64;
-
-int number_in(const char* text) {
-  int value = -1;
-  if (text == nullptr) return value;
-  const auto [end, error] = std::from_chars(text, text + std::strlen(text), value);
-  return error == std::errc{} && *end == '\0' ? value : -1;
-}
-
-std::vector<std::string> split_names(const char* text) {
-  std::vector<std::string> names;
-  if (text == nullptr) return names;
-  std::string_view rest = text;
-  for (size_t colon = 0; colon != std::string_view::npos; rest.remove_prefix(std::min(rest.size(), colon + 1))) {
-    colon = rest.find(':');
-    names.emplace_back(rest.substr(0, colon));
-    if (colon == std::string_view::npos) break;
-  }
-  return names;
-}
 
 void note(Listening& result, const io::Address& address) {
   base::log(base::Level::info, "listening", {{"at", to_string(address)}});
@@ -71,18 +46,13 @@ base::Status listen_configured(rpc::Server& server, const DaemonFlags& flags, co
 
 std::vector<PassedSocket> take_passed_sockets() {
   std::vector<PassedSocket> sockets;
-  const int pid = number_in(std::getenv("LISTEN_PID"));
-  const int count = number_in(std::getenv("LISTEN_FDS"));
-  const auto names = split_names(std::getenv("LISTEN_FDNAMES"));
-  unsetenv("LISTEN_PID");
-  unsetenv("LISTEN_FDS");
-  unsetenv("LISTEN_FDNAMES");
-  if (pid != getpid() || count <= 0 || count > kPassedMax) return sockets;
+  char** names = nullptr;
+  const int count = sd_listen_fds_with_names(/*unset_environment=*/1, &names);
   for (int i = 0; i < count; ++i) {
-    const int fd = kFirstPassed + i;
-    fcntl(fd, F_SETFD, FD_CLOEXEC);
-    sockets.push_back({fd, static_cast<size_t>(i) < names.size() ? names[static_cast<size_t>(i)] : "unknown"});
+    sockets.push_back({SD_LISTEN_FDS_START + i, names[i]});
+    std::free(names[i]);
   }
+  std::free(names);
   return sockets;
 }
 

@@ -1,8 +1,8 @@
 #include "lib/daemon/supervisor.h"
 
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
@@ -20,12 +20,8 @@ constexpr base::Duration kStatusEvery = std::chrono::seconds(1);
 
 // How often the service manager wants to hear of us; zero: not at all.
 base::Duration watchdog_interval() {
-  const char* text = std::getenv("WATCHDOG_USEC");
-  const char* pid = std::getenv("WATCHDOG_PID");
-  if (text == nullptr || (pid != nullptr && pid != std::to_string(getpid()))) return base::Duration::zero();
-  int64_t usec = 0;
-  const auto [end, error] = std::from_chars(text, text + std::strlen(text), usec);
-  if (error != std::errc{} || *end != '\0' || usec <= 0) return base::Duration::zero();
+  uint64_t usec = 0;
+  if (sd_watchdog_enabled(0, &usec) <= 0) return base::Duration::zero();
   return std::chrono::microseconds(usec) / 2;
 }
 
@@ -37,6 +33,8 @@ std::string one_line(std::string text) {
 }
 
 }  // namespace
+
+bool notify_manager(const std::string& message) { return sd_notify(0, message.c_str()) > 0; }
 
 struct Supervisor::Core {
   Core(io::Loop& l, Life h)
