@@ -1,6 +1,6 @@
 #include "lib/base/bytes.h"
 
-#include <nmmintrin.h>
+#include <isa-l/crc.h>
 #include <openssl/evp.h>
 #include <xxhash.h>
 
@@ -19,71 +19,6 @@ int nibble(char c) {
   if (c >= 'a' && c <= 'f') return c - 'a' + 10;
   if (c >= 'A' && c <= 'F') return c - 'A' + 10;
   return -1;
-}
-
-struct CrcTables {
-  uint32_t t[8][256];
-  CrcTables() : t{} {
-    for (uint32_t i = 0; i < 256; i++) {
-      uint32_t c = i;
-      for (int k = 0; k < 8; k++) c = (c & 1) != 0 ? (c >> 1) ^ 0x82f63b78U : c >> 1;
-      t[0][i] = c;
-    }
-    for (uint32_t i = 0; i < 256; i++)
-      for (int k = 1; k < 8; k++) t[k][i] = (t[k - 1][i] >> 8) ^ t[0][t[k - 1][i] & 255];
-  }
-};
-
-uint32_t crc_soft(const uint8_t* p, size_t n, uint32_t c) {
-  static const CrcTables tables;
-  const auto& t = tables.t;
-  for (; n >= 8; p += 8, n -= 8) {
-    uint64_t v = 0;
-    std::memcpy(&v, p, 8);
-    v ^= c;
-    c = t[7][v & 255] ^ t[6][(v >> 8) & 255] ^ t[5][(v >> 16) & 255] ^ t[4][(v >> 24) & 255] ^ t[3][(v >> 32) & 255] ^
-        t[2][(v >> 40) & 255] ^ t[1][(v >> 48) & 255] ^ t[0][v >> 56];
-  }
-  for (; n > 0; p++, n--) c = (c >> 8) ^ t[0][(c ^ *p) & 255];
-  return c;
-}
-
-// What a checksum becomes when kLane zero bytes follow. Linear, so a table for each of its bytes does it.
-constexpr size_t kLane = 512;
-struct CrcShift {
-  uint32_t t[4][256];
-  CrcShift() : t{} {
-    const uint8_t zeros[kLane] = {};
-    for (uint32_t k = 0; k < 4; k++)
-      for (uint32_t i = 0; i < 256; i++) t[k][i] = crc_soft(zeros, kLane, i << (8 * k));
-  }
-  uint32_t operator()(uint32_t c) const {
-    return t[0][c & 255] ^ t[1][(c >> 8) & 255] ^ t[2][(c >> 16) & 255] ^ t[3][c >> 24];
-  }
-};
-
-// The instruction takes a new operand each cycle and gives its result three cycles later: three lanes side by side,
-// joined as if they had been taken one after the other.
-__attribute__((target("sse4.2"))) uint32_t crc_hard(const uint8_t* p, size_t n, uint32_t c) {
-  static const CrcShift shift;
-  for (; n >= 3 * kLane; p += 3 * kLane, n -= 3 * kLane) {
-    uint64_t lane[3] = {c, 0, 0};
-    for (size_t at = 0; at < kLane; at += 8) {
-      uint64_t v[3];
-      for (size_t i = 0; i < 3; i++) std::memcpy(&v[i], p + i * kLane + at, 8);
-      for (size_t i = 0; i < 3; i++) lane[i] = _mm_crc32_u64(lane[i], v[i]);
-    }
-    c = shift(shift(static_cast<uint32_t>(lane[0])) ^ static_cast<uint32_t>(lane[1])) ^ static_cast<uint32_t>(lane[2]);
-  }
-  uint64_t c64 = c;
-  for (; n >= 8; p += 8, n -= 8) {
-    uint64_t v = 0;
-    std::memcpy(&v, p, 8);
-    c64 = _mm_crc32_u64(c64, v);
-  }
-  c = static_cast<uint32_t>(c64);
-  for (; n > 0; p++, n--) c = _mm_crc32_u8(c, *p);
-  return c;
 }
 
 }  // namespace
@@ -160,9 +95,13 @@ uint64_t get_u64_be(const void* p) {
 }
 
 uint32_t crc32c(std::string_view bytes, uint32_t crc) {
-  static const bool hard = __builtin_cpu_supports("sse4.2") != 0;
-  const auto* p = reinterpret_cast<const uint8_t*>(bytes.data());
-  return ~(hard ? crc_hard(p, bytes.size(), ~crc) : crc_soft(p, bytes.size(), ~crc));
+  constexpr size_t kChunk = size_t{1} << 30;  // ISA-L takes the length as an int
+  for (size_t at = 0; at < bytes.size(); at += kChunk) {
+    const auto chunk = bytes.substr(at, kChunk);
+    crc =
+        ~crc32_iscsi(reinterpret_cast<uint8_t*>(const_cast<char*>(chunk.data())), static_cast<int>(chunk.size()), ~crc);
+  }
+  return crc;
 }
 
 Sha256 sha256(std::string_view bytes) {

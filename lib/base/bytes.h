@@ -26,7 +26,7 @@ void put_u64_be(std::string& out, uint64_t v);
 uint32_t get_u32_be(const void* p);
 uint64_t get_u64_be(const void* p);
 
-// CRC-32C (Castagnoli); SSE4.2 where the processor has it. crc32c("123456789") = 0xe3069283.
+// CRC-32C (Castagnoli). crc32c("123456789") = 0xe3069283.
 // `crc` continues an earlier value: crc32c(b, crc32c(a)) = crc32c(a+b).
 uint32_t crc32c(std::string_view bytes, uint32_t crc = 0);
 
