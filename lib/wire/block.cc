@@ -5,6 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/base/newer_format.h"
+#include "lib/wire/msgpack.h"
 
 namespace cantle::wire {
 namespace {
@@ -77,92 +78,23 @@ uint32_t crc_of(const Raw& r) { return base::crc32c({reinterpret_cast<const char
 
 // --- MessagePack, only what a record needs ------------------------------------------------------
 
-constexpr char kArray7 = '\x97';
-
-void put_uint(std::string& out, uint64_t v) {
-  const auto big_endian = [&](int bytes) {
-    for (int shift = (bytes - 1) * 8; shift >= 0; shift -= 8) out += static_cast<char>(v >> shift);
-  };
-  if (v < 0x80) {
-    out += static_cast<char>(v);
-  } else if (v <= 0xff) {
-    out += '\xcc';
-    big_endian(1);
-  } else if (v <= 0xffff) {
-    out += '\xcd';
-    big_endian(2);
-  } else if (v <= 0xffffffff) {
-    out += '\xce';
-    big_endian(4);
-  } else {
-    out += '\xcf';
-    big_endian(8);
-  }
-}
+constexpr uint32_t kRecordFields = 7;
 
 size_t uint_size(uint64_t v) { return v < 0x80 ? 1 : v <= 0xff ? 2 : v <= 0xffff ? 3 : v <= 0xffffffff ? 5 : 9; }
 size_t bin_size(size_t n) { return (n <= 0xff ? 2 : n <= 0xffff ? 3 : 5) + n; }
 
-void put_bin(std::string& out, std::string_view bytes) {
-  const size_t n = bytes.size();
-  if (n <= 0xff) {
-    out += '\xc4';
-    out += static_cast<char>(n);
-  } else if (n <= 0xffff) {
-    out += '\xc5';
-    out += static_cast<char>(n >> 8);
-    out += static_cast<char>(n);
-  } else {
-    out += '\xc6';
-    base::put_u32_be(out, static_cast<uint32_t>(n));
-  }
-  out += bytes;
-}
-
-// Takes `width` bytes as a big-endian integer.
-bool take_be(std::string_view& in, size_t width, uint64_t& v) {
-  if (in.size() < width) return false;
-  v = 0;
-  for (size_t i = 0; i < width; i++) v = v << 8 | static_cast<uint8_t>(in[i]);
-  in.remove_prefix(width);
-  return true;
-}
-
-bool take_uint(std::string_view& in, uint64_t& v) {
-  if (in.empty()) return false;
-  const auto tag = static_cast<uint8_t>(in[0]);
-  in.remove_prefix(1);
-  if (tag < 0x80) {
-    v = tag;
-    return true;
-  }
-  if (tag < 0xcc || tag > 0xcf) return false;
-  return take_be(in, size_t{1} << (tag - 0xcc), v);
-}
-
-bool take_bin(std::string_view& in, std::string_view& out) {
-  if (in.empty()) return false;
-  const auto tag = static_cast<uint8_t>(in[0]);
-  in.remove_prefix(1);
-  if (tag < 0xc4 || tag > 0xc6) return false;
-  uint64_t n = 0;
-  if (!take_be(in, size_t{1} << (tag - 0xc4), n) || n > in.size()) return false;
-  out = in.substr(0, static_cast<size_t>(n));
-  in.remove_prefix(static_cast<size_t>(n));
-  return true;
-}
-
 // Null, or what is wrong with the next record.
 const char* take_record(std::string_view& in, model::RecordView& r) {
-  if (in[0] != kArray7) return "a record must be an array of 7 elements";
-  in.remove_prefix(1);
+  Reader fields(in);
+  uint32_t count = 0;
+  if (!fields.array(&count) || count != kRecordFields) return "a record must be an array of 7 elements";
   uint64_t op = 0, flags = 0;
   std::string_view version;
-  if (!take_uint(in, op) || op < 1 || op > 3) return "unknown operation";
-  if (!take_bin(in, r.key)) return "bad key";
-  if (!take_bin(in, r.value)) return "bad value";
-  if (!take_bin(in, version) || version.size() != r.version.bytes.size()) return "bad version";
-  if (!take_uint(in, r.client) || !take_uint(in, r.series) || !take_uint(in, flags) || flags > 0xff)
+  if (!fields.uint(&op) || op < 1 || op > 3) return "unknown operation";
+  if (!fields.text(&r.key)) return "bad key";
+  if (!fields.text(&r.value)) return "bad value";
+  if (!fields.text(&version) || version.size() != r.version.bytes.size()) return "bad version";
+  if (!fields.uint(&r.client) || !fields.uint(&r.series) || !fields.uint(&flags) || flags > 0xff)
     return "bad series or flags";
   if (r.key.empty() || r.key.size() > model::kRoutingKeyMax) return "key is empty or too long";
   if (r.value.size() > model::kValueMax) return "value too long";
@@ -170,6 +102,7 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   if (r.op != model::Op::put && !r.value.empty()) return "only a put can have a value";
   r.flags = static_cast<uint8_t>(flags);
   std::memcpy(r.version.bytes.data(), version.data(), version.size());
+  in = fields.rest();
   return nullptr;
 }
 
@@ -260,14 +193,15 @@ base::Status check_payload(const BlockHeader& header, std::string_view payload) 
 
 void append_record(std::string& payload, const model::RecordView& r) {
   CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::kValueMax);
-  payload += kArray7;
-  put_uint(payload, static_cast<uint64_t>(r.op));
-  put_bin(payload, r.key);
-  put_bin(payload, r.value);
-  put_bin(payload, r.version.view());
-  put_uint(payload, r.client);
-  put_uint(payload, r.series);
-  put_uint(payload, r.flags);
+  Writer fields(payload);
+  fields.array(kRecordFields);
+  fields.uint(static_cast<uint64_t>(r.op));
+  fields.bin(r.key);
+  fields.bin(r.value);
+  fields.bin(r.version.view());
+  fields.uint(r.client);
+  fields.uint(r.series);
+  fields.uint(r.flags);
 }
 
 size_t encoded_size(const model::RecordView& r) {

@@ -1,34 +1,66 @@
 #include "lib/wire/msgpack.h"
 
+// The parser reserves its container stack on every call. HeadVisitor stops before anything is pushed.
+#define MSGPACK_EMBED_STACK_SIZE 0
+#include <algorithm>
+#include <msgpack/null_visitor.hpp>
+#include <msgpack/pack.hpp>
+#include <msgpack/unpack.hpp>
+
 #include "lib/base/bytes.h"
 
 namespace cantle::wire {
 namespace {
 
-uint64_t big_endian(const char* p, int bytes) {
-  uint64_t v = 0;
-  for (int i = 0; i < bytes; ++i) v = v << 8 | static_cast<uint8_t>(p[i]);
-  return v;
-}
-
-template <class Small>
-uint64_t widen(uint64_t v) {
-  return static_cast<uint64_t>(static_cast<int64_t>(static_cast<Small>(v)));
-}
-
-// A head whose length is written in `size` bytes behind the tag.
-struct Shape {
-  Kind kind;
-  uint8_t size;
+// A msgpack-c packer that appends to a string.
+struct Packer : msgpack::packer<Packer> {
+  explicit Packer(std::string& to) : packer(this), out(to) {}
+  void write(const char* bytes, size_t size) {
+    for (size_t i = 0; i < size; ++i) out.push_back(bytes[i]);  // heads only: at most 9 bytes
+  }
+  std::string& out;
 };
-constexpr Shape kShapes[32] = {
-    {Kind::nil, 0},  {Kind::bad, 0},  {Kind::boolean, 0}, {Kind::boolean, 0}, {Kind::bin, 1},   {Kind::bin, 2},
-    {Kind::bin, 4},  {Kind::ext, 1},  {Kind::ext, 2},     {Kind::ext, 4},     {Kind::real, 4},  {Kind::real, 8},
-    {Kind::uint, 1}, {Kind::uint, 2}, {Kind::uint, 4},    {Kind::uint, 8},    {Kind::sint, 1},  {Kind::sint, 2},
-    {Kind::sint, 4}, {Kind::sint, 8}, {Kind::ext, 0},     {Kind::ext, 0},     {Kind::ext, 0},   {Kind::ext, 0},
-    {Kind::ext, 0},  {Kind::str, 1},  {Kind::str, 2},     {Kind::str, 4},     {Kind::array, 2}, {Kind::array, 4},
-    {Kind::map, 2},  {Kind::map, 4},
+
+// Records the first value and stops the parser.
+struct HeadVisitor : msgpack::null_visitor {
+  bool visit_nil() { return stop(Kind::nil, 0); }
+  bool visit_boolean(bool v) { return stop(Kind::boolean, v); }
+  bool visit_positive_integer(uint64_t v) { return stop(Kind::uint, v); }
+  bool visit_negative_integer(int64_t v) { return stop(v < 0 ? Kind::sint : Kind::uint, static_cast<uint64_t>(v)); }
+  bool visit_float32(float v) { return visit_float64(v); }
+  bool visit_float64(double v) { return stop(Kind::real, std::bit_cast<uint64_t>(v)); }
+  bool visit_str(const char*, uint32_t size) { return stop(Kind::str, payload = size); }
+  bool visit_bin(const char*, uint32_t size) { return stop(Kind::bin, payload = size); }
+  bool visit_ext(const char*, uint32_t size) { return stop(Kind::ext, payload = size); }  // includes the type byte
+  bool start_array(uint32_t count) { return stop(Kind::array, count); }
+  bool start_map(uint32_t count) { return stop(Kind::map, count); }
+  void insufficient_bytes(size_t, size_t) { truncated = true; }
+  bool stop(Kind k, uint64_t v) {
+    kind = k;
+    value = v;
+    return false;
+  }
+
+  Kind kind = Kind::bad;
+  uint64_t value = 0, payload = 0;
+  bool truncated = false;
 };
+
+// msgpack-c reports nothing about a truncated value, but a frame must be refused by its declared type and length
+// before its payload is buffered. `parsed` is where the parser stopped: after the length, if that is complete.
+[[gnu::noinline]] Head truncated_head(const char* p, size_t parsed) {
+  const auto tag = static_cast<uint8_t>(*p);
+  if (tag < 0xc0) return {Kind::str, 1, tag & 31u};
+  if (tag >= 0xd4 && tag <= 0xd8) return {Kind::ext, 1, (uint64_t{1} << (tag - 0xd4)) + 1};
+  constexpr std::pair<uint8_t, Kind> kLastTags[] = {{0xc6, Kind::bin},   {0xc9, Kind::ext},  {0xcb, Kind::real},
+                                                    {0xcf, Kind::uint},  {0xd3, Kind::sint}, {0xdb, Kind::str},
+                                                    {0xdd, Kind::array}, {0xdf, Kind::map}};
+  const Kind kind = std::ranges::find_if(kLastTags, [&](const auto& last) { return tag <= last.first; })->second;
+  if (parsed == 1) return {kind, 0, 0};
+  uint64_t length = 0;
+  for (size_t i = 1; i < parsed; ++i) length = length << 8 | static_cast<uint8_t>(p[i]);
+  return {kind, static_cast<uint8_t>(parsed), kind == Kind::ext ? length + 1 : length};
+}
 
 }  // namespace
 
@@ -38,31 +70,40 @@ std::string_view kind_name(Kind kind) {
   return kNames[static_cast<size_t>(kind)];
 }
 
-Head parse_tagged_head(uint8_t tag, const char* p, size_t left) {
-  if (tag == 0xc1) return {Kind::bad, 1, 0};
-  const auto shape = kShapes[tag - 0xc0];
-  if (left < 1u + shape.size) return {shape.kind, 0, 0};
-  Head head{shape.kind, static_cast<uint8_t>(1 + shape.size), big_endian(p + 1, shape.size)};
-  switch (shape.kind) {
-    case Kind::boolean: head.value = tag & 1; break;
-    case Kind::real:
-      if (shape.size == 4) {
-        const float narrow = std::bit_cast<float>(static_cast<uint32_t>(head.value));
-        head.value = std::bit_cast<uint64_t>(static_cast<double>(narrow));
-      }
-      break;
-    case Kind::sint:
-      if (shape.size == 1) head.value = widen<int8_t>(head.value);
-      if (shape.size == 2) head.value = widen<int16_t>(head.value);
-      if (shape.size == 4) head.value = widen<int32_t>(head.value);
-      if (static_cast<int64_t>(head.value) >= 0) head.kind = Kind::uint;
-      break;
-    case Kind::ext:  // the type byte counts as payload
-      head.value = (shape.size == 0 ? uint64_t{1} << (tag - 0xd4) : head.value) + 1;
-      break;
-    default: break;
-  }
-  return head;
+[[gnu::flatten]] Head parse_head(const char* p, size_t left) {
+  if (left == 0) return {};
+  HeadVisitor visitor;
+  size_t offset = 0;
+  msgpack::parse(p, left, offset, visitor);
+  if (visitor.truncated) return truncated_head(p, offset);
+  // A stopped parser points at the last byte that it read.
+  return {visitor.kind, static_cast<uint8_t>(offset + 1 - visitor.payload), visitor.value};
+}
+
+Head parse_tagged_head(uint8_t, const char* p, size_t left) { return parse_head(p, left); }
+
+void Writer::nil() { Packer(out_).pack_nil(); }
+void Writer::boolean(bool v) { v ? Packer(out_).pack_true() : Packer(out_).pack_false(); }
+void Writer::uint(uint64_t v) { Packer(out_).pack_uint64(v); }
+void Writer::sint(int64_t v) { Packer(out_).pack_int64(v); }
+void Writer::bin_head(size_t n) { Packer(out_).pack_bin(static_cast<uint32_t>(n)); }
+void Writer::array(size_t n) { Packer(out_).pack_array(static_cast<uint32_t>(n)); }
+void Writer::map(size_t n) { Packer(out_).pack_map(static_cast<uint32_t>(n)); }
+
+// pack_double() in msgpack-c 4.1 writes whole numbers as integers, which would change the type that clients see.
+void Writer::real(double v) {
+  out_ += '\xcb';
+  base::put_u64_be(out_, std::bit_cast<uint64_t>(v));
+}
+
+void Writer::str(std::string_view v) {
+  Packer(out_).pack_str(static_cast<uint32_t>(v.size()));
+  out_.append(v);
+}
+
+void Writer::bin(std::string_view v) {
+  bin_head(v.size());
+  out_.append(v);
 }
 
 Kind Reader::peek() const {
@@ -71,7 +112,7 @@ Kind Reader::peek() const {
 }
 
 bool Reader::nil() {
-  if (at_ == end_ || static_cast<uint8_t>(*at_) != 0xc0) return false;
+  if (peek() != Kind::nil) return false;
   ++at_;
   return true;
 }
