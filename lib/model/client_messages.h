@@ -344,6 +344,15 @@ struct StatusCount {
   uint64_t value = 0;
   CANTLE_FIELDS(name, value)
 };
+// An unhealthy condition of a server or of one of its replicas. zkctl status prints each and exits non-zero.
+struct StatusProblem {
+  std::string kind;       // a stable name for programs; listed in zkctl(8)
+  std::string table;      // empty: the whole server
+  PartitionId partition;  // none: the whole table or server
+  std::string text;       // what is wrong
+  std::string fix;        // the command or action that fixes it
+  CANTLE_FIELDS(kind, table, partition, text, fix)
+};
 struct StatusReply {
   ServerId server;
   std::string role = "partd", software, cluster;
@@ -360,8 +369,9 @@ struct StatusReply {
   std::vector<StatusTable> tables;
   std::vector<StatusPeer> peers;
   std::vector<StatusCount> counts;  // journal, overlay, index, requests: names in cantle-protocol(7)
+  std::vector<StatusProblem> problems{};
   CANTLE_FIELDS(server, role, software, cluster, cluster_uuid, incarnation, number, ready, read_only, coord, pusher,
-                pusher_ms, uptime_ms, clock_offset_ms, tables, peers, counts)
+                pusher_ms, uptime_ms, clock_offset_ms, tables, peers, counts, problems)
 };
 
 // --- hash -----------------------------------------------------------------------------------------
