@@ -18,7 +18,6 @@ struct MapFollower::Core : std::enable_shared_from_this<MapFollower::Core> {
   FollowerEvents events;
   FollowerOptions options;
   io::Timer timer;
-  base::SystemRandom random;
   MdClient::MapPtr map;
   model::TxnSeq wanted;
   bool looking = false, again = false, armed = false, gone = false;
@@ -26,7 +25,7 @@ struct MapFollower::Core : std::enable_shared_from_this<MapFollower::Core> {
 
   void plan() {
     const auto quarter = static_cast<uint64_t>(options.poll.count() / 4 + 1);
-    timer.start(options.poll * 7 / 8 + base::Duration(static_cast<int64_t>(random.below(quarter))));
+    timer.start(options.poll * 7 / 8 + base::Duration(static_cast<int64_t>(loop.random().below(quarter))));
   }
 
   void look() {

@@ -30,7 +30,7 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   coord::Layout layout;
   Servers& servers;
   rpc::Identity identity;
-  base::SystemRandom random;
+  base::Random& random = loop.random();
   coord::LoopTimers timers{loop};
   std::map<model::ServerId, std::unique_ptr<rpc::Peer>> peers;
   std::map<std::string, wire::MetadataFile> maps;     // newest handed out, by table

@@ -37,6 +37,7 @@ struct Loop::Impl {
   uv_idle_t idle{};
   uv_async_t async{};
   base::SystemClock clock;
+  base::SystemRandom random;
   std::thread::id thread = std::this_thread::get_id();
 
   base::Instant now{};
@@ -219,6 +220,7 @@ base::Instant Loop::now() {
 
 base::WallMs Loop::wall_ms() { return impl_->clock.wall_ms(); }
 base::Instant Loop::refresh_now() { return impl_->refresh(); }
+base::Random& Loop::random() { return impl_->random; }
 
 void Loop::post(std::function<void()> fn) {
   bool first = false;

@@ -21,6 +21,7 @@
 #include <functional>
 #include <memory>
 
+#include "lib/base/random.h"
 #include "lib/base/time.h"
 
 struct uv_loop_s;
@@ -58,6 +59,7 @@ class Loop final : public base::Clock {
   base::Instant now() override;     // CLOCK_BOOTTIME
   base::WallMs wall_ms() override;  // CLOCK_REALTIME, not cached
   base::Instant refresh_now();
+  base::Random& random();  // seeded in the simulator
 
   void post(std::function<void()> fn);       // any thread
   void defer(std::function<void()> fn);      // before the loop waits again

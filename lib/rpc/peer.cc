@@ -73,7 +73,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   io::Loop& loop;
   io::Address address;
   PeerOptions options;
-  base::SystemRandom random;
+  base::Random& random = loop.random();
   State state = State::idle;
   std::unique_ptr<io::Conn> conn;
   wire::FrameScanner scanner;

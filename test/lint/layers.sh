@@ -16,6 +16,7 @@ allowed() {
     proto) echo "proto model base" ;;
     route) echo "route model base" ;;
     meta) echo "meta store coord wire io proto model base" ;;
+    host) echo "host store coord wire io model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
     client) echo "client daemon coord rpc wire io store proto route model base" ;;
     *) echo "" ;;

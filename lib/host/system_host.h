@@ -1,0 +1,30 @@
+// SystemHost: the Host of a real process, with files, LMDB, threads and a real coordination service.
+#pragma once
+
+#include "lib/host/host.h"
+
+namespace cantle::host {
+
+class SystemHost final : public Host {
+ public:
+  // An empty `index_dir` means DATA_DIR/index.
+  SystemHost(io::Loop& loop, const std::string& data_dir, const std::string& index_dir);
+
+  io::Loop& loop() override { return loop_; }
+  std::string name() const override;
+  base::Result<std::unique_ptr<coord::Session>> open_coord(const coord::Options& options) override;
+  std::unique_ptr<store::Executor> make_executor(int read_threads) override;
+  store::Disk& disk() override { return disk_; }
+  uint64_t disk_waits() override;
+  std::unique_ptr<store::IndexFactory> make_index_factory() override;
+  base::Result<std::unique_ptr<store::DirectReader>> open_index_reader() override;
+  base::Result<std::unique_ptr<store::PositionStore>> open_positions(bool write) override;
+  std::unique_ptr<Watch> watch(std::shared_ptr<store::LivePage> page, std::function<void()> changed) override;
+
+ private:
+  io::Loop& loop_;
+  std::string data_dir_, index_dir_;
+  store::RealDisk disk_;
+};
+
+}  // namespace cantle::host
