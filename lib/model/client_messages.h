@@ -204,13 +204,16 @@ struct ScanRequest {
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> session;  // as in GetRequest
   bool consistent = false;
+  // With `consistent`: kScanKeptMost does not apply, and a push table returns one replica's snapshot with tombstones.
+  std::optional<bool> backup{};
   CANTLE_FIELDS(table, begin, end, reverse, limit, bytes, cursor, level, keys_only, txnseq, hop, deadline_ms, session,
-                consistent)
+                consistent, backup)
 };
 struct ScanRecord {
   std::string key, value;
   Version version;
-  CANTLE_FIELDS(key, value, version)
+  std::optional<bool> deleted{};  // a tombstone; only in backup scans
+  CANTLE_FIELDS(key, value, version, deleted)
 };
 struct ScanReply {
   std::vector<ScanRecord> records;
