@@ -13,7 +13,7 @@
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/lmdb_index.h"
 #include "lib/store/index/rows.h"
-#include "lib/store/journal/quorum_log.h"
+#include "lib/store/journal/offline_log.h"
 #include "lib/store/journal/recovery.h"
 #include "lib/wire/block.h"
 
@@ -49,38 +49,6 @@ std::string_view kind_word(model::BlockKind kind) {
     case model::BlockKind::mended_uncut: return "mended-uncut";
   }
   return "?";
-}
-
-// From the oldest segment that is needed to the end. Nothing is written. What a root block or the live page knows to be
-// durable is damaged where it is not there, as recovery has it; `applied`: or the index, its sequence.
-base::Status scan(store::Disk& disk, std::function<base::Status(const store::Frame&, std::string_view)> frame,
-                  const std::function<void(const store::DamagedPlace&, const std::optional<store::Frame>&)>& damage,
-                  uint64_t applied = 0) {
-  store::JournalScan what;
-  // Before the segments are read: a server that runs goes on.
-  const auto page = store::LivePage::attach(disk);
-  if (!page && page.error().code != base::Code::not_found) return base::fail(page.error());
-  TRY_ASSIGN(const auto segments, store::list_segments(disk));
-  what.durable = std::max(page ? (*page)->read().durable.sequence : 0, applied);
-  if (segments.empty()) {
-    if (what.durable > 1) damage({{}, {0, 0, what.durable}, "the journal is missing"}, std::nullopt);
-    return base::ok();
-  }
-  what.start = {segments.front(), 0, 0};
-  auto roots = store::Roots::read(disk);
-  if (roots && roots->newest() != nullptr) {
-    what.durable = std::max(what.durable, roots->newest()->head.sequence);
-    what.start.segment = std::max(segments.front(), roots->newest()->oldest_segment);
-  }
-  TRY_ASSIGN(auto first, disk.open(store::segment_path(what.start.segment), store::OpenMode::read));
-  TRY_ASSIGN(what.segment_bytes, first->size());
-  what.sync = false;
-  what.frame = std::move(frame);
-  what.damage = damage;
-  TRY_ASSIGN(const auto end, store::scan_journal(disk, what));
-  if (end.sequence < what.durable)  // there is not one good frame
-    damage({what.start, {what.start.segment, 0, what.durable}, "the journal cannot be read"}, std::nullopt);
-  return base::ok();
 }
 
 // What verify found, a line each.
@@ -137,7 +105,7 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
     else
       ends.clear();
   };
-  TRY(scan(disk, frame, damage));
+  TRY(store::scan_offline(disk, frame, damage));
   return base::ok();
 }
 
@@ -236,124 +204,11 @@ base::Result<int> dump_journal(const Offline& what) {
              daemon::Missing{}, daemon::Missing{}, daemon::Missing{}, daemon::Bytes{place.what}, daemon::Missing{},
              daemon::Missing{}, daemon::Missing{}});
   };
-  TRY(scan(disk, frame, damage));
+  TRY(store::scan_offline(disk, frame, damage));
   return damaged == 0 ? 0 : 2;
 }
 
 // --- report -----------------------------------------------------------------------------------------------------
-
-namespace {
-
-// A quorum table's log, put together as recovery does it (lib/store/engine/engine_open.cc): from its row, and from where that
-// says on in the journal.
-struct LyingLog {
-  model::CopyReport report;
-  store::EpochTable epochs;
-  model::Lsn applied;
-  uint64_t begins = 0, from = 0, healed = 0;  // journal sequences
-
-  // What is missing between two blocks, or what a place says nothing of.
-  struct Missing {
-    model::LogPoint after, upto;
-    std::string place;
-    bool doubt = false;
-  };
-  std::vector<Missing> missing;
-
-  void take(const store::Frame& frame) {
-    const auto& h = frame.header;
-    if (frame.at.sequence < begins || frame.at.sequence < from) return;
-    if (h.kind == model::BlockKind::seal) {
-      report.promised = std::max(report.promised, h.epoch);
-      report.highest = std::max(report.highest, h.epoch);
-    } else if (h.kind == model::BlockKind::truncate) {
-      if (h.prev_lsn < applied) return;
-      report.end = before_of(h);
-      epochs.cut(h.prev_lsn);
-      std::erase_if(missing, [&](const Missing& m) { return !m.doubt && m.upto.lsn > h.prev_lsn; });
-    } else if (model::is_log_block(h.kind) && h.last() > report.end.lsn) {
-      if (report.end != before_of(h)) missing.push_back({report.end, before_of(h), "", false});
-      end_in(h);
-    } else if (model::is_mended(h.kind)) {
-      mend(wire::of_mended(h));
-    }
-  }
-
-  // A block whose header is readable, and follows, is the log's end all the same.
-  void damage(const store::DamagedPlace& place, const std::optional<store::Frame>& whose) {
-    if (place.to.sequence <= std::max(begins, from)) return;
-    const bool one = whose && place.to.sequence == whose->at.sequence + 1;
-    if (one && whose->header.partition != report.partition) return;
-    if (one && model::is_mended(whose->header.kind)) return;  // what it was to mend is missing still
-    const bool block = one && model::is_log_block(whose->header.kind);
-    if (block && whose->header.last() <= report.end.lsn) return;
-    const auto text = to_string(place.from) + " to " + to_string(place.to) + ": " + place.what;
-    const bool follows = block && before_of(whose->header) == report.end;
-    if (!follows && place.to.sequence >= healed) missing.push_back({{}, {}, text, true});
-    if (!block) return;
-    const auto& h = whose->header;
-    if (!follows) missing.push_back({report.end, before_of(h), "", false});
-    missing.push_back({before_of(h), point_of(h), text, false});
-    end_in(h);
-  }
-
- private:
-  void end_in(const model::BlockHeader& h) {
-    report.end = point_of(h);
-    report.highest = std::max(report.highest, h.epoch);
-    report.commit = std::max(report.commit, h.commit);
-    epochs.note(h.epoch, h.first);
-  }
-  void mend(const model::BlockHeader& h) {
-    const auto it = std::find_if(missing.begin(), missing.end(),
-                                 [&](const Missing& m) { return !m.doubt && m.after == before_of(h); });
-    if (it == missing.end()) return;
-    it->after = point_of(h);
-    if (it->after == it->upto) missing.erase(it);
-  }
-};
-
-struct Lying {
-  std::map<model::PartitionId, LyingLog> logs;
-  uint64_t applied = 0;  // by the index, a journal sequence
-};
-base::Result<Lying> lying_logs(const Offline& what, const store::Identity& identity) {
-  const auto dir = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
-  TRY_ASSIGN(auto index, store::open_lmdb(dir, {.write = false}));
-  auto rows = index->reader();
-  TRY(rows->renew());
-  TRY_ASSIGN(const auto meta, store::read_meta(*rows));
-  TRY_ASSIGN(const auto tenures, store::read_tenures(*rows));
-  Lying lying;
-  lying.applied = meta ? meta->applied.sequence : 0;
-  for (const auto& row : tenures) {
-    if (!row.quorum || row.state != store::RowState::live) continue;
-    if (!what.partition.empty() && to_string(row.partition).rfind(what.partition, 0) != 0) continue;
-    auto& log = lying.logs[row.partition];
-    auto& r = log.report;
-    r.server = identity.server;
-    r.incarnation = identity.incarnation;
-    r.table = row.table;
-    r.partition = row.partition;
-    r.region = row.region;
-    r.assignment = row.assignment;
-    r.state = "offline";
-    r.end = row.applied;
-    r.commit = std::max(row.quorum->commit, row.applied.lsn);
-    r.promised = row.quorum->promised;
-    r.highest = row.quorum->highest;
-    r.whole = row.whole && !(meta && meta->rebuilding);
-    log.epochs = store::EpochTable(row.quorum->epochs);
-    log.epochs.cut(row.applied.lsn);
-    log.applied = row.applied.lsn;
-    log.begins = row.quorum->begins;
-    log.healed = row.healed;
-    log.from = row.quorum->from_sequence != 0 ? row.quorum->from_sequence : lying.applied;
-  }
-  return lying;
-}
-
-}  // namespace
 
 base::Result<int> report(const Offline& what) {
   store::RealDisk disk(what.data_dir);
@@ -362,29 +217,16 @@ base::Result<int> report(const Offline& what) {
   if (!lock)
     return base::fail(base::Code::conflict,
                       "a server is running on " + what.data_dir + "; use zkctl quorum show to query it");
-  TRY_ASSIGN(auto lying, lying_logs(what, identity));
-  auto& logs = lying.logs;
-  const auto frame = [&](const store::Frame& f, std::string_view) -> base::Status {
-    if (const auto it = logs.find(f.header.partition); it != logs.end()) it->second.take(f);
-    return base::ok();
-  };
-  const auto damage = [&](const store::DamagedPlace& place, const std::optional<store::Frame>& whose) {
-    for (auto& [partition, log] : logs) log.damage(place, whose);
-  };
-  TRY(scan(disk, frame, damage, lying.applied));
+  const auto dir = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
+  TRY_ASSIGN(const auto logs, store::read_offline_logs(disk, dir, identity, what.partition));
   const bool people = what.format == daemon::Format::table;  // the form that zkctl reads
   daemon::Printer out(people ? daemon::Format::tsv : what.format,
                       {"partition", "assignment", "epoch", "lsn", "commit", "promised", "whole", "damaged"});
-  for (auto& [partition, log] : logs) {
-    auto& r = log.report;
-    r.epochs = log.epochs.starts();
-    r.commit = std::min(r.commit, r.end.lsn);
-    r.whole = r.whole && log.missing.empty();
+  for (const auto& [r, damaged] : logs) {
     std::string places;
-    for (const auto& m : log.missing) {
-      if (m.place.empty()) continue;
-      if (people) daemon::print_line("# damaged: journal " + m.place);
-      places += (places.empty() ? "" : "; ") + m.place;
+    for (const auto& place : damaged) {
+      if (people) daemon::print_line("# damaged: journal " + place);
+      places += (places.empty() ? "" : "; ") + place;
     }
     if (people)
       daemon::print_line(coord::report_text(r));
