@@ -74,12 +74,13 @@ NEEDS_store := wire model base
 NEEDS_rpc := io wire model base
 NEEDS_daemon := coord rpc wire io model base
 NEEDS_meta := store coord wire io proto model base
+NEEDS_host := store coord wire io model base
 NEEDS_client := daemon coord rpc wire io route proto model base
 # What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
 NEEDS_support := base
 archive = $(B)/lib$(1).a
 archives = $(foreach r,$(1) $(NEEDS_$(1)),$(call archive,$(r)))
-ALL_ARCHIVES := $(foreach r,client meta daemon store coord rpc wire io route proto model base,$(call archive,$(r)))
+ALL_ARCHIVES := $(foreach r,client meta host daemon store coord rpc wire io route proto model base,$(call archive,$(r)))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
