@@ -19,6 +19,12 @@ struct JournalPosition {
 };
 std::string to_string(const JournalPosition& p);  // "segment:offset:sequence"
 
+struct DamagedPlace {
+  JournalPosition from;  // the first bad frame
+  JournalPosition to;    // the next good one
+  std::string what;
+};
+
 constexpr std::string_view kJournalDir = "journal";
 constexpr std::string_view kRootPath = "journal/root";
 constexpr std::string_view kLivePath = "journal/live";

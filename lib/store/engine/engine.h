@@ -150,12 +150,6 @@ struct MergeSpec {
   ChildSpec target;
 };
 
-struct DamagedPlace {
-  JournalPosition from;  // the first bad frame
-  JournalPosition to;    // the next good one
-  std::string what;
-};
-
 struct RecoveryReport {
   bool clean = false;          // the root said so
   bool first = false;          // an empty directory
@@ -408,7 +402,7 @@ class Engine {
     const model::Interval& interval() const;
 
    private:
-    friend class Engine;
+    friend class Pins;
     struct State;
     explicit Pin(std::shared_ptr<State> state) : state_(std::move(state)) {}
     std::shared_ptr<State> state_;

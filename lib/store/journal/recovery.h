@@ -24,7 +24,7 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/store/disk/disk.h"
-#include "lib/store/engine/engine.h"
+#include "lib/store/disk/position.h"
 #include "lib/store/journal/journal_format.h"
 
 namespace cantle::store {

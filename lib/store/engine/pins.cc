@@ -1,11 +1,29 @@
-// Pins: a state of one partition that stays while others write, for scans of many pages.
-#include <algorithm>
+#include "lib/store/engine/pins.h"
 
-#include "lib/store/engine/engine_impl.h"
+#include <algorithm>
+#include <utility>
+
+#include "lib/store/index/scan.h"
 
 namespace cantle::store {
 
 using base::Code;
+
+namespace {
+
+// The part of a page: what of the overlay's rows lies in it, in the order of the scan.
+OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, bool reverse) {
+  const auto at = [&](const std::string& key) {
+    return std::lower_bound(all.entries.begin(), all.entries.end(), key,
+                            [](const Entry* e, const std::string& k) { return e->key() < k; });
+  };
+  OverlayRows rows;
+  rows.entries.assign(at(interval.begin), interval.end.empty() ? all.entries.end() : at(interval.end));
+  if (reverse) std::reverse(rows.entries.begin(), rows.entries.end());
+  return rows;
+}
+
+}  // namespace
 
 // What is in the snapshot of the index, and what the overlay held besides, in key order. Both are never changed: the
 // entries stay where they are as long as their halves are kept.
@@ -27,37 +45,22 @@ struct Engine::Pin::State {
 };
 
 model::Lsn Engine::Pin::at() const { return state_->at; }
+
 const model::Interval& Engine::Pin::interval() const { return state_->interval; }
 
-namespace {
-
-// The part of a page: what of the overlay's rows lies in it, in the order of the scan.
-OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, bool reverse) {
-  const auto at = [&](const std::string& key) {
-    return std::lower_bound(all.entries.begin(), all.entries.end(), key,
-                            [](const Entry* e, const std::string& k) { return e->key() < k; });
-  };
-  OverlayRows rows;
-  rows.entries.assign(at(interval.begin), interval.end.empty() ? all.entries.end() : at(interval.end));
-  if (reverse) std::reverse(rows.entries.begin(), rows.entries.end());
-  return rows;
-}
-
-}  // namespace
-
-base::Result<Engine::Pin> Engine::Impl::pin_now(const model::PartitionId& partition) {
-  TRY_ASSIGN(const Log* log, readable(partition));
-  if (*pins >= kPinsMax) {
+base::Result<Engine::Pin> Pins::pin_now(const model::PartitionId& partition) {
+  TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+  if (*pins_ >= kPinsMax) {
     base::Error full(Code::overloaded, "too many consistent scans open on this server (limit " +
                                            std::to_string(kPinsMax) + "); retry later");
     full.retry_after_ms = kPinRetryMs;
     return base::fail(full);
   }
-  auto state = std::make_shared<Pin::State>();
-  ++*pins;
-  state->count = pins;
-  state->index = index;
-  state->reader = index->reader();
+  auto state = std::make_shared<Engine::Pin::State>();
+  ++*pins_;
+  state->count = pins_;
+  state->index = catalog_.index();
+  state->reader = catalog_.index()->reader();
   TRY(state->reader->renew());
   state->parts = log->row.parts;
   state->interval = log->row.interval;
@@ -67,33 +70,25 @@ base::Result<Engine::Pin> Engine::Impl::pin_now(const model::PartitionId& partit
   all.records_max = UINT32_MAX;
   all.bytes_max = SIZE_MAX;
   auto plan = plan_scan(state->parts, all);
-  collect(plan, overlay);
+  collect(plan, memtable_.overlay());
   state->parts = std::move(plan.parts);
   state->overlay = std::move(plan.overlay);
   state->held = std::move(plan.held);
-  return Pin(std::move(state));
+  return Engine::Pin(std::move(state));
 }
 
-// What is durable goes into the index first, so that little of the overlay has to be kept.
-void Engine::pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done) {
-  impl_->drain([self = impl_.get(), partition, done = std::move(done)](base::Status drained) {
-    if (!drained) return done(base::fail(std::move(drained).error()));
-    done(self->pin_now(partition));
-  });
-}
-
-void Engine::scan_async(const Pin& pin, const ScanRange& range, std::function<void(base::Result<ScanRows>)> done) {
+void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
+                    std::function<void(base::Result<Engine::ScanRows>)> done) {
   struct Work {
-    std::shared_ptr<Pin::State> state;
+    std::shared_ptr<Engine::Pin::State> state;
     ScanPlan plan;
-    base::Result<ScanRows> rows = ScanRows{};
+    base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
   };
-  auto* self = impl_.get();
   auto work = std::make_shared<Work>();
   work->state = pin.state_;
   auto& state = *pin.state_;
   if (std::exchange(state.reading, true))
-    return self->parts.executor.defer(self->guarded([done = std::move(done)] {
+    return env_.executor.defer(env_.guarded([done = std::move(done)] {
       done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
     }));
   work->plan = plan_scan(state.parts, range);
@@ -113,7 +108,7 @@ void Engine::scan_async(const Pin& pin, const ScanRange& range, std::function<vo
     else
       work->rows = base::fail(std::move(end).error());
   };
-  self->parts.executor.run(Lane::read, std::move(task), self->guarded([work, done = std::move(done)] {
+  env_.executor.run(Lane::read, std::move(task), env_.guarded([work, done = std::move(done)] {
     work->state->reading = false;
     if (work->rows) work->rows->end.at = work->state->at;
     work->state.reset();

@@ -1,10 +1,12 @@
-// Tenures: created, set aside, dropped, filled.
+#include "lib/store/engine/tenures.h"
+
 #include <algorithm>
+#include <utility>
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
-#include "lib/store/engine/engine_impl.h"
+#include "lib/store/index/content.h"
 #include "lib/wire/block.h"
 
 namespace cantle::store {
@@ -17,6 +19,7 @@ namespace {
 base::Status busy_error() {
   return base::fail(Code::unavailable, "another change to this partition is in progress; retry later");
 }
+
 base::Status no_tenure() { return base::fail(Code::not_found, "no such replica on this server"); }
 
 // Owner of every piece in the row's parts that `from` owned.
@@ -36,35 +39,18 @@ base::Status give(WriteTxn& txn, const TenureRow& row, const TenureId& from, con
 
 }  // namespace
 
-Log* Engine::Impl::find_log(const model::PartitionId& partition) const {
-  const auto it = live.find(partition);
-  return it == live.end() ? nullptr : it->second.get();
-}
-
-TenureRow* Engine::Impl::find_row(const TenureId& id) {
-  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return &log->row;
-  const auto it = others.find(id);
-  return it == others.end() ? nullptr : &it->second;
-}
-
-Engine::Done Engine::Impl::unbusy(const model::PartitionId& partition, Done done) {
-  return [this, partition, done = std::move(done)](const base::Status& s) {
-    busy.erase(partition);
-    if (done) done(s);
-  };
-}
-
-base::Status Engine::Impl::create(const TenureSpec& spec, Done done) {
-  if (failed || closing) return base::fail(Code::unavailable, "the store is closing");
+base::Status Tenures::create(const TenureSpec& spec, Done done) {
+  if (health_.failed() || health_.closing()) return base::fail(Code::unavailable, "the store is closing");
   if (spec.interval.empty() || spec.id.partition.none() || spec.id.assignment.none())
     return base::fail(Code::invalid, "a replica needs partition and assignment IDs and a key range");
   if (spec.mode != LogMode::quorum && spec.log_start.lsn.value != 0)
     return base::fail(Code::invalid, "a push table's log must start at LSN 0");
-  if (find_row(spec.id) != nullptr) return base::fail(Code::exists, "the replica already exists on this server");
-  if (busy.contains(spec.id.partition)) return busy_error();
-  busy.insert(spec.id.partition);
-  done = unbusy(spec.id.partition, std::move(done));
-  Log* old = find_log(spec.id.partition);
+  if (catalog_.find_row(spec.id) != nullptr)
+    return base::fail(Code::exists, "the replica already exists on this server");
+  if (catalog_.busy().contains(spec.id.partition)) return busy_error();
+  catalog_.mark_busy(spec.id.partition);
+  done = catalog_.unbusy(spec.id.partition, std::move(done));
+  Log* old = catalog_.find_log(spec.id.partition);
   if (old == nullptr) {
     if (const auto kept = aside_of(spec))
       adopt(*kept, spec, std::move(done));
@@ -73,7 +59,7 @@ base::Status Engine::Impl::create(const TenureSpec& spec, Done done) {
     return ok();
   }
   old->open = false;
-  drain([this, spec, old_id = old->id(), done = std::move(done)](const base::Status& s) {
+  applier_.drain([this, spec, old_id = old->id(), done = std::move(done)](const base::Status& s) {
     if (!s) return done(s);
     change_state(old_id, RowState::aside, [this, spec, done](const base::Status& set) {
       if (!set) return done(set);
@@ -83,34 +69,34 @@ base::Status Engine::Impl::create(const TenureSpec& spec, Done done) {
   return ok();
 }
 
-void Engine::Impl::create_now(const TenureSpec& spec, Done done) {
+void Tenures::create_now(const TenureSpec& spec, Done done) {
   auto row = std::make_shared<TenureRow>();
   row->partition = spec.id.partition;
   row->assignment = spec.id.assignment;
   row->table = spec.table;
   row->region = spec.region;
   row->interval = spec.interval;
-  row->born = epoch;
+  row->born = env_.epoch;
   row->whole = spec.whole;
-  if (spec.expects_snapshot) expecting_snapshot.insert(spec.id);
+  if (spec.expects_snapshot) checkpoints_.expect_snapshot(spec.id);
   if (spec.mode == LogMode::quorum) {
     row->log_start = row->applied = spec.log_start;
     auto& quorum = row->quorum.emplace();
-    quorum.begins = journal->head().sequence;
+    quorum.begins = journal_.head().sequence;
     quorum.commit = spec.log_start.lsn;
     quorum.highest = spec.log_start.epoch;
     quorum.epochs = spec.epochs;
     quorum.cuts = spec.cuts;
   }
-  creating.emplace_back(std::move(row), std::move(done));
-  if (creating.size() > 1) return;
-  parts.executor.defer(guarded([this] { create_all(); }));
+  creating_.emplace_back(std::move(row), std::move(done));
+  if (creating_.size() > 1) return;
+  env_.executor.defer(env_.guarded([this] { create_all(); }));
 }
 
 // Those that a map brings, thousands perhaps, in one transaction and one image.
-void Engine::Impl::create_all() {
-  auto all = std::make_shared<std::vector<std::pair<std::shared_ptr<TenureRow>, Done>>>(std::exchange(creating, {}));
-  index_txn(
+void Tenures::create_all() {
+  auto all = std::make_shared<std::vector<std::pair<std::shared_ptr<TenureRow>, Done>>>(std::exchange(creating_, {}));
+  index_writer_.index_txn(
       [all](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto meta, read_meta(txn));
         CHECK(meta);
@@ -134,17 +120,17 @@ void Engine::Impl::create_all() {
           log->row = *row;
           begin_log(*log);
           if (log->quorum) log->quorum->learned = true;  // there is nothing older
-          live[row->partition] = std::move(log);
-          extents[row->parts[0].extent].pieces = {{row->interval, row->partition, row->assignment, "", {}}};
+          catalog_.add_log(log);
+          catalog_.update_extent(row->parts[0].extent, {{{row->interval, row->partition, row->assignment, "", {}}}});
         }
-        count_quorum_logs();
-        write_images(tell);
+        catalog_.count_quorum_logs();
+        checkpoints_.write_images(tell);
       });
 }
 
 // An older tenure of the same partition that was set aside and not dropped.
-std::optional<TenureId> Engine::Impl::aside_of(const TenureSpec& spec) const {
-  for (const auto& [id, row] : others)
+std::optional<TenureId> Tenures::aside_of(const TenureSpec& spec) const {
+  for (const auto& [id, row] : catalog_.others())
     if (id.partition == spec.id.partition && row.state == RowState::aside && row.attempt.none() &&
         row.table == spec.table && row.interval == spec.interval &&
         row.quorum.has_value() == (spec.mode == LogMode::quorum) && spec.log_start.lsn.value == 0)
@@ -154,10 +140,10 @@ std::optional<TenureId> Engine::Impl::aside_of(const TenureSpec& spec) const {
 
 // The old tenure's data and log go on under the new assignment. A journal block names the partition alone, so two logs
 // of one partition could not be told apart; and what only the old copy has is pushed from the new one as from any.
-void Engine::Impl::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
+void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
   auto row = std::make_shared<TenureRow>();
-  group_txn(
-      [from, spec, row, begins = journal->head().sequence](WriteTxn& txn) -> base::Status {
+  index_writer_.group_txn(
+      [from, spec, row, begins = journal_.head().sequence](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, from));
         if (!found) return no_tenure();
         *row = std::move(*found);
@@ -189,38 +175,35 @@ void Engine::Impl::adopt(const TenureId& from, const TenureSpec& spec, Done done
       },
       [this, from, row, done = std::move(done)](const base::Status& s) {
         if (!s) return done(s);
-        others.erase(from);
-        needed_from.erase(from);
-        for (const auto& part : row->parts)
-          for (auto& piece : extents[part.extent].pieces)
-            if (piece.partition == from.partition && piece.assignment == from.assignment)
-              piece.assignment = row->assignment;
+        catalog_.erase_other(from);
+        segments_.forget_needed(from);
+        catalog_.reassign_pieces(from, *row);
         auto log = std::make_shared<Log>();
         log->row = *row;
         begin_log(*log);
-        live[row->partition] = log;
+        catalog_.add_log(log);
         if (log->quorum) {  // the journal says it too: there its blocks go on behind those that are not counted
           log->quorum->learned = true;
           log->quorum->cutting.push_back(log->end);
           model::BlockHeader h;
           h.kind = model::BlockKind::truncate;
-          h.epoch = epoch;
+          h.epoch = env_.epoch;
           h.prev_epoch = log->end.epoch;
           h.prev_lsn = log->end.lsn;
           h.prev_crc = log->end.crc;
-          add_quorum_local(log, h, nullptr);
+          queue_.add_quorum_local(log, h, nullptr);
         }
-        count_quorum_logs();
-        write_images_soon(done);
+        catalog_.count_quorum_logs();
+        checkpoints_.write_images_soon(done);
       });
 }
 
-void Engine::Impl::change_state(const TenureId& id, RowState state, Done done, bool whole) {
-  if (const auto* row = find_row(id)) whole = whole && row->whole;
+void Tenures::change_state(const TenureId& id, RowState state, Done done, bool whole) {
+  if (const auto* row = catalog_.find_row(id)) whole = whole && row->whole;
   const uint64_t until =
-      state == RowState::trash ? parts.clock.wall_ms() + static_cast<uint64_t>(base::to_ms(config.trash_time)) : 0;
+      state == RowState::trash ? env_.clock.wall_ms() + static_cast<uint64_t>(base::to_ms(env_.config.trash_time)) : 0;
   auto row = std::make_shared<TenureRow>();
-  group_txn(
+  index_writer_.group_txn(
       [id, state, until, whole, row](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, id));
         if (!found) return no_tenure();
@@ -232,28 +215,25 @@ void Engine::Impl::change_state(const TenureId& id, RowState state, Done done, b
       },
       [this, id, row, done = std::move(done)](const base::Status& s) {
         if (!s) return done(s);
-        if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) {
-          drop_tail(*log);
-          if (log->quorum) quorum_logs--;
-          live.erase(id.partition);
-        }
-        others[id] = *row;
-        expecting_snapshot.erase(id);
-        write_images_soon(done);
+        if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) tails_.drop_tail(*log);
+        catalog_.put_other(*row);
+        checkpoints_.stop_expecting(id);
+        checkpoints_.write_images_soon(done);
       });
 }
 
-base::Status Engine::Impl::retag(const TenureId& from, const model::AssignmentId& to, Done done) {
-  Log* log = find_log(from.partition);
+base::Status Tenures::retag(const TenureId& from, const model::AssignmentId& to, Done done) {
+  Log* log = catalog_.find_log(from.partition);
   if (log == nullptr || log->id() != from) return no_tenure();
   const TenureId next{from.partition, to};
-  if (find_row(next) != nullptr) return base::fail(Code::exists, "the assignment already exists on this server");
-  if (busy.contains(from.partition)) return busy_error();
-  busy.insert(from.partition);
-  done = unbusy(from.partition, std::move(done));
-  drain([this, from, next, done](const base::Status& drained) {
+  if (catalog_.find_row(next) != nullptr)
+    return base::fail(Code::exists, "the assignment already exists on this server");
+  if (catalog_.busy().contains(from.partition)) return busy_error();
+  catalog_.mark_busy(from.partition);
+  done = catalog_.unbusy(from.partition, std::move(done));
+  applier_.drain([this, from, next, done](const base::Status& drained) {
     if (!drained) return done(drained);
-    index_txn(
+    index_writer_.index_txn(
         [from, next](WriteTxn& txn) -> base::Status {
           TRY_ASSIGN(auto row, read_tenure(txn, from));
           if (!row) return no_tenure();
@@ -264,46 +244,43 @@ base::Status Engine::Impl::retag(const TenureId& from, const model::AssignmentId
         },
         [this, from, next, done](const base::Status& s) {
           if (!s) return done(s);
-          if (Log* l = find_log(from.partition)) {
+          if (Log* l = catalog_.find_log(from.partition)) {
             l->row.assignment = next.assignment;
-            for (const auto& part : l->row.parts)
-              for (auto& piece : extents[part.extent].pieces)
-                if (piece.partition == from.partition && piece.assignment == from.assignment)
-                  piece.assignment = next.assignment;
+            catalog_.reassign_pieces(from, l->row);
           }
-          if (const auto it = needed_from.find(from); it != needed_from.end()) {
-            needed_from[next] = it->second;
-            needed_from.erase(it);
+          if (const auto it = segments_.needed_from().find(from); it != segments_.needed_from().end()) {
+            segments_.set_needed(next, it->second);
+            segments_.forget_needed(from);
           }
-          write_images(done);
+          checkpoints_.write_images(done);
         });
   });
   return ok();
 }
 
-base::Status Engine::Impl::set_aside(const TenureId& id, bool whole, Done done) {
-  Log* log = find_log(id.partition);
+base::Status Tenures::set_aside(const TenureId& id, bool whole, Done done) {
+  Log* log = catalog_.find_log(id.partition);
   if (log == nullptr || log->id() != id) return no_tenure();
-  if (busy.contains(id.partition)) return busy_error();
-  busy.insert(id.partition);
+  if (catalog_.busy().contains(id.partition)) return busy_error();
+  catalog_.mark_busy(id.partition);
   log->open = false;
-  drain([this, id, whole, done = unbusy(id.partition, std::move(done))](const base::Status& s) {
+  applier_.drain([this, id, whole, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
     change_state(id, RowState::aside, done, whole);
   });
   return ok();
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): a function moved into a function is not lost
 
-base::Status Engine::Impl::drop(const TenureId& id, Done done) {
-  if (find_row(id) == nullptr) return no_tenure();
-  if (busy.contains(id.partition)) return busy_error();
-  busy.insert(id.partition);
-  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) log->open = false;
-  drain([this, id, done = unbusy(id.partition, std::move(done))](const base::Status& s) {
+base::Status Tenures::drop(const TenureId& id, Done done) {
+  if (catalog_.find_row(id) == nullptr) return no_tenure();
+  if (catalog_.busy().contains(id.partition)) return busy_error();
+  catalog_.mark_busy(id.partition);
+  if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) log->open = false;
+  applier_.drain([this, id, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
     change_state(id, RowState::trash, [this, id, done](const base::Status& t) {
       if (t) {
-        needed_from.erase(id);
+        segments_.forget_needed(id);
         base::log(base::Level::notice, "dropped",
                   {{"partition", model::to_string(id.partition)}, {"assignment", model::to_string(id.assignment)}});
       }
@@ -313,44 +290,43 @@ base::Status Engine::Impl::drop(const TenureId& id, Done done) {
   return ok();
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): a function moved into a function is not lost
 
-base::Status Engine::Impl::ingest(const TenureId& id, Chunk chunk, Done done) {
-  Log* log = find_log(id.partition);
+base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done) {
+  Log* log = catalog_.find_log(id.partition);
   if (log == nullptr || log->id() != id) return no_tenure();
-  if (failed || closing || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
-  if (read_only) return base::fail(Code::read_only, read_only_reason);
+  if (health_.failed() || health_.closing() || !log->open)
+    return base::fail(Code::unavailable, "this replica no longer accepts writes");
+  if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());
   TRY_ASSIGN(const auto info, wire::check_records(chunk.records, log->row.interval));
   if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   // It goes past the overlay: whatever is there may be older than this.
   if (log->quorum)
     log->quorum->filled = true;
-  else if (info.highest > highest)
-    highest = info.highest;
-  overlay.distrust();
-  cache.clear();
-  ingesting++;
+  else
+    catalog_.raise_highest(info.highest);
+  readers_.begin_ingest();
   done = [this, done = std::move(done)](const base::Status& s) {
-    ingesting--;
+    readers_.end_ingest();
     if (done) done(s);
   };
-  auto shared = std::make_shared<Chunk>(std::move(chunk));
+  auto shared = std::make_shared<Engine::Chunk>(std::move(chunk));
   if (log->indexed) {
     ingest_now(id, std::move(shared), std::move(done));
     return ok();
   }
-  drain([this, id, shared, done = std::move(done)](const base::Status& s) {
+  applier_.drain([this, id, shared, done = std::move(done)](const base::Status& s) {
     if (!s) return done(s);
     ingest_now(id, shared, done);
   });
   return ok();
 }
 
-void Engine::Impl::ingest_now(const TenureId& id, std::shared_ptr<Chunk> chunk, Done done) {
+void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chunk, Done done) {
   struct Result {
     TenureRow row;
     std::map<model::ExtentId, ExtentRow> extents;
   };
   auto result = std::make_shared<Result>();
-  auto task = [id, chunk, result, top = highest](WriteTxn& txn) -> base::Status {
+  auto task = [id, chunk, result, top = catalog_.highest()](WriteTxn& txn) -> base::Status {
     TRY_ASSIGN(auto found, read_tenure(txn, id));
     if (!found || found->state != RowState::live) return no_tenure();
     auto& row = result->row = std::move(*found);
@@ -393,28 +369,28 @@ void Engine::Impl::ingest_now(const TenureId& id, std::shared_ptr<Chunk> chunk, 
   auto ingested = [this, id, result, done = std::move(done)](const base::Status& s) {
     bool first = false;
     if (s) {
-      if (TenureRow* row = find_row(id)) {
-        first = result->row.hollow && !row->hollow && expecting_snapshot.erase(id) == 0;
+      if (TenureRow* row = catalog_.find_row(id)) {
+        first = result->row.hollow && !row->hollow && !checkpoints_.stop_expecting(id);
         row->fill_snapshot = result->row.fill_snapshot;
         row->fill_to = result->row.fill_to;
         row->hollow = result->row.hollow;
         row->fill_all = result->row.fill_all;
       }
-      for (auto& [extent, row] : result->extents) extents[extent] = std::move(row);
+      catalog_.update_extents(result->extents);
     }
     // A lost index is made again from the journal: that the journal does not have all of it must stand there first.
-    if (first) return write_images_soon(done);
+    if (first) return checkpoints_.write_images_soon(done);
     if (done) done(s);
   };
-  group_txn(task, std::move(ingested), chunk->records.size());
+  index_writer_.group_txn(task, std::move(ingested), chunk->records.size());
 }
 
-base::Status Engine::Impl::mark_whole(const TenureId& id, Done done) {
-  if (find_row(id) == nullptr) return no_tenure();
-  const uint64_t healed = journal->durable().sequence;
-  drain([this, id, healed, done = std::move(done)](const base::Status& drained) {
+base::Status Tenures::mark_whole(const TenureId& id, Done done) {
+  if (catalog_.find_row(id) == nullptr) return no_tenure();
+  const uint64_t healed = journal_.durable().sequence;
+  applier_.drain([this, id, healed, done = std::move(done)](const base::Status& drained) {
     if (!drained) return done(drained);
-    group_txn(
+    index_writer_.group_txn(
         [id, healed](WriteTxn& txn) -> base::Status {
           TRY_ASSIGN(auto row, read_tenure(txn, id));
           if (!row) return no_tenure();
@@ -423,8 +399,8 @@ base::Status Engine::Impl::mark_whole(const TenureId& id, Done done) {
           return write_tenure(txn, *row);
         },
         [this, id, healed, done](const base::Status& s) {
-          if (TenureRow* row = find_row(id); s && row != nullptr) {
-            if (!row->whole) lost_places++;
+          if (TenureRow* row = catalog_.find_row(id); s && row != nullptr) {
+            if (!row->whole) lost_places_++;
             row->whole = true;
             row->healed = healed;
           }

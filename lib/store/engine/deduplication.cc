@@ -1,10 +1,7 @@
-// Series of quorum tables' clients: noted when their records become visible, looked up, swept.
-#include <algorithm>
-#include <map>
-#include <utility>
+#include "lib/store/engine/deduplication.h"
 
-#include "lib/base/check.h"
-#include "lib/store/engine/engine_impl.h"
+#include <algorithm>
+#include <utility>
 
 namespace cantle::store {
 
@@ -16,6 +13,7 @@ constexpr size_t kSweepRows = 500;  // looked at in one transaction
 // Whose windows are still needed, and the log time of the one among their tenures that has come least far: a divided
 // partition's rows are its children's, too, be it here or not.
 using Owners = std::map<std::pair<model::PartitionId, model::ExtentId>, uint64_t>;
+
 base::Result<Owners> owners_of(Source& source) {
   Owners owners;
   TRY_ASSIGN(const auto rows, read_tenures(source));
@@ -39,6 +37,7 @@ struct Swept {
   std::vector<std::string> rows;
   std::string next;
 };
+
 base::Result<Swept> look_over(Source& source, const std::string& from, std::shared_ptr<const Owners>& owners) {
   Swept swept;
   bool fresh = owners == nullptr;
@@ -69,23 +68,17 @@ base::Result<Swept> look_over(Source& source, const std::string& from, std::shar
 
 }  // namespace
 
-void Engine::Impl::note_series(const Log& log, const model::RecordView& record, uint64_t time_ms) {
-  const auto outcome = model::outcome_of(record);
-  CHECK(outcome);  // looked at when the block was built or taken
-  pending.series.add(series_key(log.row, record.client), {record.series, *outcome, time_ms});
-}
-
-base::Result<model::ClientSeries> Engine::Impl::series(const model::PartitionId& partition, uint64_t client) {
-  TRY_ASSIGN(const Log* log, quorum_log_of(partition));
-  TRY_ASSIGN(Reader * reader, turn_reader());
+base::Result<model::ClientSeries> Deduplication::series(const model::PartitionId& partition, uint64_t client) {
+  TRY_ASSIGN(const Log* log, catalog_.quorum_log_of(partition));
+  TRY_ASSIGN(Reader * reader, readers_.turn_reader());
   model::ClientSeries out;
   out.now_ms = log->quorum->log_time_ms;
   const auto& row = *log->row.quorum;
   const auto join = [&](const SeriesKey& key, uint64_t shift_ms) -> base::Status {
     TRY_ASSIGN(auto known, read_series(*reader, key));
-    if (job)
-      if (const auto* sealed = job->pending().series.find(key)) known.merge(*sealed);
-    if (const auto* active = pending.series.find(key)) known.merge(*active);
+    if (memtable_.job())
+      if (const auto* sealed = memtable_.job()->pending().series.find(key)) known.merge(*sealed);
+    if (const auto* active = memtable_.pending().series.find(key)) known.merge(*active);
     if (shift_ms != 0) known.shift(shift_ms);
     out.window.merge(known);
     return base::ok();
@@ -98,37 +91,36 @@ base::Result<model::ClientSeries> Engine::Impl::series(const model::PartitionId&
   return out;
 }
 
-bool Engine::Impl::series_sweep_due() const {
-  if (!series_swept_to.empty() || series_sweep_wanted) return true;
-  return quorum_logs > 0 && parts.clock.now() - last_series_sweep >= kSweepEvery;
+bool Deduplication::series_sweep_due() const {
+  if (!series_swept_to_.empty() || series_sweep_wanted_) return true;
+  return catalog_.quorum_logs() > 0 && env_.clock.now() - last_series_sweep_ >= kSweepEvery;
 }
 
 // One step of it. Windows of which a part has expired stay whole: the next write of that client sees to them.
-void Engine::Impl::sweep_series() {
-  background_busy = true;
-  if (series_swept_to.empty()) {
-    last_series_sweep = parts.clock.now();
-    series_sweep_wanted = false;
+void Deduplication::sweep_series(std::function<void()> done) {
+  if (series_swept_to_.empty()) {
+    last_series_sweep_ = env_.clock.now();
+    series_sweep_wanted_ = false;
   }
   struct Step {
     std::string from, next;
     std::shared_ptr<const Owners> owners;
   };
   auto step = std::make_shared<Step>();
-  step->from = series_swept_to;
-  step->owners = std::static_pointer_cast<const Owners>(series_owners);
-  index_txn(
+  step->from = series_swept_to_;
+  step->owners = std::static_pointer_cast<const Owners>(series_owners_);
+  index_writer_.index_txn(
       [step](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto swept, look_over(txn, step->from, step->owners));
         for (const auto& key : swept.rows) TRY(txn.del(Db::series, key));
         step->next = std::move(swept.next);
         return base::ok();
       },
-      [this, step](const base::Status& s) {
-        background_busy = false;
-        series_swept_to = s ? std::move(step->next) : std::string();
-        series_owners = series_swept_to.empty() ? nullptr : step->owners;
-        series_sweep_wanted = series_sweep_wanted || !s;
+      [this, step, done = std::move(done)](const base::Status& s) {
+        done();
+        series_swept_to_ = s ? std::move(step->next) : std::string();
+        series_owners_ = series_swept_to_.empty() ? nullptr : step->owners;
+        series_sweep_wanted_ = series_sweep_wanted_ || !s;
       });
 }
 

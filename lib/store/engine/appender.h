@@ -1,0 +1,47 @@
+// Appender: appends to the logs of push tables, and dispatches every block that becomes durable.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "lib/store/engine/applier.h"
+#include "lib/store/engine/catalog.h"
+#include "lib/store/engine/environment.h"
+#include "lib/store/engine/health.h"
+#include "lib/store/engine/journal_queue.h"
+#include "lib/store/engine/memtable.h"
+#include "lib/store/engine/quorum_tails.h"
+#include "lib/store/journal/journal.h"
+
+namespace cantle::store {
+
+class Appender {
+ public:
+  Appender(const Environment& env, Catalog& catalog, Journal& journal, Health& health, JournalQueue& queue,
+           Memtable& memtable, QuorumTails& tails, Applier& applier)
+      : env_(env),
+        catalog_(catalog),
+        journal_(journal),
+        health_(health),
+        queue_(queue),
+        memtable_(memtable),
+        tails_(tails),
+        applier_(applier) {}
+
+  base::Status can_append(const Log* log, uint64_t payload_bytes) const;
+  bool has_room(uint64_t payload_bytes) const;
+  base::Result<model::Lsn> append(const model::PartitionId& partition, std::string payload, Engine::Appended done);
+  void on_durable(std::vector<JournalBlock> blocks, const std::shared_ptr<File>& file);
+
+ private:
+  const Environment& env_;
+  Catalog& catalog_;
+  Journal& journal_;
+  Health& health_;
+  JournalQueue& queue_;
+  Memtable& memtable_;
+  QuorumTails& tails_;
+  Applier& applier_;
+};
+
+}  // namespace cantle::store

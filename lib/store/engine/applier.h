@@ -1,0 +1,73 @@
+// Applier: decides when to flush the memtable to the index, and paces the flush.
+#pragma once
+
+#include <deque>
+
+#include "lib/store/engine/catalog.h"
+#include "lib/store/engine/environment.h"
+#include "lib/store/engine/health.h"
+#include "lib/store/engine/index_writer.h"
+#include "lib/store/engine/journal_queue.h"
+#include "lib/store/engine/memtable.h"
+#include "lib/store/engine/quorum_tails.h"
+#include "lib/store/engine/readers.h"
+#include "lib/store/engine/superblock.h"
+#include "lib/store/journal/journal.h"
+
+namespace cantle::store {
+
+class Applier {
+ public:
+  Applier(const Environment& env, Catalog& catalog, Journal& journal, Health& health, Superblock& superblock,
+          JournalQueue& queue, Memtable& memtable, IndexWriter& index_writer, Readers& readers, QuorumTails& tails)
+      : env_(env),
+        catalog_(catalog),
+        journal_(journal),
+        health_(health),
+        superblock_(superblock),
+        queue_(queue),
+        memtable_(memtable),
+        index_writer_(index_writer),
+        readers_(readers),
+        tails_(tails) {}
+
+  void maybe_seal();
+  void resume();
+  base::Status apply_now();  // recovery: seal and apply here
+  void drain(Done done);
+  void check_drains();
+
+  bool job_running() const { return job_running_; }
+  uint64_t applied_records() const { return applied_records_; }
+
+ private:
+  void seal();
+  void run_apply();
+  void applied_step(const base::Result<bool>& result);
+  void finish_apply();
+  void release_half();
+
+  const Environment& env_;
+  Catalog& catalog_;
+  Journal& journal_;
+  Health& health_;
+  Superblock& superblock_;
+  JournalQueue& queue_;
+  Memtable& memtable_;
+  IndexWriter& index_writer_;
+  Readers& readers_;
+  QuorumTails& tails_;
+
+  base::Instant apply_began_{}, apply_ended_{};
+  base::Duration apply_took_{};
+  bool job_running_ = false, job_waits_ = false;  // a step is on the lane; the next one waits for the tick
+  uint64_t job_records_ = 0, applied_records_ = 0;
+  struct Drain {
+    uint64_t mark;
+    Done done;
+  };
+  std::deque<Drain> drains_;
+  uint64_t sealed_n_ = 0, applied_n_ = 0;  // blocks, counted
+};
+
+}  // namespace cantle::store

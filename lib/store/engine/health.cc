@@ -1,0 +1,82 @@
+#include "lib/store/engine/health.h"
+
+#include <algorithm>
+
+#include "lib/base/log.h"
+
+namespace cantle::store {
+
+namespace {
+
+constexpr uint64_t kReserveMax = uint64_t{256} << 20;
+constexpr uint64_t kMapReserve = uint64_t{256} << 20;  // of the index's address space
+constexpr base::Duration kReaderNamed = std::chrono::seconds(5), kReaderKilled = std::chrono::seconds(60);
+constexpr base::Duration kReadersEvery = std::chrono::seconds(10);
+
+}  // namespace
+
+void Health::fail(const base::Error& error) {
+  if (failed_) return;
+  failed_ = error;
+  base::log(base::Level::fatal, "store-failed", {{"error", base::to_string(error)}});
+  if (fatal_fn_) fatal_fn_(error);
+}
+
+void Health::check_space(bool applying) {
+  if (auto s = env_.disk.space()) space_ = *s;
+  if (auto s = catalog_.index()->space(false)) {
+    s->free_bytes = index_space_.free_bytes;  // counted now and then
+    index_space_ = *s;
+  }
+  const uint64_t reserve =
+      env_.config.reserve_bytes != 0 ? env_.config.reserve_bytes : std::min(kReserveMax, space_.total / 20);
+  // Turns back only with a little more room than it turned read-only at.
+  low_space_ = space_.free < (read_only_ ? reserve + reserve / 8 : reserve) ||
+               (index_space_.map_bytes > 0 && index_space_.file_bytes + kMapReserve / 4 > index_space_.map_bytes);
+  if (index_full_ && !applying && !low_space_) index_full_ = false;  // a job tries by itself
+  set_read_only();
+}
+
+void Health::set_read_only() {
+  std::string reason;
+  if (index_full_)
+    reason = "no space: the index could not grow";
+  else if (low_space_)
+    reason = "no space: " + std::to_string(space_.free >> 20) + " MiB free on the disk";
+  else if (journal_.out_of_room())
+    reason = "no space: no room for another journal segment";
+  const bool was = read_only_;
+  read_only_ = !reason.empty();
+  read_only_reason_ = std::move(reason);
+  if (was == read_only_) return;
+  base::log(base::Level::warn, read_only_ ? "read-only" : "read-write", {{"reason", read_only_reason_}});
+  if (read_only_fn_) read_only_fn_(read_only_, read_only_reason_);
+}
+
+// A snapshot that does not move keeps LMDB from using pages again: named after a while, ended after a longer one.
+void Health::check_readers() {
+  const auto now = env_.clock.now();
+  if (now - last_readers_ >= kReadersEvery) {
+    last_readers_ = now;
+    catalog_.index()->check_readers();
+    if (auto s = catalog_.index()->space(true)) index_space_ = *s;
+  }
+  std::map<std::pair<int, uint64_t>, StaleReader> still;
+  reader_lag_ = 0;
+  for (const auto& r : catalog_.index()->readers()) {
+    reader_lag_ = std::max(reader_lag_, r.behind);
+    if (r.behind == 0) continue;
+    auto& reader = still[{r.pid, r.transaction}];
+    const auto known = stale_readers_.find({r.pid, r.transaction});
+    reader = known == stale_readers_.end() ? StaleReader{now, false} : known->second;
+    if (!reader.told && now - reader.since >= kReaderNamed) {
+      reader.told = true;
+      base::log(base::Level::warn, "stale-reader", {{"pid", r.pid}, {"transactions_behind", r.behind}});
+    }
+    if (now - reader.since >= kReaderKilled && catalog_.index()->evict(r.pid))
+      base::log(base::Level::error, "stale-reader-killed", {{"pid", r.pid}, {"transactions_behind", r.behind}});
+  }
+  stale_readers_ = std::move(still);
+}
+
+}  // namespace cantle::store

@@ -1,0 +1,66 @@
+// Memtable: records and log positions that are visible but not in the index yet.
+#pragma once
+
+#include <algorithm>
+#include <memory>
+
+#include "lib/store/engine/catalog.h"
+#include "lib/store/engine/environment.h"
+#include "lib/store/engine/segments.h"
+#include "lib/store/index/apply.h"
+#include "lib/store/index/record_cache.h"
+
+namespace cantle::store {
+
+constexpr uint64_t kBacklogOverlays = 16;  // journal that is not in the index: at most that many times the overlay
+
+class Memtable {
+ public:
+  Memtable(const Environment& env, Catalog& catalog, RecordCache& cache, Segments& segments)
+      : env_(env), catalog_(catalog), cache_(cache), segments_(segments) {}
+
+  void note_frame(const Frame& frame);  // it is durable
+                                        // `file`: the frame's segment.
+  void take_durable(const Frame& frame, std::string_view payload, Log* log, const std::shared_ptr<File>& file);
+  void note_visible(const Log& log);
+  // `place`: where large values may stay; null: they are copied. `time_ms`: log time, of a quorum table's.
+  void put_records(Log& log, std::string_view payload, const PayloadPlace* place, uint64_t time_ms = 0);
+  void begin_job();
+  uint64_t backlog() const;
+  bool has_overlay_room(uint64_t payload_bytes) const;
+  void note_row(const model::PartitionId& partition, QuorumRow row) { pending_.rows[partition] = std::move(row); }
+  void note_partition(const model::PartitionId& partition) { pending_.points.try_emplace(partition); }
+  void distrust() { overlay_.distrust(); }
+  void end_job() {
+    overlay_.drop_sealed();
+    job_.reset();
+  }
+  // What the overlay takes, with the series that came with it; and of that, the half that takes what comes.
+  uint64_t overlay_bytes() const {
+    return overlay_.bytes() + pending_.series.bytes() + (job_ ? job_->pending().series.bytes() : 0);
+  }
+  uint64_t active_bytes() const { return overlay_.active()->bytes() + pending_.series.bytes(); }
+  bool crowded() const { return overlay_.bytes() >= std::min(env_.config.spill_from, env_.config.overlay_bytes / 4); }
+  uint64_t backlog_max() const { return env_.config.overlay_bytes * kBacklogOverlays; }
+
+  const Overlay& overlay() const { return overlay_; }
+  const Pending& pending() const { return pending_; }
+  base::Instant active_since() const { return active_since_; }
+  const std::shared_ptr<ApplyJob>& job() const { return job_; }
+
+ private:
+  void begin_pending(const JournalPosition& from);  // once for each half
+  void note_series(const Log& log, const model::RecordView& record, uint64_t time_ms);
+
+  const Environment& env_;
+  Catalog& catalog_;
+  RecordCache& cache_;
+  Segments& segments_;
+
+  Overlay overlay_;
+  Pending pending_;  // of the active half; sealed's goes with the job
+  base::Instant active_since_{};
+  std::shared_ptr<ApplyJob> job_;
+};
+
+}  // namespace cantle::store

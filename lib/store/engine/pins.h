@@ -1,0 +1,30 @@
+// Pins: a state of one partition that stays while others write, for scans of many pages.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "lib/store/engine/catalog.h"
+#include "lib/store/engine/environment.h"
+#include "lib/store/engine/memtable.h"
+
+namespace cantle::store {
+
+class Pins {
+ public:
+  Pins(const Environment& env, Catalog& catalog, Memtable& memtable)
+      : env_(env), catalog_(catalog), memtable_(memtable) {}
+
+  base::Result<Engine::Pin> pin_now(const model::PartitionId& partition);
+  void scan_pin(const Engine::Pin& pin, const ScanRange& range,
+                std::function<void(base::Result<Engine::ScanRows>)> done);
+
+ private:
+  const Environment& env_;
+  Catalog& catalog_;
+  Memtable& memtable_;
+
+  std::shared_ptr<size_t> pins_ = std::make_shared<size_t>(0);  // there are now
+};
+
+}  // namespace cantle::store

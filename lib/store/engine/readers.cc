@@ -1,0 +1,239 @@
+#include "lib/store/engine/readers.h"
+
+#include "lib/store/index/content.h"
+#include "lib/store/index/scan.h"
+
+namespace cantle::store {
+
+using base::Code;
+using base::ok;
+
+namespace {
+
+// Reads under way on read threads: each holds one of the index's slots for readers (512 for all processes).
+constexpr size_t kReadsMax = 64;
+
+const Part* part_of(const TenureRow& row, std::string_view key) {
+  for (const auto& part : row.parts)
+    if (part.interval.contains(key)) return &part;
+  return nullptr;
+}
+
+}  // namespace
+
+base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partition, std::string_view key) {
+  TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+  const Part* part = key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, key);
+  if (part == nullptr) return base::fail(Code::invalid, "the key is outside the partition");
+  const Held held = memtable_.overlay().find(part->extent, key);
+  if (held.entry != nullptr && held.newest) return found_in(*held.entry);
+  const bool cached = held.entry == nullptr && ingesting_ == 0;
+  if (cached)
+    if (const auto found = find_cached(part->extent, key)) return *found;
+  TRY_ASSIGN(Reader * reader, turn_reader());
+  RecordKey keys(part->extent);
+  TRY_ASSIGN(const auto bytes, reader->get(Db::records, keys.of(key)));
+  if (!bytes && held.entry == nullptr) return std::nullopt;
+  if (!bytes) return found_in(*held.entry);
+  TRY_ASSIGN(const auto row, decode_stored(*bytes));
+  if (held.entry != nullptr && held.entry->version >= row.version) return found_in(*held.entry);
+  if (!row.in_pieces) {
+    const Found found{row.deleted, row.version, row.tail, row.flags};
+    if (cached) cache_.add(part->extent, key, found);
+    return found;
+  }
+  TRY_ASSIGN(const auto value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
+  return Found{row.deleted, row.version, value, row.flags};
+}
+
+base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const ScanRange& range,
+                                    const Engine::Each& each) {
+  TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+  TRY_ASSIGN(Reader * reader, turn_reader());
+  auto plan = plan_scan(log->row.parts, range);
+  collect(plan, memtable_.overlay());
+  TRY_ASSIGN(auto end, merge(*reader, plan, each));
+  end.at = log->seen();
+  return end;
+}
+
+base::Result<std::vector<uint32_t>> Readers::lacking(const model::PartitionId& partition,
+                                                     const std::vector<Engine::Offer>& offers) {
+  TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+  TRY_ASSIGN(Reader * reader, turn_reader());
+  std::vector<uint32_t> out;
+  for (uint32_t i = 0; i < offers.size(); i++) {
+    const auto& offer = offers[i];
+    const Part* part =
+        offer.key.empty() || offer.key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, offer.key);
+    if (part == nullptr) return base::fail(Code::invalid, "an offered key is outside the partition");
+    const Held held = memtable_.overlay().find(part->extent, offer.key);
+    if (held.entry != nullptr && held.entry->version >= offer.version) continue;
+    RecordKey keys(part->extent);
+    TRY_ASSIGN(const auto version, read_version(*reader, keys, offer.key));
+    if (!version || *version < offer.version) out.push_back(i);
+  }
+  return out;
+}
+
+Engine::Size Readers::size(const model::PartitionId& partition) {
+  Engine::Size size;
+  const Log* log = catalog_.find_log(partition);
+  if (log == nullptr) return size;
+  for (const auto& part : log->row.parts) {
+    bool exact = false;
+    if (const auto it = catalog_.extents().find(part.extent); it != catalog_.extents().end())
+      for (const auto& piece : it->second.pieces) {
+        if (piece.partition != partition || piece.assignment != log->row.assignment || piece.interval != part.interval)
+          continue;
+        exact = piece.counts.all;
+        if (!exact) break;
+        size.bytes += piece.counts.bytes;
+        size.records += piece.counts.record_count;
+      }
+    if (exact) continue;
+    size.exact = false;
+    auto reader = turn_reader();
+    if (!reader) continue;
+    if (auto bytes = estimate_bytes(**reader, part)) size.bytes += *bytes;
+  }
+  return size;
+}
+
+base::Result<std::optional<Found>> Readers::found_in(const Entry& e) {
+  if (!e.left) {
+    std::string unused;
+    return Found{e.deleted, e.version, *e.value(unused), e.flags};
+  }
+  TRY(turn_reader());  // ends the views with the turn
+  auto value = e.value(turn_values_.emplace_back());
+  if (value) return Found{e.deleted, e.version, *value, e.flags};
+  // What was durable is not there any more: recovery finds out what is, and the other replicas have the rest (S62).
+  superblock_.fail_damaged(value.error());
+  return base::fail(std::move(value).error());
+}
+
+// The view ends with the turn, as a reader's do.
+std::optional<Found> Readers::find_cached(model::ExtentId extent, std::string_view key) {
+  const bool first = !cache_.viewed();
+  auto found = cache_.find(extent, key);
+  if (found && first) env_.executor.defer(env_.guarded([this] { cache_.let_go(); }));
+  return found;
+}
+
+base::Result<Reader*> Readers::turn_reader() {
+  if (!turn_open_) {
+    TRY(turn_->renew());
+    turn_open_ = true;
+    env_.executor.defer(env_.guarded([this] { end_turn(); }));
+  }
+  return turn_.get();
+}
+
+void Readers::end_turn() {
+  turn_->reset();
+  turn_open_ = false;
+  turn_values_.clear();
+}
+
+void Readers::begin_ingest() {
+  memtable_.distrust();
+  cache_.clear();
+  ingesting_++;
+}
+
+void Readers::read_async(std::function<void()> begin) {
+  if (reads_under_way_ < kReadsMax && reads_waiting_.empty()) return begin();
+  reads_waiting_.push_back(std::move(begin));
+}
+
+void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& range,
+                         std::function<void(base::Result<Engine::ScanRows>)> done) {
+  struct Work {
+    ScanPlan plan;
+    std::shared_ptr<Reader> reader;
+    base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
+    model::Lsn at;
+  };
+  auto work = std::make_shared<Work>();
+  const auto prepare = [&]() -> base::Status {
+    TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+    TRY_ASSIGN(work->reader, pooled_reader());
+    work->plan = plan_scan(log->row.parts, range);
+    collect(work->plan, memtable_.overlay());
+    work->at = log->seen();
+    return ok();
+  };
+  if (auto s = prepare(); !s)
+    return env_.executor.defer(env_.guarded([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
+  auto task = [work] {
+    auto end = merge(*work->reader, work->plan, [&](std::string_view key, const Found& f) {
+      work->rows->rows.push_back({std::string(key), {f.deleted, f.version, std::string(f.value), f.flags}});
+      return true;
+    });
+    work->reader->reset();
+    if (end)
+      work->rows->end = std::move(*end);
+    else
+      work->rows = base::fail(std::move(end).error());
+  };
+  env_.executor.run(Lane::read, std::move(task), env_.guarded([this, work, done = std::move(done)] {
+    give_back(std::move(work->reader));
+    work->plan = {};
+    if (work->rows) work->rows->end.at = work->at;
+    done(std::move(work->rows));
+  }));
+}
+
+void Readers::begin_sample(const model::PartitionId& partition, uint32_t n,
+                           std::function<void(base::Result<std::vector<std::string>>)> done) {
+  struct Work {
+    std::vector<Part> parts;
+    std::shared_ptr<Reader> reader;
+    base::Result<std::vector<std::string>> keys = std::vector<std::string>();
+  };
+  auto work = std::make_shared<Work>();
+  const auto prepare = [&]() -> base::Status {
+    TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+    work->parts = log->row.parts;
+    TRY_ASSIGN(work->reader, pooled_reader());
+    return ok();
+  };
+  if (auto s = prepare(); !s)
+    return env_.executor.defer(env_.guarded([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
+  env_.executor.run(
+      Lane::read,
+      [work, n] {
+        work->keys = sample_parts(*work->reader, work->parts, n);
+        work->reader->reset();
+      },
+      env_.guarded([this, work, done = std::move(done)] {
+        give_back(std::move(work->reader));
+        done(std::move(work->keys));
+      }));
+}
+
+base::Result<std::shared_ptr<Reader>> Readers::pooled_reader() {
+  std::shared_ptr<Reader> reader;
+  if (pool_.empty()) {
+    reader = catalog_.index()->reader();
+  } else {
+    reader = std::move(pool_.back());
+    pool_.pop_back();
+  }
+  TRY(reader->renew());
+  reads_under_way_++;
+  return reader;
+}
+
+void Readers::give_back(std::shared_ptr<Reader> reader) {
+  pool_.push_back(std::move(reader));
+  reads_under_way_--;
+  while (!reads_waiting_.empty() && reads_under_way_ < kReadsMax) {
+    const auto begin = std::move(reads_waiting_.front());
+    reads_waiting_.pop_front();
+    begin();
+  }
+}
+
+}  // namespace cantle::store

@@ -1,0 +1,62 @@
+// Readers: gets and scans: the overlay's newest, then the index; on the loop, or on a read thread.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "lib/store/engine/catalog.h"
+#include "lib/store/engine/environment.h"
+#include "lib/store/engine/memtable.h"
+#include "lib/store/engine/superblock.h"
+#include "lib/store/index/record_cache.h"
+
+namespace cantle::store {
+
+class Readers {
+ public:
+  Readers(const Environment& env, Catalog& catalog, RecordCache& cache, Superblock& superblock, Memtable& memtable)
+      : env_(env), catalog_(catalog), cache_(cache), superblock_(superblock), memtable_(memtable) {}
+
+  base::Result<std::optional<Found>> get(const model::PartitionId& partition, std::string_view key);
+  base::Result<ScanEnd> scan(const model::PartitionId& partition, const ScanRange& range, const Engine::Each& each);
+  base::Result<std::vector<uint32_t>> lacking(const model::PartitionId& partition,
+                                              const std::vector<Engine::Offer>& offers);
+  Engine::Size size(const model::PartitionId& partition);
+  base::Result<Reader*> turn_reader();
+  void end_turn();
+  void begin_ingest();
+  // Begins a read on a read thread, now or when one of those under way has ended: each holds a slot of the index.
+  void read_async(std::function<void()> begin);
+  void begin_scan(const model::PartitionId& partition, const ScanRange& range,
+                  std::function<void(base::Result<Engine::ScanRows>)> done);
+  void begin_sample(const model::PartitionId& partition, uint32_t n,
+                    std::function<void(base::Result<std::vector<std::string>>)> done);
+  void open_reader() { turn_ = catalog_.index()->reader(); }
+  void end_ingest() { ingesting_--; }
+
+ private:
+  base::Result<std::optional<Found>> found_in(const Entry& e);
+  std::optional<Found> find_cached(model::ExtentId extent, std::string_view key);
+  // A snapshot of now, for a read thread; back into the pool when let go.
+  base::Result<std::shared_ptr<Reader>> pooled_reader();
+  void give_back(std::shared_ptr<Reader> reader);
+
+  const Environment& env_;
+  Catalog& catalog_;
+  RecordCache& cache_;
+  Superblock& superblock_;
+  Memtable& memtable_;
+
+  std::unique_ptr<Reader> turn_;
+  bool turn_open_ = false;
+  std::deque<std::string> turn_values_;
+  size_t ingesting_ = 0;  // chunks on their way into the index, past the overlay: the cache is not asked meanwhile
+  std::vector<std::shared_ptr<Reader>> pool_;
+  size_t reads_under_way_ = 0;  // on read threads, or on their way there
+  std::deque<std::function<void()>> reads_waiting_;
+};
+
+}  // namespace cantle::store

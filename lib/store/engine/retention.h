@@ -1,0 +1,54 @@
+// Retention: releases journal segments and dropped replicas that are no longer needed.
+#pragma once
+
+#include "lib/store/engine/catalog.h"
+#include "lib/store/engine/checkpoints.h"
+#include "lib/store/engine/deduplication.h"
+#include "lib/store/engine/environment.h"
+#include "lib/store/engine/health.h"
+#include "lib/store/engine/index_writer.h"
+#include "lib/store/engine/log_reader.h"
+#include "lib/store/engine/segments.h"
+#include "lib/store/engine/snapshots.h"
+#include "lib/store/engine/superblock.h"
+#include "lib/store/journal/journal.h"
+
+namespace cantle::store {
+
+class Retention {
+ public:
+  Retention(const Environment& env, Catalog& catalog, Journal& journal, Health& health, Segments& segments,
+            Superblock& superblock, IndexWriter& index_writer, Deduplication& deduplication, LogReader& log_reader,
+            Checkpoints& checkpoints, Snapshots& snapshots)
+      : env_(env),
+        catalog_(catalog),
+        journal_(journal),
+        health_(health),
+        segments_(segments),
+        superblock_(superblock),
+        index_writer_(index_writer),
+        deduplication_(deduplication),
+        log_reader_(log_reader),
+        checkpoints_(checkpoints),
+        snapshots_(snapshots) {}
+
+  void retire();
+  void expire_trash(bool all);
+
+ private:
+  uint64_t pinned_segment() const;  // the first that recovery needs for a quorum log
+
+  const Environment& env_;
+  Catalog& catalog_;
+  Journal& journal_;
+  Health& health_;
+  Segments& segments_;
+  Superblock& superblock_;
+  IndexWriter& index_writer_;
+  Deduplication& deduplication_;
+  LogReader& log_reader_;
+  Checkpoints& checkpoints_;
+  Snapshots& snapshots_;
+};
+
+}  // namespace cantle::store
