@@ -41,6 +41,27 @@ for room in lib/*/; do
   done < <(grep -nE '^#include "lib/' -r "lib/$room" --include='*.h' --include='*.cc' || true)
 done
 
+# The folders of lib/proto and lib/store, and the sibling folders that each may include.
+declare -A siblings=(
+  [proto/metadata]='' [proto/election]='metadata' [proto/quorum]='election' [proto/push]='mover' [proto/mover]='push'
+  [proto/reshape]='' [proto/repair]=''
+  [store/disk]='' [store/index]='disk' [store/journal]='disk index' [store/engine]='disk index journal'
+)
+for path in lib/proto/* lib/store/*; do
+  folder=${path#lib/}
+  if [ ! -v "siblings[$folder]" ]; then
+    echo "$path: move it into one of the folders that test/lint/layers.sh lists, or add it there"
+    bad=1
+  elif grep -rnP "^#include \"${path%/*}/(?!(${path##*/}|${siblings[$folder]// /|})/)" "$path"; then
+    echo "$path may include only these sibling folders: ${siblings[$folder]:-none}"
+    bad=1
+  fi
+done
+if grep -rnE '^#include "(cmd|test)/' lib; then
+  echo "lib must not include cmd or test"
+  bad=1
+fi
+
 # Whatever decides is pure: no libuv, LMDB, ZooKeeper, MessagePack, file, socket, clock or thread.
 impure='<(uv|lmdb|zookeeper[^>]*|msgpack[^>]*|fcntl|unistd|sys/[a-z]+|netinet/[a-z]+|thread|mutex|condition_variable|future|fstream|iostream|filesystem|time|ctime|pthread)(\.h(pp)?)?>'
 for room in model proto route; do
