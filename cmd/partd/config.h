@@ -2,11 +2,27 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 
 #include "lib/daemon/app.h"
+#include "lib/proto/push/push_types.h"
+#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
+
+// Bookkeeping that visits every replica is spaced out in proportion, which bounds its share of the CPU.
+constexpr base::Duration kSweepPausePerReplica = std::chrono::milliseconds(1);
+constexpr base::Duration kRetryEvery = std::chrono::milliseconds(250);  // of what the coordination service did not take
+
+struct Timing {
+  base::Duration store_tick = std::chrono::milliseconds(100);
+  base::Duration positions = std::chrono::milliseconds(500);  // between reads of replpush's positions
+  base::Duration reconcile = std::chrono::seconds(2);         // the slow timer behind every watch (R29)
+  base::Duration drain_writes = std::chrono::seconds(10);     // shutdown waits this long for pending writes
+  base::Duration hand_over = std::chrono::seconds(4);         // and this long for leadership transfers
+};
 
 struct Config {
   daemon::DaemonFlags own;
@@ -22,6 +38,11 @@ struct Config {
   std::string pusher;          // Unix socket of the replpush beside it; empty: it has to come by itself
   uint32_t session_ms = 4000;  // of the coordination service
   uint32_t read_threads = 2;
+
+  // These have no flags; the simulator sets them.
+  Timing timing{};
+  std::optional<store::EngineConfig> engine{};                       // replaces the settings derived from the flags
+  std::function<void(const proto::push::Effect&)> on_push_effect{};  // called before each effect is performed
 };
 
 }  // namespace cantle::partd

@@ -14,7 +14,8 @@ constexpr base::Duration kRetry = std::chrono::milliseconds(300);
 }
 
 Enrollment::Enrollment(io::Loop& loop, coord::Session& session, coord::Layout layout, EnrollSpec spec, Done done)
-    : session_(session),
+    : loop_(loop),
+      session_(session),
       layout_(std::move(layout)),
       spec_(std::move(spec)),
       done_(std::move(done)),
@@ -109,7 +110,7 @@ void Enrollment::arrive() {
   event.instance = spec_.instance;
   event.rack = spec_.rack;
   event.weight = spec_.weight;
-  event.at_ms = base::SystemClock().wall_ms();
+  event.at_ms = loop_.wall_ms();
   session_.create(layout_.arrival_prefix(), coord::arrival_text(event), coord::CreateMode::persistent_sequential,
                   guarded([this](base::Result<std::string> path) {
                     if (!path) return again();  // looked for again: it may be there

@@ -55,6 +55,7 @@ class Enrollment {
   template <class F>
   auto guarded(F fn);
 
+  io::Loop& loop_;
   coord::Session& session_;
   coord::Layout layout_;
   EnrollSpec spec_;

@@ -1,5 +1,5 @@
-// What other servers and movers ask.
-#include "cmd/partd/service.h"
+#include "cmd/partd/requests/peer_requests.h"
+
 #include "lib/proto/push/hlc.h"
 #include "lib/store/engine/digest_ranges.h"
 #include "lib/wire/block.h"
@@ -69,11 +69,22 @@ void leave_out_known(store::Engine& engine, const model::PartitionId& log, model
 
 }  // namespace
 
+void PeerRequests::add_handlers(rpc::Server& server) {
+  server.handle("push.write", std::bind_front(&PeerRequests::serve_push_write, this));
+  server.handle("push.read", std::bind_front(&PeerRequests::serve_push_read, this));
+  server.handle("push.scan", std::bind_front(&PeerRequests::serve_push_scan, this));
+  server.handle("bulk.begin", std::bind_front(&PeerRequests::serve_bulk_begin, this));
+  server.handle("bulk.block", std::bind_front(&PeerRequests::serve_bulk_block, this));
+  server.handle("bulk.end", std::bind_front(&PeerRequests::serve_bulk_end, this));
+  server.handle("digest", std::bind_front(&PeerRequests::serve_digest, this));
+  server.handle("epochs", std::bind_front(&PeerRequests::serve_epochs, this));
+  server.handle_notify("beacon", std::bind_front(&PeerRequests::serve_beacon, this));
+}
+
 template <class Message>
-void Service::admitted(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder,
-                       std::function<void(const model::PartitionId&)> act, bool parked) {
-  if (!machine_) return responder.fail({Code::unavailable, "starting"});
-  const auto admission = machine_->admit(message->envelope, purpose);
+void PeerRequests::admitted(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder,
+                            std::function<void(const model::PartitionId&)> act, bool parked) {
+  const auto admission = push_.machine().admit(message->envelope, purpose);
   if (admission.kind == push::Admission::Kind::ok) return act(admission.log);
   // A server that has just started is asked before it has read its maps.
   const bool unknown = admission.error.code == Code::no_such_table;
@@ -81,112 +92,105 @@ void Service::admitted(std::shared_ptr<Message> message, push::Purpose purpose, 
   const auto deadline = loop_.now() + kMapWait;
   const auto again = [this, message, purpose, responder, act] { admitted(message, purpose, responder, act, true); };
   const auto give_up = [responder, error = admission.error] { responder.fail(error); };
-  if (unknown) return park_unknown(message->envelope.table, deadline, sizeof(Message), again, give_up);
-  park(admission.table, admission.at_least, deadline, sizeof(Message), again, give_up);
+  if (unknown) return parked_.park_unknown(message->envelope.table, deadline, sizeof(Message), again, give_up);
+  parked_.park(admission.table, admission.at_least, deadline, sizeof(Message), again, give_up);
 }
 
 template <class Message, class Feed>
-void Service::received(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder, Feed feed,
-                       bool parked) {
-  if (!machine_) return responder.fail({Code::unavailable, "starting"});
-  const auto admission = machine_->admit(message->envelope, purpose);
+void PeerRequests::received(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder,
+                            Feed feed, bool parked) {
+  const auto admission = push_.machine().admit(message->envelope, purpose);
   if (admission.kind != push::Admission::Kind::fetch || parked) return feed();
-  park(
+  parked_.park(
       admission.table, admission.at_least, loop_.now() + kMapWait, message->records.size(),
       [this, message, purpose, responder, feed] { received(message, purpose, responder, feed, true); },
       [responder, error = admission.error] { responder.fail(error); });
 }
 
-void Service::serve_push_write(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_push_write(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::PushWrite>(call, responder);
   if (!message) return;
   received(message, push::Purpose::write, responder, [this, message, responder] {
-    const auto id = ++last_id_;
-    auto& kept = calls_.emplace(id, Call{responder, Call::Kind::write, std::move(message->records), {}}).first->second;
-    auto seen = look_at(kept.records, message->count);
+    const auto id = push_.inbox().add({responder, PushInbox::Call::Kind::write, std::move(message->records), {}});
+    auto seen = look_at(push_.inbox().records(id), message->count);
     if (!seen) {
       responder.fail(seen.error());
-      calls_.erase(id);
+      push_.inbox().erase(id);
       return;
     }
-    counts_.received++;
+    received_++;
     push::WriteArrived in;
     in.call = id;
     in.message = message.get();
     in.seen = *seen;
-    input(in);
+    push_.input(in);
   });
 }
 
-void Service::serve_bulk_block(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_bulk_block(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::BulkBlock>(call, responder);
   if (!message) return;
   if (message->kind == model::BulkKind::snapshot) return serve_snapshot(message, std::move(responder));
   if (message->kind != model::BulkKind::log)
     return responder.fail({Code::invalid, "kind must be 1 (log) or 2 (snapshot)"});
   received(message, push::Purpose::bulk, responder, [this, message, responder] {
-    if (const auto admission = machine_->admit(message->envelope, push::Purpose::bulk);
+    if (const auto admission = push_.machine().admit(message->envelope, push::Purpose::bulk);
         message->count > 0 && admission.kind == push::Admission::Kind::ok) {
-      if (message->delivered) input(push::DeliveryTold{message->envelope, *message->delivered});
-      leave_out_known(*engine_, admission.log, *message);
+      if (message->delivered) push_.input(push::DeliveryTold{message->envelope, *message->delivered});
+      leave_out_known(engine_, admission.log, *message);
       if (message->count == 0)
-        return responder.ok(bulk_reply(admission.log, engine_->durable(admission.log).value_or(model::LogPoint{}).lsn));
+        return responder.ok(
+            push_.inbox().bulk_reply(admission.log, engine_.durable(admission.log).value_or(model::LogPoint{}).lsn));
     }
-    const auto id = ++last_id_;
-    auto& kept =
-        calls_.emplace(id, Call{responder, Call::Kind::bulk, std::move(message->records), message->envelope.partition})
-            .first->second;
-    auto seen = look_at(kept.records, message->count);
+    const auto id = push_.inbox().add(
+        {responder, PushInbox::Call::Kind::bulk, std::move(message->records), message->envelope.partition});
+    auto seen = look_at(push_.inbox().records(id), message->count);
     if (!seen) {
       responder.fail(seen.error());
-      calls_.erase(id);
+      push_.inbox().erase(id);
       return;
     }
     push::BulkArrived in;
     in.call = id;
     in.message = message.get();
     in.seen = *seen;
-    input(in);
+    push_.input(in);
   });
 }
 
-std::string Service::bulk_reply(const model::PartitionId& log, model::Lsn lsn) const {
-  return wire::encode(model::BulkBlockReply{lsn, machine_->delivered(log)});
-}
-
 // A snapshot's chunk goes past the journal, so the rules for records are applied here.
-void Service::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Responder responder) {
+void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Responder responder) {
   admitted(message, push::Purpose::bulk, responder, [this, message, responder](const model::PartitionId& log) {
     const auto seen = look_at(message->records, message->count);
     if (!seen) return responder.fail(seen.error());
-    const auto tenure = engine_->find(log);
+    const auto tenure = engine_.find(log);
     if (!tenure) return responder.fail({Code::unavailable, "no such replica"});
     if (seen->count > 0 && (!tenure->interval.contains(seen->first_key) || !tenure->interval.contains(seen->last_key)))
       return responder.fail({Code::invalid, "a key is outside the partition"});
     if (proto::too_far_ahead(seen->newest, loop_.wall_ms()))
       return responder.fail({Code::invalid, "a version is ahead of this server's clock"});
-    input(push::VersionSeen{seen->newest});
-    const auto done = [this, alive = alive_, responder, log, from = message->envelope.from](base::Status s) {
+    push_.input(push::VersionSeen{seen->newest});
+    const auto done = [this, alive = alive_.flag(), responder, log, from = message->envelope.from](base::Status s) {
       if (!*alive) return;
-      input(push::FillSeen{log, from});
+      push_.input(push::FillSeen{log, from});
       s ? responder.ok(wire::encode(model::BulkBlockReply{})) : responder.fail(s.error());
     };
     store::Engine::Chunk chunk{message->snapshot, std::move(message->records), std::move(message->through_key),
                                message->last};
-    if (auto begun = engine_->ingest(tenure->id, std::move(chunk), done); !begun) responder.fail(begun.error());
+    if (auto begun = engine_.ingest(tenure->id, std::move(chunk), done); !begun) responder.fail(begun.error());
   });
 }
 
-void Service::serve_bulk_begin(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_bulk_begin(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::BulkBegin>(call, responder);
   if (!message) return;
   admitted(message, push::Purpose::bulk, responder, [this, message, responder](const model::PartitionId& log) {
     model::BulkBeginReply reply;
-    reply.incarnation = dir_->identity().incarnation;
-    reply.heal = machine_->heal(log);
-    const auto tenure = engine_->find(log);
-    if (message->wants_role) input(push::FillSeen{log, message->envelope.from, true});
-    reply.role = machine_->fill_role(*message, tenure ? tenure->fill.snapshot : 0);
+    reply.incarnation = identity_.incarnation;
+    reply.heal = push_.machine().heal(log);
+    const auto tenure = engine_.find(log);
+    if (message->wants_role) push_.input(push::FillSeen{log, message->envelope.from, true});
+    reply.role = push_.machine().fill_role(*message, tenure ? tenure->fill.snapshot : 0);
     if (message->kind == model::BulkKind::snapshot && tenure && tenure->fill.snapshot == message->snapshot) {
       reply.filled_to = tenure->fill.to;
       reply.filled_all = tenure->fill.all;
@@ -195,19 +199,19 @@ void Service::serve_bulk_begin(const rpc::Call& call, rpc::Responder responder) 
   });
 }
 
-void Service::serve_bulk_end(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_bulk_end(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::BulkEnd>(call, responder);
   if (!message) return;
   admitted(message, push::Purpose::bulk_end, responder, [this, message, responder](const model::PartitionId& log) {
     push::BulkEndArrived in;
     in.message = message.get();
-    input(in);
-    responder.ok(wire::encode(machine_->end_reply(log)));
-    maybe_ready();  // that was perhaps the last that it waited for
+    push_.input(in);
+    responder.ok(wire::encode(push_.machine().end_reply(log)));
+    maybe_ready_();  // that was perhaps the last that it waited for
   });
 }
 
-void Service::serve_digest(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_digest(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::Digest>(call, responder);
   if (!message) return;
   if (message->entries.size() > model::kDigestEntriesMax)
@@ -215,30 +219,30 @@ void Service::serve_digest(const rpc::Call& call, rpc::Responder responder) {
   admitted(message, push::Purpose::digest, responder, [this, message, responder](const model::PartitionId& log) {
     std::vector<store::Engine::Offer> offers;
     for (const auto& entry : message->entries) offers.push_back({entry.key, entry.version});
-    auto lacking = engine_->lacking(log, offers);
+    auto lacking = engine_.lacking(log, offers);
     if (!lacking) return responder.fail(lacking.error());
-    if (message->delivered) input(push::DeliveryTold{message->envelope, *message->delivered});
-    input(push::FillSeen{log, message->envelope.from});
-    responder.ok(wire::encode(model::DigestReply{std::move(*lacking), machine_->delivered(log),
-                                                 store::equal_ranges(*engine_, log, message->ranges)}));
+    if (message->delivered) push_.input(push::DeliveryTold{message->envelope, *message->delivered});
+    push_.input(push::FillSeen{log, message->envelope.from});
+    responder.ok(wire::encode(model::DigestReply{std::move(*lacking), push_.machine().delivered(log),
+                                                 store::equal_ranges(engine_, log, message->ranges)}));
   });
 }
 
-void Service::serve_epochs(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_epochs(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::Epochs>(call, responder);
   if (!message) return;
   admitted(message, push::Purpose::epochs, responder, [this, responder](const model::PartitionId& log) {
-    responder.ok(wire::encode(
-        model::EpochsReply{dir_->identity().incarnation, engine_->durable(log).value_or(model::LogPoint{})}));
+    responder.ok(
+        wire::encode(model::EpochsReply{identity_.incarnation, engine_.durable(log).value_or(model::LogPoint{})}));
   });
 }
 
-void Service::serve_push_read(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_push_read(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::PushRead>(call, responder);
   if (!message) return;
   if (auto ok = wire::check_key(message->key); !ok) return responder.fail(ok.error());
   admitted(message, push::Purpose::read, responder, [this, message, responder](const model::PartitionId& log) {
-    const auto found = engine_->get(log, message->key);
+    const auto found = engine_.get(log, message->key);
     if (!found) return responder.fail(found.error());
     model::PushReadReply reply;
     if (*found) reply = {true, (*found)->deleted, (*found)->version, std::string((*found)->value)};
@@ -246,7 +250,7 @@ void Service::serve_push_read(const rpc::Call& call, rpc::Responder responder) {
   });
 }
 
-void Service::serve_push_scan(const rpc::Call& call, rpc::Responder responder) {
+void PeerRequests::serve_push_scan(const rpc::Call& call, rpc::Responder responder) {
   auto message = decode<model::PushScan>(call, responder);
   if (!message) return;
   admitted(message, push::Purpose::read, responder, [this, message, responder](const model::PartitionId& log) {
@@ -256,15 +260,15 @@ void Service::serve_push_scan(const rpc::Call& call, rpc::Responder responder) {
     range.reverse = message->reverse;
     range.records_max = std::min(message->limit == 0 ? model::kScanRecordsMax : message->limit, model::kScanRecordsMax);
     range.bytes_max = std::min(message->bytes == 0 ? model::kScanBytesMax : message->bytes, model::kScanBytesMax);
-    read_page(log, range, [responder](base::Result<model::PushScanReply> page) {
+    scans_.read_page(log, range, [responder](base::Result<model::PushScanReply> page) {
       page ? responder.ok(wire::encode(*page)) : responder.fail(page.error());
     });
   });
 }
 
-void Service::serve_beacon(const rpc::Call& call) {
+void PeerRequests::serve_beacon(const rpc::Call& call) {
   const auto beacon = wire::decode<model::Beacon>(call.params);
-  if (beacon && machine_) input(push::BeaconArrived{*beacon});
+  if (beacon) push_.input(push::BeaconArrived{*beacon});
 }
 
 }  // namespace cantle::partd

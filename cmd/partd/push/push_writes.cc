@@ -1,0 +1,112 @@
+#include "cmd/partd/push/push_writes.h"
+
+#include "lib/base/check.h"
+#include "lib/base/testing.h"
+#include "lib/wire/block.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+namespace {
+
+std::string encode_push_write(const push::Send& e, std::string_view records, uint32_t count, base::WallMs wall) {
+  std::string out;
+  out.reserve(records.size() + 512);
+  wire::Writer w(out);
+  w.map(5);
+  w.str("envelope");
+  w.raw(wire::encode(e.envelope));
+  w.str("records");
+  w.bin(records);
+  w.str("count");
+  w.uint(count);
+  w.str("wall_ms");
+  w.uint(wall);
+  w.str("settled");
+  w.bin(e.settled.view());
+  return out;
+}
+
+}  // namespace
+
+push::RequestId PushWrites::add(rpc::Responder responder) {
+  requests_.emplace(++last_id_, Pending{std::move(responder)});
+  return last_id_;
+}
+
+void PushWrites::perform(push::Gather& e, const Write& write) {
+  auto& batch = batches_[e.batch];
+  model::RecordView record;
+  record.version = e.version;
+  for (const auto& op : write.request.ops) {
+    record.op = op.op;
+    record.key = op.key;
+    record.value = op.value;
+    wire::append_record(batch.payload, record);
+  }
+  batch.count += static_cast<uint32_t>(write.request.ops.size());
+}
+
+void PushWrites::perform(push::Append& e) {
+  auto& batch = batches_[e.batch];
+  auto point = std::make_shared<model::LogPoint>();
+  const auto done = [this, id = e.batch, point](base::Result<model::Lsn> durable) {
+    CRASH_POINT("partd.durable");
+    if (durable)
+      input_(push::Appended{id, *point});
+    else
+      input_(push::Appended{id, base::fail(later(durable.error()))});
+  };
+  auto lsn = engine_.append(e.log, batch.payload, done);
+  if (!lsn) {
+    batch.refused = true;
+    return input_(push::Appended{e.batch, base::fail(std::move(lsn).error())});
+  }
+  *point = *engine_.log_end(e.log);
+}
+
+void PushWrites::perform(push::Send& e) {
+  auto it = batches_.find(e.batch);
+  if (it == batches_.end() || it->second.refused) return;
+  std::string filtered;
+  std::string_view records = it->second.payload;
+  uint32_t count = it->second.count;
+  CRASH_POINT("partd.before_send");
+  if (e.only) records = filtered = wire::filter_records(records, *e.only, &count);
+  const auto to = e.envelope.to_assignment;
+  peers_.links().call(e.to, "push.write", encode_push_write(e, records, count, loop_.wall_ms()), e.timeout,
+                      [this, batch = e.batch, to](base::Result<std::string_view> answer) {
+                        if (!answer) return input_(push::SendAnswered{batch, to, base::fail(answer.error())});
+                        input_(push::SendAnswered{batch, to, wire::decode<model::PushWriteReply>(*answer)});
+                      });
+}
+
+void PushWrites::perform(push::Forget& e) { batches_.erase(e.batch); }
+
+void PushWrites::perform(push::Reply& e) {
+  auto node = requests_.extract(e.request);
+  if (node.empty()) return;
+  CRASH_POINT("partd.reply");
+  if (!e.result) return node.mapped().responder.fail(e.result.error());
+  answer_.clear();
+  wire::Writer w(answer_);
+  w.map(4);
+  w.str("version");
+  w.bin(e.result->version.view());
+  w.str("lsn");
+  w.uint(e.result->lsn.value);
+  w.str("epoch");
+  w.uint(e.result->epoch.value);
+  w.str("txnseq");
+  w.uint(e.result->txnseq.value);
+  node.mapped().responder.ok(answer_);
+}
+
+void PushWrites::perform(push::Forward& e, const Write& write) {
+  auto node = requests_.extract(e.request);
+  CHECK(!node.empty());
+  peers_.forward(e.to, write.method, write.request.params, e.txnseq, write.request.deadline(),
+                 std::move(node.mapped().responder));
+}
+
+}  // namespace cantle::partd

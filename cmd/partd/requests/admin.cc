@@ -1,0 +1,249 @@
+#include "cmd/partd/requests/admin.h"
+
+#include "lib/model/recovery.h"
+#include "lib/model/table_config.h"
+#include "lib/store/engine/log_report.h"
+#include "lib/wire/codec.h"
+#include "lib/wire/metadata_codec.h"
+
+namespace cantle::partd {
+
+using base::Code;
+
+namespace {
+
+struct Hashing {
+  model::HashReply reply;
+  rpc::Responder responder;
+  size_t left = 0;
+  bool failed = false;
+};
+
+}  // namespace
+
+void Admin::add_handlers(rpc::Server& server) {
+  server.handle("route", std::bind_front(&Admin::serve_route, this));
+  server.handle("hash", std::bind_front(&Admin::serve_hash, this));
+  server.handle("sample", std::bind_front(&Admin::serve_sample, this));
+  server.handle("drop", std::bind_front(&Admin::serve_drop, this));
+  server.handle("drain", std::bind_front(&Admin::serve_drain, this));
+  server.handle("quorum.report", std::bind_front(&Admin::serve_quorum_report, this));
+  server.handle_notify("map.changed", std::bind_front(&Admin::serve_map_changed, this));
+}
+
+void Admin::serve_map_changed(const rpc::Call& call) {
+  const auto changed = wire::decode<model::MapChanged>(call.params);
+  if (changed) maps_.hint(changed->table, changed->txnseq);
+}
+
+model::RoutePartition Admin::route_of(const model::Partition& p) const {
+  model::RoutePartition r{p.id, p.region, p.interval, p.state, p.min_txnseq, {}};
+  for (const auto& a : p.assignments) {
+    model::RouteServer s{
+        .server = a.server, .slot = a.slot, .state = a.state, .tcp = {}, .unix_path = {}, .live = false};
+    if (const auto* entry = peers_.servers().find(a.server)) {
+      s.tcp = entry->active.tcp;
+      s.unix_path = entry->active.unix_socket;
+      s.live = entry->live;
+    }
+    r.servers.push_back(std::move(s));
+  }
+  return r;
+}
+
+// False: the table is not known here (yet); the request comes again when it is, or is refused.
+bool Admin::know(const std::string& table, const rpc::Call& call, const rpc::Responder& responder,
+                 void (Admin::*serve)(const rpc::Call&, rpc::Responder)) {
+  const auto map = tables_.installed(table);
+  if (map && !map->dropped) return true;
+  const auto refuse = [responder, table] { responder.fail({Code::no_such_table, "no table '" + table + "'"}); };
+  if (call.caller.connection == 0) return refuse(), false;  // it has waited already
+  auto kept = std::make_shared<std::pair<std::string, std::string>>(call.method, call.params);
+  parked_.park_unknown(
+      table, loop_.now() + ParkedRequests::kUnknownWait, kept->second.size(),
+      [this, kept, responder, serve] {
+        const rpc::Caller nobody;
+        (this->*serve)({kept->first, kept->second, nobody}, responder);
+      },
+      refuse);
+  return false;
+}
+
+void Admin::serve_route(const rpc::Call& call, rpc::Responder responder) {
+  auto request = wire::decode<model::RouteRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  if (!know(request->table, call, responder, &Admin::serve_route)) return;
+  const auto newest = tables_.installed(request->table);
+  const bool push = newest && newest->replication == model::Replication::push;
+  const auto map = request->full && push ? push_.machine().settled(request->table) : newest;
+  if (!map || map->dropped) {
+    if (newest && !map) return responder.fail({Code::unavailable, "the partition map is not published yet; retry"});
+    return responder.fail({Code::no_such_table, "no table '" + request->table + "'"});
+  }
+  if (request->txnseq > map->txnseq) maps_.hint(request->table, request->txnseq);
+  model::RouteReply reply{request->table, map->table, map->txnseq, {}, {}};
+  if (map->keyspace == model::Keyspace::hash) reply.hash = model::option(*map, model::kHashOption);
+  if (request->full) {
+    reply.map = wire::encode_whole_map(*map);
+  } else if (request->key) {
+    const auto* p = model::find_by_key(*map, *request->key);
+    if (p == nullptr) return responder.fail({Code::faulted, "no partition covers the key"});
+    reply.partitions.push_back(route_of(*p));
+  } else {
+    for (const auto& p : map->partitions) reply.partitions.push_back(route_of(p));
+  }
+  responder.ok(wire::encode(reply));
+}
+
+void Admin::serve_hash(const rpc::Call& call, rpc::Responder responder) {
+  const auto request = wire::decode<model::HashRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  if (!know(request->table, call, responder, &Admin::serve_hash)) return;
+  const auto map = tables_.installed(request->table);
+  auto state = std::make_shared<Hashing>();
+  state->reply.txnseq = map->txnseq;
+  state->responder = std::move(responder);
+  std::vector<push::CopyStatus> copies;
+  for (auto& c : tables_.copies())
+    if (c.table == request->table && !c.copy.aside && c.state != "creating" &&
+        (request->partition.none() || request->partition == c.copy.partition))
+      copies.push_back(std::move(c));
+  state->left = copies.size();
+  if (copies.empty()) {
+    if (!request->partition.none())
+      return state->responder.fail({Code::not_found, "this server has no replica of the partition"});
+    return state->responder.ok(wire::encode(state->reply));
+  }
+  for (const auto& c : copies)
+    storage_.engine().hash(
+        c.copy.partition, [this, alive = alive_.flag(), state, c](base::Result<store::Engine::HashAt> at) {
+          if (!*alive) return;
+          state->left--;
+          if (state->failed) return;
+          if (!at) {
+            state->failed = true;
+            return state->responder.fail(at.error());
+          }
+          auto sum = at->hash.records;
+          sum += at->hash.tombstones;
+          std::string raw;
+          base::put_u64_be(raw, sum.high);
+          base::put_u64_be(raw, sum.low);
+          state->reply.partitions.push_back({c.copy.partition, c.copy.region, c.copy.assignment, c.copy.interval,
+                                             at->hash.record_count, at->hash.tombstone_count, at->hash.bytes, raw,
+                                             at->at.lsn, c.state == "serving", quorum_.leads(c.copy.partition)});
+          if (state->left > 0) return;
+          std::sort(state->reply.partitions.begin(), state->reply.partitions.end(),
+                    [](const auto& a, const auto& b) { return a.interval.begin < b.interval.begin; });
+          state->responder.ok(wire::encode(state->reply));
+        });
+}
+
+void Admin::serve_sample(const rpc::Call& call, rpc::Responder responder) {
+  const auto request = wire::decode<model::SampleRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  if (request->points == 0 || request->points > model::kSamplePointsMax)
+    return responder.fail({Code::invalid, "points must be 1 to " + std::to_string(model::kSamplePointsMax)});
+  if (!know(request->table, call, responder, &Admin::serve_sample)) return;
+  const auto partition = request->partition;
+  if (!storage_.engine().find(partition))
+    return responder.fail({Code::not_found, "this server has no replica of the partition"});
+  // What is still in memory alone is sampled too.
+  storage_.engine().drain([this, alive = alive_.flag(), partition, points = request->points,
+                           responder](base::Status drained) {
+    if (!*alive) return;
+    if (!drained) return responder.fail(drained.error());
+    storage_.engine().sample(partition, points + 1,
+                             [this, alive, partition, points, responder](base::Result<std::vector<std::string>> keys) {
+                               if (!*alive) return;
+                               if (!keys) return responder.fail(keys.error());
+                               auto reply = sampled(partition, points, *keys);
+                               reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+                             });
+  });
+}
+
+base::Result<model::SampleReply> Admin::sampled(const model::PartitionId& partition, uint32_t points,
+                                                const std::vector<std::string>& keys) {
+  model::SampleReply reply;
+  const auto size = storage_.engine().size(partition);
+  reply.bytes = size.bytes;
+  reply.records = size.records;
+  for (const bool reverse : {false, true}) {
+    store::ScanRange one;
+    one.reverse = reverse;
+    one.records_max = 1;
+    TRY(storage_.engine().scan(partition, one, [&](std::string_view key, const store::Found&) {
+      (reverse ? reply.last : reply.first) = std::string(key);
+      return true;
+    }));
+  }
+  for (size_t i = 0; i < keys.size(); i++) {
+    if (keys[i] <= reply.first || keys[i] >= reply.last ||
+        (!reply.points.empty() && keys[i] <= reply.points.back().key))
+      continue;
+    reply.points.push_back({keys[i], size.bytes * (i + 1) / (points + 1)});
+  }
+  return reply;
+}
+
+void Admin::serve_drop(const rpc::Call& call, rpc::Responder responder) {
+  const auto request = wire::decode<model::DropRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  const auto id = push_.inbox().add({std::move(responder), PushInbox::Call::Kind::drop, {}, {}});
+  push::DropAsked in;
+  in.call = id;
+  in.message = &*request;
+  // A copy that was set aside takes no more appends: what was proved of it stays proved.
+  const auto live = storage_.engine().find(request->partition);
+  if (live && live->id.assignment == request->assignment) in.end = storage_.engine().log_end(request->partition);
+  push_.input(in);
+}
+
+void Admin::serve_drain(const rpc::Call& call, rpc::Responder responder) {
+  const auto request = wire::decode<model::DrainRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  push_.input(push::DrainAsked{request->on});
+  run_.set_draining(request->on);
+  membership_.update_active();
+  responder.ok(wire::encode(model::DrainReply{push_.unanswered()}));
+}
+
+// quorum.report: how far each copy of one partition of a quorum table goes, for an operator who has lost its majority.
+void Admin::serve_quorum_report(const rpc::Call& call, rpc::Responder responder) {
+  const auto request = wire::decode<model::QuorumReportRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  // Until its maps are here it cannot say which of its copies take part.
+  if (!maps_.complete()) return responder.fail({Code::unavailable, "starting"});
+  model::QuorumReportReply reply;
+  reply.server = peers_.self();
+  reply.cluster = storage_.identity().cluster;
+  std::map<model::AssignmentId, std::string> roles;
+  for (const auto& r : quorum_.replicas())
+    if (r.replica) roles[r.copy.held.assignment] = r.replica->role;
+  for (const auto& t : storage_.engine().tenures()) {
+    if (t.id.partition != request->partition || t.mode != store::LogMode::quorum) continue;
+    if (reply.copies.size() == model::kCopyReportsMax) break;
+    model::CopyReport c;
+    c.server = peers_.self();
+    c.incarnation = storage_.identity().incarnation;
+    c.table = t.table;
+    c.partition = t.id.partition;
+    c.region = t.region;
+    c.assignment = t.id.assignment;
+    c.whole = t.whole;
+    const auto role = roles.find(t.id.assignment);
+    c.state = t.state != store::TenureState::live ? "aside" : role == roles.end() ? "idle" : role->second;
+    if (const auto log =
+            t.state == store::TenureState::live ? storage_.engine().quorum_log(t.id.partition) : std::nullopt) {
+      store::report_log(*log, c);
+    } else {
+      c.end = t.applied;
+      c.commit = t.applied.lsn;
+    }
+    reply.copies.push_back(std::move(c));
+  }
+  responder.ok(wire::encode(reply));
+}
+
+}  // namespace cantle::partd

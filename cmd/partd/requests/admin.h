@@ -1,0 +1,54 @@
+// Admin: answers routing and administrative requests.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/cluster/membership.h"
+#include "cmd/partd/requests/parked_requests.h"
+
+namespace cantle::partd {
+
+class Admin {
+ public:
+  Admin(io::Loop& loop, RunState& run, const Storage& storage, Peers& peers, Membership& membership, MapTracker& maps,
+        const Tables& tables, ParkedRequests& parked, PushHost& push, Quorum& quorum)
+      : loop_(loop),
+        run_(run),
+        storage_(storage),
+        peers_(peers),
+        membership_(membership),
+        maps_(maps),
+        tables_(tables),
+        parked_(parked),
+        push_(push),
+        quorum_(quorum) {}
+
+  void add_handlers(rpc::Server& server);
+
+ private:
+  void serve_map_changed(const rpc::Call& call);
+  model::RoutePartition route_of(const model::Partition& p) const;
+  bool know(const std::string& table, const rpc::Call& call, const rpc::Responder& responder,
+            void (Admin::*serve)(const rpc::Call&, rpc::Responder));
+  void serve_route(const rpc::Call& call, rpc::Responder responder);
+  void serve_hash(const rpc::Call& call, rpc::Responder responder);
+  void serve_sample(const rpc::Call& call, rpc::Responder responder);
+  base::Result<model::SampleReply> sampled(const model::PartitionId& partition, uint32_t points,
+                                           const std::vector<std::string>& keys);
+  void serve_drop(const rpc::Call& call, rpc::Responder responder);
+  void serve_drain(const rpc::Call& call, rpc::Responder responder);
+  void serve_quorum_report(const rpc::Call& call, rpc::Responder responder);
+
+  io::Loop& loop_;
+  RunState& run_;
+  const Storage& storage_;
+  Peers& peers_;
+  Membership& membership_;
+  MapTracker& maps_;
+  const Tables& tables_;
+  ParkedRequests& parked_;
+  PushHost& push_;
+  Quorum& quorum_;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

@@ -1,0 +1,39 @@
+// What gets and scans of push tables have in common.
+#pragma once
+
+#include <string>
+
+#include "cmd/partd/push/feed.h"
+#include "lib/rpc/server.h"
+
+namespace cantle::partd {
+
+inline base::Error quorum_level(model::Level level) {
+  return {base::Code::invalid, "level " + std::string(to_string(level)) + " is for quorum tables"};
+}
+
+// A read at several replicas, while answers come in.
+template <class Quorum>
+struct Asking {
+  Asking(Quorum q, rpc::Responder r, size_t n) : quorum(std::move(q)), responder(std::move(r)), left(n) {}
+  Quorum quorum;
+  rpc::Responder responder;
+  size_t left;
+  bool over = false;
+  std::string refusals;
+
+  void refused(const base::Error& error) { refusals += (refusals.empty() ? "" : "; ") + to_string(error); }
+  // True once, when it is decided.
+  bool decided() {
+    if (over || (!quorum.done() && left > 0)) return false;
+    over = true;
+    return true;
+  }
+  base::Error too_few() const {
+    base::Error error{base::Code::no_quorum, "too few replicas answered: " + refusals};
+    error.retry_after_ms = push::kRetryAfterMs;
+    return error;
+  }
+};
+
+}  // namespace cantle::partd

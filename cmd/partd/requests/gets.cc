@@ -1,0 +1,143 @@
+#include "cmd/partd/requests/gets.h"
+
+#include "cmd/partd/requests/asking.h"
+#include "lib/model/default_levels.h"
+#include "lib/proto/quorum/quorum_read.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+using base::Code;
+
+namespace {
+
+base::Error not_found() { return {Code::not_found, "no such key"}; }
+
+void encode_get(std::string& out, std::string_view value, const model::Version& version) {
+  out.clear();
+  wire::Writer w(out);
+  w.map(2);
+  w.str("value");
+  w.bin(value);
+  w.str("version");
+  w.bin(version.view());
+}
+
+model::PushReadReply page_of(const std::optional<store::Engine::Fetched>& found) {
+  model::PushReadReply r;
+  if (!found) return r;
+  return {true, found->deleted, found->version, found->value};
+}
+
+}  // namespace
+
+void Gets::add_handlers(rpc::Server& server) { server.handle("get", std::bind_front(&Gets::serve_get, this)); }
+
+void Gets::serve_get(const rpc::Call& call, rpc::Responder responder) { get(call.params, std::move(responder), false); }
+
+void Gets::get(std::string_view params, rpc::Responder responder, bool parked) {
+  auto request = wire::decode_get(params);
+  if (!request) return responder.fail(request.error());
+  count_++;
+  const auto map = tables_.installed(request->table);
+  if (map && !map->dropped && map->replication == model::Replication::quorum) {
+    if (parked || request->txnseq <= map->txnseq) return quorum_.get(*request, params, std::move(responder));
+    auto kept = std::make_shared<std::string>(params);
+    return parked_.park(
+        std::string(request->table), request->txnseq, loop_.now() + request->deadline(), kept->size(),
+        [this, kept, responder] { get(*kept, responder, true); },
+        [responder] {
+          responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
+        });
+  }
+  if (!request->has_level && map) request->level = model::default_read_level(*map, model::Level::one);
+  if (!model::is_push_level(request->level) && map && !map->dropped)
+    return responder.fail(quorum_level(request->level));
+  if (map) wire::map_keys(model::key_mapping(*map), *request);
+  const auto where = machine_.where(request->table, request->key, request->txnseq, request->hop);
+  switch (where.kind) {
+    case push::Where::Kind::here:
+      if (request->level == model::Level::one) return get_here(*request, where, params, std::move(responder));
+      return get_many(*request, where, std::move(responder));
+    case push::Where::Kind::forward:
+      return peers_.forward(where.to, "get", params, where.txnseq, request->deadline(), std::move(responder));
+    case push::Where::Kind::refuse:
+      // A server that catches up may still ask the others.
+      if (where.error.code == Code::catching_up && request->level != model::Level::one)
+        return get_many(*request, where, std::move(responder));
+      if (where.error.code == Code::no_such_table && !parked) {
+        auto kept = std::make_shared<std::string>(params);
+        return parked_.park_unknown(
+            std::string(request->table), loop_.now() + request->deadline(), kept->size(),
+            [this, kept, responder] { get(*kept, responder, true); },
+            [responder, error = where.error] { responder.fail(error); });
+      }
+      return responder.fail(where.error);
+    case push::Where::Kind::fetch:
+      if (parked) return responder.fail(where.error);
+      auto kept = std::make_shared<std::string>(params);
+      return parked_.park(
+          std::string(request->table), request->txnseq, loop_.now() + request->deadline(), kept->size(),
+          [this, kept, responder] { get(*kept, responder, true); },
+          [responder, error = where.error] { responder.fail(error); });
+  }
+}
+
+void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view,
+                    rpc::Responder responder) {
+  if (budget_.get_on_loop()) {
+    const auto found = engine_.get(where.log, request.key);
+    if (!found) return responder.fail(found.error());
+    if (!*found || (*found)->deleted) return responder.fail(not_found());
+    encode_get(answer_, (*found)->value, (*found)->version);
+    return responder.ok(answer_);
+  }
+  engine_.get_async(
+      where.log, request.key,
+      [this, alive = alive_.flag(), responder](base::Result<std::optional<store::Engine::Fetched>> found) {
+        if (!*alive) return;
+        if (!found) return responder.fail(found.error());
+        if (!*found || (*found)->deleted) return responder.fail(not_found());
+        encode_get(answer_, (*found)->value, (*found)->version);
+        responder.ok(answer_);
+      });
+}
+
+void Gets::get_many(const wire::GetView& request, const push::Where& where, rpc::Responder responder) {
+  const auto plan = machine_.plan_read(where, request.table, request.level);
+  if (!plan) return responder.fail(plan.error());
+  using State = Asking<proto::QuorumGet>;
+  auto state = std::make_shared<State>(proto::QuorumGet(plan->needed), std::move(responder),
+                                       plan->asks.size() + (plan->here ? 1 : 0));
+  const auto take = [this, state](uint32_t slot, base::Result<model::PushReadReply> reply) {
+    state->left--;
+    if (reply)
+      state->quorum.answered(slot, *reply);
+    else
+      state->refused(reply.error());
+    if (!state->decided()) return;
+    if (!state->quorum.done()) return state->responder.fail(state->too_few());
+    const auto result = state->quorum.result();
+    if (!result) return state->responder.fail(result.error());
+    encode_get(answer_, result->value, result->version);
+    state->responder.ok(answer_);
+  };
+  if (plan->here) {
+    engine_.get_async(plan->log, request.key,
+                      [alive = alive_.flag(), take,
+                       slot = plan->own_slot](base::Result<std::optional<store::Engine::Fetched>> found) {
+                        if (!*alive) return;
+                        if (!found) return take(slot, base::fail(found.error()));
+                        take(slot, page_of(*found));
+                      });
+  }
+  const auto timeout = std::min<base::Duration>(request.deadline(), kReadTimeout);
+  for (const auto& ask : plan->asks)
+    peers_.links().call(ask.to, "push.read", wire::encode(model::PushRead{ask.envelope, std::string(request.key)}),
+                        timeout, [take, slot = ask.slot](base::Result<std::string_view> answer) {
+                          if (!answer) return take(slot, base::fail(answer.error()));
+                          take(slot, wire::decode<model::PushReadReply>(*answer));
+                        });
+}
+
+}  // namespace cantle::partd

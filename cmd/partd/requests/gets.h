@@ -1,0 +1,46 @@
+// Gets: answers clients' get requests from this replica, from several replicas, or by forwarding.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/requests/parked_requests.h"
+#include "cmd/partd/requests/read_budget.h"
+
+namespace cantle::partd {
+
+class Gets {
+ public:
+  Gets(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
+       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum)
+      : loop_(loop),
+        engine_(engine),
+        peers_(peers),
+        tables_(tables),
+        parked_(parked),
+        budget_(budget),
+        machine_(machine),
+        quorum_(quorum) {}
+
+  void add_handlers(rpc::Server& server);
+  uint64_t count() const { return count_; }
+
+ private:
+  void serve_get(const rpc::Call& call, rpc::Responder responder);
+  void get(std::string_view params, rpc::Responder responder, bool parked);
+  void get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
+                rpc::Responder responder);
+  void get_many(const wire::GetView& request, const push::Where& where, rpc::Responder responder);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  Peers& peers_;
+  const Tables& tables_;
+  ParkedRequests& parked_;
+  ReadBudget& budget_;
+  const proto::PushServer& machine_;
+  Quorum& quorum_;
+  std::string answer_;  // answers are built here
+  uint64_t count_ = 0;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

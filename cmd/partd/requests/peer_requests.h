@@ -1,0 +1,54 @@
+// PeerRequests: answers the requests that other servers and replpush send to push replicas.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/requests/scans.h"
+
+namespace cantle::partd {
+
+class PeerRequests {
+ public:
+  PeerRequests(io::Loop& loop, const store::Identity& identity, store::Engine& engine, ParkedRequests& parked,
+               PushHost& push, Scans& scans, std::function<void()> maybe_ready)
+      : loop_(loop),
+        identity_(identity),
+        engine_(engine),
+        parked_(parked),
+        push_(push),
+        scans_(scans),
+        maybe_ready_(std::move(maybe_ready)) {}
+
+  void add_handlers(rpc::Server& server);
+  uint64_t received_count() const { return received_; }
+
+ private:
+  void serve_push_write(const rpc::Call& call, rpc::Responder responder);
+  void serve_push_read(const rpc::Call& call, rpc::Responder responder);
+  void serve_push_scan(const rpc::Call& call, rpc::Responder responder);
+  void serve_bulk_begin(const rpc::Call& call, rpc::Responder responder);
+  void serve_bulk_block(const rpc::Call& call, rpc::Responder responder);
+  void serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Responder responder);
+  void serve_bulk_end(const rpc::Call& call, rpc::Responder responder);
+  void serve_digest(const rpc::Call& call, rpc::Responder responder);
+  void serve_epochs(const rpc::Call& call, rpc::Responder responder);
+  void serve_beacon(const rpc::Call& call);
+  template <class Message>
+  void admitted(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder,
+                std::function<void(const model::PartitionId&)> act, bool parked = false);
+  // The machine answers by itself; only a map that is missing is waited for here.
+  template <class Message, class Feed>
+  void received(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder, Feed feed,
+                bool parked = false);
+
+  io::Loop& loop_;
+  const store::Identity& identity_;
+  store::Engine& engine_;
+  ParkedRequests& parked_;
+  PushHost& push_;
+  Scans& scans_;
+  std::function<void()> maybe_ready_;
+  uint64_t received_ = 0;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

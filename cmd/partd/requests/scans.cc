@@ -1,0 +1,386 @@
+#include "cmd/partd/requests/scans.h"
+
+#include "cmd/partd/requests/asking.h"
+#include "lib/model/default_levels.h"
+#include "lib/model/scan_filter.h"
+#include "lib/proto/quorum/quorum_read.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+using base::Code;
+
+struct Scans::ScanPlan {
+  model::ScanRequest request;
+  model::ScanStart start;
+  model::ScanFilter filter;
+  model::PartitionId log;
+  model::Interval serve;  // the partition's, cut to nothing else
+  model::TxnSeq txnseq;
+  store::ScanRange range;
+  bool nothing = false;                      // the range lies outside
+  std::function<base::Status()> may_answer;  // of a quorum table: asked again when it was read (S7)
+  std::optional<uint64_t> lag_ms;            // of a quorum table, not its leader's
+  // Of a consistent scan: the state it reads, its number, and the server whose it is.
+  std::optional<store::Engine::Pin> pin;
+  uint64_t kept = 0;
+  model::ServerId server;
+
+  // The cursor to go on with; empty at the end.
+  std::string cursor(bool more, const std::string& resume, model::Lsn lsn) const {
+    std::string bound;
+    if (more)
+      bound = resume;
+    else if (!request.reverse && !serve.end.empty() && (request.end.empty() || serve.end < request.end))
+      bound = serve.end;
+    else if (request.reverse && request.begin < serve.begin)
+      bound = serve.begin;
+    if (bound.empty()) return "";
+    return more ? model::encode_cursor({request.reverse, bound, lsn, kept, kept != 0 ? server : model::ServerId{}})
+                : model::encode_cursor({request.reverse, bound, lsn});
+  }
+  // The same after `page` has filtered what was read.
+  std::string cursor(const model::ScanFilter& page, bool more, const std::string& resume, model::Lsn lsn) const {
+    return cursor(more || page.resume(), page.resume().value_or(resume), lsn);
+  }
+};
+
+namespace {
+
+constexpr uint32_t kScanPageGrowth = 32;
+constexpr uint32_t kLoopScanMax = 64;  // records that a scan may take on the loop; longer ones go to the read threads
+
+base::Status check_scan(const model::ScanRequest& r) {
+  if (r.begin.size() > model::kKeyMax + 1 || r.end.size() > model::kKeyMax + 1)
+    return base::fail(Code::too_large,
+                      "scan bound is longer than the key limit of " + std::to_string(model::kKeyMax) + " bytes");
+  if (r.level > model::Level::any) return base::fail(Code::invalid, "level must be 1 (one) to 6 (any)");
+  return base::ok();
+}
+
+base::Error no_states() {
+  return {Code::invalid, "a consistent scan is for quorum tables: push replicas have no common snapshot"};
+}
+
+uint32_t limited(uint32_t asked, uint32_t most) { return asked == 0 ? most : std::min(asked, most); }
+
+// Records are encoded straight from the store's views.
+class ScanAnswer {
+ public:
+  explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {})
+      : keys_only_(keys_only), filter_(std::move(filter)) {}
+  const model::ScanFilter& filter() const { return filter_; }
+  void add(std::string_view routing_key, std::string_view value, const model::Version& version) {
+    const auto key = filter_.accept(routing_key);
+    if (!key) return;
+    wire::Writer w(records_);
+    w.map(keys_only_ ? 2 : 3);
+    w.str("key");
+    w.bin(*key);
+    if (!keys_only_) {
+      w.str("value");
+      w.bin(value);
+    }
+    w.str("version");
+    w.bin(version.view());
+    count_++;
+  }
+  std::string finish(std::string_view cursor, model::Lsn lsn, model::TxnSeq txnseq,
+                     std::optional<uint64_t> lag_ms = std::nullopt) const {
+    std::string out;
+    out.reserve(records_.size() + cursor.size() + 64);
+    wire::Writer w(out);
+    w.map(lag_ms ? 5 : 4);
+    if (lag_ms) {
+      w.str("lag_ms");
+      w.uint(*lag_ms);
+    }
+    w.str("records");
+    w.array(count_);
+    w.raw(records_);
+    w.str("cursor");
+    w.bin(cursor);
+    w.str("lsn");
+    w.uint(lsn.value);
+    w.str("txnseq");
+    w.uint(txnseq.value);
+    return out;
+  }
+
+ private:
+  bool keys_only_;
+  model::ScanFilter filter_;
+  std::string records_;
+  size_t count_ = 0;
+};
+
+}  // namespace
+
+void Scans::add_handlers(rpc::Server& server) { server.handle("scan", std::bind_front(&Scans::serve_scan, this)); }
+
+void Scans::expire() {
+  if (!kept_scans_.empty()) kept_scans_.expire(loop_.now(), engine_.status().index.file_bytes);
+}
+
+void Scans::serve_scan(const rpc::Call& call, rpc::Responder responder) {
+  scan(call.params, std::move(responder), false);
+}
+
+void Scans::scan(std::string_view params, rpc::Responder responder, bool parked) {
+  ScanPlan plan;
+  auto request = wire::decode<model::ScanRequest>(params);
+  if (!request) return responder.fail(request.error());
+  if (auto ok = check_scan(*request); !ok) return responder.fail(ok.error());
+  const auto map = tables_.installed(request->table);
+  if (map) plan.filter = model::ScanFilter(model::key_mapping(*map), *request);
+  auto start = model::scan_start(*request);
+  if (!start) return responder.fail(start.error());
+  count_++;
+  const auto& r = plan.request = std::move(*request);
+  plan.start = std::move(*start);
+  const base::Duration deadline = std::chrono::milliseconds(
+      limited(r.deadline_ms == 0 ? model::kDeadlineDefaultMs : r.deadline_ms, model::kDeadlineMaxMs));
+  if (r.level == model::Level::unspecified && map)
+    plan.request.level = model::default_read_level(*map, model::Level::one);
+  if (map && !map->dropped && map->replication == model::Replication::quorum) {
+    const bool has_map = parked || r.txnseq <= map->txnseq;
+    return scan_quorum(std::move(plan), params, std::move(responder), has_map);
+  }
+  if (r.consistent && map && !map->dropped) return responder.fail(no_states());
+  if (!model::is_push_level(r.level) && map && !map->dropped) return responder.fail(quorum_level(r.level));
+  const auto where = machine_.where_scan(r.table, plan.start, r.txnseq, r.hop);
+  if (where.kind == push::Where::Kind::forward)
+    return peers_.forward(where.to, "scan", params, where.txnseq, deadline, std::move(responder));
+  const bool ask_others = where.error.code == Code::catching_up && r.level != model::Level::one;
+  if (where.kind == push::Where::Kind::refuse && where.error.code == Code::no_such_table && !parked) {
+    auto kept = std::make_shared<std::string>(params);
+    return parked_.park_unknown(
+        r.table, loop_.now() + deadline, kept->size(), [this, kept, responder] { scan(*kept, responder, true); },
+        [responder, error = where.error] { responder.fail(error); });
+  }
+  if (where.kind == push::Where::Kind::refuse && !ask_others) return responder.fail(where.error);
+  if (where.kind == push::Where::Kind::fetch) {
+    if (parked) return responder.fail(where.error);
+    auto kept = std::make_shared<std::string>(params);
+    return parked_.park(
+        r.table, r.txnseq, loop_.now() + deadline, kept->size(),
+        [this, kept, responder] { scan(*kept, responder, true); },
+        [responder, error = where.error] { responder.fail(error); });
+  }
+  plan.log = where.log;
+  plan.txnseq = where.txnseq;
+  fit(plan, where.partition->interval);
+  if (plan.nothing) return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq));
+  if (r.level == model::Level::one) return scan_one(plan, std::move(responder));
+  scan_many(plan, where, std::move(responder));
+}
+
+// What of the range lies in the partition.
+void Scans::fit(ScanPlan& plan, const model::Interval& interval) {
+  const auto& r = plan.request;
+  plan.serve = interval;
+  const auto clipped =
+      model::Interval{r.reverse ? r.begin : plan.start.bound, r.reverse ? plan.start.bound : r.end}.intersect(interval);
+  plan.nothing = clipped.empty();
+  plan.range = {.from = clipped.begin,
+                .to = clipped.end,
+                .reverse = r.reverse,
+                .tombstones = false,
+                .records_max = limited(r.limit, model::kScanRecordsMax),
+                .bytes_max = limited(r.bytes, model::kScanBytesMax)};
+}
+
+void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map) {
+  if (!has_map) {
+    auto kept = std::make_shared<std::string>(params);
+    const auto deadline =
+        loop_.now() + std::chrono::milliseconds(
+                          limited(plan.request.deadline_ms == 0 ? model::kDeadlineDefaultMs : plan.request.deadline_ms,
+                                  model::kDeadlineMaxMs));
+    return parked_.park(
+        plan.request.table, plan.request.txnseq, deadline, kept->size(),
+        [this, kept, responder] { scan(*kept, responder, true); },
+        [responder] {
+          responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
+        });
+  }
+  if (const auto cursor = model::decode_cursor(plan.request.cursor);
+      plan.request.consistent && cursor && cursor->kept != 0)
+    return scan_kept(std::move(plan), *cursor, params, std::move(responder));
+  const auto request = plan.request;
+  const auto start = plan.start;
+  quorum_.scan(request, start, params, std::move(responder),
+               [this, plan = std::move(plan)](const Quorum::ScanPlace& place, rpc::Responder to) mutable {
+                 plan.log = place.log;
+                 plan.txnseq = place.txnseq;
+                 plan.may_answer = place.may_answer;
+                 plan.lag_ms = place.lag_ms;
+                 fit(plan, place.interval);
+                 if (plan.nothing) return to.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq));
+                 if (plan.request.consistent) return scan_anew(std::move(plan), std::move(to));
+                 scan_one(plan, std::move(to));
+               });
+}
+
+// --- consistent scans: one state of the partition for all pages ------------------------------------------------------
+
+// The first page of a partition: the state is that of now, with all that was visible when this was asked, and the lease
+// must have held until it was taken.
+void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
+  const auto log = plan.log;
+  engine_.pin(log, [this, alive = alive_.flag(), plan = std::move(plan),
+                    responder](base::Result<store::Engine::Pin> pin) mutable {
+    if (!*alive) return;
+    if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
+      return responder.fail({Code::unavailable, "this server no longer serves the partition; retry"});
+    if (!pin) return responder.fail(pin.error());
+    if (plan.may_answer)
+      if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+    plan.may_answer = nullptr;
+    const auto now = loop_.now();
+    plan.kept = kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes});
+    plan.pin = std::move(*pin);
+    plan.server = peers_.self();
+    // A division between the question and the state: what is not in this state any more is another partition's.
+    fit(plan, plan.serve.intersect(plan.pin->interval()));
+    scan_page(plan, responder);
+  });
+}
+
+// The pages behind it: by whoever has the state, leader or not. What stands in it was committed when it was taken.
+void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params,
+                      rpc::Responder responder) {
+  if (cursor.server != peers_.self()) {
+    const base::Duration timeout = std::chrono::milliseconds(limited(
+        plan.request.deadline_ms == 0 ? model::kDeadlineDefaultMs : plan.request.deadline_ms, model::kDeadlineMaxMs));
+    if (plan.request.hop && peers_.links().up(cursor.server))
+      return peers_.forward(cursor.server, "scan", params, plan.request.txnseq, timeout, std::move(responder));
+    return responder.fail(
+        {Code::snapshot_too_old, "the scan's snapshot is on server " + cursor.server.name +
+                                     (plan.request.hop ? ", which is unreachable; restart the scan" : "")});
+  }
+  const auto kept = kept_scans_.find(cursor.kept, plan.request.table, loop_.now());
+  if (!kept) return responder.fail(kept.error());
+  plan.pin = (*kept)->pin;
+  plan.txnseq = (*kept)->txnseq;
+  plan.kept = cursor.kept;
+  plan.server = peers_.self();
+  fit(plan, plan.pin->interval());
+  if (plan.nothing) {
+    kept_scans_.let_go(plan.kept);
+    return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), plan.pin->at(), plan.txnseq));
+  }
+  scan_page(plan, std::move(responder));
+}
+
+void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
+  engine_.scan_async(
+      *plan.pin, plan.range,
+      [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
+        if (!*alive) return;
+        if (!rows) return responder.fail(rows.error());
+        ScanAnswer answer(plan.request.keys_only, plan.filter);
+        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
+        if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
+        responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
+                                   rows->end.at, plan.txnseq, plan.lag_ms));
+      });
+}
+
+void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
+  if (plan.range.records_max <= kLoopScanMax && budget_.scan_on_loop()) {
+    ScanAnswer answer(plan.request.keys_only, plan.filter);
+    const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
+      answer.add(key, found.value, found.version);
+      return true;
+    });
+    if (!end) return responder.fail(end.error());
+    if (plan.may_answer)
+      if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+    return responder.ok(answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at,
+                                      plan.txnseq, plan.lag_ms));
+  }
+  engine_.scan_async(
+      plan.log, plan.range, [alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
+        if (!*alive) return;
+        if (!rows) return responder.fail(rows.error());
+        if (plan.may_answer)
+          if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+        ScanAnswer answer(plan.request.keys_only, plan.filter);
+        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
+        responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
+                                   rows->end.at, plan.txnseq, plan.lag_ms));
+      });
+}
+
+void Scans::scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder) {
+  const auto reads = machine_.plan_read(where, plan.request.table, plan.request.level);
+  if (!reads) return responder.fail(reads.error());
+  scan_replicas(plan, *reads, plan.range, std::move(responder));
+}
+
+void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, const store::ScanRange& window,
+                          rpc::Responder responder) {
+  using State = Asking<proto::QuorumScan>;
+  const auto bytes = static_cast<uint32_t>(plan.range.bytes_max);
+  auto state =
+      std::make_shared<State>(proto::QuorumScan(reads.needed, plan.range.reverse, plan.range.records_max, bytes),
+                              std::move(responder), reads.asks.size() + (reads.here ? 1 : 0));
+  const auto take = [this, state, plan, reads, window](uint32_t slot, base::Result<model::PushScanReply> page) {
+    state->left--;
+    if (!page)
+      state->refused(page.error());
+    else if (!state->over)
+      state->quorum.answered(slot, std::move(*page));
+    if (!state->decided()) return;
+    if (!state->quorum.done()) return state->responder.fail(state->too_few());
+    const auto result = state->quorum.result();
+    const bool can_grow = window.records_max < model::kScanRecordsMax || window.bytes_max < model::kScanBytesMax;
+    if (can_grow && state->quorum.needs_larger_pages(result)) {
+      auto larger = window;
+      larger.records_max = std::min(window.records_max * kScanPageGrowth, model::kScanRecordsMax);
+      larger.bytes_max = std::min<size_t>(window.bytes_max * kScanPageGrowth, model::kScanBytesMax);
+      return scan_replicas(plan, reads, larger, state->responder);
+    }
+    ScanAnswer answer(plan.request.keys_only, plan.filter);
+    for (const auto& r : result.records) answer.add(r.key, r.value, r.version);
+    state->responder.ok(answer.finish(plan.cursor(answer.filter(), result.more, result.resume, {}), {}, plan.txnseq));
+  };
+  if (reads.here)
+    read_page(reads.log, window,
+              [take, slot = reads.own_slot](base::Result<model::PushScanReply> page) { take(slot, std::move(page)); });
+  model::PushScan ask;
+  ask.range = {plan.range.from, plan.range.to};
+  ask.reverse = plan.range.reverse;
+  ask.limit = window.records_max;
+  ask.bytes = static_cast<uint32_t>(window.bytes_max);
+  for (const auto& a : reads.asks) {
+    ask.envelope = a.envelope;
+    peers_.links().call(a.to, "push.scan", wire::encode(ask), kReadTimeout,
+                        [take, slot = a.slot](base::Result<std::string_view> answer) {
+                          if (!answer) return take(slot, base::fail(answer.error()));
+                          take(slot, wire::decode<model::PushScanReply>(*answer));
+                        });
+  }
+}
+
+// A page with its tombstones, for merging.
+void Scans::read_page(const model::PartitionId& log, store::ScanRange range,
+                      std::function<void(base::Result<model::PushScanReply>)> done) {
+  range.tombstones = true;
+  engine_.scan_async(log, range,
+                     [alive = alive_.flag(), done = std::move(done)](base::Result<store::Engine::ScanRows> rows) {
+                       if (!*alive) return;
+                       if (!rows) return done(base::fail(rows.error()));
+                       model::PushScanReply page;
+                       page.more = rows->end.more;
+                       page.resume = std::move(rows->end.resume);
+                       page.lsn = rows->end.at;
+                       for (auto& row : rows->rows)
+                         page.entries.push_back(
+                             {std::move(row.key), std::move(row.record.value), row.record.version, row.record.deleted});
+                       done(std::move(page));
+                     });
+}
+
+}  // namespace cantle::partd

@@ -1,0 +1,59 @@
+// Scans: answers clients' scan requests and keeps the snapshots of consistent scans.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/kept_scans.h"
+#include "cmd/partd/requests/parked_requests.h"
+#include "cmd/partd/requests/read_budget.h"
+
+namespace cantle::partd {
+
+class Scans {
+ public:
+  Scans(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
+        ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum)
+      : loop_(loop),
+        engine_(engine),
+        peers_(peers),
+        tables_(tables),
+        parked_(parked),
+        budget_(budget),
+        machine_(machine),
+        quorum_(quorum) {}
+
+  void add_handlers(rpc::Server& server);
+  void scan(std::string_view params, rpc::Responder responder, bool parked);
+  void read_page(const model::PartitionId& log, store::ScanRange range,
+                 std::function<void(base::Result<model::PushScanReply>)> done);
+  void expire();
+  uint64_t count() const { return count_; }
+  size_t kept_count() const { return kept_scans_.count(); }
+
+ private:
+  void serve_scan(const rpc::Call& call, rpc::Responder responder);
+  struct ScanPlan;
+  void scan_one(const ScanPlan& plan, rpc::Responder responder);
+  void scan_anew(ScanPlan plan, rpc::Responder responder);
+  void scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params, rpc::Responder responder);
+  void scan_page(const ScanPlan& plan, rpc::Responder responder);
+  void scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map);
+  static void fit(ScanPlan& plan, const model::Interval& interval);
+  void scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder);
+  // `window` is the plan's range with the page size to request from each replica.
+  void scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, const store::ScanRange& window,
+                     rpc::Responder responder);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  Peers& peers_;
+  const Tables& tables_;
+  ParkedRequests& parked_;
+  ReadBudget& budget_;
+  const proto::PushServer& machine_;
+  Quorum& quorum_;
+  KeptScans kept_scans_{loop_.random()};
+  uint64_t count_ = 0;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

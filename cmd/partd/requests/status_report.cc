@@ -1,0 +1,112 @@
+#include "cmd/partd/requests/status_report.h"
+
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+void StatusReport::add_handlers(rpc::Server& server) {
+  server.handle("status", std::bind_front(&StatusReport::serve_status, this));
+}
+
+void StatusReport::serve_status(const rpc::Call& call, rpc::Responder responder) {
+  const auto request = wire::decode<model::StatusRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  // zkctl table create polls this; look for the new map now rather than at the next poll.
+  if (maps_.gone(request->table)) maps_.hint(request->table, {});
+  auto reply = status(request->table);
+  if (request->sizes)
+    for (auto& table : reply.tables)
+      for (auto& p : table.partitions) {
+        const auto size = storage_.engine().size(p.id);
+        p.bytes = size.bytes;
+        if (size.exact) p.records = size.records;
+      }
+  responder.ok(wire::encode(reply));
+}
+
+model::StatusReply StatusReport::status(const std::string& table) {
+  const auto machine = machine_.status();
+  const auto store = storage_.engine().status();
+  const auto rpc = server_.counters();
+  model::StatusReply r;
+  r.server = peers_.self();
+  r.software = CANTLE_VERSION;
+  r.cluster = config_.cluster;
+  r.cluster_uuid = storage_.identity().cluster;
+  r.incarnation = storage_.identity().incarnation;
+  r.number = storage_.identity().number;
+  r.ready = run_.ready();
+  r.read_only = machine.read_only;
+  r.coord = session_.connected() ? "connected" : "disconnected";
+  r.uptime_ms = static_cast<uint64_t>(base::to_ms(loop_.now() - run_.began()));
+  r.clock_offset_ms = machine.clock_offset_ms;
+  std::map<std::string, model::StatusTable> tables;
+  for (const auto& name : machine_.tables()) {
+    const auto map = machine_.installed(name), settled = machine_.settled(name);
+    tables[name] = {name, map->table, map->txnseq, settled ? settled->txnseq : model::TxnSeq{}, {}};
+  }
+  for (const auto& name : quorum_.tables().tables()) {
+    const auto map = quorum_.tables().installed(name);
+    tables[name] = {name, map->table, map->txnseq, map->txnseq, {}};
+  }
+  for (const auto& c : tables_.copies()) {
+    auto& t = tables[c.table];
+    const auto end = c.copy.aside ? std::nullopt : storage_.engine().durable(c.copy.partition);
+    const auto applied = c.copy.aside ? std::nullopt : storage_.engine().applied(c.copy.partition);
+    t.partitions.push_back({c.copy.partition, c.copy.region, c.copy.assignment, c.copy.interval, c.role, c.state,
+                            end.value_or(model::LogPoint{}), applied ? applied->lsn : model::Lsn{},
+                            c.copy.aside ? std::nullopt : quorum_.status_of(c.copy.partition)});
+  }
+  for (auto& [name, t] : tables)
+    if (table.empty() || name == table) r.tables.push_back(std::move(t));
+  for (const auto& server : tables_.partners()) {
+    r.peers.push_back({server, peers_.live(server), peers_.links().up(server), machine_.peer_incarnation(server),
+                       machine_.clock_offset(server)});
+  }
+  r.counts = {{"batches_waiting", machine.batches},
+              {"coord_watches", session_.watch_count()},
+              {"connections", server_.connections()},
+              {"requests", rpc.requests},
+              {"malformed", rpc.malformed},
+              {"unknown_methods", rpc.unknown_methods},
+              {"journal_bytes", store.journal_bytes},
+              {"journal_segments", store.segments},
+              {"journal_blocks", store.appended_blocks},
+              {"journal_syncs", store.syncs},
+              {"overlay_bytes", store.overlay_bytes},
+              {"overlay_records", store.overlay_records},
+              {"record_cache_bytes", store.cache_bytes},
+              {"record_cache_records", store.cache_records},
+              {"record_cache_hits", store.cache_hits},
+              {"record_cache_misses", store.cache_misses},
+              {"backlog_bytes", store.backlog_bytes},
+              {"index_bytes", store.index.file_bytes},
+              {"index_free_bytes", store.index.free_bytes},
+              {"applied_records", store.applied_records},
+              {"lost_places", store.lost_places},
+              {"journal_end_left_bytes", storage_.engine().report().left_bytes},
+              {"mended_blocks", store.mended_blocks},
+              {"tail_bytes", store.tail_bytes},
+              {"cut_blocks", store.cut_blocks},
+              {"kept_bytes", quorum_.kept_bytes()},
+
+              {"freeing_extents", store.freeing_extents},
+              {"trash_copies", store.trash_tenures},
+              {"reader_lag", store.reader_lag},
+              {"disk_free_bytes", store.disk.free}};
+  for (const auto& source : sources_) source(r);
+  return r;
+}
+
+std::string StatusReport::status_line() const {
+  const auto s = machine_.status();
+  std::string line = run_.ready() ? "serving" : s.caught_up ? "starting" : "catching up";
+  const auto copies = machine_.copies().size() + quorum_.tables().held();
+  line += ", " + std::to_string(maps_.count()) + " tables, " + std::to_string(copies) + " replicas";
+  if (const auto leading = quorum_.leading(); leading > 0) line += ", leading " + std::to_string(leading);
+  if (!s.read_only.empty()) line += ", read-only: " + s.read_only;
+  if (!session_.connected()) line += ", coordination service unreachable";
+  return line;
+}
+
+}  // namespace cantle::partd

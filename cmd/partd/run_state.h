@@ -1,0 +1,38 @@
+// RunState: whether the server is ready, draining or has failed.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "lib/base/log.h"
+#include "lib/base/result.h"
+#include "lib/base/time.h"
+
+namespace cantle::partd {
+
+class RunState {
+ public:
+  explicit RunState(base::Instant began) : began_(began) {}
+
+  base::Instant began() const { return began_; }
+  bool ready() const { return ready_; }
+  void set_ready() { ready_ = true; }
+  bool draining() const { return draining_; }
+  void set_draining(bool on) { draining_ = on; }
+
+  bool failed() const { return failed_; }
+  void on_fail(std::function<void(base::Error)> fn) { on_fail_ = std::move(fn); }
+  // Ends the process. Only the first error is reported.
+  void fail(base::Error error) {
+    if (std::exchange(failed_, true)) return;
+    base::log(base::Level::fatal, "partd", {{"error", to_string(error)}});
+    if (on_fail_) on_fail_(std::move(error));
+  }
+
+ private:
+  base::Instant began_;
+  std::function<void(base::Error)> on_fail_;
+  bool ready_ = false, draining_ = false, failed_ = false;
+};
+
+}  // namespace cantle::partd

@@ -1,0 +1,191 @@
+#include "cmd/partd/serving.h"
+
+#include "lib/base/log.h"
+#include "lib/base/testing.h"
+
+namespace cantle::partd {
+
+using base::Level;
+
+push::Self Serving::push_self() const {
+  const auto& id = storage_.identity();
+  push::Self self;
+  self.server = peers_.self();
+  self.number = id.number;
+  self.incarnation = id.incarnation;
+  self.newest = engine_.highest_version();
+  self.fresh_under_known_name = start_.known_name;
+  self.seen = storage_.state().seen;
+  self.children = storage_.state().children;
+  for (const auto& t : engine_.tenures()) {
+    if (t.mode != store::LogMode::push) continue;
+    const bool aside = t.state == store::TenureState::aside;
+    const auto end = aside ? std::nullopt : engine_.durable(t.id.partition);
+    self.held.push_back({t.id.partition, t.id.assignment, t.region, t.table, t.interval, aside,
+                         end ? end->lsn : model::Lsn{}, t.whole});
+  }
+  return self;
+}
+
+proto::quorum_tables::Self Serving::quorum_self() const {
+  proto::quorum_tables::Self self;
+  self.server = peers_.self();
+  self.fresh_under_known_name = start_.known_name;
+  self.seen = storage_.state().quorum_seen;
+  for (const auto& t : engine_.tenures())
+    if (t.mode == store::LogMode::quorum)
+      self.held.push_back({t.id.partition, t.id.assignment, t.region, t.table, t.interval,
+                           t.state == store::TenureState::aside,
+                           engine_.log_end(t.id.partition).value_or(model::LogPoint{}).lsn.value == 0, t.whole});
+  return self;
+}
+
+MapTracker::Events Serving::map_events() {
+  MapTracker::Events events;
+  events.install = std::bind_front(&Tables::install, &tables_);
+  events.installed = [this](const std::string& table) {
+    peers_.links().want(tables_.partners());
+    parked_.unpark(table);
+  };
+  events.listed = [this] { parked_.refuse_unlisted(); };
+  events.maybe_dropped = [this] { tables_.ask_about_dropped(); };
+  return events;
+}
+
+PushHost::Hooks Serving::push_hooks() {
+  PushHost::Hooks hooks;
+  hooks.observed = std::bind_front(&Tables::set_observed, &tables_);
+  hooks.map_shown = [this](const push::MapShown& e) {
+    pusher_.map_shown(e);
+    log_ends_.publish_systems();
+  };
+  hooks.before_effect = config_.on_push_effect;
+  return hooks;
+}
+
+QuorumHooks Serving::quorum_hooks() {
+  QuorumHooks hooks;
+  hooks.fail = std::bind_front(&RunState::fail, &run_);
+  hooks.remember = std::bind_front(&Storage::remember_quorum, &storage_);
+  hooks.observed = std::bind_front(&Tables::set_observed, &tables_);
+  hooks.forward = std::bind_front(&Peers::forward, &peers_);
+  hooks.scan = [this](std::string_view params, rpc::Responder responder) {
+    scans_.scan(params, std::move(responder), true);
+  };
+  hooks.get_on_loop = [this] { return budget_.get_on_loop(); };
+  hooks.live = std::bind_front(&Peers::live, &peers_);
+  hooks.read_map = std::bind_front(&Tables::read_map, &tables_);
+  hooks.change = std::bind_front(&MapTracker::change, &maps_);
+  return hooks;
+}
+
+void Serving::start() {
+  quorum_.add_handlers(server_);
+  writes_.add_handlers(server_);
+  gets_.add_handlers(server_);
+  scans_.add_handlers(server_);
+  peer_requests_.add_handlers(server_);
+  admin_.add_handlers(server_);
+  status_.add_handlers(server_);
+  pusher_.start();
+  status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));
+  status_.add_source(std::bind_front(&Serving::add_counts, this));
+  const auto store = engine_.status();
+  if (store.read_only) push_.input(push::StoreState{store.read_only_reason, false});
+  // A new directory under a known name may be an amnesiac: it shows itself only when its maps have said that it is not
+  // (S6).
+  if (!start_.known_name) membership_.register_active();
+  reconcile();
+}
+
+void Serving::add_counts(model::StatusReply& r) const {
+  r.counts.insert(r.counts.begin(), {{"gets", gets_.count()},
+                                     {"scans", scans_.count()},
+                                     {"writes", writes_.count()},
+                                     {"received", peer_requests_.received_count()},
+                                     {"forwarded", peers_.forwarded()},
+                                     {"async_reads", budget_.async_reads()},
+                                     {"requests_waiting", push_.unanswered()},
+                                     {"requests_parked", parked_.count()},
+                                     {"scans_kept", scans_.kept_count()}});
+}
+
+void Serving::reconcile() {
+  peers_.read_live();
+  maps_.read_tables();
+}
+
+void Serving::coord_event(coord::Event event) {
+  quorum_.coord_event(event);
+  if (event == coord::Event::connected) reconcile();
+}
+
+void Serving::link_changed(const model::ServerId& server, bool up) {
+  push_.input(push::LinkChanged{server, up});
+  quorum_.link_changed(server, up);
+}
+
+void Serving::live_read(const Peers::Live& live) {
+  push_.input(push::LiveRead{live});
+  pusher_.live_read(live);
+}
+
+void Serving::tick() {
+  const auto at = loop_.now();
+  if (at >= expire_scans_at_) {
+    expire_scans_at_ = at + config_.timing.store_tick;
+    scans_.expire();
+  }
+  push_.input(push::Tick{});
+  peers_.links().want(tables_.partners());
+  parked_.expire_parked();
+  log_ends_.tick();
+  pusher_.tick();
+  if (at >= reconcile_at_) {
+    reconcile_at_ = at + config_.timing.reconcile;
+    if (session_.connected()) reconcile();
+  }
+  maybe_ready();
+}
+
+// Serving: every table's map is here, every copy has caught up, and the cluster knows where this server is.
+void Serving::maybe_ready() {
+  if (run_.ready() || !maps_.complete()) return;
+  membership_.register_active();
+  if (!machine_.caught_up() || !quorum_.tables().begun() || !membership_.registered()) return;
+  run_.set_ready();
+  CRASH_POINT("partd.before_ready");
+  base::log(Level::notice, "ready",
+            {{"tables", maps_.count()},
+             {"copies", tables_.copies().size()},
+             {"ms", base::to_ms(loop_.now() - run_.began())}});
+  if (start_.on_ready) start_.on_ready();
+}
+
+void Serving::drain(std::function<void()> done) {
+  push_.input(push::DrainAsked{true});
+  const auto until = loop_.now() + config_.timing.drain_writes;
+  // Leaders hand over first, while this server is still one that may be asked.
+  quorum_.hand_over(loop_.now() + config_.timing.hand_over, [this, until, done = std::move(done)] {
+    membership_.update_active();
+    wait_for_writes(until, [this, done] {
+      log_ends_.publish_systems();
+      membership_.withdraw();
+      server_.drain(std::chrono::seconds(5), [this, done] {
+        engine_.shutdown([done](base::Status status) {
+          if (!status) base::log(Level::error, "shutdown", {{"error", to_string(status.error())}});
+          done();
+        });
+      });
+    });
+  });
+}
+
+void Serving::wait_for_writes(base::Instant deadline, std::function<void()> done) {
+  if (push_.unanswered() == 0 || loop_.now() >= deadline) return done();
+  timers_.after(std::chrono::milliseconds(10), [this, alive = alive_.flag(), deadline, done = std::move(done)] {
+    if (*alive) wait_for_writes(deadline, done);
+  });
+}
+
+}  // namespace cantle::partd

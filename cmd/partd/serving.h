@@ -1,0 +1,93 @@
+// Serving: assembles the parts that exist once the server has joined its cluster, and drives their timers and shutdown.
+// Each part refers only to those declared before it; events travel the other way through callbacks.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/cluster/log_ends.h"
+#include "cmd/partd/push/pusher_link.h"
+#include "cmd/partd/requests/admin.h"
+#include "cmd/partd/requests/gets.h"
+#include "cmd/partd/requests/peer_requests.h"
+#include "cmd/partd/requests/status_report.h"
+#include "cmd/partd/requests/writes.h"
+
+namespace cantle::partd {
+
+class Serving {
+ public:
+  struct Start {
+    bool known_name = false;  // the directory is new, but the cluster knows the server ID
+    std::function<void()> on_ready;
+  };
+  Serving(host::Host& host, const Config& config, RunState& run, Storage& storage, coord::Session& session,
+          const coord::Layout& layout, rpc::Server& server, Peers& peers, Membership& membership, Start start)
+      : host_(host),
+        config_(config),
+        run_(run),
+        storage_(storage),
+        session_(session),
+        layout_(layout),
+        server_(server),
+        peers_(peers),
+        membership_(membership),
+        start_(std::move(start)) {}
+
+  void start();
+  void tick();
+  void coord_event(coord::Event event);
+  void link_changed(const model::ServerId& server, bool up);
+  void live_read(const Peers::Live& live);
+  void drain(std::function<void()> done);
+
+  std::string status_line() const { return status_.status_line(); }
+  proto::PushServer& machine() { return machine_; }
+  PushHost& push_host() { return push_; }
+  Quorum& quorum() { return quorum_; }
+
+ private:
+  push::Self push_self() const;
+  proto::quorum_tables::Self quorum_self() const;
+  MapTracker::Events map_events();
+  PushHost::Hooks push_hooks();
+  QuorumHooks quorum_hooks();
+  void add_counts(model::StatusReply& r) const;
+  void reconcile();
+  void maybe_ready();
+  void wait_for_writes(base::Instant deadline, std::function<void()> done);
+
+  host::Host& host_;
+  const Config& config_;
+  RunState& run_;
+  Storage& storage_;
+  coord::Session& session_;
+  const coord::Layout& layout_;
+  rpc::Server& server_;
+  Peers& peers_;
+  Membership& membership_;
+  Start start_;
+  io::Loop& loop_ = host_.loop();
+  store::Engine& engine_ = storage_.engine();
+  coord::LoopTimers timers_{loop_};
+  base::Instant reconcile_at_, expire_scans_at_;
+
+  MapTracker maps_{loop_, run_, storage_, session_, layout_, peers_.md(), map_events()};
+  ReadBudget budget_{host_};
+  proto::PushServer machine_{push_self()};
+  PushHost push_{loop_, run_, storage_, peers_, maps_, machine_, push_hooks()};
+  Quorum quorum_{{loop_, engine_, session_, layout_, peers_.links(), storage_.identity().incarnation},
+                 quorum_self(),
+                 quorum_hooks()};
+  Tables tables_{session_, layout_, peers_, maps_, push_, quorum_};
+  LogEnds log_ends_{loop_, run_, storage_, session_, layout_, tables_};
+  PusherLink pusher_{host_, config_, run_, storage_, server_, peers_, membership_, push_};
+  ParkedRequests parked_{loop_, session_, maps_, tables_};
+  Writes writes_{loop_, tables_, parked_, push_, quorum_};
+  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_};
+  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_};
+  PeerRequests peer_requests_{loop_, storage_.identity(), engine_, parked_, push_, scans_, [this] { maybe_ready(); }};
+  Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
+  StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

@@ -1,0 +1,90 @@
+#include "cmd/partd/storage.h"
+
+#include "lib/base/log.h"
+
+namespace cantle::partd {
+
+using base::Code;
+using base::Level;
+
+store::EngineConfig Storage::engine_config() const {
+  if (config_.engine) return *config_.engine;
+  store::EngineConfig engine;
+  engine.overlay_bytes = uint64_t{config_.overlay_mib} << 20;
+  engine.retention_time = std::chrono::hours(config_.retention_hours);
+  engine.retention_bytes = uint64_t{config_.retention_mib} << 20;
+  return engine;
+}
+
+// A directory that has been enrolled is opened as a whole at once; at the first start the incarnation is known, and
+// the store opened, only then.
+base::Status Storage::open_dir(const model::ClusterUuid& cluster) {
+  TRY_ASSIGN(dir_, store::DataDir::open(host_.disk(), {{config_.own.id}, cluster}));
+  TRY_ASSIGN(state_, StateFile::load(host_.disk(), host_.random()));
+  if (dir_->identity().number.value != 0) TRY(open_store());
+  return base::ok();
+}
+
+base::Status Storage::open_store() {
+  const auto began = host_.loop().refresh_now();
+  TRY_ASSIGN(page_, store::LivePage::create(host_.disk(), dir_->identity().incarnation));
+  indexes_ = host_.make_index_factory();
+  TRY_ASSIGN(engine_, store::Engine::open({host_.disk(), *indexes_, *executor_, host_.loop(), page_.get()},
+                                          engine_config(), dir_->identity()));
+  const auto& report = engine_->report();
+  base::log(Level::notice, "store-open",
+            {{"incarnation", dir_->identity().incarnation.value},
+             {"clean", report.clean ? "yes" : "no"},
+             {"records", report.records},
+             {"torn_bytes", report.torn_bytes},
+             {"damaged", report.damaged.size()},
+             {"left_bytes", report.left_bytes},
+             {"ms", base::to_ms(host_.loop().refresh_now() - began)}});
+  engine_->on_fatal([this](const base::Error& error) { run_.fail(base::Error(error).wrap("the store failed")); });
+  engine_->on_read_only([this](bool read_only, const std::string& reason) {
+    base::log(read_only ? Level::error : Level::notice, read_only ? "store-read-only" : "store-writable",
+              {{"reason", reason}});
+    store_read_only_ = read_only;
+    read_only_changed_(read_only ? reason : "");
+  });
+  return base::ok();
+}
+
+base::Status Storage::set_number(model::ServerNumber number) {
+  const auto& id = identity();
+  if (id.number == number) return base::ok();
+  if (id.number.value != 0)
+    return base::fail(Code::identity, "this data directory was server number " + to_string(id.number) +
+                                          ", nodes/info/" + id.server.name + " says " + to_string(number));
+  TRY(dir_->set_number(number));
+  return open_store();
+}
+
+void Storage::remember_push(const proto::push::Remember& e) {
+  state_.seen = e.seen;
+  state_.children = e.children;
+  remember();
+}
+
+void Storage::remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen) {
+  state_.quorum_seen = seen;
+  remember();
+}
+
+bool Storage::flush_state() {
+  if (unremembered_) remember();
+  return !unremembered_;
+}
+
+void Storage::remember() {
+  auto saved = state_.save(host_.disk());
+  unremembered_ = !saved;
+  if (saved) return;
+  // Full disk: what is remembered makes the next start stricter, and explains copies that are to be made, which wait.
+  // Any other error is final.
+  if (saved.error().code == Code::no_space)
+    return base::log(base::Level::warn, "remember", {{"error", to_string(saved.error())}});
+  run_.fail(std::move(saved).error());
+}
+
+}  // namespace cantle::partd

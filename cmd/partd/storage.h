@@ -1,0 +1,59 @@
+// Storage: the data directory: its identity, the state file and the storage engine.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "cmd/partd/config.h"
+#include "cmd/partd/run_state.h"
+#include "cmd/partd/state_file.h"
+#include "lib/host/host.h"
+#include "lib/store/engine/engine.h"
+
+namespace cantle::partd {
+
+class Storage {
+ public:
+  using ReadOnlyChanged = std::function<void(const std::string& reason)>;  // empty: writable again
+  Storage(host::Host& host, const Config& config, RunState& run, ReadOnlyChanged read_only_changed)
+      : host_(host), config_(config), run_(run), read_only_changed_(std::move(read_only_changed)) {}
+
+  base::Status open_dir(const model::ClusterUuid& cluster);
+  // Records the server number at the first start and opens the engine. identity: the directory has another number.
+  base::Status set_number(model::ServerNumber number);
+  base::Status raise_format(uint32_t format) { return dir_->raise_format(format); }
+
+  bool has_dir() const { return dir_ != nullptr; }
+  const store::Identity& identity() const { return dir_->identity(); }
+  bool first_start() const { return dir_->first_start(); }
+  bool has_engine() const { return engine_ != nullptr; }
+  store::Engine& engine() const { return *engine_; }
+  store::LivePage& page() const { return *page_; }
+  bool read_only() const { return store_read_only_; }
+
+  const StateFile& state() const { return state_; }
+  void remember_push(const proto::push::Remember& e);
+  void remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen);
+  // Retries a save of the state file that failed on a full disk. False: it is still not saved.
+  bool flush_state();
+
+ private:
+  base::Status open_store();
+  store::EngineConfig engine_config() const;
+  void remember();
+
+  host::Host& host_;
+  const Config& config_;
+  RunState& run_;
+  ReadOnlyChanged read_only_changed_;
+  std::unique_ptr<store::DataDir> dir_;  // its lock is let go when the threads below have ended, not before
+  std::unique_ptr<store::Executor> executor_ = host_.make_executor(static_cast<int>(config_.read_threads));
+  std::unique_ptr<store::IndexFactory> indexes_;
+  std::unique_ptr<store::LivePage> page_;
+  std::unique_ptr<store::Engine> engine_;
+  StateFile state_;
+  bool unremembered_ = false;  // the disk was full
+  bool store_read_only_ = false;
+};
+
+}  // namespace cantle::partd

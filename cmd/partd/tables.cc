@@ -1,0 +1,92 @@
+#include "cmd/partd/tables.h"
+
+namespace cantle::partd {
+
+namespace {
+
+constexpr base::Duration kSplitReadTimeout = std::chrono::seconds(1);
+
+}  // namespace
+
+void Tables::install(const std::string& table, std::shared_ptr<const model::Metadata> map) {
+  if (map->replication == model::Replication::push)
+    push_.input(push::MapRead{table, std::move(map)});
+  else
+    quorum_.map_came(table, std::move(map));
+}
+
+std::shared_ptr<const model::Metadata> Tables::installed(std::string_view table) const {
+  const auto map = push_.machine().installed(table), other = quorum_.tables().installed(table);
+  if (map == nullptr || other == nullptr) return map != nullptr ? map : other;
+  // The table was dropped and recreated with the other replication mode.
+  return maps_.uuid(std::string(table)) == map->table ? map : other;
+}
+
+void Tables::read_map(const std::string& table,
+                      std::function<void(base::Result<std::shared_ptr<const model::Metadata>>)> done) {
+  peers_.md().config(table, kSplitReadTimeout,
+                     [this, table, done = std::move(done)](base::Result<model::TableConfig> config) {
+                       if (!config) return done(base::fail(std::move(config).error()));
+                       auto map = installed(table);
+                       if (map && map->table == config->table_uuid && map->txnseq >= config->metadata_txnseq)
+                         return done(std::move(map));
+                       maps_.hint(table, config->metadata_txnseq);
+                       peers_.md().get(table, config->metadata_txnseq, kSplitReadTimeout, done);
+                     });
+}
+
+void Tables::set_observed(const std::string& table, model::TxnSeq txnseq) {
+  const auto map = installed(table);
+  if (!map || txnseq > map->txnseq) return;  // a late report about a dropped table with the same name
+  maps_.set_observed(table, txnseq);
+}
+
+// Copies of tables that nobody knows any more: were they dropped while this server was away?
+void Tables::ask_about_dropped() {
+  std::set<model::TableUuid> unknown;
+  std::set<model::TableUuid> known;
+  const auto classify = [&](const std::string& name, const model::TableUuid& uuid) {
+    (!maps_.gone(name) && maps_.uuid(name) == uuid ? known : unknown).insert(uuid);
+  };
+  for (const auto& name : push_.machine().tables()) classify(name, push_.machine().installed(name)->table);
+  for (const auto& name : quorum_.tables().tables()) classify(name, quorum_.tables().installed(name)->table);
+  for (const auto& uuid : push_.machine().held_tables())
+    if (!known.contains(uuid)) unknown.insert(uuid);
+  for (const auto& uuid : quorum_.tables().uuids())
+    if (!known.contains(uuid)) unknown.insert(uuid);
+  for (const auto& uuid : unknown)
+    session_.get(layout_.dropped(uuid), nullptr, [this, uuid](base::Result<coord::Node> node) {
+      if (!node) return;
+      push_.input(push::TableDropped{uuid});
+      quorum_.table_dropped(uuid);
+    });
+}
+
+std::set<model::ServerId> Tables::partners() const {
+  auto all = push_.machine().partners();
+  const auto& quorum = quorum_.tables().partners();
+  all.insert(quorum.begin(), quorum.end());
+  return all;
+}
+
+// Of a quorum table: role as its replica sees it, where that takes part.
+std::vector<push::CopyStatus> Tables::copies() const {
+  auto all = push_.machine().copies();
+  for (const auto& r : quorum_.replicas()) {
+    const auto& h = r.copy.held;
+    push::CopyStatus c;
+    c.copy = {h.partition, h.assignment, h.region, h.table, h.interval, h.aside, {}, true};
+    c.table = r.copy.table;
+    c.role = r.replica ? std::string(r.replica->role) : r.copy.role;
+    c.state = !r.replica                      ? r.copy.state
+              : r.replica->rebuild            ? "rebuilding"
+              : r.replica->role == "leader"   ? (r.replica->serving ? "serving" : "taking_over")
+              : r.replica->role == "follower" ? "serving"
+              : r.replica->role == "faulted"  ? "faulted"
+                                              : "seeking";
+    all.push_back(std::move(c));
+  }
+  return all;
+}
+
+}  // namespace cantle::partd
