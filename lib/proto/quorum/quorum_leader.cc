@@ -29,7 +29,7 @@ base::Error unknown(std::string_view why) {
 
 }  // namespace
 
-Leader::Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer& gatherer,
+Leader::Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer* gatherer,
                Pipeline pipeline, KeptRoom* room)
     : self_(std::move(self)),
       epoch_(epoch),
@@ -74,36 +74,55 @@ bool Leader::takes_writes() const {
          uncommitted_bytes_ < kUncommittedMax && uncommitted_.size() < kUncommittedBlocksMax;
 }
 
-void Leader::write(Instant now, RequestId request, size_t bytes, Instant deadline, Effects& out) {
+std::optional<WriteSlot> Leader::admit(Instant now, RequestId request, size_t bytes, Instant deadline, Effects& out) {
   now_ = now;
   const Waiting w{request, bytes, deadline};
-  if (takes_writes() && waiting_.empty()) return gather(w, out);
+  if (takes_writes() && waiting_.empty()) return slot_for(w, out);
   if (waiting_.size() >= kWaitingMax || waiting_bytes_ + bytes > kWaitingBytesMax) {
     base::Error full(Code::overloaded, "too many writes are waiting for a majority of the replicas; retry later");
     full.retry_after_ms = kNoQuorumRetryMs;
     out.emplace_back(Reply{request, base::fail(std::move(full))});
-    return;
+    return std::nullopt;
   }
   waiting_bytes_ += bytes;
   waiting_.push_back(w);
+  return std::nullopt;
 }
 
-void Leader::gather(const Waiting& w, Effects& out) {
+std::optional<WriteSlot> Leader::admit_waiting(Instant now, Effects& out) {
+  now_ = now;
+  const bool full = took_waiting_ && batch_ && uncommitted_bytes_ + batch_->bytes >= kUncommittedMax;
+  if (!take_waiting_ || waiting_.empty() || full || !takes_writes()) {
+    take_waiting_ = false;
+    if (std::exchange(took_waiting_, false) && batch_) close_batch(out);
+    return std::nullopt;
+  }
+  took_waiting_ = true;
+  const Waiting w = waiting_.front();
+  waiting_.pop_front();
+  waiting_bytes_ -= w.bytes;
+  return slot_for(w, out);
+}
+
+WriteSlot Leader::slot_for(const Waiting& w, Effects& out) {
   if (batch_ && batch_->bytes + w.bytes > kBlockGather) close_batch(out);
   const BatchId id = batch_ ? batch_->id : last_batch_ + 1;
   const Lsn first = batch_ ? Lsn{batch_->first.value + batch_->records} : next_lsn();
-  const auto judged = gatherer_.gather(w.id, id, epoch_, first);
-  if (judged.records == 0) return answer_later({w.id, judged.after, w.deadline, judged.may_happen}, out);
+  return {w.id, id, epoch_, first, w.deadline};
+}
+
+void Leader::place(const WriteSlot& slot, const Judged& judged, Effects& out) {
+  if (judged.records == 0) return answer_later({slot.request, judged.after, slot.deadline, judged.may_happen}, out);
   if (!batch_) {
-    last_batch_ = id;
+    last_batch_ = slot.batch;
     batch_.emplace();
-    batch_->id = id;
-    batch_->first = first;
+    batch_->id = slot.batch;
+    batch_->first = slot.first;
     batch_->since = now_;
   }
   batch_->records += judged.records;
   batch_->bytes += judged.bytes;
-  batch_->requests.push_back({w.id, Lsn{first.value + judged.records - 1}, w.deadline});
+  batch_->requests.push_back({slot.request, Lsn{slot.first.value + judged.records - 1}, slot.deadline});
 }
 
 // What was judged by something that may still be lost waits behind it (S24).
@@ -140,17 +159,18 @@ void Leader::close_batch(Effects& out) {
   batch_.reset();
 }
 
+void Leader::write(Instant now, RequestId request, size_t bytes, Instant deadline, Effects& out) {
+  CHECK(gatherer_ != nullptr);
+  if (const auto slot = admit(now, request, bytes, deadline, out)) gather(*slot, out);
+}
+
 void Leader::take_waiting(Effects& out) {
-  if (!std::exchange(take_waiting_, false) || stopped_) return;
-  bool any = false;
-  while (!waiting_.empty() && takes_writes()) {
-    gather(waiting_.front(), out);
-    waiting_bytes_ -= waiting_.front().bytes;
-    waiting_.pop_front();
-    any = true;
-    if (batch_ && uncommitted_bytes_ + batch_->bytes >= kUncommittedMax) break;
-  }
-  if (any && batch_) close_batch(out);
+  if (gatherer_ == nullptr) return;
+  while (const auto slot = admit_waiting(now_, out)) gather(*slot, out);
+}
+
+void Leader::gather(const WriteSlot& slot, Effects& out) {
+  place(slot, gatherer_->gather(slot.request, slot.batch, slot.epoch, slot.first), out);
 }
 
 void Leader::built(Instant now, BatchId id, const base::Result<Placed>& placed, Effects& out) {

@@ -2,10 +2,12 @@
 // resynchronisation of its replicas (design/replication.md).
 //
 // Use
-//   Leader leader(self, epoch, voters, log, gatherer, pipeline);
+//   Leader leader(self, epoch, voters, log, nullptr, pipeline);
 //   leader.begin(now, out);                        // after the government was won: the epoch start
-//   leader.write(now, request, bytes, deadline, out);  leader.flush(now, out);   // at the end of a turn, after a
-//   Commit leader.durable(now, out);                      // after log.durable(…) leader.acked(now, ack, out) …
+//   if (auto slot = leader.admit(now, request, bytes, deadline, out)) leader.place(*slot, judge(*slot), out);
+//   while (auto slot = leader.admit_waiting(now, out)) leader.place(…);   // before flush() and tick()
+//   leader.flush(now, out);                        // at the end of a turn, and after a Commit
+//   leader.durable(now, out);                      // after log.durable(…)
 //   leader.feed(now, replicas, out);               // who is fed without a vote: learners, and who was replaced
 //   leader.reform(now, next, out);  …  leader.vote(now, voters, out);   // the voters change
 //   leader.stop(error, out);                       // resigned or deposed: every request is answered
@@ -23,7 +25,7 @@
 //     (S14); an acknowledgement counts only with the checksum of the block that was sent.
 //   * A write is gathered only when the Commit before it has been performed: what it is judged by is in the store, or
 //     was gathered in this epoch.
-//   * Every write() ends with one Reply: ok only once committed; outcome_unknown once it is in a block; else it did not
+//   * Every write ends with one Reply: ok only once committed; outcome_unknown once it is in a block; else it did not
 //     happen. One that puts nothing into the log is answered when what it was judged by is committed (S24).
 //   * A replica's error, silence or nonsense never fails a write that a majority has.
 //   * No commit counts voters that are not in the government (`joined` is only who gets blocks at once). From reform()
@@ -102,16 +104,25 @@ struct KeptRoom {
 class Leader {
  public:
   // `room`, if any, outlives it.
-  Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer& gatherer, Pipeline pipeline,
+  Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer* gatherer, Pipeline pipeline,
          KeptRoom* room = nullptr);
+  Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer& gatherer, Pipeline pipeline,
+         KeptRoom* room = nullptr)
+      : Leader(std::move(self), epoch, std::move(voters), log, &gatherer, pipeline, room) {}
   ~Leader();
   Leader(const Leader&) = delete;
   Leader& operator=(const Leader&) = delete;
 
   void begin(base::Instant now, Effects& out);
-  // `bytes`: about what it puts into the log.
+  // `bytes`: about what it puts into the log. No slot: the write was queued for admit_waiting(), or refused.
+  std::optional<WriteSlot> admit(base::Instant now, RequestId request, size_t bytes, base::Instant deadline,
+                                 Effects& out);
+  // Returns the slot of the oldest queued write, if the log has room. Call it until it returns nothing.
+  std::optional<WriteSlot> admit_waiting(base::Instant now, Effects& out);
+  void place(const WriteSlot& slot, const Judged& judged, Effects& out);
+  // admit() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, RequestId request, size_t bytes, base::Instant deadline, Effects& out);
-  // Closes the open block, unless it may yet gather; and takes what waits outside the log, if there is room now.
+  // Closes the open block, unless it may yet gather. With a Gatherer, admits queued writes first.
   void flush(base::Instant now, Effects& out);
   // What Build led to: where the block stands, or why there is none.
   struct Placed {
@@ -221,7 +232,8 @@ class Leader {
   bool reaches(const model::Voters& voters) const;
   model::Lsn agreed(const model::Voters& voters) const;
   bool takes_writes() const;
-  void gather(const Waiting& w, Effects& out);
+  WriteSlot slot_for(const Waiting& w, Effects& out);
+  void gather(const WriteSlot& slot, Effects& out);
   void answer_later(const InBlock& request, Effects& out);
   bool holds(base::Instant now) const;
   void close_batch(Effects& out);
@@ -253,7 +265,7 @@ class Leader {
   std::vector<model::Hop> fed_;
   model::AssignmentId by_snapshot_;
   Log& log_;
-  Gatherer& gatherer_;
+  Gatherer* gatherer_;
   Pipeline pipeline_;
   KeptRoom* room_;
   std::vector<Peer> peers_;    // the other voters, and who is fed
@@ -263,6 +275,7 @@ class Leader {
   bool serving_ = false, stopped_ = false;
   model::Lsn uncut_;           // its last one: what waits is judged by a store that shows all before it
   bool take_waiting_ = false;  // there may be room for what waits outside the log
+  bool took_waiting_ = false;  // the previous admit_waiting() returned a slot
   BatchId last_batch_ = 0;
   std::optional<BatchId> starting_;  // the epoch start's batch
   std::optional<BatchId> cutting_;   // the batch of a cut or an uncut that is being built

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/check.h"
 #include "lib/base/testing.h"
 
 namespace cantle::proto {
@@ -25,12 +26,11 @@ base::Result<model::PipeOpenReply> damaged() {
 }
 }  // namespace
 
-QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons, Gatherer& gatherer)
+QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons)
     : partition_(self.who.partition),
       self_{self.who.server, self.who.assignment},
       incarnation_(self.who.incarnation),
       beacons_(beacons),
-      gatherer_(gatherer),
       log_(self.end, self.commit, self.epochs, self.cuts),
       rebuild_(self.snapshot),
       mend_(self.gap),
@@ -40,6 +40,11 @@ QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons, Gatherer
       told_{self.who.token, self.who.whole && !self.who.hole, true},
       known_(self.who.whole),
       hole_(self.who.hole) {}
+
+QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons, Gatherer& gatherer)
+    : QuorumReplica(self, beacons) {
+  gatherer_ = &gatherer;
+}
 
 QuorumReplica::~QuorumReplica() = default;
 
@@ -636,15 +641,34 @@ base::Error QuorumReplica::not_leader() const {
   return e;
 }
 
+base::Status QuorumReplica::may_write() const {
+  if (!leader_ || leader_->stopped()) return base::fail(not_leader());
+  return base::ok();
+}
+
+std::optional<WriteSlot> QuorumReplica::admit_write(Instant now, RequestId request, size_t bytes, Instant deadline,
+                                                    Out& out) {
+  std::optional<WriteSlot> slot;
+  if (leading() == nullptr) out.emplace_back(Reply{request, base::fail(not_leader())});
+  at_leader(now, out,
+            [&](Leader& leader, Effects& effects) { slot = leader.admit(now, request, bytes, deadline, effects); });
+  return slot;
+}
+
+std::optional<WriteSlot> QuorumReplica::admit_waiting(Instant now, Out& out) {
+  std::optional<WriteSlot> slot;
+  at_leader(now, out, [&](Leader& leader, Effects& effects) { slot = leader.admit_waiting(now, effects); });
+  return slot;
+}
+
+void QuorumReplica::place(Instant now, const WriteSlot& slot, const Judged& judged, Out& out) {
+  at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.place(slot, judged, effects); });
+}
+
 void QuorumReplica::write(Instant now, RequestId request, size_t bytes, Instant deadline, Out& out) {
-  auto* leader = leading();
-  if (leader == nullptr) {
-    out.emplace_back(Reply{request, base::fail(not_leader())});
-    return;
-  }
-  Effects effects;
-  leader->write(now, request, bytes, deadline, effects);
-  pass(now, effects, out);
+  CHECK(gatherer_ != nullptr);
+  if (const auto slot = admit_write(now, request, bytes, deadline, out))
+    place(now, *slot, gatherer_->gather(request, slot->batch, slot->epoch, slot->first), out);
 }
 
 void QuorumReplica::flush(Instant now, Out& out) {

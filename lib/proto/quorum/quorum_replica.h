@@ -2,10 +2,11 @@
 // (design/replication.md). It joins Election with Follower and Leader, so that both see one order of things.
 //
 // Use
-//   QuorumReplica replica(self, beacons, gatherer);      // after recovery; the last two are the shell's, and outlive
-//   it replica.tick(now, out);                    // at next_tick() replica.elect(now, input, out);            //
-//   answers to what the election asked for replica.open(now, call, message, out) …    // messages, decoded, of peers
-//   replica.write(now, request, bytes, deadline, out);  replica.flush(now, out);
+//   QuorumReplica replica(self, beacons);      // after recovery; `beacons` outlives it
+//   replica.tick(now, out);                    // at next_tick()
+//   replica.elect(now, input, out);            // answers to what the election asked for
+//   replica.open(now, call, message, out) …    // messages, decoded, of peers
+//   replica.admit_write(…), admit_waiting(…), place(…), flush(…)   // as in quorum_leader.h
 //   if (auto may = replica.may_read(now); !may) refuse…;   read;   may_read(now) again, then answer (S7)
 // Effects are performed in the order in which they come; what reaches the store reaches it in that order.
 //
@@ -83,6 +84,7 @@ struct ReplicaStatus {
 
 class QuorumReplica {
  public:
+  QuorumReplica(const quorum::ReplicaSelf& self, Beacons& beacons);
   QuorumReplica(const quorum::ReplicaSelf& self, Beacons& beacons, quorum::Gatherer& gatherer);
   ~QuorumReplica();
   QuorumReplica(const QuorumReplica&) = delete;
@@ -151,6 +153,12 @@ class QuorumReplica {
 
   // --- clients
   // not_leader (detail: the leader's server, if one is known): it did not happen.
+  base::Status may_write() const;
+  std::optional<quorum::WriteSlot> admit_write(base::Instant now, quorum::RequestId request, size_t bytes,
+                                               base::Instant deadline, Out& out);
+  std::optional<quorum::WriteSlot> admit_waiting(base::Instant now, Out& out);
+  void place(base::Instant now, const quorum::WriteSlot& slot, const quorum::Judged& judged, Out& out);
+  // admit_write() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, quorum::RequestId request, size_t bytes, base::Instant deadline, Out& out);
   void flush(base::Instant now, Out& out);
   // ok: what is committed here now is all there is.
@@ -205,7 +213,7 @@ class QuorumReplica {
   model::Hop self_;
   model::Incarnation incarnation_;
   Beacons& beacons_;
-  quorum::Gatherer& gatherer_;
+  quorum::Gatherer* gatherer_ = nullptr;
   quorum::Log log_;
   quorum::Follower follower_{log_};
   quorum::Rebuild rebuild_;

@@ -32,7 +32,15 @@ struct Judged {
   model::Lsn after;
   bool may_happen = false;
 };
-// The shell's; asked in the order of the log, in the middle of a call of the machine.
+// The log position offered to a write. Valid until the next call of the state machine, which must be place().
+struct WriteSlot {
+  RequestId request = 0;
+  BatchId batch = 0;
+  model::Epoch epoch;
+  model::Lsn first;
+  base::Instant deadline;
+};
+// Callback alternative to admit() and place(): write(), flush() and tick() call it for each slot, in log order.
 class Gatherer {
  public:
   virtual ~Gatherer() = default;
