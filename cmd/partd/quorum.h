@@ -33,7 +33,7 @@
 #include <variant>
 
 #include "cmd/partd/links.h"
-#include "cmd/partd/snapshot_queue.h"
+#include "cmd/partd/quorum/snapshot_queue.h"
 #include "lib/coord/drop_fence.h"
 #include "lib/coord/governments.h"
 #include "lib/io/loop.h"

@@ -1,4 +1,4 @@
-#include "cmd/partd/snapshot_queue.h"
+#include "cmd/partd/quorum/snapshot_queue.h"
 
 #include <algorithm>
 
