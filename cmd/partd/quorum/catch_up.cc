@@ -1,0 +1,252 @@
+#include "cmd/partd/quorum/catch_up.h"
+
+#include <functional>
+
+#include "lib/base/log.h"
+#include "lib/model/table_config.h"
+#include "lib/wire/block.h"
+#include "lib/wire/pipe_block.h"
+
+namespace cantle::partd::quorum {
+
+using base::Code;
+
+namespace {
+std::vector<model::LogBlock> encoded(std::vector<model::Block> blocks) {
+  std::vector<model::LogBlock> all;
+  for (auto& b : blocks) {
+    auto& one = all.emplace_back();
+    one.header.resize(wire::kBlockHeaderSize);
+    wire::encode_header(b.header, one.header.data());
+    one.payload = std::move(b.payload);
+  }
+  return all;
+}
+}  // namespace
+
+void CatchUp::add_handlers(rpc::Server& server) {
+  transport_.handle_notify<model::QuorumOutside>(server, "quorum.outside", [this](Replica& r, const auto& message) {
+    replicas_.run(r, [&](Out& out) { r.machine->outside(loop_.now(), message, out); });
+  });
+  transport_.handle<model::QuorumSnapshot>(server, "quorum.snapshot", std::bind_front(&CatchUp::serve_snapshot, this));
+  transport_.handle<model::QuorumBlocks>(server, "quorum.blocks", std::bind_front(&CatchUp::serve_blocks, this));
+  transport_.handle<model::QuorumLend>(server, "quorum.lend", std::bind_front(&CatchUp::serve_lend, this));
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::FindPoint& e) {
+  base::Result<model::LogPoint> found = base::fail(Code::unavailable, "the log position is not known yet");
+  if (const auto point = engine_.point_at(r.partition, e.lsn))
+    found = *point;
+  else if (const auto blocks = engine_.read_log(r.partition, e.lsn, 1); !blocks)
+    found = base::fail(blocks.error());
+  replicas_.run(r, [&](Out& out) { r.machine->point_found(loop_.now(), e.peer, e.epoch, e.generation, found, out); });
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::SendOld& e) {
+  old_.emplace_back(r.assignment, std::move(e));
+  read_old();
+}
+
+// So few at a time, and none for a link that still has much to send: whatever is missed, and in however many
+// partitions, requests are served beside it.
+void CatchUp::read_old() {
+  for (auto it = old_.begin(); it != old_.end() && old_reading_ < kOldReadsMax;) {
+    const auto* r = replicas_.find(it->first);
+    const auto& e = it->second;
+    if (r != nullptr && r->machine->election().leads() == e.epoch) {
+      const auto grant = transport_.unsent(e.to.server) < kOldUnsentMax
+                             ? throttle_.take(r->table, copy_rate(*r, e.to.assignment), e.bytes, loop_.now())
+                             : std::nullopt;
+      if (!grant) {
+        ++it;
+        continue;
+      }
+      read_old(*r, e, *grant);
+    }
+    it = old_.erase(it);
+  }
+  if (!old_.empty() && old_reading_ < kOldReadsMax) old_timer_.start(kOldLook);
+}
+
+// Only the target of a move is throttled. A voter that catches up may be needed for the majority.
+uint64_t CatchUp::copy_rate(const Replica& r, const model::AssignmentId& to) const {
+  const auto map = tables_.installed(r.name);
+  const auto* p = map ? map->partitions.get(r.region) : nullptr;
+  const auto* a = p != nullptr ? model::find_assignment(*p, to) : nullptr;
+  return a != nullptr && !model::answers_reads(a->state) ? model::number_option(*map, "move_rate") : 0;
+}
+
+// On a thread, which makes of each block the message that it is sent in.
+void CatchUp::read_old(const Replica& r, const proto::quorum::SendOld& e, const proto::CopyThrottle::Grant& grant) {
+  struct Part {
+    model::PipeBlock message;
+    std::vector<std::string> blocks;
+    std::vector<model::LogPoint> ends;
+  };
+  const auto part = std::make_shared<Part>();
+  part->message = {transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, {}, 1, ""};
+  old_reading_++;
+  const auto see = [part](const model::BlockHeader& h, std::string_view bytes) {
+    part->blocks.push_back(wire::encode_pipe_block(part->message, bytes));
+    part->ends.push_back(point_of(h));
+  };
+  engine_.stream_log(r.partition, e.from, grant.bytes, see,
+                     [this, alive = std::weak_ptr(alive_), id = r.assignment, to = e.to, epoch = e.epoch,
+                      generation = e.generation, part, grant](const base::Status& status) {
+                       if (alive.expired()) return;
+                       old_reading_--;
+                       size_t bytes = 0;
+                       for (const auto& block : part->blocks) bytes += block.size();
+                       throttle_.settle(grant, bytes);
+                       base::Result<std::vector<model::LogPoint>> sent = std::move(part->ends);
+                       if (!status) sent = base::fail(status.error());
+                       if (replicas_.find(id) == nullptr) return read_old();
+                       for (const auto& block : part->blocks) transport_.send_block(to.server, block);
+                       replicas_.run(id, [&](Replica& now, Out& out) {
+                         now.machine->old_sent(loop_.now(), to, epoch, generation, sent, out);
+                       });
+                       read_old();
+                     });
+}
+
+// --- a snapshot in the place of the own copy ---------------------------------------------------------
+
+void CatchUp::perform(Replica& r, proto::quorum::SendOutside& e) {
+  transport_.notify(e.to.server, "quorum.outside",
+                    model::QuorumOutside{transport_.envelope(r, e.to.assignment), e.epoch});
+}
+
+// Whoever has the copy may give it: there is nothing in it but what is committed.
+void CatchUp::serve_snapshot(const Replica& r, const model::QuorumSnapshot& message, const rpc::Responder& responder) {
+  if (message.place.snapshot == 0)
+    base::log(base::Level::notice, "snapshot",
+              {{"partition", to_string(r.partition)}, {"for", message.envelope.from.name}});
+  snapshots_.add(message, copy_rate(r, message.envelope.from_assignment), responder);
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::PullSnapshot& e) {
+  const auto told = [this, id = r.assignment, number = e.number](const base::Result<model::SnapshotPlace>& place) {
+    replicas_.run(id, [&](Replica& to, Out& out) { to.machine->snapshot_pulled(loop_.now(), number, place, out); });
+  };
+  const model::QuorumSnapshot ask{transport_.envelope(r, e.from.assignment), e.place, model::kSnapshotPartBytes};
+  transport_.call<model::QuorumSnapshotPart>(
+      e.from.server, "quorum.snapshot", ask, proto::quorum::kPartTimeout,
+      [this, partition = r.partition, told](base::Result<model::QuorumSnapshotPart> part) {
+        if (!part) return told(base::fail(part.error()));
+        const auto put = [told, place = part->place](const base::Status& status) {
+          if (status)
+            told(place);
+          else
+            told(base::fail(status.error()));
+        };
+        if (const auto begun = engine_.refill(partition, std::move(*part), put); !begun)
+          told(base::fail(begun.error()));
+      });
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::InstallSnapshot&) {
+  const auto done = [this, id = r.assignment](const base::Status& status) {
+    replicas_.run(id, [&](Replica& to, Out& out) {
+      base::Result<proto::QuorumReplica::Rebuilt> rebuilt =
+          base::fail(Code::unavailable, "the replica's log was removed");
+      const auto log = engine_.quorum_log(to.partition);
+      if (!status)
+        rebuilt = base::fail(status.error());
+      else if (log)
+        rebuilt = proto::QuorumReplica::Rebuilt{log->end, log->commit, log->epochs, log->cuts};
+      to.machine->snapshot_installed(loop_.now(), std::move(rebuilt), out);
+    });
+  };
+  if (const auto begun = engine_.install(r.partition, done); !begun) loop_.defer([done, begun] { done(begun); });
+}
+
+// --- blocks that cannot be read here ---------------------------------------------------------------
+
+// What is in the log, be it committed or not: whoever asks has had it, too.
+void CatchUp::serve_blocks(const Replica& r, const model::QuorumBlocks& message, const rpc::Responder& responder) {
+  auto blocks = engine_.read_gap(r.partition, message.gap);
+  if (!blocks) return responder.fail(blocks.error());
+  base::log(base::Level::notice, "blocks",
+            {{"partition", to_string(r.partition)},
+             {"for", message.envelope.from.name},
+             {"after_lsn", message.gap.after.lsn.value},
+             {"lsn", message.gap.upto.lsn.value}});
+  responder.ok(wire::encode(model::QuorumBlocksReply{encoded(std::move(*blocks))}));
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::FetchBlocks& e) {
+  const auto tell = [this, id = r.assignment, number = e.number](const base::Status& status) {
+    replicas_.run(id, [&](Replica& to, Out& out) {
+      base::Result<proto::QuorumReplica::Mended> mended = base::fail(Code::cancelled, "the replica's log was removed");
+      const auto log = engine_.quorum_log(to.partition);
+      if (!status)
+        mended = base::fail(status.error());
+      else if (log)
+        mended =
+            proto::QuorumReplica::Mended{engine_.gap(to.partition), {log->end, log->commit, log->epochs, log->cuts}};
+      to.machine->mended(loop_.now(), number, std::move(mended), out);
+    });
+  };
+  const auto fill = [this, partition = r.partition, gap = e.gap,
+                     tell](base::Result<model::QuorumBlocksReply> answer) -> base::Status {
+    if (!answer) return base::fail(answer.error());
+    std::vector<model::Block> blocks;
+    for (auto& b : answer->blocks) {
+      TRY_ASSIGN(const auto header, wire::decode_header(b.header));
+      blocks.push_back({header, std::move(b.payload)});
+    }
+    return engine_.mend(partition, gap, std::move(blocks), tell);
+  };
+  transport_.call<model::QuorumBlocksReply>(
+      e.from.server, "quorum.blocks", model::QuorumBlocks{transport_.envelope(r, e.from.assignment), e.gap},
+      proto::quorum::kGapTimeout, [fill, tell](base::Result<model::QuorumBlocksReply> answer) {
+        if (const auto begun = fill(std::move(answer)); !begun) tell(begun);
+      });
+}
+
+// It has promised what the sender has, and nobody leads: nothing changes here meanwhile.
+void CatchUp::serve_lend(const Replica& r, const model::QuorumLend& message, const rpc::Responder& responder) {
+  const auto after = r.machine->may_lend(message);
+  if (!after) return responder.fail(after.error());
+  auto behind = engine_.read_behind(r.partition, *after, model::kLendBytes);
+  if (!behind) return responder.fail(behind.error());
+  base::log(base::Level::notice, "lend",
+            {{"partition", to_string(r.partition)},
+             {"to", message.envelope.from.name},
+             {"after_lsn", after->value},
+             {"blocks", behind->blocks.size()}});
+  responder.ok(wire::encode(model::QuorumLendReply{behind->end, behind->after, encoded(std::move(behind->blocks))}));
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::BorrowBlocks& e) {
+  const auto kept = [this](base::Result<model::QuorumLendReply>& answer) -> base::Result<proto::quorum::Lent> {
+    if (!answer) return base::fail(answer.error());
+    proto::quorum::Lent lent{answer->end, answer->keep, {}};
+    std::vector<Block> blocks;
+    for (auto& b : answer->blocks) {
+      TRY_ASSIGN(const auto header, wire::decode_header(b.header));
+      TRY(wire::check_payload(header, b.payload));
+      if (!model::is_log_block(header.kind)) return base::fail(Code::malformed, "not a log block");
+      blocks.push_back({{}, header, std::move(b.payload)});
+    }
+    for (auto& b : blocks) lent.blocks.push_back(log_.receive(std::move(b)));
+    return lent;
+  };
+  transport_.call<model::QuorumLendReply>(
+      e.from.server, "quorum.lend",
+      model::QuorumLend{transport_.envelope(r, e.from.assignment), e.promise, e.end, std::move(e.epochs)},
+      proto::quorum::kLendTimeout,
+      [this, id = r.assignment, number = e.number, kept](base::Result<model::QuorumLendReply> answer) {
+        replicas_.run(id, [&](Replica& to, Out& out) { to.machine->lent(loop_.now(), number, kept(answer), out); });
+      });
+}
+
+void CatchUp::perform(Replica& r, proto::quorum::MarkWhole&) {
+  const auto done = [this, id = r.assignment](const base::Status& status) {
+    replicas_.run(id, [&](Replica& to, Out& out) { to.machine->marked_whole(loop_.now(), status, out); });
+  };
+  if (const auto begun = engine_.mark_whole({r.partition, r.assignment}, done); !begun)
+    loop_.defer([done, begun] { done(begun); });
+}
+
+}  // namespace cantle::partd::quorum

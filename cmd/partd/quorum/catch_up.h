@@ -1,0 +1,60 @@
+// CatchUp: sends and fetches what a replica lacks: journal blocks for a lagging follower, snapshots, replacements for
+// damaged blocks, and the end of a longer log during an election.
+#pragma once
+
+#include <deque>
+#include <utility>
+
+#include "cmd/partd/quorum/log_writer.h"
+#include "cmd/partd/quorum/snapshot_queue.h"
+#include "cmd/partd/quorum/transport.h"
+
+namespace cantle::partd::quorum {
+
+// Of blocks that replicas miss: reads of the journal under way, and bytes that wait for a link before another begins.
+constexpr size_t kOldReadsMax = 16;
+constexpr size_t kOldUnsentMax = size_t{2} << 20;
+constexpr base::Duration kOldLook = std::chrono::milliseconds(1);
+
+class CatchUp {
+ public:
+  CatchUp(io::Loop& loop, store::Engine& engine, const proto::QuorumTables& tables, ReplicaSet& replicas,
+          Transport& transport, LogWriter& log)
+      : loop_(loop), engine_(engine), tables_(tables), replicas_(replicas), transport_(transport), log_(log) {}
+
+  void add_handlers(rpc::Server& server);
+
+  // Sender.
+  void perform(Replica& r, proto::quorum::FindPoint& e);
+  void perform(Replica& r, proto::quorum::SendOld& e);
+  void perform(Replica& r, proto::quorum::SendOutside& e);
+  // Receiver.
+  void perform(Replica& r, proto::quorum::PullSnapshot& e);
+  void perform(Replica& r, proto::quorum::InstallSnapshot& e);
+  void perform(Replica& r, proto::quorum::FetchBlocks& e);
+  void perform(Replica& r, proto::quorum::BorrowBlocks& e);
+  void perform(Replica& r, proto::quorum::MarkWhole& e);
+
+ private:
+  void read_old();
+  void read_old(const Replica& r, const proto::quorum::SendOld& e, const proto::CopyThrottle::Grant& grant);
+  uint64_t copy_rate(const Replica& r, const model::AssignmentId& to) const;
+  void serve_snapshot(const Replica& r, const model::QuorumSnapshot& message, const rpc::Responder& responder);
+  void serve_blocks(const Replica& r, const model::QuorumBlocks& message, const rpc::Responder& responder);
+  void serve_lend(const Replica& r, const model::QuorumLend& message, const rpc::Responder& responder);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  const proto::QuorumTables& tables_;
+  ReplicaSet& replicas_;
+  Transport& transport_;
+  LogWriter& log_;
+  std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> old_;  // not begun
+  size_t old_reading_ = 0;
+  proto::CopyThrottle throttle_;
+  SnapshotQueue snapshots_{loop_, engine_, throttle_};
+  io::Timer old_timer_{loop_, [this] { read_old(); }};
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cantle::partd::quorum

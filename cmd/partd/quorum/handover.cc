@@ -1,0 +1,33 @@
+#include "cmd/partd/quorum/handover.h"
+
+#include "lib/base/testing.h"
+
+namespace cantle::partd::quorum {
+
+void Handover::hand_over(base::Instant deadline, std::function<void()> done) {
+  handed_over_ = std::move(done);
+  hand_over_until_ = deadline;
+  hand_over_more();
+}
+
+void Handover::hand_over_more() {
+  const auto now = loop_.refresh_now();
+  const bool late = now >= hand_over_until_;
+  if (!writes_.idle() && !late && now < hand_over_until_ - kDrainMost) return hand_over_timer_.start(kDrainLook);
+  if (replicas_.leading() == 0 || late) return std::exchange(handed_over_, [] {})();
+  replicas_.run_each([](const Replica& r) { return r.machine->election().leads().has_value(); },
+                     [&](Replica& r, Out& out) {
+                       const auto status = r.machine->status();
+                       const proto::quorum::Leader::PeerStatus* best = nullptr;
+                       for (const auto& peer : status.peers)
+                         if (peer.state == proto::quorum::Leader::PeerState::joined &&
+                             (best == nullptr || peer.acked.lsn > best->acked.lsn))
+                           best = &peer;
+                       CRASH_POINT("partd.hand_over");
+                       r.machine->resign(loop_.now(), best == nullptr ? model::AssignmentId{} : best->hop.assignment,
+                                         "the server is shutting down", out);
+                     });
+  hand_over_timer_.start(kDrainLook);
+}
+
+}  // namespace cantle::partd::quorum

@@ -1,0 +1,35 @@
+// The services that quorum tables need from the rest of partd.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "lib/model/metadata.h"
+#include "lib/model/operation.h"
+#include "lib/rpc/server.h"
+
+namespace cantle::partd {
+
+struct QuorumHooks {
+  std::function<void(const base::Error&)> fail;
+  std::function<void(const std::map<model::TableUuid, model::TxnSeq>&)> remember;
+  std::function<void(const std::string& table, model::TxnSeq txnseq)> observed;
+  // Passes a client's request on; the answer goes to the responder.
+  std::function<void(const model::ServerId& to, std::string_view method, std::string_view params, model::TxnSeq txnseq,
+                     base::Duration timeout, rpc::Responder responder)>
+      forward;
+  std::function<void(std::string_view params, rpc::Responder responder)> scan;  // a scan that waited, once more
+  std::function<bool()> get_on_loop;  // false: this turn waits for the disk, read on a thread
+  std::function<bool(const model::ServerId&)> live;
+  // The table's map as it is after a sync begun now.
+  std::function<void(const std::string& table,
+                     std::function<void(base::Result<std::shared_ptr<const model::Metadata>>)> done)>
+      read_map;
+  // Has the operation committed; what came of it is seen in the map.
+  std::function<void(const std::string& table, model::Operation operation)> change;
+};
+
+}  // namespace cantle::partd

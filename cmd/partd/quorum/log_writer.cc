@@ -1,0 +1,89 @@
+#include "cmd/partd/quorum/log_writer.h"
+
+#include "lib/base/check.h"
+#include "lib/base/log.h"
+#include "lib/base/testing.h"
+
+namespace cantle::partd::quorum {
+
+using base::Code;
+
+base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, const proto::quorum::Build& e,
+                                                             std::string payload) {
+  if (engine_.log_end(r.partition)->lsn.next() != e.first)
+    return base::fail(Code::unavailable, "the log does not end at the expected position");
+  CRASH_POINT("partd.before_build");
+  const auto done = [this, id = r.assignment](const base::Result<model::LogPoint>& point) {
+    CRASH_POINT("partd.built_durable");
+    if (point) durable(id, *point);
+  };
+  TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit}, payload, done));
+  const proto::quorum::Leader::Placed placed{header.first, point_of(header), payload.size()};
+  kept_[r.assignment][header.last()] = {header, std::move(payload)};
+  return placed;
+}
+
+// The next block is appended at once, so that all those of this group share a sync; the news of this one come when that
+// is on its way.
+void LogWriter::durable(const model::AssignmentId& id, const model::LogPoint& point) {
+  replicas_.run(id, [&](Replica& r, Out& out) { r.machine->synced(loop_.now(), point, out); });
+  loop_.defer([this, alive = std::weak_ptr(alive_), id] {
+    if (!alive.expired()) replicas_.run(id, [&](Replica& r, Out& out) { r.machine->durable(loop_.now(), out); });
+  });
+}
+
+void LogWriter::commit(const Replica& r, model::Lsn lsn) {
+  CRASH_POINT("partd.commit");
+  if (const auto done = engine_.commit(r.partition, lsn); !done)
+    base::log(base::Level::error, "commit",
+              {{"partition", to_string(r.partition)}, {"lsn", lsn.value}, {"error", to_string(done.error())}});
+}
+
+void LogWriter::perform(Replica& r, proto::quorum::ForgetBlocks& e) {
+  auto& blocks = kept_[r.assignment];
+  blocks.erase(blocks.begin(), blocks.upper_bound(e.through));
+}
+
+proto::quorum::LentBlock LogWriter::receive(Block block) {
+  proto::quorum::LentBlock one{++last_id_, block.header, {}};
+  if (model::is_cut_mark(block.header.kind)) one.attempt = model::attempt_of_cut(block.payload).value_or(one.attempt);
+  blocks_.emplace(one.call, std::move(block));
+  return one;
+}
+
+void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
+  auto node = blocks_.extract(e.call);
+  CHECK(!node.empty());
+  auto& block = node.mapped();
+  const auto done = [this, id = r.assignment](const base::Result<model::LogPoint>& point) {
+    CRASH_POINT("partd.taken_durable");
+    if (!point) return;
+    replicas_.run(id, [&](Replica& to, Out& out) {
+      to.machine->synced(loop_.now(), *point, out);
+      to.machine->durable(loop_.now(), out);
+    });
+  };
+  const auto taken = engine_.take(r.partition, block.header, std::move(block.payload), done,
+                                  e.urgent ? store::Sync::now : store::Sync::soon);
+  if (taken) return;
+  base::log(
+      base::Level::warn, "take",
+      {{"partition", to_string(r.partition)}, {"lsn", block.header.first.value}, {"error", to_string(taken.error())}});
+  replicas_.run(r, [&](Out& out) {
+    r.machine->take_failed(loop_.now(), engine_.log_end(r.partition).value_or(model::LogPoint{}), taken.error(), out);
+  });
+}
+
+void LogWriter::perform(Replica&, proto::quorum::Release& e) { blocks_.erase(e.call); }
+
+void LogWriter::perform(Replica& r, proto::quorum::Truncate& e) {
+  base::log(base::Level::notice, "truncate", {{"partition", to_string(r.partition)}, {"keep", e.keep.lsn.value}});
+  const auto done = [this, id = r.assignment](const base::Status& status) {
+    CRASH_POINT("partd.truncated");
+    replicas_.run(id, [&](Replica& to, Out& out) { to.machine->truncated(loop_.now(), status, out); });
+  };
+  if (const auto asked = engine_.truncate(r.partition, e.keep, done); !asked)
+    loop_.defer([done, asked] { done(asked); });
+}
+
+}  // namespace cantle::partd::quorum

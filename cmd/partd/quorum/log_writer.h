@@ -1,0 +1,59 @@
+// LogWriter: appends to, truncates and commits the replicas' logs in the store.
+//
+// It owns the blocks in memory: those that a leader may have to resend, and those received but not yet appended.
+#pragma once
+
+#include <map>
+#include <string>
+#include <unordered_map>
+
+#include "cmd/partd/quorum/replica_set.h"
+#include "lib/io/loop.h"
+#include "lib/store/engine/engine.h"
+
+namespace cantle::partd::quorum {
+
+struct Built {
+  model::BlockHeader header;
+  std::string payload;
+};
+struct Block {
+  model::PipeBlock message;  // its `block` is left empty
+  model::BlockHeader header;
+  std::string payload;
+};
+
+class LogWriter {
+ public:
+  LogWriter(io::Loop& loop, store::Engine& engine, ReplicaSet& replicas)
+      : loop_(loop), engine_(engine), replicas_(replicas) {}
+
+  // Appends a leader's block and keeps it until ForgetBlocks.
+  base::Result<proto::quorum::Leader::Placed> build(const Replica& r, const proto::quorum::Build& e,
+                                                    std::string payload);
+  const Built& kept(const Replica& r, model::Lsn last) const { return kept_.at(r.assignment).at(last); }
+  void commit(const Replica& r, model::Lsn lsn);
+  void forget(const Replica& r) { kept_.erase(r.assignment); }
+
+  // Holds a peer's block until Take or Release.
+  proto::quorum::LentBlock receive(Block block);
+  const Block& received(proto::quorum::CallId call) const { return blocks_.at(call); }
+
+  void perform(Replica& r, proto::quorum::Take& e);
+  void perform(Replica& r, proto::quorum::Release& e);
+  void perform(Replica& r, proto::quorum::Truncate& e);
+  void perform(Replica& r, proto::quorum::ForgetBlocks& e);
+
+ private:
+  void durable(const model::AssignmentId& id, const model::LogPoint& point);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  ReplicaSet& replicas_;
+  std::unordered_map<model::AssignmentId, std::map<model::Lsn, Built>> kept_;  // by last LSN
+  std::unordered_map<proto::quorum::CallId, Block> blocks_;
+  proto::quorum::CallId last_id_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cantle::partd::quorum

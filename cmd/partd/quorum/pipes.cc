@@ -1,0 +1,122 @@
+#include "cmd/partd/quorum/pipes.h"
+
+#include "lib/base/testing.h"
+#include "lib/wire/pipe_block.h"
+
+namespace cantle::partd::quorum {
+
+void Pipes::add_handlers(rpc::Server& server) {
+  transport_.handle<model::PipeOpen>(
+      server, "pipe.open", [this](Replica& r, const auto& message, rpc::Responder responder) {
+        opens_.emplace(++last_id_, std::move(responder));
+        replicas_.run(r, [&](Out& out) { r.machine->open(loop_.now(), last_id_, message, out); });
+      });
+  transport_.handle<model::PipeCut>(
+      server, "pipe.cut", [this](Replica& r, const auto& message, rpc::Responder responder) {
+        opens_.emplace(++last_id_, std::move(responder));
+        replicas_.run(r, [&](Out& out) { r.machine->cut(loop_.now(), last_id_, message, out); });
+      });
+  server.handle_notify("pipe.block", [this](const rpc::Call& call) { serve_block(call); });
+  transport_.handle_notify<model::PipeCommit>(server, "pipe.commit", [this](Replica& r, const auto& message) {
+    replicas_.run(r, [&](Out& out) { r.machine->commit(loop_.now(), message, out); });
+  });
+  transport_.handle_notify<model::PipeAck>(server, "pipe.ack", [this](Replica& r, const auto& message) {
+    replicas_.run(r, [&](Out& out) { r.machine->ack(loop_.now(), message, out); });
+  });
+}
+
+template <class Message>
+void Pipes::call_pipe(Replica& r, std::string_view method, const model::Hop& to, model::Epoch epoch,
+                      uint64_t generation, const Message& message, const std::function<void()>& answered) {
+  transport_.call<model::PipeOpenReply>(to.server, method, message, proto::quorum::kOpenTimeout,
+                                        [this, id = r.assignment, to, epoch, generation, answered](const auto& reply) {
+                                          replicas_.run(id, [&](Replica& at_leader, Out& out) {
+                                            at_leader.machine->opened(loop_.now(), to, epoch, generation, reply, out);
+                                          });
+                                          answered();
+                                        });
+}
+
+void Pipes::perform(Replica& r, proto::quorum::SendOpen& e) {
+  const auto server = e.to.server;
+  opening_[server].waiting.emplace_back(r.assignment, std::move(e));
+  open_pipes(server);
+}
+
+// Who comes to lead thousands at once opens so many at a time: beacons and requests are answered between them, and none
+// waits so long that it is given up.
+void Pipes::open_pipes(const model::ServerId& server) {
+  auto& opening = opening_[server];
+  while (!opening.waiting.empty() && opening.out < kOpensMost) {
+    const auto [id, e] = std::move(opening.waiting.front());
+    opening.waiting.pop_front();
+    auto* r = replicas_.find(id);
+    if (r == nullptr || r->machine->election().leads() != e.epoch) continue;
+    ++opening.out;
+    call_pipe(*r, "pipe.open", e.to, e.epoch, e.generation,
+              model::PipeOpen{transport_.envelope(*r, e.to.assignment), e.epoch, e.generation, e.commit},
+              [this, server] {
+                --opening_[server].out;
+                open_pipes(server);
+              });
+  }
+}
+
+void Pipes::perform(Replica& r, proto::quorum::SendCut& e) {
+  call_pipe(r, "pipe.cut", e.to, e.epoch, e.generation,
+            model::PipeCut{transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.end, e.keep}, [] {});
+}
+
+void Pipes::perform(Replica& r, proto::quorum::SendBlock& e) {
+  const auto& block = log_.kept(r, e.last);
+  CRASH_POINT("partd.before_pipe");
+  transport_.send_block(
+      e.to.server,
+      {transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, std::move(e.route), e.urgent, ""},
+      block.header, block.payload);
+}
+
+void Pipes::perform(Replica& r, proto::quorum::SendCommit& e) {
+  transport_.notify(
+      e.to.server, "pipe.commit",
+      model::PipeCommit{transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, e.agreed, e.quiet});
+}
+
+// What is malformed is dropped: the leader hears no acknowledgement, and takes this replica out.
+void Pipes::serve_block(const rpc::Call& call) {
+  auto in = wire::decode_pipe_block(call.params);
+  if (!in) return;
+  auto* r = transport_.admit(in->message.envelope, nullptr);
+  if (r == nullptr || in->header.partition != r->partition) return;
+  const auto block = log_.receive({std::move(in->message), in->header, std::string(in->payload)});
+  replicas_.run(*r, [&](Out& out) {
+    r->machine->block(loop_.now(), block.call, block.header, log_.received(block.call).message, out, block.attempt);
+  });
+}
+
+void Pipes::perform(Replica&, proto::quorum::AnswerOpen& e) {
+  auto node = opens_.extract(e.call);
+  if (node.empty()) return;
+  if (e.reply)
+    node.mapped().ok(wire::encode(*e.reply));
+  else
+    node.mapped().fail(e.reply.error());
+}
+
+void Pipes::perform(Replica& r, proto::quorum::SendAck& e) {
+  CRASH_POINT("partd.before_ack");
+  transport_.notify(e.to.server, "pipe.ack",
+                    model::PipeAck{transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.refused, e.gap,
+                                   std::move(e.error), e.durable, e.commit});
+}
+
+void Pipes::perform(Replica&, proto::quorum::Forward& e) {
+  const auto& block = log_.received(e.call);
+  auto message = block.message;
+  message.route = std::move(e.route);
+  message.urgent = e.urgent;
+  message.envelope.to_assignment = e.to.assignment;
+  transport_.send_block(e.to.server, message, block.header, block.payload);
+}
+
+}  // namespace cantle::partd::quorum

@@ -1,0 +1,52 @@
+// Pipes: both ends of the replication streams (pipe.* messages) between a leader and its followers.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <unordered_map>
+
+#include "cmd/partd/quorum/log_writer.h"
+#include "cmd/partd/quorum/transport.h"
+
+namespace cantle::partd::quorum {
+
+constexpr size_t kOpensMost = 64;  // of pipes to one server, not answered yet
+
+class Pipes {
+ public:
+  Pipes(io::Loop& loop, ReplicaSet& replicas, Transport& transport, LogWriter& log)
+      : loop_(loop), replicas_(replicas), transport_(transport), log_(log) {}
+
+  void add_handlers(rpc::Server& server);
+
+  // Leader.
+  void perform(Replica& r, proto::quorum::SendOpen& e);
+  void perform(Replica& r, proto::quorum::SendCut& e);
+  void perform(Replica& r, proto::quorum::SendBlock& e);
+  void perform(Replica& r, proto::quorum::SendCommit& e);
+  // Follower.
+  void perform(Replica& r, proto::quorum::AnswerOpen& e);
+  void perform(Replica& r, proto::quorum::SendAck& e);
+  void perform(Replica& r, proto::quorum::Forward& e);
+
+ private:
+  struct Opening {
+    std::deque<std::pair<model::AssignmentId, proto::quorum::SendOpen>> waiting;
+    size_t out = 0;
+  };
+  template <class Message>
+  void call_pipe(Replica& r, std::string_view method, const model::Hop& to, model::Epoch epoch, uint64_t generation,
+                 const Message& message, const std::function<void()>& answered);
+  void open_pipes(const model::ServerId& server);
+  void serve_block(const rpc::Call& call);
+
+  io::Loop& loop_;
+  ReplicaSet& replicas_;
+  Transport& transport_;
+  LogWriter& log_;
+  std::map<model::ServerId, Opening> opening_;  // pipes to it
+  std::unordered_map<proto::quorum::CallId, rpc::Responder> opens_;
+  proto::quorum::CallId last_id_ = 0;
+};
+
+}  // namespace cantle::partd::quorum

@@ -1,0 +1,119 @@
+#include "cmd/partd/quorum/reads.h"
+
+#include <algorithm>
+
+#include "lib/model/default_levels.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd::quorum {
+
+using base::Code;
+
+constexpr uint32_t kSessionRetryMs = 5;  // a commit notice comes within 2 ms
+
+// What is committed, and answered, must be seen: the overlay may be behind while it is full.
+base::Status Reads::may_read(const Replica& r, base::Instant now) const {
+  TRY(r.machine->may_read(now));
+  if (engine_.visible(r.partition) >= r.machine->log().commit()) return base::ok();
+  base::Error full(Code::overloaded, "the index has not applied all committed writes; retry later");
+  full.retry_after_ms = proto::quorum_tables::kRetryAfterMs;
+  return base::fail(full);
+}
+
+model::Lsn Reads::visible(const Replica& r) const { return r.machine->shown(engine_.visible(r.partition)); }
+
+// A leader that takes over, or is parked for a split, will soon answer; one whose lease is over may be none any more.
+void Reads::refuse_read(const Replica& r, const base::Error& error, const ClientCall& call,
+                        const rpc::Responder& responder) {
+  const auto& machine = *r.machine;
+  if (error.code == Code::not_leader || (error.code == Code::unavailable && (!machine.serving() || machine.parked())))
+    return router_.not_leader(r.partition, error, call, responder);
+  responder.fail(error);
+}
+
+// What the answer says of how new it is, and whether it may be given: again, after it was read.
+base::Result<std::optional<uint64_t>> Reads::may_answer(const Replica& r, model::Level level, uint64_t session) {
+  if (model::is_linearizable(level)) {
+    TRY(may_read(r, loop_.now()));
+    return std::optional<uint64_t>();
+  }
+  const auto visible = this->visible(r);
+  auto may = level == model::Level::session ? r.machine->may_read_session(loop_.now(), visible, model::Lsn{session})
+                                            : r.machine->may_read_any(visible);
+  if (!may) {
+    may.error().retry_after_ms = kSessionRetryMs;
+    return base::fail(std::move(may).error());
+  }
+  const auto lag = loop_.now() - r.machine->word_at(loop_.now());
+  return std::optional<uint64_t>(static_cast<uint64_t>(base::to_ms(lag)));
+}
+
+template <class Record>
+void Reads::answer_get(const Answering& a, const base::Result<std::optional<Record>>& found) {
+  auto* r = replicas_.find(a.replica);
+  if (r == nullptr) return a.responder.fail({Code::unavailable, "the replica was removed"});
+  if (a.linearizable)
+    if (const auto may = r->machine->may_read(loop_.refresh_now()); !may) return a.responder.fail(may.error());
+  if (!found) return a.responder.fail(found.error());
+  if (!*found || (*found)->deleted) {
+    base::Error none(Code::not_found, "no such key");
+    none.detail = to_string(a.lsn);
+    return a.responder.fail(none);
+  }
+  answer_.clear();
+  wire::Writer w(answer_);
+  w.map(a.lag_ms ? 4 : 3);
+  w.str("value");
+  w.bin((*found)->value);
+  w.str("version");
+  w.bin((*found)->version.view());
+  w.str("lsn");
+  w.uint(a.lsn.value);
+  if (a.lag_ms) {
+    w.str("lag_ms");
+    w.uint(*a.lag_ms);
+  }
+  a.responder.ok(answer_);
+}
+
+void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder) {
+  wire::map_keys(router_.mapping_of(request.table), request);
+  const auto where = tables_.where(request.table, request.key, request.txnseq);
+  const ClientCall call{"get", params, where.txnseq, request.hop, request.deadline()};
+  const auto* r = router_.route(where, call, responder);
+  if (r == nullptr) return;
+  const auto level =
+      request.has_level ? request.level : model::default_read_level(*tables_.installed(request.table), request.level);
+  const auto may = may_answer(*r, level, request.session);
+  if (!may) return refuse_read(*r, may.error(), call, responder);
+  const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder)};
+  if (!hooks_.get_on_loop())
+    return engine_.get_async(
+        r->partition, request.key,
+        [this, alive = std::weak_ptr(alive_), a](base::Result<std::optional<store::Engine::Fetched>> found) {
+          if (!alive.expired()) answer_get(a, found);
+        });
+  answer_get(a, engine_.get(r->partition, request.key));
+}
+
+void Reads::scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
+                 rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here) {
+  const base::Duration timeout = std::chrono::milliseconds(
+      request.deadline_ms == 0 ? model::kDeadlineDefaultMs : std::min(request.deadline_ms, model::kDeadlineMaxMs));
+  const auto where = tables_.where_scan(request.table, start, request.txnseq);
+  const ClientCall call{"scan", params, where.txnseq, request.hop, timeout};
+  const auto* r = router_.route(where, call, responder);
+  if (r == nullptr) return;
+  const auto may = may_answer(*r, request.level, request.session.value_or(0));
+  if (!may) return refuse_read(*r, may.error(), call, responder);
+  ScanPlace place{r->partition, where.partition->interval, where.txnseq, nullptr, *may};
+  if (model::is_linearizable(request.level))
+    place.may_answer = [this, alive = std::weak_ptr(alive_), id = r->assignment]() -> base::Status {
+      auto* replica = !alive.expired() ? replicas_.find(id) : nullptr;
+      if (replica == nullptr) return base::fail(Code::unavailable, "the replica was removed");
+      return replica->machine->may_read(loop_.refresh_now());
+    };
+  here(place, std::move(responder));
+}
+
+}  // namespace cantle::partd::quorum

@@ -1,0 +1,38 @@
+#include "cmd/partd/quorum/transport.h"
+
+#include "lib/wire/block.h"
+#include "lib/wire/pipe_block.h"
+
+namespace cantle::partd::quorum {
+
+using base::Code;
+
+model::Envelope Transport::envelope(const Replica& r, const model::AssignmentId& to) const {
+  model::Envelope e;
+  e.table = r.name;
+  e.table_uuid = r.table;
+  e.partition = r.partition;
+  if (const auto map = tables_.installed(r.name)) e.txnseq = map->txnseq;
+  e.from = self_;
+  e.incarnation = incarnation_;
+  e.from_assignment = r.assignment;
+  e.to_assignment = to;
+  return e;
+}
+
+Replica* Transport::admit(const model::Envelope& envelope, const rpc::Responder* responder) const {
+  const auto admitted = tables_.admit(envelope);
+  auto* r = admitted ? replicas_.find(envelope.partition) : nullptr;
+  if (r == nullptr && responder != nullptr)
+    responder->fail(admitted ? base::Error(Code::unavailable, "the replica has not started yet") : admitted.error());
+  return r;
+}
+
+void Transport::send_block(const model::ServerId& to, const model::PipeBlock& message, const model::BlockHeader& header,
+                           std::string_view payload) {
+  char bytes[wire::kBlockHeaderSize];
+  wire::encode_header(header, bytes);
+  send_block(to, wire::encode_pipe_block(message, {bytes, sizeof bytes}, payload));
+}
+
+}  // namespace cantle::partd::quorum

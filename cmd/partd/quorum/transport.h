@@ -1,0 +1,70 @@
+// Transport: addresses, encodes and decodes the messages between replicas.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "cmd/partd/links.h"
+#include "cmd/partd/quorum/replica_set.h"
+#include "lib/proto/quorum/quorum_tables.h"
+#include "lib/rpc/server.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd::quorum {
+
+class Transport {
+ public:
+  Transport(Links& links, const proto::QuorumTables& tables, const ReplicaSet& replicas, model::ServerId self,
+            model::Incarnation incarnation)
+      : links_(links), tables_(tables), replicas_(replicas), self_(std::move(self)), incarnation_(incarnation) {}
+
+  model::Envelope envelope(const Replica& r, const model::AssignmentId& to) const;
+  // Returns the replica that a message is for. If there is none, answers with an error and returns null.
+  Replica* admit(const model::Envelope& envelope, const rpc::Responder* responder) const;
+
+  // Calls done(base::Result<Reply>).
+  template <class Reply, class Message, class Done>
+  void call(const model::ServerId& to, std::string_view method, const Message& message, base::Duration timeout,
+            Done done) {
+    links_.call(to, method, wire::encode(message), timeout,
+                [done = std::move(done)](base::Result<std::string_view> answer) {
+                  done(answer ? wire::decode<Reply>(*answer) : base::Result<Reply>(base::fail(answer.error())));
+                });
+  }
+  template <class Message>
+  void notify(const model::ServerId& to, std::string_view method, const Message& message) {
+    links_.notify(to, method, wire::encode(message));
+  }
+  void send_block(const model::ServerId& to, const model::PipeBlock& message, const model::BlockHeader& header,
+                  std::string_view payload);
+  void send_block(const model::ServerId& to, std::string_view encoded) { links_.notify(to, "pipe.block", encoded); }
+  size_t unsent(const model::ServerId& to) const { return links_.unsent(to); }
+
+  // Registers serve(replica, message, responder) for well-formed requests to a running replica.
+  template <class Message, class Serve>
+  void handle(rpc::Server& server, std::string method, Serve serve) {
+    server.handle(std::move(method), [this, serve](const rpc::Call& request, rpc::Responder responder) {
+      const auto message = wire::decode<Message>(request.params);
+      if (!message) return responder.fail(message.error());
+      if (auto* r = admit(message->envelope, &responder)) serve(*r, *message, std::move(responder));
+    });
+  }
+  // Registers serve(replica, message) for notifications.
+  template <class Message, class Serve>
+  void handle_notify(rpc::Server& server, std::string method, Serve serve) {
+    server.handle_notify(std::move(method), [this, serve](const rpc::Call& request) {
+      const auto message = wire::decode<Message>(request.params);
+      if (auto* r = message ? admit(message->envelope, nullptr) : nullptr) serve(*r, *message);
+    });
+  }
+
+ private:
+  Links& links_;
+  const proto::QuorumTables& tables_;
+  const ReplicaSet& replicas_;
+  model::ServerId self_;
+  model::Incarnation incarnation_;
+};
+
+}  // namespace cantle::partd::quorum

@@ -1,0 +1,198 @@
+#include "cmd/partd/quorum/writes.h"
+
+#include "lib/base/check.h"
+#include "lib/base/testing.h"
+#include "lib/wire/block.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd::quorum {
+
+using base::Code;
+
+using proto::quorum_tables::kRetryAfterMs;
+using proto::quorum_tables::Where;
+
+namespace {
+
+struct Method {
+  std::string_view name;  // lives longer than any request
+  base::Result<wire::WriteRequest> (*decode)(std::string_view params);
+};
+constexpr Method kMethods[] = {{"put", wire::decode_put},       {"delete", wire::decode_delete},
+                               {"batch", wire::decode_batch},   {"cas", wire::decode_cas},
+                               {"append", wire::decode_append}, {"incr", wire::decode_incr}};
+const Method& method_of(std::string_view name) {
+  for (const auto& m : kMethods)
+    if (m.name == name) return m;
+  CHECK(false);
+}
+
+}  // namespace
+
+void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder) {
+  const auto& mapping = router_.mapping_of(request.table);
+  wire::map_keys(mapping, request);
+  const auto where = tables_.where(request.table, request.keys.front(), request.txnseq);
+  if (where.kind == Where::Kind::refuse || where.kind == Where::Kind::fetch) return responder.fail(where.error);
+  for (const auto& key : request.keys)
+    if (!where.partition->interval.contains(key))
+      return responder.fail({Code::invalid, "a batch must stay within one partition"});
+  const ClientCall call{method, request.params, where.txnseq, request.hop, request.deadline()};
+  auto* r = router_.route(where, call, responder);
+  if (r == nullptr) return;
+  if (request.level == model::Level::all)
+    return responder.fail({Code::invalid, "a quorum table commits writes on a majority; level all is not supported"});
+  if (router_.draining()) return responder.fail({Code::unavailable, "the server is shutting down"});
+  if (requests_.size() >= kQuorumRequestsMax) {
+    base::Error full(Code::overloaded,
+                     "too many writes in progress (limit " + std::to_string(kQuorumRequestsMax) + "); retry later");
+    full.retry_after_ms = kRetryAfterMs;
+    return responder.fail(full);
+  }
+  if (const auto may = r->machine->may_write(); !may)
+    return router_.not_leader(r->partition, may.error(), call, responder);
+  const auto id = ++last_id_;
+  auto& kept = requests_[id];
+  kept.responder = std::move(responder);
+  kept.method = method_of(method).name;
+  kept.txnseq = where.txnseq;
+  kept.timeout = request.deadline();
+  kept.hop = request.hop;
+  kept.mapping = &mapping;
+  kept.params = request.params;
+  replicas_.run(*r, [&](Out& out) {
+    const auto now = loop_.now();
+    if (const auto slot = r->machine->admit_write(now, id, request.bytes, now + call.timeout, out))
+      r->machine->place(now, *slot, gather(*r, request, *slot), out);
+  });
+  flush_soon(*r);
+}
+
+void Writes::retry(Held held) {
+  if (auto request = method_of(held.method).decode(held.params))
+    write(*request, held.method, std::move(held.responder));
+}
+
+void Writes::admit_waiting(Replica& r, Out& out) {
+  while (const auto slot = r.machine->admit_waiting(loop_.now(), out)) {
+    const auto& request = requests_.at(slot->request);
+    auto decoded = method_of(request.method).decode(request.params);
+    CHECK(decoded.has_value());  // it was when it came
+    wire::map_keys(*request.mapping, *decoded);
+    r.machine->place(loop_.now(), *slot, gather(r, *decoded, *slot), out);
+  }
+}
+
+Writes::Batching& Writes::batching(const Replica& r) {
+  if (const auto it = batching_.find(r.assignment); it != batching_.end()) return it->second;
+  proto::quorum::CommittedState state;
+  state.value = [this,
+                 id = r.partition](std::string_view key) -> base::Result<std::optional<proto::quorum::HeldValue>> {
+    TRY_ASSIGN(const auto found, engine_.get(id, key));
+    if (!found || found->deleted) return std::optional<proto::quorum::HeldValue>();
+    return proto::quorum::HeldValue{found->version, found->value};
+  };
+  state.series = [this, id = r.partition](uint64_t client) { return engine_.series(id, client); };
+  state.log_time = [this, id = r.partition] { return engine_.log_time_ms(id); };
+  return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
+}
+
+proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest& write,
+                                     const proto::quorum::WriteSlot& slot) {
+  auto& request = requests_.at(slot.request);
+  auto& b = batching(r);
+  b.judge.committed(engine_.visible(r.partition));
+  const auto verdict =
+      b.judge.judge({write.kind, write.ops, write.expect, write.by, write.client, write.series, write.age_ms},
+                    slot.epoch, slot.first);
+  if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
+    request.verdict = refusal->error;
+    return {0, 0, refusal->after, false};
+  }
+  if (const auto* repeat = std::get_if<proto::quorum::Repeat>(&verdict)) {
+    request.verdict = repeat->outcome;
+    request.repeat = true;
+    return {0, 0, repeat->after, true};
+  }
+  const auto& fresh = std::get<proto::quorum::NewWrite>(verdict);
+  if (fresh.refused)
+    request.verdict = *fresh.refused;
+  else
+    request.verdict = fresh.outcome;
+  auto& payload = b.batches[{slot.epoch, slot.batch}];
+  const auto before = payload.size();
+  for (const auto& record : fresh.records) wire::append_record(payload, record);
+  return {static_cast<uint32_t>(fresh.records.size()), payload.size() - before, {}, true};
+}
+
+void Writes::flush_soon(Replica& r) {
+  if (std::exchange(batching(r).flush_planned, true)) return;
+  loop_.defer([this, alive = std::weak_ptr(alive_), id = r.assignment] {
+    if (alive.expired()) return;
+    replicas_.run(id, [&](Replica& to, Out& out) {
+      batching(to).flush_planned = false;
+      admit_waiting(to, out);
+      to.machine->flush(loop_.now(), out);
+    });
+  });
+}
+
+void Writes::perform(Replica& r, proto::quorum::Build& e) {
+  auto& b = batching(r);
+  std::string payload;
+  if (auto node = b.batches.extract({e.epoch, e.batch}); !node.empty()) payload = std::move(node.mapped());
+  if (e.kind == model::BlockKind::epoch_start) {
+    // A new leadership: what a former one judged and did not get into the log is nothing.
+    b.judge.reset();
+    b.batches.clear();
+  }
+  if (model::is_cut_mark(e.kind)) payload = model::cut_payload(e.attempt);
+  const auto placed = log_.build(r, e, std::move(payload));
+  if (!placed) b.judge.cut(e.first);
+  replicas_.run(r, [&](Out& out) { r.machine->built(loop_.now(), e.batch, e.epoch, placed, out); });
+}
+
+void Writes::perform(Replica& r, proto::quorum::Commit& e) {
+  log_.commit(r, e.lsn);
+  flush_soon(r);  // there may be room for writes that wait
+}
+
+void Writes::perform(Replica& r, proto::quorum::Reply& e) {
+  auto node = requests_.extract(e.request);
+  if (node.empty()) return;
+  auto& request = node.mapped();
+  CRASH_POINT("partd.quorum_reply");
+  if (!e.result) {
+    if (e.result.error().code == Code::not_leader)
+      return router_.not_leader(r.partition, e.result.error(),
+                                {request.method, request.params, request.txnseq, request.hop, request.timeout},
+                                request.responder);
+    return request.responder.fail(e.result.error());
+  }
+  if (const auto* refused = std::get_if<base::Error>(&request.verdict)) return request.responder.fail(*refused);
+  const auto& outcome = std::get<model::WriteOutcome>(request.verdict);
+  const bool number = outcome.kind != model::ResultKind::place;
+  answer_.clear();
+  wire::Writer w(answer_);
+  w.map(4u + (number ? 1 : 0) + (request.repeat ? 1 : 0));
+  w.str("version");
+  w.bin(model::quorum_version(outcome.epoch, outcome.lsn).view());
+  w.str("lsn");
+  w.uint(outcome.lsn.value);
+  w.str("epoch");
+  w.uint(outcome.epoch.value);
+  w.str("txnseq");
+  const auto map = tables_.installed(r.name);
+  w.uint(map ? map->txnseq.value : 0);
+  if (number) {
+    w.str("result");
+    w.sint(outcome.value);
+  }
+  if (request.repeat) {
+    w.str("repeat");
+    w.boolean(true);
+  }
+  request.responder.ok(answer_);
+}
+
+}  // namespace cantle::partd::quorum

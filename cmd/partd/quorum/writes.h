@@ -1,0 +1,79 @@
+// Writes: client writes, from the request to the reply.
+//
+//   write()          the leader offers a log position; the write is evaluated there and encoded into a batch
+//   perform(Build)   the batch becomes a block of the local log, which Pipes sends to the followers
+//   perform(Commit)  a majority has the block; the store makes it visible
+//   perform(Reply)   the client is answered
+//
+// A write that gets no position at once is decoded again by admit_waiting(). Either way, writes are evaluated in log
+// order (lib/proto/quorum/quorum_judge.h).
+#pragma once
+
+#include <map>
+#include <string>
+#include <unordered_map>
+#include <variant>
+
+#include "cmd/partd/quorum/log_writer.h"
+#include "cmd/partd/quorum/router.h"
+#include "lib/proto/quorum/quorum_judge.h"
+#include "lib/wire/client_request.h"
+
+namespace cantle::partd::quorum {
+
+constexpr size_t kQuorumRequestsMax = 65536;  // of clients, not answered yet
+
+class Writes {
+ public:
+  Writes(io::Loop& loop, store::Engine& engine, const proto::QuorumTables& tables, ReplicaSet& replicas, LogWriter& log,
+         Router& router)
+      : loop_(loop), engine_(engine), tables_(tables), replicas_(replicas), log_(log), router_(router) {}
+
+  void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);
+  void retry(Held held);
+  // Evaluates the queued writes for which the leader now has room.
+  void admit_waiting(Replica& r, Out& out);
+  void forget(const Replica& r) { batching_.erase(r.assignment); }
+  bool idle() const { return requests_.empty(); }
+
+  void perform(Replica& r, proto::quorum::Build& e);
+  void perform(Replica& r, proto::quorum::Commit& e);
+  void perform(Replica& r, proto::quorum::Reply& e);
+
+ private:
+  struct Request {
+    rpc::Responder responder;
+    std::string_view method;
+    model::TxnSeq txnseq;
+    base::Duration timeout{};
+    bool hop = false;
+    std::string params;  // needed if the write is queued, or forwarded after a leader change
+    const model::KeyMapping* mapping = nullptr;
+    // What it came to, once it was judged; the answer, when all that this rests on is committed.
+    std::variant<std::monostate, model::WriteOutcome, base::Error> verdict;
+    bool repeat = false;
+  };
+  struct Batching {
+    proto::quorum::Judge judge;
+    std::map<std::pair<model::Epoch, proto::quorum::BatchId>, std::string> batches{};
+    bool flush_planned = false;
+  };
+
+  Batching& batching(const Replica& r);
+  proto::quorum::Judged gather(const Replica& r, const wire::WriteRequest& write, const proto::quorum::WriteSlot& slot);
+  void flush_soon(Replica& r);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  const proto::QuorumTables& tables_;
+  ReplicaSet& replicas_;
+  LogWriter& log_;
+  Router& router_;
+  std::unordered_map<proto::quorum::RequestId, Request> requests_;
+  std::unordered_map<model::AssignmentId, Batching> batching_;
+  proto::quorum::RequestId last_id_ = 0;
+  std::string answer_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cantle::partd::quorum
