@@ -17,15 +17,8 @@ void Handover::hand_over_more() {
   if (replicas_.leading() == 0 || late) return std::exchange(handed_over_, [] {})();
   replicas_.run_each([](const Replica& r) { return r.machine->election().leads().has_value(); },
                      [&](Replica& r, Out& out) {
-                       const auto status = r.machine->status();
-                       const proto::quorum::Leader::PeerStatus* best = nullptr;
-                       for (const auto& peer : status.peers)
-                         if (peer.state == proto::quorum::Leader::PeerState::joined &&
-                             (best == nullptr || peer.acked.lsn > best->acked.lsn))
-                           best = &peer;
                        CRASH_POINT("partd.hand_over");
-                       r.machine->resign(loop_.now(), best == nullptr ? model::AssignmentId{} : best->hop.assignment,
-                                         "the server is shutting down", out);
+                       r.machine->resign(loop_.now(), r.machine->successor(), "the server is shutting down", out);
                      });
   hand_over_timer_.start(kDrainLook);
 }

@@ -280,16 +280,19 @@ void QuorumReplica::members(Instant now, Members members, Out& out) {
   transfer_if_due(now, out);
 }
 
-// Of those that stay, the one with most of the log.
-const Leader::PeerStatus* QuorumReplica::successor_of(const std::vector<Leader::PeerStatus>& peers) const {
+model::AssignmentId quorum::successor_of(const std::vector<Leader::PeerStatus>& peers, const Members& members) {
   const Leader::PeerStatus* best = nullptr;
   for (const auto& peer : peers)
     if (peer.votes && peer.state == Leader::PeerState::joined &&
-        model::find_voter(members_->voters, peer.hop.assignment) != nullptr &&
+        model::find_voter(members.voters, peer.hop.assignment) != nullptr &&
         (best == nullptr || peer.acked.lsn > best->acked.lsn ||
-         (peer.acked.lsn == best->acked.lsn && peer.hop.assignment == members_->preferred_leader)))
+         (peer.acked.lsn == best->acked.lsn && peer.hop.assignment == members.preferred_leader)))
       best = &peer;
-  return best;
+  return best == nullptr ? model::AssignmentId{} : best->hop.assignment;
+}
+
+model::AssignmentId QuorumReplica::successor() const {
+  return leader_ && members_ ? successor_of(leader_->peers(), *members_) : model::AssignmentId{};
 }
 
 // By the map, as far as this leader may act on it: whoever is to have a vote may be level at any time.
@@ -369,8 +372,7 @@ void QuorumReplica::leave(Instant now, const model::Voter& instead, const model:
   if (voters.size() == 1)
     return elect(now, election::ResignAsked{instead.assignment, why, election::Reform{{instead}, members_->txnseq}},
                  out);
-  const auto peers = leader_->peers();
-  if (const auto* best = successor_of(peers)) elect(now, election::ResignAsked{best->hop.assignment, why}, out);
+  if (const auto best = successor(); !best.none()) elect(now, election::ResignAsked{best, why}, out);
 }
 
 Instant QuorumReplica::next_tick() const {

@@ -80,6 +80,9 @@ struct ReplicaStatus {
   bool rebuild = false;                   // a snapshot is to take the copy's place
 };
 
+// Returns the most up-to-date joined follower that votes now and stays a voter in `members`; none if there is none.
+model::AssignmentId successor_of(const std::vector<Leader::PeerStatus>& peers, const Members& members);
+
 }  // namespace quorum
 
 class QuorumReplica {
@@ -163,6 +166,7 @@ class QuorumReplica {
   void flush(base::Instant now, Out& out);
   // ok: what is committed here now is all there is.
   base::Status may_read(base::Instant now) const;
+  model::AssignmentId successor() const;  // see successor_of()
   // Hands over to this voter, or to whoever is elected.
   void resign(base::Instant now, const model::AssignmentId& successor, std::string why, Out& out);
   void members(base::Instant now, quorum::Members members, Out& out);
@@ -202,7 +206,6 @@ class QuorumReplica {
   void reform_if_due(base::Instant now, Out& out);
   void transfer_if_due(base::Instant now, Out& out);
   void leave(base::Instant now, const model::Voter& instead, const model::Voters& voters, Out& out);
-  const quorum::Leader::PeerStatus* successor_of(const std::vector<quorum::Leader::PeerStatus>& peers) const;
   void think_of_cut(base::Instant now, Out& out);
   // What is for the one who leads now, at that epoch if one is named: an answer may be a former one's.
   template <class Act>
