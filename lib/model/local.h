@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "lib/model/fields.h"
+#include "lib/model/horizon.h"
 #include "lib/model/ids.h"
 #include "lib/model/interval.h"
 #include "lib/model/version.h"
@@ -57,9 +58,11 @@ struct HeldPartition {
   // push the rest, prove, drop. Never inferred from an entry that is missing.
   bool unload = false;
   std::vector<SettledMark> settled;
-  bool hollow = false;       // some of it came in a snapshot: its log does not have all of it
-  bool catching_up = false;  // since a start: it serves nothing before the others have brought what it missed
-  CANTLE_FIELDS(table, table_uuid, partition, region, assignment, interval, unload, settled, hollow, catching_up)
+  bool hollow = false;               // some of it came in a snapshot: its log does not have all of it
+  bool catching_up = false;          // since a start: it serves nothing before the others have brought what it missed
+  std::optional<Horizon> horizon{};  // format 3; only if the replica is intact
+  CANTLE_FIELDS(table, table_uuid, partition, region, assignment, interval, unload, settled, hollow, catching_up,
+                horizon)
 };
 
 struct PeerView {

@@ -17,6 +17,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/block.h"
 #include "lib/model/fields.h"
+#include "lib/model/horizon.h"
 #include "lib/model/ids.h"
 #include "lib/model/interval.h"
 #include "lib/model/version.h"
@@ -115,10 +116,11 @@ enum class BulkKind : uint8_t { log = 1, snapshot = 2 };
 struct BulkBegin {
   Envelope envelope;
   BulkKind kind = BulkKind::log;
-  Interval interval;        // what the target should have of this
-  uint64_t snapshot = 0;    // snapshot: a number drawn by the sender; the same number resumes
-  bool wants_role = false;  // the sender follows BulkBeginReply::role
-  CANTLE_FIELDS(envelope, kind, interval, snapshot, wants_role)
+  Interval interval;                 // what the target should have of this
+  uint64_t snapshot = 0;             // snapshot: a number drawn by the sender; the same number resumes
+  bool wants_role = false;           // the sender follows BulkBeginReply::role
+  std::optional<Horizon> horizon{};  // HeldPartition::horizon of the sender
+  CANTLE_FIELDS(envelope, kind, interval, snapshot, wants_role, horizon)
 };
 // How a sender takes part in bootstrapping a replica, so that each record is sent once.
 enum class FillRole : uint8_t {

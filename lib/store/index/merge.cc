@@ -110,6 +110,8 @@ MergedRows merge_rows(const TenureRow& low, const TenureRow& high, const MergeNo
   row.hollow = low.hollow || high.hollow;
   row.whole = low.whole && high.whole;
   row.healed = std::min(low.healed, high.healed);
+  for (const auto* parent : {&low, &high})
+    if (parent->tombstones) row.tombstone_state().inherit(*parent->tombstones, row.interval);
   row.fill_all = low.fill_all && high.fill_all;
   if (low.quorum && high.quorum) row.quorum = target_log(low, high, note);
   return rows;

@@ -87,6 +87,7 @@ Tenure tenure_of(const TenureRow& row) {
   t.fill = {row.fill_snapshot, row.fill_to, row.fill_all};
   t.hollow = row.hollow;
   t.whole = row.whole;
+  if (row.tombstones) t.horizon = row.tombstones->horizon.highest();
   return t;
 }
 

@@ -14,6 +14,7 @@
 #include "lib/model/block.h"
 #include "lib/model/cut.h"
 #include "lib/model/fields.h"
+#include "lib/model/horizon.h"
 #include "lib/model/ids.h"
 #include "lib/model/quorum.h"
 #include "lib/model/quorum_snapshot.h"
@@ -118,8 +119,11 @@ struct TenureRow {
   uint64_t trash_until_ms = 0;
   std::optional<QuorumRow> quorum;  // of a push table's: nothing
   std::optional<RefillRow> refill;
+  std::optional<model::TombstoneState> tombstones;  // format 3
   CANTLE_FIELDS(partition, assignment, table, region, state, interval, born, log_start, applied, parts, children,
-                attempt, fill_snapshot, fill_to, fill_all, hollow, whole, healed, trash_until_ms, quorum, refill)
+                attempt, fill_snapshot, fill_to, fill_all, hollow, whole, healed, trash_until_ms, quorum, refill,
+                tombstones)
+  model::TombstoneState& tombstone_state() { return tombstones ? *tombstones : tombstones.emplace(); }
   friend bool operator==(const TenureRow&, const TenureRow&) = default;
 };
 Tenure tenure_of(const TenureRow& row);

@@ -56,6 +56,7 @@ struct Tenure {
   bool hollow = false;
   bool whole =
       true;  // false: records may be missing here (damage, a rebuilt index): compare with every replica, both ways
+  model::Version horizon{};  // push tables: tombstones up to this version may have been collected
 };
 
 // A record as a read gives it. Views: see the call that gives them.
