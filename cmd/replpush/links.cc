@@ -20,8 +20,8 @@ void answer_later(io::Loop& loop, rpc::Peer::Done done, Code code, std::string t
 
 // --- The own partd -----------------------------------------------------------------------------------
 
-PartdLink::PartdLink(io::Loop& loop, Config config, std::function<void()> notified)
-    : loop_(loop), config_(std::move(config)), notified_(std::move(notified)) {
+PartdLink::PartdLink(host::Host& host, Config config, std::function<void()> notified)
+    : host_(host), loop_(host.loop()), config_(std::move(config)), notified_(std::move(notified)) {
   if (!config_.address.empty()) connect(config_.address);
 }
 PartdLink::~PartdLink() { *here_ = false; }
@@ -57,7 +57,7 @@ void PartdLink::look_up() {
     return;
   }
   if (!session_) {
-    auto session = coord::open(loop_, {.url = config_.coord, .must_exist = true});
+    auto session = host_.open_coord({.url = config_.coord, .must_exist = true});
     if (!session) {
       trouble_ = session.error().text;
       return;

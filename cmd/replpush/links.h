@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "lib/coord/coord.h"
-#include "lib/io/loop.h"
+#include "lib/host/host.h"
 #include "lib/model/local.h"
 #include "lib/rpc/peer.h"
 
@@ -31,7 +31,7 @@ class PartdLink {
     rpc::Identity identity;
   };
   // `notified`: the partd says that something may have changed.
-  PartdLink(io::Loop& loop, Config config, std::function<void()> notified);
+  PartdLink(host::Host& host, Config config, std::function<void()> notified);
   ~PartdLink();
 
   void call(std::string_view method, std::string params, base::Duration timeout, rpc::Peer::Done done);
@@ -42,6 +42,7 @@ class PartdLink {
   void looked_up(base::Result<coord::Node> node);
   void connect(const std::string& address);
 
+  host::Host& host_;
   io::Loop& loop_;
   Config config_;
   std::function<void()> notified_;

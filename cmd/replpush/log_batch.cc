@@ -37,7 +37,7 @@ std::optional<mv::LogState> applied_state(store::DirectReader& index, const stor
 }  // namespace
 
 base::Result<bool> LogSorter::add(const model::BlockHeader& header, std::string_view payload) {
-  if (any_ && bytes() + payload.size() > model::kBlockMax) return false;
+  if (any_ && bytes() + payload.size() > bytes_max_) return false;
   if (stampers_.self && own_.size() + payload.size() > kOwnReserve / 16 && own_.capacity() < kOwnReserve)
     own_.reserve(kOwnReserve);  // grown once, not by doubling
   wire::RecordReader in(payload);
@@ -167,7 +167,7 @@ base::Result<mv::SnapshotChunk> read_chunk(store::DirectReader& index, const mv:
   return out;
 }
 
-mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, model::ServerNumber self) {
+mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, model::ServerNumber self, size_t bytes_max) {
   mv::LogRead out;
   out.stream = ask.stream;
   out.ticket = ask.ticket;
@@ -181,7 +181,7 @@ mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, mo
       return out;
     }
   }
-  LogSorter sorter(ask.interval, {ask.offer_own ? std::nullopt : std::optional(self), ask.incarnation, ask.await});
+  LogSorter sorter(ask.interval, {ask.offer_own ? std::nullopt : std::optional(self), ask.incarnation, ask.await}, bytes_max);
   auto end = journal.end(ask.partition);
   if (end && ask.until.value != 0) end->lsn = std::min(end->lsn, ask.until);
   model::Lsn from = ask.after.lsn.next();

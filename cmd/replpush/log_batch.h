@@ -21,8 +21,8 @@ class LogSorter {
     model::Incarnation incarnation;           // its present life
     std::vector<model::ServerNumber> await;
   };
-  LogSorter(model::Interval interval, Stampers stampers)
-      : interval_(std::move(interval)), stampers_(std::move(stampers)) {}
+  LogSorter(model::Interval interval, Stampers stampers, size_t bytes_max = model::kBlockMax)
+      : interval_(std::move(interval)), stampers_(std::move(stampers)), bytes_max_(bytes_max) {}
 
   // False: it does not fit with what is there any more, and was not added.
   base::Result<bool> add(const model::BlockHeader& header, std::string_view payload);
@@ -37,6 +37,7 @@ class LogSorter {
 
   model::Interval interval_;
   Stampers stampers_;
+  size_t bytes_max_;
   std::string own_;
   uint32_t own_count_ = 0;
   size_t foreign_bytes_ = 0, awaited_bytes_ = 0;
@@ -62,8 +63,8 @@ std::map<model::PartitionId, proto::mover::LogState> changed_logs(store::Journal
 base::Result<proto::mover::SnapshotChunk> read_chunk(store::DirectReader& index, const proto::mover::ReadSnapshot& ask);
 
 // Reads on behind `ask.after`, about ask.bytes of payload. Journal errors, a position that is retired or not in the
-// log, and damage are in the answer's `end`.
+// log, and damage are in the answer's `end`. Only a batch of one block exceeds `bytes_max`.
 proto::mover::LogRead read_batch(store::JournalReader& journal, const proto::mover::ReadLog& ask,
-                                 model::ServerNumber self);
+                                 model::ServerNumber self, size_t bytes_max = model::kBlockMax);
 
 }  // namespace cantle::replpush

@@ -4,6 +4,7 @@
 #include "cmd/replpush/verbs.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/host/system_host.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/server.h"
 
@@ -41,7 +42,8 @@ base::Result<int> serve(const Flags& flags) {
   if (flags.own.id.empty()) return base::fail(base::Code::usage, "--id is required; use the partition server's ID");
   TRY_ASSIGN(const auto config, config_of(flags));
   io::Loop loop;
-  Service service(loop, config);
+  host::SystemHost host(loop, config.data_dir, config.index_dir);
+  Service service(host, config);
   rpc::Identity identity;
   identity.token = config.token;
   identity.role = "replpush";

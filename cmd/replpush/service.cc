@@ -36,19 +36,19 @@ rpc::Identity identity_of(const Config& config) {
 
 }  // namespace
 
-Service::Service(io::Loop& loop, Config config)
-    : loop_(loop),
+Service::Service(host::Host& host, Config config)
+    : loop_(host.loop()),
       config_(std::move(config)),
-      mover_(random_),
-      source_(loop, config_.data_dir, config_.index_dir),
-      partd_(loop, {config_.partd, config_.coord, config_.cluster, config_.id, identity_of(config_)},
+      mover_(host.random()),
+      source_(host, config_.data_dir, config_.batch_bytes_max),
+      partd_(host, {config_.partd, config_.coord, config_.cluster, config_.id, identity_of(config_)},
              [this] { refresh_view(); }),
-      targets_(loop, identity_of(config_)),
-      tick_(loop, [this] { tick(); }),
-      view_timer_(loop, [this] { refresh_view(); }),
-      attach_timer_(loop, [this] { attach_soon(); }),
-      look_timer_(loop, [this] { look_at_logs(); }),
-      started_(loop.now()) {}
+      targets_(loop_, identity_of(config_)),
+      tick_(loop_, [this] { tick(); }),
+      view_timer_(loop_, [this] { refresh_view(); }),
+      attach_timer_(loop_, [this] { attach_soon(); }),
+      look_timer_(loop_, [this] { look_at_logs(); }),
+      started_(loop_.now()) {}
 
 Service::~Service() { *here_ = false; }
 

@@ -1,6 +1,6 @@
 // Service: replpush itself: a mover between the data directory, the own partd and the targets.
 //
-//   Service service(loop, config);
+//   Service service(host, config);
 //   service.start([&] { life.ready(); }, [&](base::Error e) { life.fail(e); });
 //
 // It waits for the partd's first start before it does anything, pauses while the partd does not answer, and opens
@@ -17,7 +17,6 @@
 
 #include "cmd/replpush/links.h"
 #include "cmd/replpush/source.h"
-#include "lib/base/random.h"
 #include "lib/io/timer.h"
 #include "lib/proto/mover/mover.h"
 #include "lib/rpc/server.h"
@@ -30,11 +29,12 @@ struct Config {
   std::string data_dir, index_dir;
   std::string partd;  // address; empty: looked up
   std::string coord, cluster, token;
+  size_t batch_bytes_max = model::kBlockMax;  // a batch must fit in a journal segment of the target
 };
 
 class Service {
  public:
-  Service(io::Loop& loop, Config config);
+  Service(host::Host& host, Config config);
   ~Service();
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
@@ -90,7 +90,6 @@ class Service {
 
   io::Loop& loop_;
   Config config_;
-  base::SystemRandom random_;
   mv::Mover mover_;
   Source source_;
   PartdLink partd_;

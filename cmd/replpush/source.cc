@@ -1,8 +1,6 @@
 #include "cmd/replpush/source.h"
 
 #include <algorithm>
-#include <atomic>
-#include <thread>
 #include <utility>
 
 #include "cmd/replpush/log_batch.h"
@@ -25,7 +23,6 @@ using store::Lane;
 namespace {
 
 constexpr Lane kLog = Lane::journal, kIndex = Lane::background, kPositions = Lane::apply;
-constexpr int kPageWaitMs = 200;
 constexpr base::Duration kPositionsPause = std::chrono::milliseconds(50);  // between syncs of the positions
 constexpr size_t kHoldsMax = size_t{1} << 20;
 constexpr std::string_view kPushLock = "push/replpush.lock", kHolds = "push/holds";
@@ -41,17 +38,8 @@ struct Readers {
 }  // namespace
 
 struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
-  Impl(io::Loop& l, std::string data, std::string index_at)
-      : loop(l),
-        data_dir(std::move(data)),
-        index_dir(std::move(index_at)),
-        disk(data_dir),
-        lanes(std::make_unique<store::ThreadExecutor>([&l](store::Executor::Fn fn) { l.post(std::move(fn)); },
-                                                      [&l](store::Executor::Fn fn) { l.defer(std::move(fn)); }, 0)) {}
-  ~Impl() {
-    stop_waiting();
-    lanes.reset();
-  }
+  Impl(host::Host& h, std::string data, size_t batch_bytes)
+      : host(h), data_dir(std::move(data)), batch_bytes_max(batch_bytes), lanes(h.make_executor(0)) {}
 
   // `task` on the lane, `done` with its result on the loop, unless this is gone by then.
   template <class T>
@@ -64,13 +52,13 @@ struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
         });
   }
 
-  void wait_on(std::shared_ptr<store::LivePage> p, std::function<void()> moved);
-  void stop_waiting();
   void write_marks();
 
-  io::Loop& loop;
-  std::string data_dir, index_dir;
-  store::RealDisk disk;
+  host::Host& host;
+  io::Loop& loop = host.loop();
+  store::Disk& disk = host.disk();
+  std::string data_dir;
+  size_t batch_bytes_max;
   std::unique_ptr<store::FileLock> lock;
   Readers log, index;                               // of their lanes
   std::unique_ptr<store::PositionStore> positions;  // of its lane
@@ -78,18 +66,17 @@ struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
   model::Incarnation incarnation;
   std::function<void(base::Error)> fatal;
 
-  std::thread waiter;
-  std::shared_ptr<std::atomic<bool>> waiting;
+  std::unique_ptr<host::Watch> page_watch;
   std::map<mv::MarkKey, mv::RecordMark> unwritten;  // the newest of each
   bool writing = false;
   io::Timer pause{loop, [this] { write_marks(); }};
   std::vector<store::PositionKey> forgotten;
-  std::unique_ptr<store::ThreadExecutor> lanes;  // last: its threads end first
+  std::unique_ptr<store::Executor> lanes;  // last: its threads end first
 };
 
-Source::Source(io::Loop& loop, std::string data_dir, std::string index_dir)
-    : impl_(std::make_shared<Impl>(loop, std::move(data_dir), std::move(index_dir))) {}
-Source::~Source() { impl_->stop_waiting(); }
+Source::Source(host::Host& host, std::string data_dir, size_t batch_bytes_max)
+    : impl_(std::make_shared<Impl>(host, std::move(data_dir), batch_bytes_max)) {}
+Source::~Source() { impl_->page_watch.reset(); }
 
 base::Result<store::Identity> Source::identity() { return store::DataDir::read(impl_->disk); }
 
@@ -99,7 +86,7 @@ Status Source::open_positions() {
   auto lock = im.disk.lock(kPushLock);
   if (!lock) return base::fail(std::move(lock).error().wrap("another replpush is using " + im.data_dir));
   im.lock = std::move(*lock);
-  TRY_ASSIGN(im.positions, store::PositionStore::open(im.data_dir, true));
+  TRY_ASSIGN(im.positions, im.host.open_positions(true));
   return base::ok();
 }
 
@@ -115,7 +102,7 @@ void Source::on_fatal(std::function<void(base::Error)> fn) { impl_->fatal = std:
 
 void Source::attach(model::Incarnation incarnation, std::function<void()> moved, Done<Status> done) {
   auto& im = *impl_;
-  im.stop_waiting();
+  im.page_watch.reset();
   im.page.reset();
   auto page = store::LivePage::attach(im.disk);
   if (!page) return im.loop.defer([done = std::move(done), e = page.error()] { done(base::fail(e)); });
@@ -125,14 +112,14 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
         [done = std::move(done)] { done(base::fail(Code::unavailable, "the partition server is starting")); });
   im.page = std::move(*page);
   im.incarnation = incarnation;
-  im.wait_on(im.page, std::move(moved));
+  im.page_watch = im.host.watch(im.page, std::move(moved));
   // Another life may have cut its journal and rebuilt its index: both are opened anew.
   im.run<Status>(
       kLog,
       [&im]() -> Status {
         im.log = {};
         TRY_ASSIGN(im.log.journal, store::JournalReader::open(im.disk));
-        TRY_ASSIGN(im.log.direct, store::DirectReader::open(im.data_dir, im.index_dir));
+        TRY_ASSIGN(im.log.direct, im.host.open_index_reader());
         im.log.direct->release();  // opening took a snapshot; nobody keeps one between two turns (R11)
         return base::ok();
       },
@@ -142,7 +129,7 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
             kIndex,
             [self]() -> Status {
               self->index = {};
-              TRY_ASSIGN(self->index.direct, store::DirectReader::open(self->data_dir, self->index_dir));
+              TRY_ASSIGN(self->index.direct, self->host.open_index_reader());
               self->index.direct->release();
               return base::ok();
             },
@@ -151,35 +138,8 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
 }
 
 void Source::detach() {
-  impl_->stop_waiting();
+  impl_->page_watch.reset();
   impl_->page.reset();
-}
-
-void Source::Impl::wait_on(std::shared_ptr<store::LivePage> p, std::function<void()> moved) {
-  waiting = std::make_shared<std::atomic<bool>>(true);
-  // One notice under way at a time: a busy journal moves thousands of times a second. What moves after the notice was
-  // posted and before the loop takes it is told by it: the loop looks at the page only then.
-  auto pending = std::make_shared<std::atomic<bool>>(false);
-  waiter = std::thread([this, p, go = waiting, pending, moved = std::move(moved)] {
-    uint32_t seen = p->read().changes;
-    while (go->load()) {
-      p->wait(seen, kPageWaitMs);
-      const uint32_t now = p->read().changes;
-      if (now == seen || !go->load()) continue;
-      seen = now;  // in any case: to wait for less would be to spin until the loop has come to it
-      if (pending->exchange(true)) continue;
-      loop.post([go, pending, moved] {
-        pending->exchange(false);  // and not store(): what the thread saw before its exchange, moved() sees
-        if (go->load()) moved();
-      });
-    }
-  });
-}
-
-void Source::Impl::stop_waiting() {
-  if (waiting) waiting->store(false);
-  if (waiter.joinable()) waiter.join();
-  waiting.reset();
 }
 
 // --- The log -----------------------------------------------------------------------------------------
@@ -222,7 +182,7 @@ void Source::read_log(mv::ReadLog ask, model::ServerNumber number, Done<mv::LogR
   self->run<mv::LogRead>(
       kLog,
       [self, ask = std::move(ask), number] {
-        if (self->log.journal) return read_batch(*self->log.journal, ask, number);
+        if (self->log.journal) return read_batch(*self->log.journal, ask, number, self->batch_bytes_max);
         mv::LogRead out;
         out.stream = ask.stream;
         out.ticket = ask.ticket;
@@ -271,6 +231,7 @@ void Source::open_snapshot(mv::OpenSnapshot ask, Done<mv::SnapshotOpened> done) 
 }
 
 void Source::read_snapshot(mv::ReadSnapshot ask, Done<mv::SnapshotRead> done) {
+  ask.bytes = std::min(ask.bytes, impl_->batch_bytes_max);
   auto self = impl_.get();
   self->run<mv::SnapshotRead>(
       kIndex,

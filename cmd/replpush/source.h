@@ -5,7 +5,7 @@
 // read never stops the loop, and a sync of a position never stops reading. Another thread waits on the live page.
 //
 // Use
-//   Source source(loop, "/var/lib/cantle/p1", "");
+//   Source source(host, "/var/lib/cantle/p1", model::kBlockMax);
 //   source.attach(incarnation, done);            // at each new life of the partd
 //   source.read_log(effect, self, done);         // done(LogRead) on the loop; so all others
 //
@@ -26,12 +26,9 @@
 
 #include "cmd/replpush/log_batch.h"
 #include "lib/base/result.h"
+#include "lib/host/host.h"
 #include "lib/proto/mover/mover_types.h"
 #include "lib/store/disk/data_dir.h"
-
-namespace cantle::io {
-class Loop;
-}
 
 namespace cantle::replpush {
 
@@ -42,7 +39,7 @@ class Source {
   template <class T>
   using Done = std::function<void(T)>;
 
-  Source(io::Loop& loop, std::string data_dir, std::string index_dir);
+  Source(host::Host& host, std::string data_dir, size_t batch_bytes_max);
   ~Source();
   Source(const Source&) = delete;
   Source& operator=(const Source&) = delete;

@@ -8,6 +8,7 @@
 #include "lib/daemon/exit.h"
 #include "lib/daemon/output.h"
 #include "lib/io/address.h"
+#include "lib/host/system_host.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
 #include "lib/rpc/peer.h"
@@ -122,7 +123,8 @@ base::Result<int> once(const daemon::GlobalFlags& global, const Config& config, 
   TRY_ASSIGN(const auto limit, daemon::parse_duration(flags.timeout));
   const bool json = global.format == daemon::Format::json;
   io::Loop loop;
-  Service service(loop, config);
+  host::SystemHost host(loop, config.data_dir, config.index_dir);
+  Service service(host, config);
   bool failed = false, stopped = false;
   base::Error error;
   io::Signal term(loop, SIGTERM, [&] { stopped = true; }), interrupt(loop, SIGINT, [&] { stopped = true; });
