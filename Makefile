@@ -86,7 +86,7 @@ obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links them too, or they would make partc load libsystemd, or one of their private names collides with a name in a header.
 UNITY ?= 16
-ALONE := lib/daemon/supervisor.cc lib/daemon/sockets.cc cmd/replpush/log_batch.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
+ALONE := lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
@@ -184,8 +184,9 @@ $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
 $(B)/test/unit_client: $(call archive,partc) $(call archive,splitter)
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
-# What of a shell has logic worth simulating is linked in.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,cmd/replpush/log_batch.cc) $(ALL_ARCHIVES) $(call archive,support)
+# The simulator runs the real daemons, with test/sim/io in place of lib/io.
+$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc) $(filter-out %/libio.a,$(ALL_ARCHIVES)) \
+  $(foreach a,partd replpush support,$(call archive,$(a)))
 	$(call link,-lgtest)
 $(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)

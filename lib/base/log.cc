@@ -9,12 +9,14 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/log_observer.h"
 #include "lib/base/printable.h"
 
 namespace cantle::base {
 namespace {
 
 std::atomic<Level> g_level{Level::info};
+LogObserver g_observer = nullptr;
 
 bool plain(std::string_view value) {
   if (value.empty()) return false;
@@ -61,6 +63,7 @@ void write_all(std::string_view line) {
 
 }  // namespace
 
+void set_log_observer(LogObserver observer) { g_observer = observer; }
 void set_log_level(Level level) { g_level = level; }
 bool log_enabled(Level level) { return level <= g_level.load(std::memory_order_relaxed); }
 
@@ -77,6 +80,7 @@ bool parse_level(std::string_view word, Level* level) {
 }
 
 void log(Level level, std::string_view event, std::initializer_list<Field> fields) {
+  if (g_observer != nullptr) g_observer(event, fields);
   if (!log_enabled(level)) return;
   std::string line;
   line.reserve(128);

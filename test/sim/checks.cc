@@ -5,7 +5,7 @@
 #include "lib/coord/layout.h"
 #include "lib/proto/push/push_plan.h"
 #include "lib/store/index/direct_reader.h"
-#include "test/sim/partd.h"
+#include "test/sim/daemons.h"
 
 namespace cantle::sim {
 
@@ -52,11 +52,23 @@ Version Checks::held(Host& host, const std::string& table, const std::string& ke
   return newest;
 }
 
+bool Checks::deleted_since(const std::string& table, const std::string& key, const Version& version) const {
+  for (const auto& write : history_.writes()) {
+    if (!write.del || write.told == Told::refused || write.table != table || write.keys.front() != key) continue;
+    if (write.version >= version) return true;
+    if (!write.version.none()) continue;
+    // The client was not told this delete's version. A server has it or a later one, unless a disk has lost data.
+    for (const auto& [name, host] : cluster_.hosts)
+      if (held(*host, table, key) > version || host->wiped_at >= write.asked || damage_) return true;
+  }
+  return false;
+}
+
 // A dead server still has on its disk what it had durable.
 void Checks::dying(Host& host) {
-  host.last_held.clear();
   auto* engine = host.partd_node ? host.partd_node->engine() : nullptr;
   if (!engine) return;
+  host.last_held.clear();
   for (const auto& tenure : engine->tenures()) {
     if (tenure.state != store::TenureState::live) continue;
     cluster_.scheduler.note(

@@ -40,6 +40,8 @@ class Checks {
 
   // Newest version of the key that is durable on the host; none if there is none.
   model::Version held(Host& host, const std::string& table, const std::string& key) const;
+  // Whether a delete at or after `version` explains why a read did not find the key.
+  bool deleted_since(const std::string& table, const std::string& key, const model::Version& version) const;
 
  private:
   void barrier_passed(const model::Metadata& after, const model::Partition& partition);

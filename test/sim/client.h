@@ -21,6 +21,7 @@ struct Load {
   Duration think_min = 1ms, think_max = 40ms;
   size_t keys = 24;
   double read = 0.25, scan = 0.05, batch = 0.08, del = 0.12, level_one = 0.15, level_all = 0.05, big = 0.03;
+  double newest_map = 0;  // share of requests that name the newest map, which parks them at a lagging server
   std::vector<std::string> tables = {"t"};
 };
 
@@ -51,9 +52,12 @@ class Client {
   void plan();
   void act();
   void write();
-  void send_write(uint64_t number, std::any message, const std::string& to, int repeats, WriteDone done);
+  template <class Request>
+  void send_write(uint64_t number, const char* method, Request message, const std::string& to, int repeats,
+                  WriteDone done);
   void scan_more(std::shared_ptr<Scan> scan);
   std::string any_host();
+  model::TxnSeq draw_txnseq(const std::string& table);
   std::string any_key() { return key(random().below(load_.keys)); }
   base::Random& random() { return process_.random(); }
   bool everybody_has_the_map(const std::string& table, const std::string& key) const;

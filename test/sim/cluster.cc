@@ -1,9 +1,40 @@
 #include "test/sim/cluster.h"
 
-#include "test/sim/partd.h"
-#include "test/sim/pusher.h"
+#include "test/sim/daemons.h"
 
 namespace cantle::sim {
+
+namespace {
+
+// Watches the effects of one run of a partd.
+class EffectObserver {
+ public:
+  EffectObserver(Watchers& watchers, Host& host) : watchers_(watchers), host_(host) {}
+
+  void operator()(const proto::push::Effect& effect) {
+    if (!host_.partd.alive()) return;
+    if (host_.number.value == 0) {
+      host_.number = host_.partd_node->identity().number;
+      host_.wiped = false;
+    }
+    if (const auto* drop = std::get_if<proto::push::Drop>(&effect))
+      watchers_.dropping(host_, {drop->partition, drop->assignment}, drop->why);
+    if (const auto* reply = std::get_if<proto::push::Reply>(&effect)) ends(requests_, reply->request);
+    if (const auto* forward = std::get_if<proto::push::Forward>(&effect)) ends(requests_, forward->request);
+    if (const auto* answer = std::get_if<proto::push::Answer>(&effect)) ends(calls_, answer->call);
+  }
+
+ private:
+  void ends(std::set<uint64_t>& ended, uint64_t id) {
+    if (!ended.insert(id).second) watchers_.violation(host_.id.name + " answered a request twice");
+  }
+
+  Watchers& watchers_;
+  Host& host_;
+  std::set<uint64_t> requests_, calls_;
+};
+
+}  // namespace
 
 Host::Host(Scheduler& scheduler, const std::string& name)
     : id{name},
@@ -14,9 +45,7 @@ Host::Host(Scheduler& scheduler, const std::string& name)
 Host::~Host() = default;
 
 Cluster::Cluster(uint64_t seed)
-    : scheduler(seed), network(scheduler), coord(scheduler), maps(scheduler, network, coord, {"m1", "m2", "m3"}) {
-  uuid = model::ClusterUuid::draw(scheduler.random());
-}
+    : scheduler(seed), network(scheduler), coord(scheduler), maps(scheduler, network, coord, {"m1", "m2", "m3"}) {}
 Cluster::~Cluster() = default;
 
 Host& Cluster::add_host(const std::string& name) {
@@ -42,19 +71,31 @@ Host& Cluster::add_host(const std::string& name) {
   return host;
 }
 
+HostParts Cluster::parts(Host& host, Process& process) {
+  return {process, network, coord, times, host.medium, host.index, &host.positions};
+}
+
 void Cluster::start_partd(Host& host) {
   if (host.partd.alive() || host.gone) return;
   host.partd_node.reset();
   ++host.starts;
   host.partd.restart();
-  host.partd_node = std::make_unique<PartdNode>(*this, host);
+  partd::Config config;
+  config.engine = engine;
+  config.on_push_effect = EffectObserver(watchers, host);
+  const auto failed = [this, &host](const base::Error& error) {
+    if (error.code == base::Code::identity) host.exit_text = error.text;
+    if (error.code == base::Code::cancelled) watchers.violation(host.id.name + ": " + error.text);
+  };
+  host.partd_node = std::make_unique<PartdNode>(parts(host, host.partd), std::move(config), failed);
+  if (const auto* opened = host.partd_node->engine()) watchers.recovered(host, opened->report());
 }
 
 void Cluster::start_push(Host& host) {
   if (host.push.alive() || host.gone) return;
   host.push_node.reset();
   host.push.restart();
-  host.push_node = std::make_unique<PushNode>(*this, host);
+  host.push_node = std::make_unique<PushNode>(parts(host, host.push));
 }
 
 void Cluster::kill_partd(Host& host) { host.partd.kill(); }

@@ -24,6 +24,7 @@ namespace cantle::sim {
 
 class PartdNode;
 class PushNode;
+struct HostParts;
 
 struct Host {
   Host(Scheduler& scheduler, const std::string& name);
@@ -46,13 +47,14 @@ struct Host {
   std::string exit_text;  // why it exited with status 78, if it did
 };
 
-// Told what happens, to check it. Default: nobody cares.
+// Told what happens, to check it.
 struct Write;
 struct Watchers {
   std::function<void(const Write&)> told;
   std::function<void(Host&, const store::TenureId&, const std::string& why)> dropping;  // before it is done
   std::function<void(Host&)> partd_dying;                                               // its node is still there
   std::function<void(Host&, const store::RecoveryReport&)> recovered;
+  std::function<bool(const std::string& table, const std::string& key, const model::Version&)> deleted_since;
   std::function<void(const std::string&)> violation;
 };
 
@@ -66,7 +68,6 @@ struct Cluster {
   MapService maps;
   SimExecutor::Times times;
   store::EngineConfig engine;
-  model::ClusterUuid uuid;
   std::map<std::string, std::unique_ptr<Host>> hosts;
   Watchers watchers;
 
@@ -74,7 +75,6 @@ struct Cluster {
   Host& host(const std::string& name) { return *hosts.at(name); }
   // The host whose data directory has this number; null once another directory has taken its place.
   Host* with_number(model::ServerNumber number);
-  model::ServerNumber arrive() { return {++arrivals_}; }
   void wipe(Host& host);  // an empty disk under the old name; its processes are dead
   Host* find(const model::ServerId& id) {
     const auto it = hosts.find(id.name);
@@ -87,7 +87,7 @@ struct Cluster {
   void power_cut(Host& host);  // both processes, and what was not synced
 
  private:
-  uint32_t arrivals_ = 0;
+  HostParts parts(Host& host, Process& process);
 };
 
 }  // namespace cantle::sim

@@ -7,15 +7,17 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "lib/base/log.h"
+#include "lib/base/log_observer.h"
 #include "lib/base/testing.h"
 #include "test/sim/mutants.h"
+#include "test/sim/process.h"
 #include "test/sim/seeds.h"
 
 int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
   cantle::sim::set_program(argv[0]);
   cantle::base::set_log_level(cantle::base::Level::panic);
+  cantle::base::set_log_observer(cantle::sim::Process::observe_log);
   if (argc > 1 && std::string_view(argv[1]) == "--mutants") return cantle::sim::run_mutants({argv + 2, argv + argc});
   for (int i = 1; i < argc; i += 2) {
     if (std::string_view(argv[i]) != "--seeds" || i + 1 == argc || std::strtoull(argv[i + 1], nullptr, 10) == 0) {

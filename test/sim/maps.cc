@@ -13,15 +13,18 @@ using base::Code;
 MapService::MapService(Scheduler& scheduler, Network& network, CoordService& coord,
                        const std::vector<std::string>& hosts)
     : scheduler_(scheduler), network_(network), coord_(coord), hosts_(hosts) {
-  for (const auto& path : layout_.skeleton()) coord_.put(path, "");
+  init_cluster(coord_, model::ClusterUuid::draw(scheduler_.random()));
   for (const auto& host : hosts_) {
     processes_[host] = std::make_unique<Process>(scheduler_, host, "md");
+    register_mdserver(coord_, network_, *processes_[host]);
     serve(*processes_[host]);
   }
 }
 
 void MapService::serve(Process& process) {
   network_.listen(process, [this, &process](const std::string&, const std::any& request, Network::Reply reply) {
+    const auto* rpc = std::any_cast<Rpc>(&request);
+    if (rpc && (is_handshake(*rpc) || coord_.reachable(process.host()))) return reply(answer_md(*rpc, backend()));
     if (!coord_.reachable(process.host())) return reply(base::fail(Code::unavailable, "no coordination service"));
     if (const auto* ask = std::any_cast<MapAsk>(&request)) {
       const MapPtr map = current(ask->table);
@@ -37,8 +40,12 @@ void MapService::serve(Process& process) {
   });
 }
 
-std::string MapService::hash_of(const model::Metadata& map) {
-  return std::string(map.txnid.view()) + std::string(map.txnid.view());
+MdBackend MapService::backend() {
+  return {[this](const std::string& table) { return current(table) ? &encoded_.at(current(table)->txnid) : nullptr; },
+          [this](const std::string& table, const model::ChangeId& id, auto operations) -> base::Status {
+            TRY(change({table, id, std::move(operations)}));
+            return base::ok();
+          }};
 }
 
 std::string MapService::config_path(const coord::Layout& layout, const std::string& table) {
@@ -88,6 +95,7 @@ base::Result<ChangeAnswer> MapService::change(const ChangeAsk& ask) {
   const auto valid = model::validate(*map);
   CHECK(valid.has_value());
   current_[ask.table] = files_[ask.table][map->txnseq] = map;
+  encoded_[map->txnid] = wire::encode_next(nullptr, map);
   write_config(*map);
   scheduler_.note("md_commit", ask.table, map->txnseq.value, ask.ops.empty() ? "" : model::operation_name(ask.ops[0]));
   if (on_commit_) on_commit_(base.get(), *map);

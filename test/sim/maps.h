@@ -23,7 +23,7 @@
 #include "lib/model/metadata.h"
 #include "lib/model/operation.h"
 #include "test/sim/coord.h"
-#include "test/sim/network.h"
+#include "test/sim/md_rpc.h"
 
 namespace cantle::sim {
 
@@ -63,12 +63,13 @@ class MapService {
   void on_commit(std::function<void(const model::Metadata* before, const model::Metadata& after)> fn) {
     on_commit_ = std::move(fn);
   }
-  // The hash that TableConfig has for a file: stands for the SHA-256 of its root.
-  static std::string hash_of(const model::Metadata& map);
+  // The hash that TableConfig has for a file.
+  std::string hash_of(const model::Metadata& map) const { return encoded_.at(map.txnid).file.hash(); }
   Process& process(const std::string& host) { return *processes_.at(host); }
 
  private:
   void serve(Process& process);
+  MdBackend backend();
   void write_config(const model::Metadata& map);
 
   Scheduler& scheduler_;
@@ -79,6 +80,7 @@ class MapService {
   std::map<std::string, std::unique_ptr<Process>> processes_;
   std::map<std::string, MapPtr> current_;
   std::map<std::string, std::map<model::TxnSeq, MapPtr>> files_;
+  std::map<model::TxnId, wire::EncodedFile> encoded_;
   std::function<void(const model::Metadata*, const model::Metadata&)> on_commit_;
 };
 

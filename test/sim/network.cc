@@ -2,6 +2,10 @@
 
 #include <algorithm>
 #include <typeinfo>
+#include <utility>
+
+#include "lib/io/conn.h"
+#include "test/sim/rpc.h"
 
 namespace cantle::sim {
 
@@ -46,7 +50,28 @@ Network::Link& Network::link(Process& from, const std::string& to) {
   return it->second;
 }
 
+std::string Network::address_of(const std::string& name) {
+  auto it = std::find(names_.begin(), names_.end(), name);
+  if (it == names_.end()) it = names_.insert(it, name);
+  return "127.0.0.1:" + std::to_string(it - names_.begin() + 1);
+}
+
+void Network::on_disconnect(const std::string& from, const std::string& to, Fn fn) {
+  if (const auto it = links_.find({from, to}); it != links_.end()) it->second.on_disconnect.push_back(std::move(fn));
+}
+
+bool Network::crosses(Link& link, const std::string& from_host, const std::string& to_host) {
+  if (passes(from_host, to_host)) return true;
+  if (!link.on_disconnect.empty() && !std::exchange(link.stalled, true))
+    scheduler_.after(io::kUserTimeout, [this, &link, generation = link.generation] {
+      if (link.generation == generation) break_link(link);
+    });
+  return false;
+}
+
 void Network::break_link(Link& link) {
+  link.stalled = false;
+  for (const auto& fn : std::exchange(link.on_disconnect, {})) fn();
   ++link.generation;
   link.last_forth = link.last_back = {};
   auto waiting = std::move(link.waiting);
@@ -61,6 +86,7 @@ void Network::break_link(Link& link) {
 
 void Network::call(Process& from, const std::string& to, std::any request, Duration timeout, Reply done) {
   if (!from.effect()) return;
+  if (taps_.sent) taps_.sent(from.name(), to, request);
   auto c = std::make_shared<Call>();
   c->number = ++calls_;
   c->from = &from;
@@ -86,8 +112,8 @@ void Network::call(Process& from, const std::string& to, std::any request, Durat
   auto& l = link(from, to);
   c->link = &l;
   c->link_generation = l.generation;
-  if (c->done) {
-    l.waiting.emplace(c->number, c);
+  if (c->done) l.waiting.emplace(c->number, c);
+  if (c->done && timeout != kNoTimeout) {
     c->timer = from.after(
         timeout, [this, c] { finish(c, link_error(Code::outcome_unknown, "no answer from " + c->to + " in time")); });
   }
@@ -117,8 +143,9 @@ void Network::transmit(const std::shared_ptr<Call>& c) {
   const bool local = c->from->host() == host_of(c->to);
   auto& random = scheduler_.random();
   const auto hit = [&](double p) { return !local && p > 0 && random.chance(p); };
-  scheduler_.note("send", c->from->name(), c->to, c->number, c->request.type().name());
-  if (hit(faults_.lose) || !passes(c->from->host(), host_of(c->to))) {
+  const auto* rpc = std::any_cast<Rpc>(&c->request);
+  scheduler_.note("send", c->from->name(), c->to, c->number, rpc ? rpc->method.c_str() : c->request.type().name());
+  if (hit(faults_.lose) || !crosses(*c->link, c->from->host(), host_of(c->to))) {
     // Into the void. A cut tells nobody: the caller waits for its timeout.
     if (passes(c->from->host(), host_of(c->to))) break_link(*c->link);
     return;
@@ -138,11 +165,12 @@ void Network::transmit(const std::shared_ptr<Call>& c) {
 void Network::deliver(const std::shared_ptr<Call>& c, bool duplicate) {
   auto it = listeners_.find(c->to);
   if (it == listeners_.end() || it->second.process != c->target || c->target->life() != c->target_life) return;
-  if (!duplicate && !passes(c->from->host(), c->target->host())) return;
+  if (!duplicate && !crosses(*c->link, c->from->host(), c->target->host())) return;
   c->target->deliver([this, c, duplicate, life = c->target_life] {
     auto at = listeners_.find(c->to);
     if (at == listeners_.end() || c->target->life() != life) return;
     scheduler_.note("recv", c->to, c->number, duplicate);
+    if (taps_.delivered) taps_.delivered(c->from->name(), c->to, c->request);
     // Copied: the handler may listen anew or die while it runs.
     const Handler handler = at->second.handler;
     if (duplicate || !c->done) {
@@ -157,10 +185,11 @@ void Network::answer(const std::shared_ptr<Call>& c, Answer result) {
   if (c->answered) return;
   c->answered = true;
   if (c->target->life() != c->target_life || !c->target->effect()) return;
+  if (taps_.answered) taps_.answered(c->from->name(), c->to, c->request, result);
   ++messages_;
   const bool local = c->from->host() == c->target->host();
   if (c->link->generation != c->link_generation) return;  // the connection it came on is gone
-  if (!passes(c->target->host(), c->from->host())) return;
+  if (!crosses(*c->link, c->target->host(), c->from->host())) return;
   if (!local && faults_.lose_answer > 0 && scheduler_.random().chance(faults_.lose_answer)) {
     break_link(*c->link);
     return;
@@ -168,7 +197,7 @@ void Network::answer(const std::shared_ptr<Call>& c, Answer result) {
   const Instant when = in_order(c->link->last_back, draw_delay(local), false);
   scheduler_.at(when, [this, c, r = std::move(result)]() mutable {
     if (c->link->generation != c->link_generation) return;
-    if (!passes(c->target->host(), c->from->host())) return;
+    if (!crosses(*c->link, c->target->host(), c->from->host())) return;
     finish(c, std::move(r));
   });
 }
@@ -191,6 +220,8 @@ void Network::cut(const std::string& a, const std::string& b) {
 void Network::heal() {
   scheduler_.note("heal");
   cuts_.clear();
+  for (auto& [key, link] : links_)
+    if (link.stalled) break_link(link);
 }
 
 bool Network::passes(const std::string& from, const std::string& to) const {

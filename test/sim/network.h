@@ -53,10 +53,19 @@ class Network {
     double reorder = 0;    // overtakes what was sent before it
   };
 
+  // Observers of messages. `from` and `to` are always the caller and the callee.
+  struct Taps {
+    using Name = const std::string&;
+    std::function<void(Name from, Name to, const std::any&request)> sent, delivered;
+    std::function<void(Name from, Name to, const std::any& request, const Answer&)> answered;  // as it is sent
+  };
+  static constexpr Duration kNoTimeout = Duration::max();
+
   explicit Network(Scheduler& scheduler) : scheduler_(scheduler) {}
   Network(const Network&) = delete;
 
   Faults& faults() { return faults_; }
+  Taps& taps() { return taps_; }
   // Messages that are never delivered twice: requests whose sender takes a refusal for the end of it. No transport
   // that we have doubles a request; what is doubled here stands for senders that repeat.
   void never_double(std::function<bool(const std::any&)> which) { never_double_ = std::move(which); }
@@ -65,6 +74,14 @@ class Network {
   void listen(Process& process, Handler handler);
   void call(Process& from, const std::string& to, std::any request, Duration timeout, Reply done);
   void notify(Process& from, const std::string& to, std::any message);
+
+  // The TCP address under which daemons know a process, and the reverse.
+  std::string address_of(const std::string& name);
+  const std::string& name_at(uint16_t port) const { return names_.at(port - 1U); }
+  void disconnect(const std::string& from, const std::string& to) { break_link(links_[{from, to}]); }
+  // Calls `fn` once, when the connection next breaks. If a cut drops a message on such a connection, it breaks after
+  // the TCP user timeout or at heal().
+  void on_disconnect(const std::string& from, const std::string& to, Fn fn);
 
   // From host `a` to host `b` nothing passes any more (one way); "*" is every other host.
   void cut(const std::string& a, const std::string& b);
@@ -85,6 +102,8 @@ class Network {
     uint64_t generation = 1;  // +1 when it breaks
     Instant last_forth{}, last_back{};
     std::map<uint64_t, std::shared_ptr<Call>> waiting;  // sent, not yet ended
+    std::vector<Fn> on_disconnect;
+    bool stalled = false;  // a cut has dropped a message
   };
   struct Call {
     uint64_t number = 0;
@@ -105,6 +124,7 @@ class Network {
 
   Link& link(Process& from, const std::string& to);
   void break_link(Link& link);
+  bool crosses(Link& link, const std::string& from_host, const std::string& to_host);
   void watch_death(Process& process);
   void forget(const Process& process);
   void transmit(const std::shared_ptr<Call>& call);
@@ -116,6 +136,8 @@ class Network {
 
   Scheduler& scheduler_;
   Faults faults_;
+  Taps taps_;
+  std::vector<std::string> names_;  // by port
   std::map<std::string, Listener, std::less<>> listeners_;
   std::map<LinkKey, Link> links_;
   std::set<std::string> watched_;

@@ -157,12 +157,12 @@ void Operator::look(const std::string& table, std::function<void(base::Result<pr
           session_->get(this_layout->config(d), nullptr, [=, this](base::Result<coord::Node> config) {
             if (!config) return fail(config.error());
             cluster_.network.call(process_, cluster_.maps.address(process_), MapAsk{table}, kAnswerTimeout,
-                                  [=](Network::Answer r) {
+                                  [=, this](Network::Answer r) {
                                     if (!r) return fail(r.error());
                                     world->map = std::any_cast<MapAnswer>(*r).map;
                                     // A newer map than the one `observed` was read beside is no basis for a decision.
                                     const auto parsed = model::parse_table_config(config->value);
-                                    if (!parsed || parsed->metadata_hash != MapService::hash_of(*world->map))
+                                    if (!parsed || parsed->metadata_hash != cluster_.maps.hash_of(*world->map))
                                       return fail({Code::unavailable, "the map changed meanwhile"});
                                     done(*world);
                                   });

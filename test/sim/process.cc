@@ -1,9 +1,12 @@
 #include "test/sim/process.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cantle::sim {
 namespace {
+
+Process* running_process = nullptr;
 
 uint64_t seed_of(uint64_t seed, std::string_view name) {
   for (const char c : name) seed = (seed ^ static_cast<uint8_t>(c)) * 0x100000001b3;
@@ -62,7 +65,7 @@ EventId Process::plan(Instant world, Fn fn) {
     if (paused())
       scheduler_.postpone(paused_until_);
     else
-      f();
+      run(f);
   });
 }
 
@@ -71,7 +74,23 @@ void Process::deliver(Fn fn) {
   if (paused())
     plan(paused_until_, std::move(fn));
   else
-    fn();
+    run(fn);
+}
+
+void Process::run(const Fn& fn) {
+  Process* outer = std::exchange(running_process, this);
+  fn();
+  running_process = outer;
+}
+
+void Process::observe_log(std::string_view event, LogFields fields) {
+  Process* process = running_process;
+  if (process == nullptr || !process->alive_) return;
+  if (process->on_log_) process->on_log_(event, fields);
+  if (!process->scheduler_.tracing()) return;
+  std::string line(event);
+  for (const auto& field : fields) line.append(" ").append(field.key).append("=").append(field.value);
+  process->scheduler_.note("log", process->name_, line);
 }
 
 bool Process::effect() {

@@ -25,6 +25,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/log.h"
 #include "test/sim/scheduler.h"
 
 namespace cantle::sim {
@@ -69,7 +70,14 @@ class Process final : public base::Clock {
   // Called at every death, in order of registration.
   void on_death(Fn fn) { on_death_.push_back(std::move(fn)); }
 
+  using LogFields = std::initializer_list<base::Field>;
+  // Called for each base::log() event of this process.
+  void on_log(std::function<void(std::string_view event, LogFields)> fn) { on_log_ = std::move(fn); }
+  // The base::LogObserver: passes an event to the running process and to the trace.
+  static void observe_log(std::string_view event, LogFields fields);
+
  private:
+  void run(const Fn& fn);
   EventId plan(Instant world, Fn fn);
 
   Scheduler& scheduler_;
@@ -80,6 +88,7 @@ class Process final : public base::Clock {
   uint64_t life_ = 1, effects_ = 0, crash_in_ = 0;
   Instant paused_until_{};
   std::vector<Fn> on_death_;
+  std::function<void(std::string_view, LogFields)> on_log_;
 };
 
 }  // namespace cantle::sim

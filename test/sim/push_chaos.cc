@@ -2,9 +2,8 @@
 #include <algorithm>
 
 #include "lib/coord/layout.h"
-#include "test/sim/partd.h"
+#include "test/sim/daemons.h"
 #include "test/sim/push_world.h"
-#include "test/sim/pusher.h"
 
 namespace cantle::sim {
 
@@ -69,6 +68,11 @@ std::vector<Fn> PushWorld::strikes() {
     if (random.chance(0.3)) cluster_.kill_push(h);
     revive(h, s.between(10ms, 3s));
     revive_push(h, s.between(10ms, 3s));
+  });
+  add(chaos_.shut_down, [&, this] {
+    Host& h = any_host();
+    if (h.partd.alive() && random.chance(0.8)) h.partd_node->shut_down();
+    if (h.push.alive() && random.chance(0.5)) h.push_node->shut_down();
   });
   add(chaos_.power, [&, this] {
     Host& h = any_host();

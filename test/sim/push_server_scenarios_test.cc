@@ -84,7 +84,7 @@ TEST(SimPush, s32_an_old_map_is_refused_by_whoever_has_the_data) {
   put.txnseq = old;
   put.hop = false;
   std::optional<Network::Answer> got;
-  s.world.cluster().network.call(s.world.client().process(), "p1/partd", put, 5s,
+  s.world.cluster().network.call(s.world.client().process(), "p1/partd", Rpc{"put", wire::encode(put)}, 5s,
                                  [&](Network::Answer r) { got = std::move(r); });
   s.world.wait([&] { return got.has_value(); }, 10s);
   ASSERT_TRUE(got && !got->has_value());

@@ -168,16 +168,17 @@ TEST(SimPush, s47_a_scan_goes_on_by_key_across_a_split) {
       ask.limit = 5;
       std::optional<Network::Answer> got;
       const std::string to = "p" + std::to_string(1 + answers % 6) + "/partd";
-      s.world.cluster().network.call(s.world.client().process(), to, ask, 5s,
+      s.world.cluster().network.call(s.world.client().process(), to, Rpc{"scan", wire::encode(ask)}, 5s,
                                      [&](Network::Answer r) { got = std::move(r); });
       s.world.wait([&] { return got.has_value(); }, 10s);
       ASSERT_TRUE(got && got->has_value()) << (got ? to_string(got->error()) : "no answer");
-      const auto reply = std::any_cast<model::ScanReply>(**got);
+      const auto reply = decode_answer<model::ScanReply>(*got).value();
       for (const auto& r : reply.records) keys.push_back(r.key);
       cursor = reply.cursor;
       if (++answers == 3) {
         s.split("k017", {"p4", "p5", "p6"}, {"p1", "p5", "p3"});
         EXPECT_TRUE(s.world.wait([&] { return !s.splitting(); }, 30s));
+        s.run(50ms);  // a server that forwards by the old map relays STALE_ROUTE
       }
     } while (!cursor.empty() && answers < 60);
     ASSERT_EQ(keys.size(), 40u);

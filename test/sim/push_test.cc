@@ -1,7 +1,7 @@
 // Push tables as a whole, under every fault (push_world.h).
 #include <gtest/gtest.h>
 
-#include "test/sim/partd.h"
+#include "test/sim/daemons.h"
 #include "test/sim/push_world.h"
 
 namespace cantle::sim {

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "test/sim/partd.h"
-#include "test/sim/pusher.h"
+#include "test/sim/daemons.h"
 
 namespace cantle::sim {
 
@@ -20,6 +19,7 @@ Load draw_load(base::Random& random) {
   load.think_max = std::chrono::milliseconds(10 + random.below(80));
   if (random.chance(0.3)) load.level_one = 0.5;
   if (random.chance(0.2)) load.big = 0.2;
+  if (random.chance(0.5)) load.newest_map = 0.3;
   return load;
 }
 
@@ -41,6 +41,7 @@ Chaos Chaos::draw(base::Random& random) {
   if (c.flip) c.lose_server = c.wipe = false;  // one copy at a time
   c.clients = 1 + random.below(3);
   c.lasts = std::chrono::milliseconds(1500 + random.below(5000));
+  c.shut_down = on(0.3);
   return c;
 }
 
@@ -63,7 +64,7 @@ std::string Chaos::text() const {
   say(slow_disk, "slow_disk"), say(split, "split"), say(merge, "merge"), say(replace, "replace"),
       say(lose_server, "lose_server"), say(wipe, "wipe"), say(abort, "abort");
   say(operators_die, "operators_die"), say(tables, "tables"), say(flip, "flip"),
-      say(small_retention, "small_retention");
+      say(small_retention, "small_retention"), say(shut_down, "shut_down");
   return out;
 }
 
@@ -97,14 +98,19 @@ void PushWorld::set_up() {
   };
   cluster_.watchers.partd_dying = [this](Host& h) { checks_.dying(h); };
   cluster_.watchers.recovered = [this](Host& h, const auto& report) { checks_.recovered(h, report); };
+  cluster_.watchers.deleted_since = std::bind_front(&Checks::deleted_since, &checks_);
   cluster_.watchers.told = [this](const Write& w) { checks_.told(w); };
   cluster_.maps.on_commit(
       [this](const model::Metadata* before, const model::Metadata& after) { checks_.committed(before, after); });
 
   cluster_.network.never_double([](const std::any& m) {
-    return m.type() == typeid(model::PutRequest) || m.type() == typeid(model::DeleteRequest) ||
-           m.type() == typeid(model::BatchRequest);
+    const auto* rpc = std::any_cast<Rpc>(&m);
+    return rpc && (rpc->method == "put" || rpc->method == "delete" || rpc->method == "batch");
   });
+  cluster_.network.taps().answered = [this](const auto&, const auto& to, const auto&, const Network::Answer& answer) {
+    if (!answer && answer.error().text.ends_with("dropped without an answer"))
+      checks_.fail(to + ": " + answer.error().text);
+  };
 
   if (chaos_.flip) checks_.set_damage_expected(true);
   std::vector<model::ServerId> servers;
@@ -308,7 +314,7 @@ std::string PushWorld::restless() const {
     if (!h->partd_node->machine()->caught_up()) return name + " has not caught up";
     if (h->partd_node->unanswered() > 0) return name + " has not answered everybody";
     if (!h->push_node) return name + " has no mover";
-    if (!h->push_node->all_done()) return name + "'s mover: " + h->push_node->why(h->push.now());
+    if (const auto pending = h->push_node->pending(); !pending.empty()) return name + "'s mover: " + pending;
   }
   return unsettled ? unsettled() : "";
 }

@@ -22,7 +22,7 @@
 namespace cantle::sim {
 
 struct Chaos {
-  bool kill = false, power = false, crash_at_effect = false, pause = false;
+  bool kill = false, power = false, crash_at_effect = false, pause = false, shut_down = false;
   bool cut = false, lossy = false, coord_faults = false, coord_outage = false;
   bool clocks = false, fail_sync = false, full = false, slow_disk = false;
   bool split = true, merge = false, replace = false, lose_server = false, wipe = false, abort = false,

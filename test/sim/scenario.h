@@ -10,9 +10,8 @@
 
 #include <optional>
 
-#include "test/sim/partd.h"
+#include "test/sim/daemons.h"
 #include "test/sim/push_world.h"
-#include "test/sim/pusher.h"
 
 namespace cantle::sim {
 

@@ -1,0 +1,72 @@
+// io::Conn and io::Listener on simulated sockets. Kernel buffers and descriptors are unlimited.
+#include "test/sim/io/socket.h"
+
+namespace cantle::io {
+
+struct Conn::Core {
+  std::shared_ptr<sim::Socket> socket;
+};
+
+void ConnHandler::on_eof(Conn& conn) { conn.finish(); }
+
+std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHandler& handler) {
+  const auto socket = std::make_shared<sim::ClientSocket>(loop, sim::context_of(loop).network->name_at(address.port));
+  std::unique_ptr<Conn> conn(new Conn(std::make_shared<Core>(Core{socket})));
+  conn->start(handler);
+  socket->connect();
+  return conn;
+}
+
+Conn::Conn(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+Conn::Conn(Loop& loop, Address::Kind, int)
+    : Conn(std::make_shared<Core>(Core{sim::context_of(loop).acceptor->take_accepted()})) {}
+Conn::~Conn() { core_->socket->detach(); }
+
+void Conn::write(std::string_view bytes) {
+  output() += bytes;
+  wrote();
+}
+
+void Conn::start(ConnHandler& handler) { core_->socket->attach(*this, handler); }
+void Conn::write_shared(std::shared_ptr<const std::string> bytes) { write(*bytes); }
+std::string& Conn::output() { return core_->socket->output(); }
+void Conn::wrote() { core_->socket->wrote(); }
+void Conn::send_now() { core_->socket->flush(); }
+void Conn::finish() { core_->socket->finish(); }
+bool Conn::finishing() const { return core_->socket->finishing(); }
+Address::Kind Conn::kind() const { return core_->socket->local() ? Address::Kind::local : Address::Kind::tcp; }
+const std::string& Conn::peer() const { return core_->socket->peer(); }
+uint64_t Conn::bytes_in() const { return core_->socket->bytes_in(); }
+uint64_t Conn::bytes_out() const { return core_->socket->bytes_out(); }
+size_t Conn::unsent() const { return 0; }
+size_t Conn::held() const { return 0; }
+void Conn::trim() {}
+// An rpc::Session buffers what arrives while it is paused.
+void Conn::pause() {}
+void Conn::resume() {}
+
+struct Listener::Core {
+  std::shared_ptr<sim::Acceptor> acceptor;
+  Address address;
+};
+
+Listener::Listener(Loop& loop, Accept accept) : core_(std::make_unique<Core>()) {
+  auto& acceptor = sim::context_of(loop).acceptor;
+  if (!acceptor) acceptor = std::make_shared<sim::Acceptor>(loop, std::move(accept));
+  core_->acceptor = acceptor;
+}
+Listener::~Listener() { close(); }
+
+base::Status Listener::listen(const Address& address) {
+  core_->address = address;
+  return base::ok();
+}
+
+base::Status Listener::listen_fd(int) { return base::fail(base::Code::invalid, "the simulator has no descriptors"); }
+void Listener::close() { core_->acceptor->stop(); }
+void Listener::set_room(std::function<bool()>) {}
+Address Listener::address() const { return core_->address; }
+uint64_t Listener::refused() const { return 0; }
+uint64_t Listener::starved() const { return 0; }
+
+}  // namespace cantle::io
