@@ -142,12 +142,13 @@ base::Result<std::string_view> gather(Source& source, RecordKey& keys, std::stri
   buffer.reserve(row.length);
   for (uint16_t i = 0; i < pieces_of(row); i++) {
     TRY_ASSIGN(const auto piece, source.get(Db::pieces, keys.piece(key, i)));
-    if (!piece) return fail(Code::corrupt, "index: a value chunk is missing");
+    if (!piece) break;
     buffer += *piece;
   }
   buffer += row.tail;
-  if (buffer.size() != row.length) return fail(Code::corrupt, "index: value has the wrong length");
-  return std::string_view(buffer);
+  if (buffer.size() == row.length && base::hash128(buffer) == row.value_hash) return std::string_view(buffer);
+  source.report_damage(keys.of(key));
+  return fail(record_damage());
 }
 
 bool in_extent(std::string_view index_key, std::string_view prefix) {
@@ -249,18 +250,30 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
   return true;
 }
 
+base::Status erase_record(WriteTxn& txn, RecordKey& keys, std::string_view key, Counts& counts) {
+  TRY_ASSIGN(const auto bytes, txn.get(Db::records, keys.of(key)));
+  if (!bytes) return ok();
+  TRY_ASSIGN(const auto old, decode_stored(*bytes));
+  if (counts.covers(key)) take_from(counts, key, old);
+  TRY(txn.del(Db::records, keys.of(key)));
+  TRY(update_sample(txn, keys.of(key), old.deleted ? 0 : sample_weight(key, old.length), 0));
+  return del_pieces(txn, keys, key, 0, pieces_of(old));
+}
+
+model::Interval index_keys(const Part& part) {
+  const auto prefix = extent_key(part.extent);
+  return {prefix + part.interval.begin,
+          part.interval.end.empty() ? extent_key({part.extent.value + 1}) : prefix + part.interval.end};
+}
+
 base::Status each_row(Source& source, const Part& part, bool reverse,
                       const std::function<base::Result<bool>(const RowAt&)>& each) {
   if (part.interval.empty()) return ok();
   const auto prefix = extent_key(part.extent);
+  const auto range = index_keys(part);
   TRY_ASSIGN(auto cursor, source.cursor(Db::records));
-  std::optional<KeyValue> at;
-  if (reverse) {
-    const auto end = part.interval.end.empty() ? extent_key({part.extent.value + 1}) : prefix + part.interval.end;
-    TRY_ASSIGN(at, cursor->seek_before(end));
-  } else {
-    TRY_ASSIGN(at, cursor->seek(prefix + part.interval.begin));
-  }
+  cursor->limit_checks(range.begin, range.end);
+  TRY_ASSIGN(auto at, reverse ? cursor->seek_before(range.end) : cursor->seek(range.begin));
   while (at && in_extent(at->key, prefix)) {
     const auto key = at->key.substr(4);
     if (!part.interval.contains(key)) break;

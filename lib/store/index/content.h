@@ -65,6 +65,12 @@ base::Result<std::optional<model::Version>> read_version(Source& source, RecordK
 // Returns whether it was newer.
 base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const model::RecordView& record, Counts& counts);
 
+// Deletes a record or tombstone, if there is one.
+base::Status erase_record(WriteTxn& txn, RecordKey& keys, std::string_view key, Counts& counts);
+
+// The keys of Db::records that a part covers.
+model::Interval index_keys(const Part& part);
+
 // Goes over a part's records in order. `each` false stops.
 struct RowAt {
   std::string_view key;

@@ -34,6 +34,7 @@
 #include <vector>
 
 #include "lib/base/result.h"
+#include "lib/model/interval.h"
 
 namespace cantle::store {
 
@@ -45,6 +46,17 @@ struct KeyValue {
   std::string_view key, value;
 };
 
+// The error of a read that met a damaged record. The rest of the index is usable, and a peer can answer instead.
+constexpr std::string_view kRecordDamage = "damaged-record";  // Error::detail
+inline base::Error record_damage() {
+  base::Error error(base::Code::corrupt, "index: a record is damaged on this replica (wrong checksum)");
+  error.detail = kRecordDamage;
+  return error;
+}
+inline bool is_record_damage(const base::Error& error) {
+  return error.code == base::Code::corrupt && error.detail == kRecordDamage;
+}
+
 // A place in the order of one database. Views as the transaction's.
 class Cursor {
  public:
@@ -55,6 +67,10 @@ class Cursor {
   virtual base::Result<std::optional<KeyValue>> seek_before(std::string_view key) = 0;
   virtual base::Result<std::optional<KeyValue>> next() = 0;
   virtual base::Result<std::optional<KeyValue>> prev() = 0;
+  // Damage outside [begin, end) does not fail a move. The views must outlive the cursor.
+  virtual void limit_checks(std::string_view /*begin*/, std::string_view /*end*/) {}
+  // Deletes the current row, even if a search for its key would miss it. The cursor must not be used afterwards.
+  virtual base::Status erase() { return base::fail(base::Code::invalid, "this cursor cannot delete rows"); }
 };
 
 // What readers and write transactions have in common.
@@ -65,6 +81,8 @@ class Source {
   // A reader's belongs to the current snapshot: destroy it before renew() and reset(). A write transaction's is
   // destroyed before the next put, del or commit.
   virtual base::Result<std::unique_ptr<Cursor>> cursor(Db db) = 0;
+  // Adds a key of Db::records to IndexHealth::damaged.
+  virtual void report_damage(std::string_view /*key*/) {}
 };
 
 class Reader : public Source {
@@ -79,12 +97,38 @@ class WriteTxn : public Source {
   virtual base::Status put(Db db, std::string_view key, std::string_view value) = 0;
   virtual base::Status del(Db db, std::string_view key) = 0;  // fine if it is not there
   virtual base::Status commit() = 0;
+
+  // See checked_index.h. The first call of add_checksums() makes the index unreadable for builds without checksums;
+  // each call converts up to `rows_max` more rows per database.
+  virtual base::Status add_checksums(uint32_t /*rows_max*/) {
+    return base::fail(base::Code::invalid, "this index does not support checksums");
+  }
+  // Deletes the damaged records found so far and stores their key ranges.
+  virtual base::Status quarantine_damage() { return base::ok(); }
+  // Does the same, and then declares these keys of Db::records complete.
+  virtual base::Status lift_quarantine(const model::Interval& /*keys*/) { return base::ok(); }
 };
 
 struct IndexSpace {
-  uint64_t map_bytes = 0;   // the most it can grow to
-  uint64_t file_bytes = 0;  // what it takes now
-  uint64_t free_bytes = 0;  // of that, free for reuse
+  uint64_t map_bytes = 0;                  // the most it can grow to
+  uint64_t file_bytes = 0;                 // what it takes now
+  uint64_t free_bytes = 0;                 // of that, free for reuse
+  uint64_t allocated_bytes = 0;            // on the file system
+  uint64_t disk_total = 0, disk_free = 0;  // of that file system; both 0 if unknown
+};
+
+constexpr std::string_view kIndexMapFull = "index-map-full";  // Error::detail of no_space
+
+struct IndexHealth {
+  bool checksummed = false;              // every row has a checksum
+  bool needs_quarantine = false;         // call WriteTxn::quarantine_damage()
+  std::vector<model::Interval> damaged;  // keys of Db::records, sorted
+  std::string condemned;                 // if not empty, why the index must be rebuilt
+};
+
+// Progress of Index::compact(), in transaction numbers.
+struct Compaction {
+  uint64_t next = 0, end = 0;
 };
 
 struct ReaderInfo {
@@ -103,8 +147,19 @@ class Index {
   virtual int check_readers() = 0;
   // Who holds a snapshot, of all processes, and how many transactions it is behind (R11).
   virtual std::vector<ReaderInfo> readers() = 0;
-  // Ends a process whose snapshot keeps the file from using pages again, if it is of our group and not us.
-  virtual bool evict(int pid) = 0;
+  // Deprecated; does nothing. A PID from the reader table may belong to another PID namespace.
+  virtual bool evict(int /*pid*/) { return false; }
+  virtual IndexHealth health() { return {}; }
+  // Makes the next IndexFactory::open() fail with corrupt. Any thread.
+  virtual void condemn(std::string_view /*why*/) {}
+  // Returns some free pages to the file system; true when finished. Counts as a write transaction.
+  virtual base::Result<bool> compact(Compaction& /*progress*/) { return true; }
+};
+
+// The last index that was set aside.
+struct DiscardedIndex {
+  std::string path;  // empty: none
+  uint64_t bytes = 0;
 };
 
 // Opens the index, and takes a damaged one out of the way, so that the next open() makes an empty one.
@@ -113,6 +168,8 @@ class IndexFactory {
   virtual ~IndexFactory() = default;
   virtual base::Result<std::unique_ptr<Index>> open() = 0;  // corrupt: damaged, foreign or marked suspect
   virtual base::Status set_aside(std::string_view why) = 0;
+  virtual DiscardedIndex discarded() { return {}; }
+  virtual base::Status purge_discarded() { return base::ok(); }
 };
 
 }  // namespace cantle::store

@@ -2,21 +2,25 @@
 
 #include <fcntl.h>
 #include <lmdb.h>
-#include <signal.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <condition_variable>
 #include <cstring>
+#include <functional>
 #include <map>
 #include <mutex>
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
+#include "lib/store/index/checked_index.h"
+#include "lib/store/index/lmdb_audit.h"
+#include "lib/store/index/suspect.h"
 
 namespace cantle::store {
 namespace {
@@ -32,6 +36,7 @@ constexpr std::array<const char*, kDbs> kNames = {"records", "pieces",  "samples
                                                   "series",  "extents", "meta",    "positions"};
 constexpr uint64_t kLowSpace = uint64_t{8} << 20;  // LMDB says EIO for a full disk: below this it is believed to be one
 constexpr uint64_t kSizeSlack = uint64_t{64} << 20;  // hole kept behind the last page in use (see Env::keep_size)
+constexpr size_t kCompactPages = 4096;               // per step
 constexpr MDB_dbi kNoDbi = ~MDB_dbi{0};
 
 MDB_val val(std::string_view v) { return {v.size(), const_cast<char*>(v.data())}; }
@@ -39,8 +44,10 @@ std::string_view view(const MDB_val& v) { return {static_cast<const char*>(v.mv_
 
 struct Env {
   MDB_env* env = nullptr;
-  std::string dir;
+  std::string dir, identity;
   bool write = false;
+  bool watched = false;      // a crash marks it suspect
+  bool rebuildable = false;  // a partition server's index
   std::array<MDB_dbi, kDbs> dbi;
   uint64_t size = 0, page = 4096;
 
@@ -52,6 +59,10 @@ struct Env {
   }
 
   base::Error error(std::string_view what, int rc) const;
+  // Only daemons mark the index, and only if it has not been replaced since they opened it.
+  void condemn(std::string_view why) const {
+    if (rebuildable && (write || watched) && lmdb_identity(dir) == identity) mark_suspect(dir, why);
+  }
   // The file is always longer than its last page in use, so that a file that is shorter has lost something. LMDB
   // itself does not promise that: pages that were allocated and let go in one transaction are never written.
   base::Status keep_size();
@@ -60,13 +71,19 @@ struct Env {
 base::Error Env::error(std::string_view what, int rc) const {
   const auto text = "index " + dir + ": " + std::string(what) + ": " + mdb_strerror(rc);
   switch (rc) {
-    case MDB_MAP_FULL: return {Code::no_space, text};
+    case MDB_MAP_FULL: {
+      base::Error full(Code::no_space, text);
+      full.detail = kIndexMapFull;
+      return full;
+    }
     case MDB_READERS_FULL: return {Code::overloaded, text};
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
     case MDB_INVALID:
     case MDB_VERSION_MISMATCH:
-    case MDB_INCOMPATIBLE: return {Code::corrupt, text};
+    case MDB_CURSOR_FULL:
+    case MDB_PAGE_FULL:
+    case MDB_INCOMPATIBLE: condemn(mdb_strerror(rc)); return {Code::corrupt, text};
     case ENOENT: return {Code::not_found, text};
     case EIO: {
       struct statvfs fs {};
@@ -92,7 +109,7 @@ base::Status Env::keep_size() {
 
 class LmdbCursor final : public Cursor {
  public:
-  LmdbCursor(std::shared_ptr<Env> env, MDB_cursor* cursor) : env_(std::move(env)), cursor_(cursor) {}
+  LmdbCursor(const Env* env, MDB_cursor* cursor, bool mapped) : env_(env), cursor_(cursor), mapped_(mapped) {}
   ~LmdbCursor() override { mdb_cursor_close(cursor_); }
 
   base::Result<MaybeKeyValue> seek(std::string_view key) override {
@@ -108,21 +125,39 @@ class LmdbCursor final : public Cursor {
   }
   base::Result<MaybeKeyValue> next() override { return take(MDB_NEXT); }
   base::Result<MaybeKeyValue> prev() override { return take(MDB_PREV); }
+  base::Status erase() override {
+    const LmdbCall call(env_->watched);
+    const int rc = mdb_cursor_del(cursor_, 0);
+    return rc == 0 ? ok() : fail(env_->error("delete", rc));
+  }
 
  private:
   base::Result<MaybeKeyValue> take(MDB_cursor_op op) {
+    const LmdbCall call(env_->watched);
     MDB_val value{};
     const int rc = mdb_cursor_get(cursor_, &key_, &value, op);
+    if (rc != 0 && rc != MDB_NOTFOUND) return fail(env_->error("cursor", rc));
+    if (mapped_ && !enter(rc == 0 ? static_cast<const char*>(key_.mv_data) : nullptr, op))
+      return fail(env_->error("cursor", MDB_CORRUPTED));
     if (rc == MDB_NOTFOUND) return std::nullopt;
-    if (rc != 0) return fail(env_->error("cursor", rc));
     return KeyValue{view(key_), view(value)};
   }
-  std::shared_ptr<Env> env_;
+  // A damaged row count hides the last rows of a page, so a page is checked whenever the cursor passes its end.
+  bool enter(const char* key, MDB_cursor_op op) {
+    const char* left = std::exchange(page_, key - (reinterpret_cast<uintptr_t>(key) & (env_->page - 1)));
+    if (op == MDB_FIRST || op == MDB_SET_RANGE || (op != MDB_LAST && left == page_)) return true;
+    const char* passed = op == MDB_NEXT ? left : page_;
+    return passed == nullptr || lmdb_page_intact({passed, env_->page});
+  }
+  const Env* env_;
   MDB_cursor* cursor_;
+  bool mapped_;  // every page is in the map, and aligned to its size
+  const char* page_ = nullptr;
   MDB_val key_{};
 };
 
 base::Result<MaybeView> get_from(const Env& env, MDB_txn* txn, Db db, std::string_view key) {
+  const LmdbCall call(env.watched);
   MDB_val k = val(key), v{};
   const int rc = mdb_get(txn, env.dbi[static_cast<size_t>(db)], &k, &v);
   if (rc == 0) [[likely]]
@@ -131,11 +166,13 @@ base::Result<MaybeView> get_from(const Env& env, MDB_txn* txn, Db db, std::strin
   return fail(env.error("get", rc));
 }
 
-base::Result<std::unique_ptr<Cursor>> cursor_of(const std::shared_ptr<Env>& env, MDB_txn* txn, Db db) {
+base::Result<std::unique_ptr<Cursor>> cursor_of(const std::shared_ptr<Env>& env, MDB_txn* txn, Db db, bool writes) {
+  static const auto system_page = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+  const LmdbCall call(env->watched);
   MDB_cursor* cursor = nullptr;
   const int rc = mdb_cursor_open(txn, env->dbi[static_cast<size_t>(db)], &cursor);
   if (rc != 0) return fail(env->error("cursor", rc));
-  return std::make_unique<LmdbCursor>(env, cursor);
+  return std::make_unique<LmdbCursor>(env.get(), cursor, !writes && env->page <= system_page);
 }
 
 class LmdbReader final : public Reader {
@@ -167,7 +204,7 @@ class LmdbReader final : public Reader {
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override {
     CHECK(active_);
-    return cursor_of(env_, txn_, db);
+    return cursor_of(env_, txn_, db, false);
   }
 
  private:
@@ -185,20 +222,26 @@ class LmdbTxn final : public WriteTxn {
   }
   base::Result<MaybeView> get(Db db, std::string_view key) override { return get_from(*env_, txn_, db, key); }
   base::Status put(Db db, std::string_view key, std::string_view value) override {
+    const LmdbCall call(env_->watched);
     MDB_val k = val(key), v = val(value);
     const int rc = mdb_put(txn_, env_->dbi[static_cast<size_t>(db)], &k, &v, 0);
     return rc == 0 ? ok() : fail(env_->error("put", rc));
   }
   base::Status del(Db db, std::string_view key) override {
+    const LmdbCall call(env_->watched);
     MDB_val k = val(key);
     const int rc = mdb_del(txn_, env_->dbi[static_cast<size_t>(db)], &k, nullptr);
     return rc == 0 || rc == MDB_NOTFOUND ? ok() : fail(env_->error("delete", rc));
   }
-  base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return cursor_of(env_, txn_, db); }
+  base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return cursor_of(env_, txn_, db, true); }
   base::Status commit() override {
     CRASH_POINT("index.before_commit");
     MDB_txn* txn = std::exchange(txn_, nullptr);
-    const int rc = mdb_txn_commit(txn);
+    int rc = 0;
+    {
+      const LmdbCall call(env_->watched);
+      rc = mdb_txn_commit(txn);
+    }
     if (rc != 0) return fail(env_->error("commit", rc));
     CRASH_POINT("index.after_commit");
     return ok();
@@ -226,8 +269,15 @@ class LmdbIndex final : public Index {
     mdb_env_info(env_->env, &info);
     IndexSpace space{info.me_mapsize, (info.me_last_pgno + 1) * env_->page, 0};
     if (count_free) {
-      TRY_ASSIGN(space.free_bytes, free_pages());
-      space.free_bytes *= env_->page;
+      TRY(each_free_list(0, [&](uint64_t, std::string_view pages) {
+        space.free_bytes += pages.size() / sizeof(uint64_t) * env_->page;
+        return true;
+      }));
+    }
+    if (struct stat st{}; ::fstat(fd(), &st) == 0) space.allocated_bytes = static_cast<uint64_t>(st.st_blocks) * 512;
+    if (struct statvfs fs{}; ::fstatvfs(fd(), &fs) == 0) {
+      space.disk_total = fs.f_blocks * fs.f_frsize;
+      space.disk_free = fs.f_bavail * fs.f_frsize;
     }
     return space;
   }
@@ -253,33 +303,80 @@ class LmdbIndex final : public Index {
         &found);
     return std::move(found.second);
   }
-  bool evict(int pid) override {
-    struct stat st {};
-    if (pid <= 1 || pid == ::getpid() || ::stat(("/proc/" + std::to_string(pid)).c_str(), &st) != 0 ||
-        st.st_gid != ::getegid())
-      return false;
-    return ::kill(pid, SIGKILL) == 0;
+  IndexHealth health() override {
+    IndexHealth health;
+    health.condemned = suspect_reason(env_->dir);
+    return health;
+  }
+  void condemn(std::string_view why) override { env_->condemn(why); }
+
+  // Punches holes where the next write transaction could overwrite pages anyway, so a crash at any point is harmless.
+  base::Result<bool> compact(Compaction& progress) override {
+    if (progress.end == 0) {
+      progress.end = last_transaction() + 1;
+      // Pages become reusable one commit after the one that freed them.
+      if (auto s = commit_nothing(); !s && s.error().code != Code::no_space) return fail(s.error());
+    }
+    TRY_ASSIGN(const auto writer_lock, begin());
+    uint64_t end = std::min(progress.end, last_transaction());
+    for (const auto& reader : readers()) end = std::min(end, reader.transaction);
+    std::vector<uint64_t> pages;
+    TRY(each_free_list(progress.next, [&](uint64_t transaction, std::string_view list) {
+      if (transaction >= end) return false;
+      for (size_t at = 0; at < list.size(); at += sizeof(uint64_t))
+        std::memcpy(&pages.emplace_back(), list.data() + at, sizeof(uint64_t));
+      progress.next = transaction + 1;
+      return pages.size() < kCompactPages;
+    }));
+    std::sort(pages.begin(), pages.end());
+    for (size_t i = 0, run = 0; i < pages.size(); i += run) {
+      for (run = 1; i + run < pages.size() && pages[i + run] == pages[i] + run;) run++;
+      if (::fallocate(fd(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(pages[i] * env_->page),
+                      static_cast<off_t>(run * env_->page)) != 0)
+        return fail(Code::invalid, "cannot punch holes in " + env_->dir + "/data.mdb: " + std::strerror(errno));
+    }
+    return pages.size() < kCompactPages;
   }
 
  private:
+  int fd() const {
+    int file = -1;
+    mdb_env_get_fd(env_->env, &file);
+    return file;
+  }
+  uint64_t last_transaction() const {
+    MDB_envinfo info{};
+    mdb_env_info(env_->env, &info);
+    return info.me_last_txnid;
+  }
+  // LMDB skips a commit that has touched no page.
+  base::Status commit_nothing() {
+    TRY_ASSIGN(const auto txn, begin());
+    TRY(txn->put(Db::meta, "compact", "-"));
+    TRY(txn->del(Db::meta, "compact"));
+    return txn->commit();
+  }
   // LMDB keeps its free pages in database 0: transaction → number of pages, then their numbers.
-  base::Result<uint64_t> free_pages() {
+  base::Status each_free_list(uint64_t from, const std::function<bool(uint64_t, std::string_view pages)>& each) {
+    const LmdbCall call(env_->watched);
     MDB_txn* txn = nullptr;
     int rc = mdb_txn_begin(env_->env, nullptr, MDB_RDONLY, &txn);
     if (rc != 0) return fail(env_->error("begin reading", rc));
     MDB_cursor* cursor = nullptr;
-    uint64_t pages = 0;
     rc = mdb_cursor_open(txn, 0, &cursor);
-    MDB_val key{}, value{};
-    while (rc == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
-      size_t n = 0;
-      std::memcpy(&n, value.mv_data, sizeof n);
-      pages += n;
+    MDB_val key{sizeof from, &from}, value{};
+    for (auto op = MDB_SET_RANGE; rc == 0 && (rc = mdb_cursor_get(cursor, &key, &value, op)) == 0; op = MDB_NEXT) {
+      uint64_t transaction = 0, count = 0;
+      std::memcpy(&transaction, key.mv_data, sizeof transaction);
+      std::memcpy(&count, value.mv_data, sizeof count);
+      if (count >= value.mv_size / sizeof count)
+        rc = MDB_CORRUPTED;
+      else if (!each(transaction, view(value).substr(sizeof count, count * sizeof count)))
+        break;
     }
     if (cursor != nullptr) mdb_cursor_close(cursor);
     mdb_txn_abort(txn);
-    if (rc != MDB_NOTFOUND) return fail(env_->error("counting free pages", rc));
-    return pages;
+    return rc == 0 || rc == MDB_NOTFOUND ? ok() : fail(env_->error("reading the free list", rc));
   }
   std::shared_ptr<Env> env_;
 };
@@ -312,6 +409,7 @@ void drop_cache(const std::string& path) {
 }
 
 base::Status open_dbs(Env& env, const std::vector<Db>& dbs) {
+  const LmdbCall call(env.watched);
   MDB_txn* txn = nullptr;
   int rc = mdb_txn_begin(env.env, nullptr, env.write ? 0 : MDB_RDONLY, &txn);
   if (rc != 0) return fail(env.error("begin", rc));
@@ -354,9 +452,12 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   if (options.write && ::mkdir(dir.c_str(), 0750) != 0 && errno != EEXIST)
     return fail(errno_error("creating " + dir, errno));
   if (options.write && !fresh) drop_cache(data);
+  if (options.write && options.audit && !fresh) TRY(audit_lmdb(data, kNames, kAuditBytes));
   auto env = std::make_unique<Env>();
   env->dir = dir;
   env->write = options.write;
+  env->watched = marks_suspect_on_crash(dir);
+  const LmdbCall call(env->watched);
   int rc = mdb_env_create(&env->env);
   if (rc != 0) return fail(env->error("create", rc));
   mdb_env_set_maxdbs(env->env, kDbs);
@@ -376,12 +477,24 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   return env;
 }
 
+// Where an index that is set aside goes, in order of preference.
+std::array<std::string, 2> discard_dirs(std::string dir) {
+  while (dir.size() > 1 && dir.back() == '/') dir.pop_back();
+  return {dir + ".bad", dir + "/bad"};
+}
+
+base::Status unlink_if_present(const std::string& path) {
+  if (::access(path.c_str(), F_OK) != 0 || ::unlink(path.c_str()) == 0) return ok();
+  return fail(errno_error("removing " + path, errno));
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const LmdbOptions& options,
                                                const std::vector<Db>& dbs) {
   static const std::vector<Db> kAll = {Db::records, Db::pieces,  Db::samples, Db::partitions,
                                        Db::series,  Db::extents, Db::meta};
+  if (auto why = dbs.empty() ? suspect_reason(dir) : ""; !why.empty()) return fail(Code::corrupt, std::move(why));
   auto& r = registry();
   std::shared_ptr<Env> env;  // before the lock, which it wants when it is let go
   std::unique_lock lock(r.mutex);
@@ -393,6 +506,8 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
   if (env == nullptr) {
     TRY_ASSIGN(auto opened, open_env(dir, options));
     const auto identity = file_identity(dir + "/data.mdb");
+    opened->identity = identity;
+    opened->rebuildable = dbs.empty();
     env = std::shared_ptr<Env>(opened.release(), [identity](Env* e) {
       delete e;
       const std::lock_guard closing(registry().mutex);
@@ -404,16 +519,19 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
     return fail(Code::conflict, "index " + dir + ": already open read-only in this process");
   }
   TRY(open_dbs(*env, dbs.empty() ? kAll : dbs));
-  return std::make_unique<LmdbIndex>(std::move(env));
+  std::unique_ptr<Index> index = std::make_unique<LmdbIndex>(std::move(env));
+  return dbs.empty() ? with_checksums(std::move(index)) : std::move(index);
 }
 
 std::string lmdb_identity(const std::string& dir) { return file_identity(dir + "/data.mdb"); }
 
-LmdbIndexFactory::LmdbIndexFactory(std::string dir, LmdbOptions options) : dir_(std::move(dir)), options_(options) {}
+base::Status audit_index(const std::string& dir) { return audit_lmdb(dir + "/data.mdb", kNames, UINT64_MAX); }
+
+LmdbIndexFactory::LmdbIndexFactory(std::string dir, LmdbOptions options) : dir_(std::move(dir)), options_(options) {
+  options_.audit = true;
+}
 
 base::Result<std::unique_ptr<Index>> LmdbIndexFactory::open() {
-  if (::access((dir_ + "/suspect").c_str(), F_OK) == 0)
-    return fail(Code::corrupt, "index " + dir_ + ": marked suspect by a read error");
   auto index = open_lmdb(dir_, options_);
   if (index) (*index)->check_readers();
   return index;
@@ -421,36 +539,39 @@ base::Result<std::unique_ptr<Index>> LmdbIndexFactory::open() {
 
 base::Status LmdbIndexFactory::set_aside(std::string_view why) {
   base::log(base::Level::error, "index-set-aside", {{"dir", dir_}, {"why", why}});
-  const auto bad = dir_ + ".bad";
-  for (const char* name : {"/data.mdb", "/lock.mdb", "/suspect"})
-    if (::unlink((bad + name).c_str()) != 0 && errno != ENOENT)
-      return fail(errno_error("removing " + bad + name, errno));
-  if (::rmdir(bad.c_str()) != 0 && errno != ENOENT) return fail(errno_error("removing " + bad, errno));
-  if (::rename(dir_.c_str(), bad.c_str()) != 0 && errno != ENOENT) return fail(errno_error("renaming " + dir_, errno));
+  // The files are moved, because the directory may be a mount point or a symbolic link. The mark keeps readers out,
+  // and makes the next start continue here after a crash.
+  mark_suspect(dir_, why);
+  if (const auto data = dir_ + "/data.mdb"; ::access(data.c_str(), F_OK) == 0) {
+    TRY(purge_discarded());
+    int error = 0;
+    for (const auto& bad : discard_dirs(dir_)) {
+      ::mkdir(bad.c_str(), 0750);
+      error = ::rename(data.c_str(), (bad + "/data.mdb").c_str()) == 0 ? 0 : errno;
+      if (error == 0) break;
+      ::rmdir(bad.c_str());
+    }
+    if (error != 0) return fail(errno_error("renaming " + data, error));
+  }
+  TRY(unlink_if_present(dir_ + "/lock.mdb"));
+  return unlink_if_present(dir_ + "/suspect");
+}
+
+DiscardedIndex LmdbIndexFactory::discarded() {
+  for (const auto& bad : discard_dirs(dir_))
+    if (struct stat st{}; ::stat((bad + "/data.mdb").c_str(), &st) == 0)
+      return {bad, static_cast<uint64_t>(st.st_blocks) * 512};
+  return {};
+}
+
+base::Status LmdbIndexFactory::purge_discarded() {
+  for (const auto& bad : discard_dirs(dir_)) {
+    for (const char* name : {"/data.mdb", "/lock.mdb", "/suspect"}) TRY(unlink_if_present(bad + name));
+    ::rmdir(bad.c_str());
+  }
   return ok();
 }
 
-namespace {
-char g_suspect_path[4096];
-
-void on_sigbus(int) {
-  const int fd = ::open(g_suspect_path, O_CREAT | O_WRONLY | O_CLOEXEC, 0640);
-  if (fd >= 0) {
-    ::fsync(fd);
-    ::close(fd);
-  }
-  ::signal(SIGBUS, SIG_DFL);
-  ::raise(SIGBUS);
-}
-}  // namespace
-
-void mark_suspect_on_sigbus(const std::string& dir) {
-  const auto path = dir + "/suspect";
-  CHECK(path.size() < sizeof g_suspect_path);
-  std::memcpy(g_suspect_path, path.c_str(), path.size() + 1);
-  struct sigaction action {};
-  action.sa_handler = on_sigbus;
-  ::sigaction(SIGBUS, &action, nullptr);
-}
+void mark_suspect_on_sigbus(const std::string& dir) { mark_suspect_on_crash(dir); }
 
 }  // namespace cantle::store

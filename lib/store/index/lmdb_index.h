@@ -29,32 +29,40 @@ constexpr uint64_t kIndexMapBytes = uint64_t{64} << 30;
 constexpr uint64_t kIndexMapBytes = uint64_t{1} << 40;
 #endif
 
+constexpr uint64_t kAuditBytes = uint64_t{64} << 20;  // bounds the start-up time
+
 struct LmdbOptions {
   bool write = false;
   uint64_t map_bytes = kIndexMapBytes;
   unsigned readers = 512;  // slots for all processes
+  bool audit = false;  // a writer checks up to kAuditBytes of the page structure first; LmdbIndexFactory always does
 };
 
-// not_found: read-only and there is nothing yet. Opens the databases in `dbs` (all, when empty).
+// not_found: read-only and there is nothing yet. Opens the databases in `dbs` (all, when empty: a
+// partition server's index, with row checksums).
 base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const LmdbOptions& options,
                                                const std::vector<Db>& dbs = {});
 // Device and inode of the environment's file; changes when a rebuilt one took its place. Empty: none.
 std::string lmdb_identity(const std::string& dir);
+// Checks the whole page structure (lmdb_audit.h). The server must be stopped.
+base::Status audit_index(const std::string& dir);
 
 class LmdbIndexFactory final : public IndexFactory {
  public:
-  // `dir`: the environment's directory; what is set aside goes beside it as DIR.bad (the newest one is kept).
+  // `dir`: the environment's directory. The last index that was set aside is kept in DIR.bad, or in DIR/bad if it
+  // cannot be moved there, as when DIR is a mount point.
   explicit LmdbIndexFactory(std::string dir, LmdbOptions options = {.write = true});
   base::Result<std::unique_ptr<Index>> open() override;
   base::Status set_aside(std::string_view why) override;
+  DiscardedIndex discarded() override;
+  base::Status purge_discarded() override;
 
  private:
   std::string dir_;
   LmdbOptions options_;
 };
 
-// From now on SIGBUS in the map (a read error under it, or a file cut short) leaves DIR/suspect behind and ends the
-// process by that signal; the next open of the index says corrupt. For the daemon that owns the directory, once.
+// The same as mark_suspect_on_crash() in suspect.h.
 void mark_suspect_on_sigbus(const std::string& dir);
 
 }  // namespace cantle::store

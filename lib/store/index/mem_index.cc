@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
+#include "lib/store/index/checked_index.h"
 
 namespace cantle::store {
 namespace {
@@ -14,16 +15,25 @@ using Map = std::map<std::string, std::vector<MemIndexFiles::Version>, std::less
 using MaybeKeyValue = std::optional<KeyValue>;
 
 // The newest value at or before a commit; null: none, or deleted.
-const std::string* visible(const std::vector<MemIndexFiles::Version>& versions, uint64_t commit) {
+const MemIndexFiles::Version* visible(const std::vector<MemIndexFiles::Version>& versions, uint64_t commit) {
   for (auto it = versions.rbegin(); it != versions.rend(); ++it)
-    if (it->commit <= commit) return it->value ? &*it->value : nullptr;
+    if (it->commit <= commit) return it->value ? &*it : nullptr;
   return nullptr;
+}
+
+std::optional<std::string_view> value_at(const Map& map, std::string_view key, uint64_t commit) {
+  const auto it = map.find(key);
+  const auto* row = it == map.end() ? nullptr : visible(it->second, commit);
+  if (row == nullptr || !row->damaged_key.empty()) return std::nullopt;
+  return *row->value;
 }
 
 class MemCursor final : public Cursor {
  public:
-  MemCursor(const Map& map, uint64_t commit) : map_(map), commit_(commit), at_(map.end()) {}
+  MemCursor(const Map& map, uint64_t commit, WriteTxn* txn = nullptr, Db db = {})
+      : map_(map), commit_(commit), at_(map.end()), txn_(txn), db_(db) {}
 
+  base::Status erase() override { return txn_ != nullptr ? txn_->del(db_, at_->first) : Cursor::erase(); }
   base::Result<MaybeKeyValue> seek(std::string_view key) override { return forward(map_.lower_bound(key)); }
   base::Result<MaybeKeyValue> seek_before(std::string_view key) override {
     return backward(key.empty() ? map_.end() : map_.lower_bound(key));
@@ -36,7 +46,7 @@ class MemCursor final : public Cursor {
     for (; it != map_.end(); ++it)
       if (const auto* value = visible(it->second, commit_)) {
         at_ = it;
-        return KeyValue{it->first, *value};
+        return KeyValue{value->damaged_key.empty() ? it->first : value->damaged_key, *value->value};
       }
     at_ = it;
     return std::nullopt;
@@ -46,7 +56,7 @@ class MemCursor final : public Cursor {
       --it;
       if (const auto* value = visible(it->second, commit_)) {
         at_ = it;
-        return KeyValue{it->first, *value};
+        return KeyValue{value->damaged_key.empty() ? it->first : value->damaged_key, *value->value};
       }
     }
     at_ = map_.end();
@@ -55,6 +65,8 @@ class MemCursor final : public Cursor {
   const Map& map_;
   uint64_t commit_;
   Map::const_iterator at_;
+  WriteTxn* txn_;
+  Db db_;
 };
 
 class MemReader final : public Reader {
@@ -75,11 +87,7 @@ class MemReader final : public Reader {
   bool active() const override { return commit_.has_value(); }
   base::Result<std::optional<std::string_view>> get(Db db, std::string_view key) override {
     CHECK(commit_);
-    const auto& map = files_.dbs[static_cast<size_t>(db)];
-    const auto it = map.find(key);
-    const auto* value = it == map.end() ? nullptr : visible(it->second, *commit_);
-    if (value == nullptr) return std::nullopt;
-    return *value;
+    return value_at(files_.dbs[static_cast<size_t>(db)], key, *commit_);
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override {
     CHECK(commit_);
@@ -102,11 +110,7 @@ class MemTxn final : public WriteTxn {
   ~MemTxn() override { finish(false); }
 
   base::Result<std::optional<std::string_view>> get(Db db, std::string_view key) override {
-    const auto& map = files_.dbs[static_cast<size_t>(db)];
-    const auto it = map.find(key);
-    const auto* value = it == map.end() ? nullptr : visible(it->second, commit_);
-    if (value == nullptr) return std::nullopt;
-    return *value;
+    return value_at(files_.dbs[static_cast<size_t>(db)], key, commit_);
   }
   base::Status put(Db db, std::string_view key, std::string_view value) override {
     return set(db, key, std::string(value));
@@ -116,7 +120,7 @@ class MemTxn final : public WriteTxn {
     return map.find(key) == map.end() ? ok() : set(db, key, std::nullopt);
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override {
-    return std::make_unique<MemCursor>(files_.dbs[static_cast<size_t>(db)], commit_);
+    return std::make_unique<MemCursor>(files_.dbs[static_cast<size_t>(db)], commit_, this, db);
   }
   base::Status commit() override {
     CHECK(!done_);
@@ -189,12 +193,18 @@ class MemIndex final : public Index {
     for (const uint64_t snapshot : snapshots_) out.push_back({0, snapshot, files_.committed - snapshot});
     return out;
   }
-  bool evict(int) override { return false; }
+  IndexHealth health() override {
+    IndexHealth health;
+    health.condemned = condemned_;
+    return health;
+  }
+  void condemn(std::string_view why) override { files_.damaged = condemned_ = why; }
 
  private:
   MemIndexFiles& files_;
   std::multiset<uint64_t> snapshots_;
   bool open_ = false;
+  std::string condemned_;
 };
 
 // What a crash left of a transaction that was not committed.
@@ -217,10 +227,24 @@ void MemIndexFiles::clear() {
   damaged.clear();
 }
 
+std::optional<std::string> MemIndexFiles::flip_bit(Db db, uint64_t random) {
+  std::vector<std::pair<const std::string*, Version*>> rows;
+  for (auto& [key, versions] : dbs[static_cast<size_t>(db)])
+    if (const auto* row = visible(versions, committed)) rows.emplace_back(&key, const_cast<Version*>(row));
+  if (rows.empty()) return std::nullopt;
+  const auto [key, row] = rows[random % rows.size()];
+  const size_t bit = random / rows.size() % (8 * (key->size() + row->value->size())), at = bit / 8;
+  if (at < key->size() && row->damaged_key.empty()) row->damaged_key = *key;
+  char& byte = at < key->size() ? row->damaged_key[at] : (*row->value)[at - key->size()];
+  byte = static_cast<char>(byte ^ 1 << bit % 8);
+  if (row->damaged_key == *key) row->damaged_key.clear();
+  return *key;
+}
+
 base::Result<std::unique_ptr<Index>> MemIndexFactory::open() {
   if (!files_.damaged.empty()) return fail(Code::corrupt, files_.damaged);
   undo_uncommitted(files_);
-  return std::make_unique<MemIndex>(files_);
+  return with_checksums(std::make_unique<MemIndex>(files_));
 }
 
 base::Status MemIndexFactory::set_aside(std::string_view) {

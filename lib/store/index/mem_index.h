@@ -27,6 +27,7 @@ struct MemIndexFiles {
   struct Version {
     uint64_t commit = 0;
     std::optional<std::string> value;  // nothing: deleted
+    std::string damaged_key{};         // if not empty, the key that the row appears to have
   };
   std::array<std::map<std::string, std::vector<Version>, std::less<>>, kDbs> dbs;
   uint64_t committed = 0;
@@ -34,6 +35,9 @@ struct MemIndexFiles {
   std::function<base::Status()> before_commit;
   uint64_t commits = 0;  // since the files were made, for tests
   void clear();
+  // Flips one bit, chosen by `random`, in the key or value of a committed row. As on a disk, a row with a damaged key
+  // keeps its position. Returns the row's original key, or nothing if the database is empty.
+  std::optional<std::string> flip_bit(Db db, uint64_t random);
 };
 
 class MemIndexFactory final : public IndexFactory {

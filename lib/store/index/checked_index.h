@@ -1,0 +1,25 @@
+// Row checksums on top of any Index. open_lmdb() and MemIndexFactory apply this wrapper, so no reader can bypass it.
+// cantle-index(5) describes the stored format.
+//
+// Invariants, once WriteTxn::add_checksums() has finished
+//   * A row is returned only if its key and value match their checksums.
+//   * A key is reported missing only if the rows on both sides of it are intact and in order.
+//   * Readers fail on a damaged record and in a quarantined range. Write transactions do not: a lookup deletes the
+//     damaged row and quarantines every key that it could have had, and a cursor skips it.
+//   * Any other damage condemns the index, except that damaged samples are skipped.
+//
+// Threads: as index.h.
+#pragma once
+
+#include <memory>
+
+#include "lib/store/index/index.h"
+
+namespace cantle::store {
+
+constexpr uint32_t kChecksumClusterFormat = 3;
+constexpr size_t kDamagedRangesMax = 1024;  // more condemn the index
+
+std::unique_ptr<Index> with_checksums(std::unique_ptr<Index> raw);
+
+}  // namespace cantle::store

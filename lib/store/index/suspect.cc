@@ -1,0 +1,66 @@
+#include "lib/store/index/suspect.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <cstring>
+
+#include "lib/base/check.h"
+
+namespace cantle::store {
+namespace {
+
+char g_suspect_path[4096];
+struct sigaction g_previous_actions[NSIG];
+
+std::string suspect_path(const std::string& dir) { return dir + "/suspect"; }
+
+// Async-signal-safe. The first reason is kept; on a full disk the file stays empty.
+void write_suspect(const char* path, std::string_view why) {
+  const int fd = ::open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0640);
+  if (fd < 0) return;
+  [[maybe_unused]] const auto written = ::write(fd, why.data(), why.size());
+  ::fsync(fd);
+  ::close(fd);
+}
+
+void on_crash(int signal, siginfo_t* info, void*) {
+  // A watchdog's SIGABRT says nothing about the index.
+  const bool own = info->si_code > 0 || info->si_pid == ::getpid();
+  if (signal == SIGBUS)
+    write_suspect(g_suspect_path, "read error in the memory map");
+  else if (own && LmdbCall::active())
+    write_suspect(g_suspect_path, "LMDB crashed");
+  ::sigaction(signal, &g_previous_actions[signal], nullptr);
+  ::raise(signal);
+}
+
+}  // namespace
+
+void mark_suspect(const std::string& dir, std::string_view why) { write_suspect(suspect_path(dir).c_str(), why); }
+
+std::string suspect_reason(const std::string& dir) {
+  const int fd = ::open(suspect_path(dir).c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return "";
+  char why[512];
+  const auto size = ::read(fd, why, sizeof why);
+  ::close(fd);
+  return "index " + dir + ": marked suspect" + (size > 0 ? ": " + std::string(why, static_cast<size_t>(size)) : "");
+}
+
+void mark_suspect_on_crash(const std::string& dir) {
+  const auto path = suspect_path(dir);
+  CHECK(path.size() < sizeof g_suspect_path);
+  const bool installed = g_suspect_path[0] != '\0';
+  std::memcpy(g_suspect_path, path.c_str(), path.size() + 1);
+  if (installed) return;
+  struct sigaction action {};
+  action.sa_sigaction = on_crash;
+  action.sa_flags = SA_SIGINFO;
+  for (const int signal : {SIGBUS, SIGSEGV, SIGABRT, SIGFPE}) ::sigaction(signal, &action, &g_previous_actions[signal]);
+}
+
+bool marks_suspect_on_crash(const std::string& dir) { return suspect_path(dir) == g_suspect_path; }
+
+}  // namespace cantle::store
