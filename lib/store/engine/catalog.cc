@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/store/index/checked_index.h"
+
 namespace cantle::store {
 
 using base::Code;
@@ -72,6 +74,7 @@ base::Status Catalog::create_meta(bool rebuilding) {
   meta.rebuilding = rebuilding;
   TRY_ASSIGN(auto txn, index_->begin());
   TRY(write_meta(*txn, meta));
+  if (env_.identity.format >= kChecksumClusterFormat) TRY(txn->add_checksums(UINT32_MAX));
   return txn->commit();
 }
 

@@ -12,7 +12,13 @@ base::Result<std::unique_ptr<Engine>> Engine::open(EngineParts parts, const Engi
   if (config.segment_bytes < kSegmentMin || config.segment_bytes % kFrameAlign != 0)
     return base::fail(Code::invalid, "segment size must be at least 16 KiB and a multiple of 8");
   auto impl = std::make_unique<Impl>(parts, config, identity);
-  TRY(impl->open());
+  auto opened = impl->open();
+  if (!opened && impl->catalog.index() && !impl->catalog.index()->health().condemned.empty()) {
+    impl.reset();  // replay ran into damage; the second attempt rebuilds the index
+    impl = std::make_unique<Impl>(parts, config, identity);
+    opened = impl->open();
+  }
+  TRY(opened);
   return std::unique_ptr<Engine>(new Engine(std::move(impl)));
 }
 
@@ -250,6 +256,18 @@ std::optional<model::LogPoint> Engine::applied(const model::PartitionId& partiti
 model::Version Engine::highest_version() const { return impl_->catalog.highest(); }
 void Engine::set_needed(const TenureId& id, model::Lsn from) { impl_->segments.set_needed(id, from); }
 void Engine::drain(Done done) { impl_->applier.drain(std::move(done)); }
+
+void Engine::enable_checksums() { impl_->integrity.enable_checksums(); }
+std::vector<Engine::Damage> Engine::damaged() const { return impl_->integrity.damaged(); }
+base::Status Engine::replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
+                             Done done) {
+  return impl_->integrity.replace(partition, interval, std::move(records), std::move(done));
+}
+void Engine::usage(std::function<void(const model::StorageUsage&)> done) { impl_->reclaimer.usage(std::move(done)); }
+void Engine::purge_trash(const model::TableUuid& table, Done done) {
+  impl_->reclaimer.purge_trash(table, std::move(done));
+}
+void Engine::compact() { impl_->reclaimer.compact(); }
 Index& Engine::index() { return *impl_->catalog.index(); }
 
 }  // namespace cantle::store

@@ -75,6 +75,10 @@
 #include "lib/store/index/index.h"
 #include "lib/store/index/tenure.h"
 
+namespace cantle::model {
+struct StorageUsage;
+}
+
 namespace cantle::store {
 
 constexpr size_t kPinsMax = 8;
@@ -181,8 +185,10 @@ struct EngineStatus {
   uint64_t cut_blocks = 0;     // that were cut from quorum tables' logs, and lie in the trash
   Space disk;
   IndexSpace index;
-  size_t snapshots = 0;     // of quorum tables' copies that are open for others
-  uint64_t reader_lag = 0;  // transactions that the oldest snapshot of any reader is behind
+  size_t snapshots = 0;            // of quorum tables' copies that are open for others
+  uint64_t reader_lag = 0;         // transactions that the oldest snapshot of any reader is behind
+  std::vector<int> stale_readers;  // PIDs of other processes that have held one snapshot for a minute
+  bool index_map_full = false;
 };
 
 // A block for the leader to build. Of a kind other than data: it takes one LSN, and the payload says what it is.
@@ -433,6 +439,30 @@ class Engine {
     bool exact = true;
   };
   Size size(const model::PartitionId& partition) const;
+
+  // --- index damage (lib/store/index/checked_index.h) ---------------------------------------------
+  // Starts adding checksums in the background, as opening a directory of format 3 does. Raise its format first.
+  void enable_checksums();
+  // The key ranges of live replicas in which reads fail with is_record_damage(). A range is listed by the time the read
+  // that found it fails. Writes to it continue.
+  struct Damage {
+    model::PartitionId partition;
+    model::Interval interval;
+    auto operator<=>(const Damage&) const = default;
+  };
+  std::vector<Damage> damaged() const;
+  // Deletes the damaged records in `interval`, makes it readable again and stores `records`, in one transaction that
+  // bypasses the journal. `records` is a block payload with everything that a healthy replica has in `interval`, and
+  // may hold other keys of the partition. A newer stored version is kept; an equal one is overwritten.
+  base::Status replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
+                       Done done);
+
+  // --- disk space ---------------------------------------------------------------------------------
+  void usage(std::function<void(const model::StorageUsage&)> done);
+  // Starts freeing the trash of one table, or all of it if `table` is none. Repeat while usage() still lists any.
+  void purge_trash(const model::TableUuid& table, Done done);
+  // Returns the free pages of the index to the file system in the background, after any freeing in progress.
+  void compact();
 
   // --- positions ----------------------------------------------------------------------------------
   std::optional<model::LogPoint> log_end(const model::PartitionId& partition) const;  // appended

@@ -75,10 +75,12 @@ base::Status Engine::Impl::open() {
 }
 
 void Engine::Impl::tick() {
+  if (!health.failed()) integrity.tick();
   if (health.failed()) return;
   const auto now = env.clock.now();
   applier.maybe_seal();
   if (!health.index_full()) applier.resume();
+  reclaimer.tick();
   maintenance.background();
   if (now - last_second < kSecond) return;
   last_second = now;
@@ -138,6 +140,8 @@ EngineStatus Engine::Impl::status() const {
   s.snapshots = static_cast<size_t>(std::count_if(snapshots.all().begin(), snapshots.all().end(),
                                                   [](const auto& o) { return o.second.reader != nullptr; }));
   s.reader_lag = health.reader_lag();
+  s.stale_readers = health.stale_pids();
+  s.index_map_full = health.map_full();
   return s;
 }
 

@@ -16,6 +16,7 @@
 #include "lib/store/engine/deduplication.h"
 #include "lib/store/engine/environment.h"
 #include "lib/store/engine/health.h"
+#include "lib/store/engine/index_integrity.h"
 #include "lib/store/engine/index_writer.h"
 #include "lib/store/engine/journal_queue.h"
 #include "lib/store/engine/log_reader.h"
@@ -26,6 +27,7 @@
 #include "lib/store/engine/quorum_logs.h"
 #include "lib/store/engine/quorum_tails.h"
 #include "lib/store/engine/readers.h"
+#include "lib/store/engine/reclaimer.h"
 #include "lib/store/engine/reshaper.h"
 #include "lib/store/engine/retention.h"
 #include "lib/store/engine/segments.h"
@@ -58,6 +60,7 @@ struct Engine::Impl {
   Memtable memtable{env, catalog, cache, segments};
   IndexWriter index_writer{env, catalog, health};
   Readers readers{env, catalog, cache, superblock, memtable};
+  IndexIntegrity integrity{env, catalog, health, index_writer, readers};
   Pins pins{env, catalog, memtable};
   Deduplication deduplication{env, catalog, memtable, index_writer, readers};
   LogReader log_reader{env, catalog, journal, segments};
@@ -75,6 +78,7 @@ struct Engine::Impl {
                               deduplication, log_trash, tails,   applier, checkpoints};
   Retention retention{env,          catalog,       journal,    health,      segments, superblock,
                       index_writer, deduplication, log_reader, checkpoints, snapshots};
+  Reclaimer reclaimer{env, catalog, health, log_trash, retention};
   Maintenance maintenance{env, catalog, health, index_writer, deduplication, applier};
 
   RecoveryReport report;

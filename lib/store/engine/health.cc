@@ -9,38 +9,62 @@ namespace cantle::store {
 namespace {
 
 constexpr uint64_t kReserveMax = uint64_t{256} << 20;
-constexpr uint64_t kMapReserve = uint64_t{256} << 20;  // of the index's address space
-constexpr base::Duration kReaderNamed = std::chrono::seconds(5), kReaderKilled = std::chrono::seconds(60);
+constexpr uint64_t kMapReserve = uint64_t{64} << 20;  // of the index's address space
+constexpr base::Duration kReaderNamed = std::chrono::seconds(5), kReaderReported = std::chrono::seconds(60);
 constexpr base::Duration kReadersEvery = std::chrono::seconds(10);
+
+bool map_nearly_full(const IndexSpace& s) {
+  return s.map_bytes > 0 && s.file_bytes + std::min(kMapReserve, s.map_bytes / 4) > s.map_bytes + s.free_bytes;
+}
 
 }  // namespace
 
 void Health::fail(const base::Error& error) {
   if (failed_) return;
   failed_ = error;
+  // Otherwise the next start would stop at the same row.
+  if (error.code == base::Code::corrupt && error.text.starts_with("index: ") && !is_record_damage(error))
+    catalog_.index()->condemn(error.text);
   base::log(base::Level::fatal, "store-failed", {{"error", base::to_string(error)}});
   if (fatal_fn_) fatal_fn_(error);
+}
+
+bool Health::below_reserve(uint64_t free, uint64_t total) const {
+  const uint64_t reserve =
+      env_.config.reserve_bytes != 0 ? env_.config.reserve_bytes : std::min(kReserveMax, total / 20);
+  // Turns back only with a little more room than it turned read-only at.
+  return free < (read_only_ ? reserve + reserve / 8 : reserve);
+}
+
+bool Health::map_full() const {
+  const auto& s = index_space_;
+  return map_nearly_full(s) || (index_full_ && s.map_bytes > 0 && s.file_bytes + kMapReserve > s.map_bytes);
 }
 
 void Health::check_space(bool applying) {
   if (auto s = env_.disk.space()) space_ = *s;
   if (auto s = catalog_.index()->space(false)) {
-    s->free_bytes = index_space_.free_bytes;  // counted now and then
+    if (!map_nearly_full(*s))
+      s->free_bytes = index_space_.free_bytes;  // counted now and then
+    else if (const auto counted = catalog_.index()->space(true))
+      s = counted;
     index_space_ = *s;
   }
-  const uint64_t reserve =
-      env_.config.reserve_bytes != 0 ? env_.config.reserve_bytes : std::min(kReserveMax, space_.total / 20);
-  // Turns back only with a little more room than it turned read-only at.
-  low_space_ = space_.free < (read_only_ ? reserve + reserve / 8 : reserve) ||
-               (index_space_.map_bytes > 0 && index_space_.file_bytes + kMapReserve / 4 > index_space_.map_bytes);
+  low_space_ = below_reserve(space_.free, space_.total) || map_nearly_full(index_space_) ||
+               (index_space_.disk_total > 0 && below_reserve(index_space_.disk_free, index_space_.disk_total));
   if (index_full_ && !applying && !low_space_) index_full_ = false;  // a job tries by itself
   set_read_only();
 }
 
 void Health::set_read_only() {
   std::string reason;
-  if (index_full_)
+  if (map_full())
+    reason = "no space: the index map is full (limit " + std::to_string(index_space_.map_bytes >> 20) +
+             " MiB); restart partd with a larger --index-map-mib";
+  else if (index_full_)
     reason = "no space: the index could not grow";
+  else if (low_space_ && !below_reserve(space_.free, space_.total))
+    reason = "no space: " + std::to_string(index_space_.disk_free >> 20) + " MiB free on the index disk";
   else if (low_space_)
     reason = "no space: " + std::to_string(space_.free >> 20) + " MiB free on the disk";
   else if (journal_.out_of_room())
@@ -53,7 +77,7 @@ void Health::set_read_only() {
   if (read_only_fn_) read_only_fn_(read_only_, read_only_reason_);
 }
 
-// A snapshot that does not move keeps LMDB from using pages again: named after a while, ended after a longer one.
+// A snapshot that does not move keeps LMDB from using pages again: it is logged, and later shown in the status.
 void Health::check_readers() {
   const auto now = env_.clock.now();
   if (now - last_readers_ >= kReadersEvery) {
@@ -63,6 +87,7 @@ void Health::check_readers() {
   }
   std::map<std::pair<int, uint64_t>, StaleReader> still;
   reader_lag_ = 0;
+  stale_pids_.clear();
   for (const auto& r : catalog_.index()->readers()) {
     reader_lag_ = std::max(reader_lag_, r.behind);
     if (r.behind == 0) continue;
@@ -73,8 +98,7 @@ void Health::check_readers() {
       reader.told = true;
       base::log(base::Level::warn, "stale-reader", {{"pid", r.pid}, {"transactions_behind", r.behind}});
     }
-    if (now - reader.since >= kReaderKilled && catalog_.index()->evict(r.pid))
-      base::log(base::Level::error, "stale-reader-killed", {{"pid", r.pid}, {"transactions_behind", r.behind}});
+    if (r.other_process && now - reader.since >= kReaderReported) stale_pids_.push_back(r.pid);
   }
   stale_readers_ = std::move(still);
 }

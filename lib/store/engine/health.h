@@ -35,8 +35,12 @@ class Health {
   const Space& space() const { return space_; }
   const IndexSpace& index_space() const { return index_space_; }
   uint64_t reader_lag() const { return reader_lag_; }
+  const std::vector<int>& stale_pids() const { return stale_pids_; }
+  bool map_full() const;
 
  private:
+  bool below_reserve(uint64_t free, uint64_t total) const;
+
   const Environment& env_;
   Catalog& catalog_;
   Journal& journal_;
@@ -54,6 +58,7 @@ class Health {
     bool told = false;
   };
   std::map<std::pair<int, uint64_t>, StaleReader> stale_readers_;
+  std::vector<int> stale_pids_;
   uint64_t reader_lag_ = 0;
   base::Instant last_readers_{};
 };

@@ -97,6 +97,11 @@ void LogTrash::write_cut_offs() {
 }
 
 // They lie there for the trash time; how old one is its name tells.
+bool is_log_trash(std::string_view file_name) {
+  return (file_name.starts_with(kCutPrefix) && file_name.ends_with(kCutEnd)) ||
+         (file_name.starts_with(kLostPrefix) && file_name.ends_with(kLostEnd));
+}
+
 void LogTrash::expire_cut_offs(bool all) {
   const auto now = env_.clock.now();
   if (!all && now - last_sweep_ < kSweepEvery) return;
@@ -107,8 +112,7 @@ void LogTrash::expire_cut_offs(bool all) {
     if (!names) return;
     for (const auto& name : *names) {
       const auto dash = name.rfind('-');
-      const bool cut = name.starts_with(kCutPrefix) && name.ends_with(kCutEnd);
-      if (!cut && !(name.starts_with(kLostPrefix) && name.ends_with(kLostEnd))) continue;
+      if (!is_log_trash(name)) continue;
       const uint64_t since = std::strtoull(name.c_str() + dash + 1, nullptr, 10);
       if (all || since + kept < now_ms) (void)disk.remove(std::string(kTrashDir) + "/" + name);
     }

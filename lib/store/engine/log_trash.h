@@ -10,6 +10,8 @@
 
 namespace cantle::store {
 
+bool is_log_trash(std::string_view file_name);
+
 class LogTrash {
  public:
   LogTrash(const Environment& env, Catalog& catalog, Journal& journal, Health& health)

@@ -45,11 +45,12 @@ uint64_t Retention::pinned_segment() const {
   return first;
 }
 
-void Retention::expire_trash(bool all) {
+void Retention::expire_trash(bool all, const model::TableUuid& table) {
   const uint64_t now_ms = env_.clock.wall_ms();
   for (const auto& [id, row] : catalog_.others()) {
     if (row.state != RowState::trash || catalog_.busy().contains(id.partition) || (!all && row.trash_until_ms > now_ms))
       continue;
+    if (!table.none() && row.table != table) continue;
     catalog_.mark_busy(id.partition);
     auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
     auto task = [id = id, changed](WriteTxn& txn) -> base::Status {
@@ -62,15 +63,14 @@ void Retention::expire_trash(bool all) {
       }
       return txn.del(Db::partitions, tenure_key(id));
     };
-    return index_writer_.index_txn(std::move(task),
-                                   catalog_.unbusy(id.partition, [this, id = id, changed](const base::Status& s) {
-                                     if (!s) return;
-                                     if (const auto it = catalog_.others().find(id); it != catalog_.others().end()) {
-                                       if (it->second.quorum) deduplication_.want_sweep();
-                                       catalog_.erase_other(id);
-                                     }
-                                     catalog_.update_extents(*changed);
-                                   }));
+    index_writer_.group_txn(task, catalog_.unbusy(id.partition, [this, id = id, changed](const base::Status& s) {
+      if (!s) return;
+      if (const auto it = catalog_.others().find(id); it != catalog_.others().end()) {
+        if (it->second.quorum) deduplication_.want_sweep();
+        catalog_.erase_other(id);
+      }
+      catalog_.update_extents(*changed);
+    }));
   }
 }
 

@@ -33,7 +33,7 @@ class Retention {
         snapshots_(snapshots) {}
 
   void retire();
-  void expire_trash(bool all);
+  void expire_trash(bool all, const model::TableUuid& table = {});  // none: of every table
 
  private:
   uint64_t pinned_segment() const;  // the first that recovery needs for a quorum log

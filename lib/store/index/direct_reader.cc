@@ -128,7 +128,9 @@ base::Status DirectReader::refresh() {
   return impl_->check_complete();
 }
 
-void DirectReader::release() { impl_->reader->reset(); }
+void DirectReader::release() {
+  if (impl_->reader) impl_->reader->reset();
+}
 
 base::Result<std::vector<Tenure>> DirectReader::tenures() {
   TRY(impl_->load());

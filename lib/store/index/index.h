@@ -117,8 +117,6 @@ struct IndexSpace {
   uint64_t disk_total = 0, disk_free = 0;  // of that file system; both 0 if unknown
 };
 
-constexpr std::string_view kIndexMapFull = "index-map-full";  // Error::detail of no_space
-
 struct IndexHealth {
   bool checksummed = false;              // every row has a checksum
   bool needs_quarantine = false;         // call WriteTxn::quarantine_damage()
@@ -134,6 +132,7 @@ struct Compaction {
 struct ReaderInfo {
   int pid = 0;
   uint64_t transaction = 0, behind = 0;
+  bool other_process = false;
 };
 
 class Index {

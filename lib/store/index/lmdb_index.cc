@@ -71,11 +71,8 @@ struct Env {
 base::Error Env::error(std::string_view what, int rc) const {
   const auto text = "index " + dir + ": " + std::string(what) + ": " + mdb_strerror(rc);
   switch (rc) {
-    case MDB_MAP_FULL: {
-      base::Error full(Code::no_space, text);
-      full.detail = kIndexMapFull;
-      return full;
-    }
+    case MDB_MAP_FULL: return {Code::no_space, rebuildable ? text + "; raise --index-map-mib" : text};
+    case MDB_MAP_RESIZED: return {Code::io_error, text + "; restart this process"};
     case MDB_READERS_FULL: return {Code::overloaded, text};
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
@@ -297,7 +294,8 @@ class LmdbIndex final : public Index {
           auto& [last, list] = *static_cast<std::pair<uint64_t, std::vector<ReaderInfo>>*>(at);
           int pid = 0;
           unsigned long long txn = 0;
-          if (sscanf(line, "%d %*s %llu", &pid, &txn) == 2) list.push_back({pid, txn, last > txn ? last - txn : 0});
+          if (sscanf(line, "%d %*s %llu", &pid, &txn) == 2)
+            list.push_back({pid, txn, last > txn ? last - txn : 0, pid != ::getpid()});
           return 0;
         },
         &found);
@@ -461,7 +459,10 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   int rc = mdb_env_create(&env->env);
   if (rc != 0) return fail(env->error("create", rc));
   mdb_env_set_maxdbs(env->env, kDbs);
-  mdb_env_set_mapsize(env->env, options.map_bytes);
+  // A reader does not know the writer's limit, so it leaves room for growth.
+  struct stat st {};
+  const bool reads = !options.write && ::stat(data.c_str(), &st) == 0;
+  mdb_env_set_mapsize(env->env, std::max(options.map_bytes, reads ? 4 * static_cast<uint64_t>(st.st_size) : 0));
   mdb_env_set_maxreaders(env->env, options.readers);
   rc = mdb_env_open(env->env, dir.c_str(), MDB_NOTLS | MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY), 0640);
   if (rc != 0) return fail(env->error("open", rc));
