@@ -71,17 +71,18 @@ class MemCursor final : public Cursor {
 
 class MemReader final : public Reader {
  public:
-  MemReader(MemIndexFiles& files, std::multiset<uint64_t>& snapshots) : files_(files), snapshots_(snapshots) {}
+  MemReader(MemIndexFiles& files, std::shared_ptr<std::multiset<uint64_t>> snapshots)
+      : files_(files), snapshots_(std::move(snapshots)) {}
   ~MemReader() override { reset(); }
 
   base::Status renew() override {
     reset();
     commit_ = files_.committed;
-    snapshots_.insert(*commit_);
+    snapshots_->insert(*commit_);
     return ok();
   }
   void reset() override {
-    if (commit_) snapshots_.erase(snapshots_.find(*commit_));
+    if (commit_) snapshots_->erase(snapshots_->find(*commit_));
     commit_.reset();
   }
   bool active() const override { return commit_.has_value(); }
@@ -96,7 +97,7 @@ class MemReader final : public Reader {
 
  private:
   MemIndexFiles& files_;
-  std::multiset<uint64_t>& snapshots_;
+  std::shared_ptr<std::multiset<uint64_t>> snapshots_;  // a reader may outlive its index
   std::optional<uint64_t> commit_;
 };
 
@@ -179,7 +180,7 @@ class MemIndex final : public Index {
  public:
   explicit MemIndex(MemIndexFiles& files) : files_(files) {}
   base::Result<std::unique_ptr<WriteTxn>> begin() override {
-    return std::make_unique<MemTxn>(files_, snapshots_, open_);
+    return std::make_unique<MemTxn>(files_, *snapshots_, open_);
   }
   std::unique_ptr<Reader> reader() override { return std::make_unique<MemReader>(files_, snapshots_); }
   base::Result<IndexSpace> space(bool) override {
@@ -190,7 +191,7 @@ class MemIndex final : public Index {
   int check_readers() override { return 0; }
   std::vector<ReaderInfo> readers() override {
     std::vector<ReaderInfo> out;
-    for (const uint64_t snapshot : snapshots_) out.push_back({0, snapshot, files_.committed - snapshot});
+    for (const uint64_t snapshot : *snapshots_) out.push_back({0, snapshot, files_.committed - snapshot});
     return out;
   }
   IndexHealth health() override {
@@ -202,7 +203,7 @@ class MemIndex final : public Index {
 
  private:
   MemIndexFiles& files_;
-  std::multiset<uint64_t> snapshots_;
+  std::shared_ptr<std::multiset<uint64_t>> snapshots_ = std::make_shared<std::multiset<uint64_t>>();
   bool open_ = false;
   std::string condemned_;
 };
@@ -213,9 +214,7 @@ void undo_uncommitted(MemIndexFiles& files) {
     for (auto it = map.begin(); it != map.end();) {
       auto& versions = it->second;
       while (!versions.empty() && versions.back().commit > files.committed) versions.pop_back();
-      if (versions.size() > 1) versions.erase(versions.begin(), std::prev(versions.end()));
-      const bool gone = versions.empty() || !versions.back().value;
-      it = gone ? map.erase(it) : std::next(it);
+      it = versions.empty() ? map.erase(it) : std::next(it);
     }
 }
 
