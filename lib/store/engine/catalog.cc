@@ -52,6 +52,7 @@ base::Status Catalog::load_rows() {
   highest_ = std::max(highest_, meta->highest);
   for (const auto& [extent, row] : pieces) extents_[extent] = row;
   for (const auto& row : rows) {
+    if (row.tombstones) raise_highest(row.tombstones->floor);
     if (row.state != RowState::live) {
       others_[{row.partition, row.assignment}] = row;
       continue;

@@ -241,6 +241,19 @@ void Engine::hash(const model::PartitionId& partition, std::function<void(base::
 
 Engine::Size Engine::size(const model::PartitionId& partition) const { return impl_->readers.size(partition); }
 
+void Engine::sweep(const model::PartitionId& partition, Sweep step, Swept done) {
+  impl_->sweeper.sweep(partition, std::move(step), std::move(done));
+}
+std::vector<model::PartitionId> Engine::with_tombstones() const { return impl_->sweeper.with_tombstones(); }
+const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {
+  static const model::TombstoneState kNone;
+  const Log* log = impl_->catalog.find_log(partition);
+  return log != nullptr && log->row.tombstones ? *log->row.tombstones : kNone;
+}
+void Engine::change_tombstone_state(const model::PartitionId& partition, TombstoneChange change, Done done) {
+  impl_->sweeper.change_state(partition, std::move(change), std::move(done));
+}
+
 std::optional<model::LogPoint> Engine::log_end(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
   return log == nullptr ? std::nullopt : std::optional(log->end);

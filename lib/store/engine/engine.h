@@ -61,6 +61,7 @@
 #include "lib/base/time.h"
 #include "lib/model/block.h"
 #include "lib/model/cut.h"
+#include "lib/model/horizon.h"
 #include "lib/model/ids.h"
 #include "lib/model/interval.h"
 #include "lib/model/quorum.h"
@@ -81,6 +82,7 @@ struct StorageUsage;
 
 namespace cantle::store {
 
+constexpr size_t kSweepPageRows = 1024;
 constexpr size_t kPinsMax = 8;
 constexpr uint32_t kPinRetryMs = 200;
 
@@ -134,6 +136,7 @@ struct TenureSpec {
   bool whole = true;
   // A push replica that ingest() will bootstrap. Saves one list of all replicas in the journal at its first chunk.
   bool expects_snapshot = false;
+  bool unverified = false;  // model::TombstoneState::unverified
 };
 
 // A divide's child. `assignment` none: this server does not hold it; its part stays with the ended parent's
@@ -463,6 +466,31 @@ class Engine {
   void purge_trash(const model::TableUuid& table, Done done);
   // Returns the free pages of the index to the file system in the background, after any freeing in progress.
   void compact();
+
+  // --- sweeping -----------------------------------------------------------------------------------
+  // One step of a pass over a replica's index: examines up to kSweepPageRows rows without copying values. A pass
+  // sees everything that was appended (in a quorum table: visible) before its first step.
+  struct Sweep {
+    std::string from;  // empty: start a pass
+    // Runs on a read thread. `found.value` is empty.
+    std::function<bool(std::string_view key, const Found& found)> select;
+    // Removes the selected rows, unless overwritten meanwhile, and leaves no tombstones. The caller must ensure that
+    // no older version of them can arrive.
+    bool erase = false;
+  };
+  struct SweepPage {
+    std::vector<model::RowVersion> rows;  // selected
+    std::string next;                     // empty: the pass is complete
+  };
+  using Swept = std::function<void(base::Result<SweepPage>)>;
+  void sweep(const model::PartitionId& partition, Sweep step, Swept done);
+  // Live replicas whose index may hold tombstones, sorted.
+  std::vector<model::PartitionId> with_tombstones() const;
+  // Valid until the loop's next turn. Empty for an unknown partition.
+  const model::TombstoneState& tombstone_state(const model::PartitionId& partition) const;
+  // Durable and visible when called back. `change` runs on another thread, possibly more than once.
+  using TombstoneChange = std::function<void(model::TombstoneState&)>;
+  void change_tombstone_state(const model::PartitionId& partition, TombstoneChange change, Done done);
 
   // --- positions ----------------------------------------------------------------------------------
   std::optional<model::LogPoint> log_end(const model::PartitionId& partition) const;  // appended

@@ -34,6 +34,7 @@
 #include "lib/store/engine/snapshot_installer.h"
 #include "lib/store/engine/snapshots.h"
 #include "lib/store/engine/superblock.h"
+#include "lib/store/engine/sweeper.h"
 #include "lib/store/engine/tenures.h"
 #include "lib/store/index/record_cache.h"
 #include "lib/store/journal/journal.h"
@@ -68,6 +69,7 @@ struct Engine::Impl {
   QuorumTails tails{env, catalog, journal, health, segments, superblock, memtable, log_trash};
   Applier applier{env, catalog, journal, health, superblock, queue, memtable, index_writer, readers, tails};
   Checkpoints checkpoints{env, catalog, journal, health, superblock, queue, tails};
+  Sweeper sweeper{env, catalog, cache, index_writer, readers, applier, checkpoints};
   Appender appender{env, catalog, journal, health, queue, memtable, tails, applier};
   QuorumLogs quorum{env, catalog, journal, health, superblock, queue, memtable, log_reader, tails, applier};
   Tenures tenures{env, catalog, journal, health, segments, queue, index_writer, readers, tails, applier, checkpoints};

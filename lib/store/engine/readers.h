@@ -30,6 +30,9 @@ class Readers {
   void begin_ingest();
   // Begins a read on a read thread, now or when one of those under way has ended: each holds a slot of the index.
   void read_async(std::function<void()> begin);
+  // A snapshot of now, for a read thread; back into the pool when let go.
+  base::Result<std::shared_ptr<Reader>> pooled_reader();
+  void give_back(std::shared_ptr<Reader> reader);
   void begin_scan(const model::PartitionId& partition, const ScanRange& range,
                   std::function<void(base::Result<Engine::ScanRows>)> done);
   void begin_sample(const model::PartitionId& partition, uint32_t n,
@@ -40,9 +43,6 @@ class Readers {
  private:
   base::Result<std::optional<Found>> found_in(const Entry& e);
   std::optional<Found> find_cached(model::ExtentId extent, std::string_view key);
-  // A snapshot of now, for a read thread; back into the pool when let go.
-  base::Result<std::shared_ptr<Reader>> pooled_reader();
-  void give_back(std::shared_ptr<Reader> reader);
 
   const Environment& env_;
   Catalog& catalog_;

@@ -659,6 +659,9 @@ base::Status Replay::settle() {
     TRY_ASSIGN(auto row, read_tenure(*txn, log->id()));
     if (!row) continue;  // its divide or merge is still to be applied: a parent's row says it
     row->whole = log->row.whole;
+    // An incomplete log may have a record without the tombstone that deleted it.
+    if (rebuild_ && !row->whole && !log->quorum && e_.env.identity.format >= model::kHorizonFormat)
+      row->tombstone_state().unverified = log->row.tombstone_state().unverified = true;
     if (rebuild_) {
       row->log_start = log->row.log_start;
       row->applied = log->row.applied = log->quorum ? log->quorum->visible : log->end;

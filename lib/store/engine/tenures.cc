@@ -78,6 +78,7 @@ void Tenures::create_now(const TenureSpec& spec, Done done) {
   row->interval = spec.interval;
   row->born = env_.epoch;
   row->whole = spec.whole;
+  if (spec.unverified) row->tombstone_state().unverified = true;
   if (spec.expects_snapshot) checkpoints_.expect_snapshot(spec.id);
   if (spec.mode == LogMode::quorum) {
     row->log_start = row->applied = spec.log_start;
@@ -151,6 +152,7 @@ void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
         row->region = spec.region;
         row->state = RowState::live;
         row->whole = row->whole && spec.whole;
+        if (spec.unverified) row->tombstone_state().unverified = true;
         row->fill_snapshot = 0;
         row->fill_to.clear();
         row->fill_all = false;
@@ -176,6 +178,9 @@ void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
       [this, from, row, done = std::move(done)](const base::Status& s) {
         if (!s) return done(s);
         catalog_.erase_other(from);
+        // Its log may hold records that are about to be discarded, so an index rebuild must not trust it.
+        if (row->tombstones && row->tombstones->unverified)
+          checkpoints_.expect_snapshot({row->partition, row->assignment});
         segments_.forget_needed(from);
         catalog_.reassign_pieces(from, *row);
         auto log = std::make_shared<Log>();
