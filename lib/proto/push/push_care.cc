@@ -39,6 +39,11 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
     }
     missing += (missing.empty() ? "" : ", ") + a.server.name;
   }
+  for (const auto& [parent, a] : unheard_parents(c, p)) {
+    unhealed = true;
+    missing += (missing.empty() ? "" : ", ") + a->server.name;
+    if (ask) emit(AskEpochs{a->server, envelope(t, parent, c.held.assignment, a->id)});
+  }
   if (ask) c.ask_next = now.at + kAskEvery;
   if (missing.empty() && live_known) {
     c.caught_up = true;
@@ -51,8 +56,25 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
           (missing.empty() ? "its replicas (their liveness is unknown)" : missing));
 }
 
+// After a split, a replica of the parent may hold the only other copy of a record that a damaged child has lost. The
+// child waits until each live one has offered all its records, or has been dropped.
+std::vector<ParentReplica> PushServer::Impl::unheard_parents(const Copy& c, const model::Partition& p) const {
+  std::vector<ParentReplica> unheard;
+  if (c.heal == 0 || c.caught_up) return unheard;
+  const auto& map = *table(c.held.table)->map;
+  for (const auto* e = model::find_parent(map, p.id); e != nullptr; e = model::find_parent(map, e->id))
+    for (const auto& a : e->parent_assignments)
+      if (model::find_assignment(p, a.server) == nullptr && !c.healed.contains(a.id) &&
+          (!live_known || live_servers.contains(a.server)))
+        unheard.emplace_back(e->id, &a);
+  return unheard;
+}
+
 void PushServer::Impl::on(const EpochsAnswered& in) {
   Copy* c = live(in.partition);
+  if (c == nullptr && !in.answer && in.answer.error().code == Code::stale_route)  // a parent's replica was dropped
+    for (auto& [own, child] : copies)
+      if (child->heal != 0) child->healed.insert(in.of);
   if (c == nullptr || c->caught_up || !in.answer) return;
   c->epochs.emplace(in.of, *in.answer);  // the first answer: what it had when this server asked
 }
@@ -91,6 +113,7 @@ bool PushServer::Impl::filled(const Table& t, const Copy& c) const {
 void PushServer::Impl::mark_whole(Copy& c, const model::Partition& p) {
   for (const auto& a : p.assignments)
     if (a.server != self.server && model::answers_reads(a.state) && !c.healed.contains(a.id)) return;
+  if (!unheard_parents(c, p).empty()) return;
   c.heal = 0;
   c.held.whole = true;
   c.healed.clear();

@@ -151,6 +151,7 @@ struct Batch {
   uint64_t acked = 0, sent = 0;                       // bits of the plan's targets; sent: not answered yet
   std::vector<std::pair<AssignmentId, int>> aliases;  // older tenures that speak for a target of this plan
   uint32_t strays = 0;                                // sends under way to who is no target any more
+  std::vector<ServerId> restarted;  // while a send to them was unanswered
   std::optional<model::LogPoint> end;                 // where it stands in the log, durable
   bool failed = false;                                // it is not in the log
   bool payload = true;                                // the shell still has it
@@ -166,6 +167,8 @@ struct Receiving {
   TxnSeq tag;
   LogTrack::Entry entry;
 };
+
+using ParentReplica = std::pair<PartitionId, const model::Assignment*>;
 
 struct Link {
   std::optional<bool> up;
@@ -287,6 +290,7 @@ struct PushServer::Impl {
   // push_care.cc
   void start_catch_up(push::Copy& c);
   void catch_up(push::Table& t, push::Copy& c, const model::Partition& p);
+  std::vector<push::ParentReplica> unheard_parents(const push::Copy& c, const model::Partition& p) const;
   void fill(push::Table& t, push::Copy& c);
   model::PartitionId filled_from(const push::Copy& c) const;
   bool filled(const push::Table& t, const push::Copy& c) const;

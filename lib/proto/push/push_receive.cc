@@ -167,8 +167,11 @@ void PushServer::Impl::hear(const ServerId& from, model::Incarnation incarnation
 void PushServer::Impl::restarted(const ServerId& server) {
   for (auto& [id, b] : batches) {
     if (!b.closed || b.end || b.failed) continue;
-    for (size_t i = 0; i < b.plan->targets.size(); i++)
-      if (b.plan->targets[i].server == server) b.acked &= ~(uint64_t{1} << i);
+    for (size_t i = 0; i < b.plan->targets.size(); i++) {
+      if (b.plan->targets[i].server != server) continue;
+      b.acked &= ~(uint64_t{1} << i);
+      if ((b.sent & (uint64_t{1} << i)) != 0) b.restarted.push_back(server);
+    }
   }
 }
 
@@ -235,6 +238,8 @@ Admission PushServer::Impl::admit(const model::Envelope& e, Purpose purpose) con
     a.at_least = e.txnseq;
     return a;
   }
+  if (entry.partition == nullptr && purpose == Purpose::epochs && copy(e.to_assignment) != nullptr)
+    return refuse(Code::unavailable, "the replica is still being sent to its successors");
   if (entry.partition == nullptr)
     return refuse(Code::stale_route, "partition " + to_string(e.partition) + " is not in the map", t->map->txnseq);
   if (e.txnseq < entry.partition->min_txnseq && !MUTANT("ignore_min_txnseq"))

@@ -265,7 +265,11 @@ void PushServer::Impl::on(const SendAnswered& in) {
   Link& link = links[target.server];
   if (link.under_way > 0) link.under_way--;
   b.sent &= ~bit(i);
-  if (in.answer) {
+  if (const auto stale = std::find(b.restarted.begin(), b.restarted.end(), target.server); stale != b.restarted.end()) {
+    // The answer may come from the previous incarnation, whose copy of the block may not have survived.
+    b.restarted.erase(stale);
+    b.resend_at = std::min(b.resend_at, now.at + kResendSoon);
+  } else if (in.answer) {
     // A slow answer says little about the other clock.
     if (now.at - b.sent_at < kClockAnswerWithin) clocks.heard(target.server, in.answer->wall_ms, now.at, now.wall);
     b.acked |= bit(i);

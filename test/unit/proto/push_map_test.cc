@@ -392,6 +392,51 @@ TEST(PushMap, through_two_splits_it_was_away_for_it_divides_step_by_step) {
   EXPECT_EQ(r.server.copies().size(), 3u);
 }
 
+TEST(PushMap, a_damaged_child_serves_only_after_the_parent_replica_was_sent_or_dropped) {
+  for (const bool dropped : {false, true}) {
+    DriverWorld w;
+    PushRig holder(w);
+    holder.install();
+    const auto attempt =
+        w.split({ServerId{"p1"}, ServerId{"p2"}, ServerId{"p3"}}, {ServerId{"p2"}, ServerId{"p3"}, ServerId{"p4"}});
+    const auto parent = w.only();
+    const auto old = holder.of("p1");
+    w.must(model::ops::Initialize{parent.id, attempt});
+    finalize(w, attempt, {"p1", "p2", "p3"});
+    holder.install();
+    const auto child = *w.map->find("x");
+    push::Self self;
+    self.held = {held_of(w, *w.map->find("a"), "p2"), held_of(w, child, "p2")};
+    self.held[1].whole = false;
+    PushRig r(w, "p2", self);
+    r.install();
+    const auto offer_all = [&](const model::Assignment& from) {
+      model::BulkEnd end{r.envelope(child.id, from, *model::find_assignment(child, ServerId{"p2"})), {{1}, {10}, 0}};
+      end.healed = r.server.heal(child.id);
+      r.feed(push::BulkEndArrived{&end});
+    };
+    offer_all(*model::find_assignment(child, ServerId{"p3"}));
+    r.pass(2 * push::kCatchUpMost);
+    EXPECT_EQ(r.state_of(child.id), "available/catching_up");
+
+    auto asks = r.take<push::AskEpochs>();
+    std::erase_if(asks, [&](const auto& ask) { return ask.envelope.to_assignment != old.id; });
+    ASSERT_FALSE(asks.empty());
+    const auto ask_holder = [&] {
+      const auto refusal = holder.server.admit(asks[0].envelope, push::Purpose::epochs).error;
+      r.feed(push::EpochsAnswered{parent.id, old.id, base::fail(refusal)});
+      r.pass(1s);
+    };
+    ask_holder();
+    EXPECT_EQ(r.state_of(child.id), "available/catching_up");
+    EXPECT_EQ(r.count<push::MarkWhole>(), 0u);
+    dropped ? holder.feed(push::Dropped{old.id, base::ok()}) : offer_all(old);
+    ask_holder();
+    EXPECT_EQ(r.state_of(child.id), "available/serving");
+    EXPECT_EQ(r.count<push::MarkWhole>(), 1u);
+  }
+}
+
 TEST(PushMap, a_child_that_lives_elsewhere_stays_with_the_parent_until_it_is_proved) {
   DriverWorld w;
   PushRig r(w);

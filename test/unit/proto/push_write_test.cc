@@ -30,6 +30,23 @@ TEST(PushWrite, what_a_server_confirmed_in_its_life_before_counts_only_if_it_is_
   EXPECT_EQ(r.answer(id), "ok");
 }
 
+TEST(PushWrite, a_confirmation_that_arrives_after_the_restart_was_noticed_does_not_count) {
+  DriverWorld w;
+  PushRig r(w);
+  r.install();
+  r.hold_appends = true;
+  const auto id = r.put("a");
+  auto live = r.live();
+  live[ServerId{"p2"}] = {2};
+  r.feed(push::LiveRead{live});
+  r.confirm("p2");
+  r.appended(r.appends.at(0));
+  EXPECT_EQ(r.answer(id), "");
+  r.pass(1s);
+  r.confirm("p2");
+  EXPECT_EQ(r.answer(id), "ok");
+}
+
 TEST(PushWrite, one_is_the_own_log_majority_and_all_are_counted_over_slots) {
   DriverWorld w;
   PushRig r(w);
