@@ -1,0 +1,59 @@
+// ScrubSchedule decides which page the scrubber checks next, and when.
+//
+// A pass visits the replicas in partition ID order, one page at a time, so a position is all that a restart needs.
+// The cost per second is bounded by the rate, whatever the number of partitions.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "lib/base/result.h"
+#include "lib/base/time.h"
+#include "lib/model/fields.h"
+#include "lib/model/ids.h"
+
+namespace cantle::proto::repair {
+
+constexpr base::Duration kPagePause = std::chrono::milliseconds(50);  // the minimum at 1 MiB/s; it scales with the rate
+constexpr base::Duration kScrubStartDelay = std::chrono::seconds(10);
+
+struct ScrubOptions {
+  uint32_t rate_kib = 1024;    // per second; 0: no scrubbing
+  uint32_t interval_s = 3600;  // between passes
+};
+
+struct ScrubPosition {
+  model::PartitionId partition;
+  std::string key;
+  CANTLE_FIELDS(partition, key)
+  bool operator==(const ScrubPosition&) const = default;
+};
+
+class ScrubSchedule {
+ public:
+  ScrubSchedule(ScrubOptions options, ScrubPosition saved) : options_(options), position_(std::move(saved)) {}
+
+  base::Duration start_delay() const { return std::min(kScrubStartDelay, interval()); }
+  base::Duration interval() const { return std::chrono::seconds(options_.interval_s); }
+  bool in_pass() const { return !remaining_.empty(); }
+  // The first pass skips what precedes the saved position.
+  void begin_pass(std::set<model::PartitionId> partitions);
+  // The page at position() was checked; an empty `resume` ends its partition. Returns the pause before the next page.
+  base::Duration checked(std::string resume, uint64_t bytes);
+  // The page could not be read. It is retried a few times before the rest of its partition is skipped.
+  base::Duration failed(const base::Error& error);
+
+  const ScrubPosition& position() const { return position_; }
+  uint64_t passes() const { return passes_; }
+
+ private:
+  ScrubOptions options_;
+  ScrubPosition position_;
+  std::set<model::PartitionId> remaining_;
+  uint64_t passes_ = 0;
+  int failures_ = 0;
+};
+
+}  // namespace cantle::proto::repair
