@@ -1,6 +1,7 @@
 // partc: the client. Flags here, a verb a function (verbs.h), what they stand on in tool.h.
 #include <CLI/CLI.hpp>
 
+#include "cmd/partc/repair.h"
 #include "cmd/partc/verbs.h"
 
 namespace {
@@ -77,6 +78,7 @@ struct AllFlags {
   DumpFlags dump;
   LoadFlags load;
   VerifyFlags verify;
+  RepairFlags repair;
   CommonFlags hash;
   RouteFlags route;
   StatusFlags status;
@@ -231,6 +233,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   verify->add_option("--against", f.verify.against,
                      "Check that the table holds exactly the records in this file; - for stdin");
   add_input(verify, f.verify);
+  verify->add_flag("--deep", f.verify.deep, "Read and compare every record instead of the stored hashes");
   verify->add_option("--show-differences", f.verify.show_differences, "Maximum number of differences to report")
       ->capture_default_str();
   verify->add_flag("--progress", f.verify.progress, "Show progress even if stderr is not a terminal");
@@ -239,6 +242,15 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
       "Waits up to --timeout for the replicas to agree. Exits with status 2 if there are differences,\n"
       "or 75 if a server is down or catching up.\n"
       "example: partc verify packages --against packages.deb822 --format deb822");
+
+  auto* repair = verbs.add("repair", "Repair damaged, missing and stale records from other replicas", f.repair, partc::repair);
+  add_table(repair, f.repair);
+  repair->add_flag("--accept-loss", f.repair.accept_loss, "Discard damaged records that no reachable replica can restore");
+  repair->add_flag("--progress", f.repair.progress, "Show progress even if stderr is not a terminal");
+  add_timeout(repair, f.repair, "30s");
+  repair->footer(
+      "Exits with status 2 if damage or differences remain, or 75 if a replica could not be compared.\n"
+      "example: partc repair packages");
 }
 
 void add_cluster_verbs(Verbs& verbs, AllFlags& f) {

@@ -84,6 +84,7 @@ struct VerifyFlags : CommonFlags, InputFlags {
   std::string against;
   uint64_t show_differences = 20;
   bool progress = false;
+  bool deep = false;
 };
 base::Result<int> verify(Tool& tool, const VerifyFlags& flags);
 base::Result<int> hash(Tool& tool, const CommonFlags& flags);

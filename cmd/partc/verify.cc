@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "cmd/partc/bulk/pages.h"
+#include "cmd/partc/repair.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
@@ -105,6 +106,16 @@ base::Status check_replicas(Tool& tool, client::Client& client, const VerifyFlag
   return base::ok();
 }
 
+base::Status check_records(client::Client& client, const VerifyFlags& flags, base::Duration limit, Findings* findings) {
+  const auto say = [&](const std::string& text) { findings->say(text); };
+  TRY_ASSIGN(const auto totals, check_table(client, {flags.table, model::RepairMode::verify, limit, flags.progress, say}));
+  findings->partitions = totals.partitions;
+  findings->disagreeing = totals.differing;
+  findings->not_compared = totals.not_compared;
+  findings->records = totals.records;
+  return base::ok();
+}
+
 base::Status read_expected(const VerifyFlags& flags, client::Expected* expected, Findings* findings) {
   client::Rejected first;
   const auto reject = [&](client::Rejected&& r) {
@@ -157,7 +168,7 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
   TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
   Findings findings;
   findings.show = flags.show_differences;
-  TRY(check_replicas(tool, *c, flags, timeout, &findings));
+  TRY(flags.deep ? check_records(*c, flags, timeout, &findings) : check_replicas(tool, *c, flags, timeout, &findings));
   if (!flags.against.empty()) TRY(check_values(*c, flags, timeout, &findings));
   if (findings.shown > findings.show)
     std::fprintf(stderr, "partc: … and %llu more\n", static_cast<unsigned long long>(findings.shown - findings.show));

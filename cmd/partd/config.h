@@ -8,6 +8,7 @@
 
 #include "lib/daemon/app.h"
 #include "lib/proto/push/push_types.h"
+#include "lib/proto/repair/scrub_schedule.h"
 #include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
@@ -38,6 +39,7 @@ struct Config {
   std::string pusher;          // Unix socket of the replpush beside it; empty: it has to come by itself
   uint32_t session_ms = 4000;  // of the coordination service
   uint32_t read_threads = 2;
+  proto::repair::ScrubOptions scrub{};
 
   // These have no flags; the simulator sets them.
   Timing timing{};

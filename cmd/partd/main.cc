@@ -71,6 +71,12 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
   app.add_option("--read-threads", config.read_threads, "Number of threads for disk reads")
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
+  app.add_option("--scrub-rate-kib", config.scrub.rate_kib,
+                 "KiB per second that the scrubber reads and compares with other replicas; 0: off")
+      ->capture_default_str();
+  app.add_option("--scrub-interval-seconds", config.scrub.interval_s, "Pause between passes of the scrubber")
+      ->check(CLI::Range(1, 31536000))
+      ->capture_default_str();
   app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
       ->check(CLI::Range(500, 60000))
       ->capture_default_str();

@@ -115,7 +115,7 @@ class Quorum {
   quorum::Pipes pipes_{loop_, replicas_, transport_, log_};
   quorum::CatchUp catch_up_{loop_, engine_, tables_, replicas_, transport_, log_};
   quorum::Router router_;
-  quorum::Writes writes_{loop_, engine_, tables_, replicas_, log_, router_};
+  quorum::Writes writes_{loop_, engine_, hooks_, tables_, replicas_, log_, router_};
   quorum::Reads reads_{loop_, engine_, hooks_, tables_, replicas_, router_};
   quorum::Lifecycle lifecycle_;
   quorum::Handover handover_{loop_, replicas_, writes_};

@@ -76,7 +76,13 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.live = std::bind_front(&Peers::live, &peers_);
   hooks.read_map = std::bind_front(&Tables::read_map, &tables_);
   hooks.change = std::bind_front(&MapTracker::change, &maps_);
+  hooks.repair = std::bind_front(&Repair::retry_key, &repair_);
   return hooks;
+}
+
+RepairParts Serving::repair_parts() {
+  const auto version_seen = [this](const model::Version& version) { push_.input(push::VersionSeen{version}); };
+  return {loop_, engine_, host_.disk(), peers_.links(), std::bind_front(&Tables::by_uuid, &tables_), version_seen};
 }
 
 void Serving::start() {
@@ -85,11 +91,13 @@ void Serving::start() {
   gets_.add_handlers(server_);
   scans_.add_handlers(server_);
   peer_requests_.add_handlers(server_);
+  repair_.add_handlers(server_);
   admin_.add_handlers(server_);
   status_.add_handlers(server_);
   pusher_.start();
   status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));
   status_.add_source(std::bind_front(&Serving::add_counts, this));
+  status_.add_source(std::bind_front(&Repair::report, &repair_));
   const auto store = engine_.status();
   if (store.read_only) push_.input(push::StoreState{store.read_only_reason, false});
   // A new directory under a known name may be an amnesiac: it shows itself only when its maps have said that it is not

@@ -50,6 +50,7 @@ class Serving {
   MapTracker::Events map_events();
   PushHost::Hooks push_hooks();
   QuorumHooks quorum_hooks();
+  RepairParts repair_parts();
   void add_counts(model::StatusReply& r) const;
   void reconcile();
   void maybe_ready();
@@ -80,11 +81,13 @@ class Serving {
   Tables tables_{session_, layout_, peers_, maps_, push_, quorum_};
   LogEnds log_ends_{loop_, run_, storage_, session_, layout_, tables_};
   PusherLink pusher_{host_, config_, run_, storage_, server_, peers_, membership_, push_};
+  Repair repair_{repair_parts(), config_.scrub};
   ParkedRequests parked_{loop_, session_, maps_, tables_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_};
-  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_};
-  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_};
-  PeerRequests peer_requests_{loop_, storage_.identity(), engine_, parked_, push_, scans_, [this] { maybe_ready(); }};
+  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
+  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
+  PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_,
+                              repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
   Alive alive_;

@@ -22,6 +22,13 @@ std::shared_ptr<const model::Metadata> Tables::installed(std::string_view table)
   return maps_.uuid(std::string(table)) == map->table ? map : other;
 }
 
+std::shared_ptr<const model::Metadata> Tables::by_uuid(const model::TableUuid& uuid) const {
+  for (const auto& names : {push_.machine().tables(), quorum_.tables().tables()})
+    for (const auto& name : names)
+      if (auto map = installed(name); map && map->table == uuid) return map;
+  return nullptr;
+}
+
 void Tables::read_map(const std::string& table,
                       std::function<void(base::Result<std::shared_ptr<const model::Metadata>>)> done) {
   peers_.md().config(table, kSplitReadTimeout,

@@ -15,6 +15,7 @@ class Tables {
   void install(const std::string& table, std::shared_ptr<const model::Metadata> map);
   // Of a push or of a quorum table; null: unknown.
   std::shared_ptr<const model::Metadata> installed(std::string_view table) const;
+  std::shared_ptr<const model::Metadata> by_uuid(const model::TableUuid& uuid) const;
   // As it is after a sync begun now.
   void read_map(const std::string& table,
                 std::function<void(base::Result<std::shared_ptr<const model::Metadata>>)> done);

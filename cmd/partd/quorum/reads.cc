@@ -49,11 +49,15 @@ base::Result<std::optional<uint64_t>> Reads::may_answer(const Replica& r, model:
 }
 
 template <class Record>
-void Reads::answer_get(const Answering& a, const base::Result<std::optional<Record>>& found) {
+void Reads::answer_get(const Answering& a, std::string_view key, std::string_view params, const base::Result<std::optional<Record>>& found) {
   auto* r = replicas_.find(a.replica);
   if (r == nullptr) return a.responder.fail({Code::unavailable, "the replica was removed"});
   if (a.linearizable)
     if (const auto may = r->machine->may_read(loop_.refresh_now()); !may) return a.responder.fail(may.error());
+  if (!found && store::is_record_damage(found.error()))
+    return hooks_.repair(r->partition, key, a.responder, [this, kept = std::string(params), responder = a.responder] {
+      get(*wire::decode_get(kept), kept, responder);
+    });
   if (!found) return a.responder.fail(found.error());
   if (!*found || (*found)->deleted) {
     base::Error none(Code::not_found, "no such key");
@@ -90,10 +94,10 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   if (!hooks_.get_on_loop())
     return engine_.get_async(
         r->partition, request.key,
-        [this, alive = std::weak_ptr(alive_), a](base::Result<std::optional<store::Engine::Fetched>> found) {
-          if (!alive.expired()) answer_get(a, found);
+        [this, alive = std::weak_ptr(alive_), a, key = std::string(request.key), kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {
+          if (!alive.expired()) answer_get(a, key, kept, found);
         });
-  answer_get(a, engine_.get(r->partition, request.key));
+  answer_get(a, request.key, params, engine_.get(r->partition, request.key));
 }
 
 void Reads::scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,

@@ -73,6 +73,16 @@ void Writes::retry(Held held) {
     write(*request, held.method, std::move(held.responder));
 }
 
+// The write was refused before it reached the log, so it can be evaluated again.
+void Writes::repair_and_retry(const Replica& r, const Request& request) {
+  auto decoded = method_of(request.method).decode(request.params);
+  wire::map_keys(*request.mapping, *decoded);
+  hooks_.repair(r.partition, decoded->keys.front(), request.responder, [this, request] {
+    auto again = method_of(request.method).decode(request.params);
+    write(*again, request.method, request.responder);
+  });
+}
+
 void Writes::admit_waiting(Replica& r, Out& out) {
   while (const auto slot = r.machine->admit_waiting(loop_.now(), out)) {
     const auto& request = requests_.at(slot->request);
@@ -169,7 +179,8 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
                                 request.responder);
     return request.responder.fail(e.result.error());
   }
-  if (const auto* refused = std::get_if<base::Error>(&request.verdict)) return request.responder.fail(*refused);
+  if (const auto* refused = std::get_if<base::Error>(&request.verdict))
+    return store::is_record_damage(*refused) ? repair_and_retry(r, request) : request.responder.fail(*refused);
   const auto& outcome = std::get<model::WriteOutcome>(request.verdict);
   const bool number = outcome.kind != model::ResultKind::place;
   answer_.clear();

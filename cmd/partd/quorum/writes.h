@@ -25,9 +25,9 @@ constexpr size_t kQuorumRequestsMax = 65536;  // of clients, not answered yet
 
 class Writes {
  public:
-  Writes(io::Loop& loop, store::Engine& engine, const proto::QuorumTables& tables, ReplicaSet& replicas, LogWriter& log,
+  Writes(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, const proto::QuorumTables& tables, ReplicaSet& replicas, LogWriter& log,
          Router& router)
-      : loop_(loop), engine_(engine), tables_(tables), replicas_(replicas), log_(log), router_(router) {}
+      : loop_(loop), engine_(engine), hooks_(hooks), tables_(tables), replicas_(replicas), log_(log), router_(router) {}
 
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);
   void retry(Held held);
@@ -60,11 +60,13 @@ class Writes {
   };
 
   Batching& batching(const Replica& r);
+  void repair_and_retry(const Replica& r, const Request& request);
   proto::quorum::Judged gather(const Replica& r, const wire::WriteRequest& write, const proto::quorum::WriteSlot& slot);
   void flush_soon(Replica& r);
 
   io::Loop& loop_;
   store::Engine& engine_;
+  const QuorumHooks& hooks_;
   const proto::QuorumTables& tables_;
   ReplicaSet& replicas_;
   LogWriter& log_;

@@ -21,6 +21,7 @@ struct Asking {
   size_t left;
   bool over = false;
   std::string refusals;
+  std::function<void()> repair;  // set if the local replica is damaged: the last resort when too few answer
 
   void refused(const base::Error& error) { refusals += (refusals.empty() ? "" : "; ") + to_string(error); }
   // True once, when it is decided.
@@ -29,6 +30,7 @@ struct Asking {
     over = true;
     return true;
   }
+  void give_up() const { repair ? repair() : responder.fail(too_few()); }
   base::Error too_few() const {
     base::Error error{base::Code::no_quorum, "too few replicas answered: " + refusals};
     error.retry_after_ms = push::kRetryAfterMs;

@@ -35,7 +35,7 @@ void Gets::add_handlers(rpc::Server& server) { server.handle("get", std::bind_fr
 
 void Gets::serve_get(const rpc::Call& call, rpc::Responder responder) { get(call.params, std::move(responder), false); }
 
-void Gets::get(std::string_view params, rpc::Responder responder, bool parked) {
+void Gets::get(std::string_view params, rpc::Responder responder, bool parked, bool damaged) {
   auto request = wire::decode_get(params);
   if (!request) return responder.fail(request.error());
   count_++;
@@ -57,14 +57,15 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked) {
   const auto where = machine_.where(request->table, request->key, request->txnseq, request->hop);
   switch (where.kind) {
     case push::Where::Kind::here:
-      if (request->level == model::Level::one) return get_here(*request, where, params, std::move(responder));
-      return get_many(*request, where, std::move(responder));
+      if (request->level == model::Level::one && !damaged)
+        return get_here(*request, where, params, std::move(responder));
+      return get_many(*request, where, params, std::move(responder));
     case push::Where::Kind::forward:
       return peers_.forward(where.to, "get", params, where.txnseq, request->deadline(), std::move(responder));
     case push::Where::Kind::refuse:
       // A server that catches up may still ask the others.
       if (where.error.code == Code::catching_up && request->level != model::Level::one)
-        return get_many(*request, where, std::move(responder));
+        return get_many(*request, where, params, std::move(responder));
       if (where.error.code == Code::no_such_table && !parked) {
         auto kept = std::make_shared<std::string>(params);
         return parked_.park_unknown(
@@ -83,27 +84,30 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked) {
   }
 }
 
-void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view,
+void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
                     rpc::Responder responder) {
   if (budget_.get_on_loop()) {
     const auto found = engine_.get(where.log, request.key);
+    if (!found && store::is_record_damage(found.error())) return get(params, std::move(responder), true, true);
     if (!found) return responder.fail(found.error());
     if (!*found || (*found)->deleted) return responder.fail(not_found());
     encode_get(answer_, (*found)->value, (*found)->version);
     return responder.ok(answer_);
   }
-  engine_.get_async(
-      where.log, request.key,
-      [this, alive = alive_.flag(), responder](base::Result<std::optional<store::Engine::Fetched>> found) {
-        if (!*alive) return;
-        if (!found) return responder.fail(found.error());
-        if (!*found || (*found)->deleted) return responder.fail(not_found());
-        encode_get(answer_, (*found)->value, (*found)->version);
-        responder.ok(answer_);
-      });
+  engine_.get_async(where.log, request.key,
+                    [this, alive = alive_.flag(), responder,
+                     kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {
+                      if (!*alive) return;
+                      if (!found && store::is_record_damage(found.error())) return get(kept, responder, true, true);
+                      if (!found) return responder.fail(found.error());
+                      if (!*found || (*found)->deleted) return responder.fail(not_found());
+                      encode_get(answer_, (*found)->value, (*found)->version);
+                      responder.ok(answer_);
+                    });
 }
 
-void Gets::get_many(const wire::GetView& request, const push::Where& where, rpc::Responder responder) {
+void Gets::get_many(const wire::GetView& request, const push::Where& where, std::string_view params,
+                    rpc::Responder responder) {
   const auto plan = machine_.plan_read(where, request.table, request.level);
   if (!plan) return responder.fail(plan.error());
   using State = Asking<proto::QuorumGet>;
@@ -116,20 +120,25 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, rpc:
     else
       state->refused(reply.error());
     if (!state->decided()) return;
-    if (!state->quorum.done()) return state->responder.fail(state->too_few());
+    if (!state->quorum.done()) return state->give_up();
     const auto result = state->quorum.result();
     if (!result) return state->responder.fail(result.error());
     encode_get(answer_, result->value, result->version);
     state->responder.ok(answer_);
   };
   if (plan->here) {
-    engine_.get_async(plan->log, request.key,
-                      [alive = alive_.flag(), take,
-                       slot = plan->own_slot](base::Result<std::optional<store::Engine::Fetched>> found) {
-                        if (!*alive) return;
-                        if (!found) return take(slot, base::fail(found.error()));
-                        take(slot, page_of(*found));
-                      });
+    engine_.get_async(
+        plan->log, request.key,
+        [this, alive = alive_.flag(), take, state, log = plan->log, key = std::string(request.key),
+         kept = std::string(params), slot = plan->own_slot](base::Result<std::optional<store::Engine::Fetched>> found) {
+          if (!*alive) return;
+          if (!found && store::is_record_damage(found.error()))
+            state->repair = [this, log, key, kept, to = state->responder] {
+              repair_.retry_key(log, key, to, [this, kept, to] { get(kept, to, true); });
+            };
+          if (!found) return take(slot, base::fail(found.error()));
+          take(slot, page_of(*found));
+        });
   }
   const auto timeout = std::min<base::Duration>(request.deadline(), kReadTimeout);
   for (const auto& ask : plan->asks)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cmd/partd/alive.h"
+#include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/requests/read_budget.h"
 
@@ -10,7 +11,7 @@ namespace cantle::partd {
 class Gets {
  public:
   Gets(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum)
+       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
@@ -18,17 +19,20 @@ class Gets {
         parked_(parked),
         budget_(budget),
         machine_(machine),
-        quorum_(quorum) {}
+        quorum_(quorum),
+        repair_(repair) {}
 
   void add_handlers(rpc::Server& server);
   uint64_t count() const { return count_; }
 
  private:
   void serve_get(const rpc::Call& call, rpc::Responder responder);
-  void get(std::string_view params, rpc::Responder responder, bool parked);
+  // `damaged`: the local read failed its checksum, so even level one asks the other replicas.
+  void get(std::string_view params, rpc::Responder responder, bool parked, bool damaged = false);
   void get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
                 rpc::Responder responder);
-  void get_many(const wire::GetView& request, const push::Where& where, rpc::Responder responder);
+  void get_many(const wire::GetView& request, const push::Where& where, std::string_view params,
+                rpc::Responder responder);
 
   io::Loop& loop_;
   store::Engine& engine_;
@@ -38,6 +42,7 @@ class Gets {
   ReadBudget& budget_;
   const proto::PushServer& machine_;
   Quorum& quorum_;
+  Repair& repair_;
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;
   Alive alive_;

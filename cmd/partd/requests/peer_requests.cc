@@ -241,8 +241,15 @@ void PeerRequests::serve_push_read(const rpc::Call& call, rpc::Responder respond
   auto message = decode<model::PushRead>(call, responder);
   if (!message) return;
   if (auto ok = wire::check_key(message->key); !ok) return responder.fail(ok.error());
+  push_read(message, responder);
+}
+
+void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder) {
   admitted(message, push::Purpose::read, responder, [this, message, responder](const model::PartitionId& log) {
     const auto found = engine_.get(log, message->key);
+    if (!found && store::is_record_damage(found.error()))
+      return repair_.retry_key(log, message->key, responder,
+                               [this, message, responder] { push_read(message, responder); });
     if (!found) return responder.fail(found.error());
     model::PushReadReply reply;
     if (*found) reply = {true, (*found)->deleted, (*found)->version, std::string((*found)->value)};
@@ -251,8 +258,10 @@ void PeerRequests::serve_push_read(const rpc::Call& call, rpc::Responder respond
 }
 
 void PeerRequests::serve_push_scan(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::PushScan>(call, responder);
-  if (!message) return;
+  if (const auto message = decode<model::PushScan>(call, responder)) push_scan(message, responder);
+}
+
+void PeerRequests::push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder) {
   admitted(message, push::Purpose::read, responder, [this, message, responder](const model::PartitionId& log) {
     store::ScanRange range;
     range.from = message->range.begin;
@@ -260,7 +269,10 @@ void PeerRequests::serve_push_scan(const rpc::Call& call, rpc::Responder respond
     range.reverse = message->reverse;
     range.records_max = std::min(message->limit == 0 ? model::kScanRecordsMax : message->limit, model::kScanRecordsMax);
     range.bytes_max = std::min(message->bytes == 0 ? model::kScanBytesMax : message->bytes, model::kScanBytesMax);
-    scans_.read_page(log, range, [responder](base::Result<model::PushScanReply> page) {
+    scans_.read_page(log, range, [this, log, message, responder](base::Result<model::PushScanReply> page) {
+      if (!page && store::is_record_damage(page.error()))
+        return repair_.retry(log, message->range, responder,
+                             [this, message, responder] { push_scan(message, responder); });
       page ? responder.ok(wire::encode(*page)) : responder.fail(page.error());
     });
   });

@@ -9,13 +9,14 @@ namespace cantle::partd {
 class PeerRequests {
  public:
   PeerRequests(io::Loop& loop, const store::Identity& identity, store::Engine& engine, ParkedRequests& parked,
-               PushHost& push, Scans& scans, std::function<void()> maybe_ready)
+               PushHost& push, Scans& scans, Repair& repair, std::function<void()> maybe_ready)
       : loop_(loop),
         identity_(identity),
         engine_(engine),
         parked_(parked),
         push_(push),
         scans_(scans),
+        repair_(repair),
         maybe_ready_(std::move(maybe_ready)) {}
 
   void add_handlers(rpc::Server& server);
@@ -25,6 +26,8 @@ class PeerRequests {
   void serve_push_write(const rpc::Call& call, rpc::Responder responder);
   void serve_push_read(const rpc::Call& call, rpc::Responder responder);
   void serve_push_scan(const rpc::Call& call, rpc::Responder responder);
+  void push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder);
+  void push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder);
   void serve_bulk_begin(const rpc::Call& call, rpc::Responder responder);
   void serve_bulk_block(const rpc::Call& call, rpc::Responder responder);
   void serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Responder responder);
@@ -46,6 +49,7 @@ class PeerRequests {
   ParkedRequests& parked_;
   PushHost& push_;
   Scans& scans_;
+  Repair& repair_;
   std::function<void()> maybe_ready_;
   uint64_t received_ = 0;
   Alive alive_;

@@ -12,6 +12,7 @@ using base::Code;
 
 struct Scans::ScanPlan {
   model::ScanRequest request;
+  std::string params;  // as received, to run the request again after a repair
   model::ScanStart start;
   model::ScanFilter filter;
   model::PartitionId log;
@@ -137,6 +138,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked)
   if (!start) return responder.fail(start.error());
   count_++;
   const auto& r = plan.request = std::move(*request);
+  plan.params = params;
   plan.start = std::move(*start);
   const base::Duration deadline = std::chrono::milliseconds(
       limited(r.deadline_ms == 0 ? model::kDeadlineDefaultMs : r.deadline_ms, model::kDeadlineMaxMs));
@@ -278,7 +280,7 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
       *plan.pin, plan.range,
       [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
         if (!*alive) return;
-        if (!rows) return responder.fail(rows.error());
+        if (!rows) return read_failed(plan, rows.error(), responder);
         ScanAnswer answer(plan.request.keys_only, plan.filter);
         for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
         if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
@@ -294,16 +296,16 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
       answer.add(key, found.value, found.version);
       return true;
     });
-    if (!end) return responder.fail(end.error());
+    if (!end) return read_failed(plan, end.error(), responder);
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
     return responder.ok(answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at,
                                       plan.txnseq, plan.lag_ms));
   }
   engine_.scan_async(
-      plan.log, plan.range, [alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
+      plan.log, plan.range, [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
         if (!*alive) return;
-        if (!rows) return responder.fail(rows.error());
+        if (!rows) return read_failed(plan, rows.error(), responder);
         if (plan.may_answer)
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
         ScanAnswer answer(plan.request.keys_only, plan.filter);
@@ -311,6 +313,20 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
         responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
                                    rows->end.at, plan.txnseq, plan.lag_ms));
       });
+}
+
+void Scans::read_failed(const ScanPlan& plan, const base::Error& error, const rpc::Responder& responder) {
+  if (!store::is_record_damage(error)) return responder.fail(error);
+  // A snapshot keeps the damaged record. A first page takes a new one; a later page gets SNAPSHOT_TOO_OLD.
+  if (plan.pin) kept_scans_.let_go(plan.kept);
+  const auto where = machine_.where_scan(plan.request.table, plan.start, plan.txnseq, false);
+  if (where.kind == push::Where::Kind::here && where.log == plan.log) return scan_many(plan, where, responder);
+  repair_and_retry(plan, responder);
+}
+
+void Scans::repair_and_retry(const ScanPlan& plan, const rpc::Responder& responder) {
+  repair_.retry(plan.log, {plan.range.from, plan.range.to}, responder,
+                [this, params = plan.params, responder] { scan(params, responder, true); });
 }
 
 void Scans::scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder) {
@@ -328,12 +344,14 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
                               std::move(responder), reads.asks.size() + (reads.here ? 1 : 0));
   const auto take = [this, state, plan, reads, window](uint32_t slot, base::Result<model::PushScanReply> page) {
     state->left--;
+    if (!page && store::is_record_damage(page.error()))
+      state->repair = [this, plan, to = state->responder] { repair_and_retry(plan, to); };
     if (!page)
       state->refused(page.error());
     else if (!state->over)
       state->quorum.answered(slot, std::move(*page));
     if (!state->decided()) return;
-    if (!state->quorum.done()) return state->responder.fail(state->too_few());
+    if (!state->quorum.done()) return state->give_up();
     const auto result = state->quorum.result();
     const bool can_grow = window.records_max < model::kScanRecordsMax || window.bytes_max < model::kScanBytesMax;
     if (can_grow && state->quorum.needs_larger_pages(result)) {

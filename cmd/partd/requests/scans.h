@@ -3,6 +3,7 @@
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/kept_scans.h"
+#include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/requests/read_budget.h"
 
@@ -11,7 +12,7 @@ namespace cantle::partd {
 class Scans {
  public:
   Scans(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-        ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum)
+        ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
@@ -19,7 +20,8 @@ class Scans {
         parked_(parked),
         budget_(budget),
         machine_(machine),
-        quorum_(quorum) {}
+        quorum_(quorum),
+        repair_(repair) {}
 
   void add_handlers(rpc::Server& server);
   void scan(std::string_view params, rpc::Responder responder, bool parked);
@@ -37,6 +39,8 @@ class Scans {
   void scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params, rpc::Responder responder);
   void scan_page(const ScanPlan& plan, rpc::Responder responder);
   void scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map);
+  void read_failed(const ScanPlan& plan, const base::Error& error, const rpc::Responder& responder);
+  void repair_and_retry(const ScanPlan& plan, const rpc::Responder& responder);
   static void fit(ScanPlan& plan, const model::Interval& interval);
   void scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder);
   // `window` is the plan's range with the page size to request from each replica.
@@ -51,6 +55,7 @@ class Scans {
   ReadBudget& budget_;
   const proto::PushServer& machine_;
   Quorum& quorum_;
+  Repair& repair_;
   KeptScans kept_scans_{loop_.random()};
   uint64_t count_ = 0;
   Alive alive_;

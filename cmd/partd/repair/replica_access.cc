@@ -1,0 +1,180 @@
+#include "cmd/partd/repair/replica_access.h"
+
+#include <set>
+#include <utility>
+
+#include "lib/proto/push/hlc.h"
+#include "lib/proto/push/push_plan.h"
+#include "lib/wire/block.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+namespace {
+
+using base::Code;
+
+constexpr base::Duration kPeerTimeout = std::chrono::seconds(2);
+// Larger than any requester's page, so that a few extra rows do not cost a round trip.
+constexpr PageSize kPeerPage{2 * kCheckPage.records, 2 * kCheckPage.bytes};
+
+repair::Page page_of(model::Interval range, store::Engine::ScanRows scanned) {
+  repair::Page page{std::move(range), {}, std::nullopt, scanned.end.at};
+  if (scanned.end.more && page.range.contains(scanned.end.resume)) page.range.end = scanned.end.resume;
+  page.rows.reserve(scanned.rows.size());
+  for (auto& [key, r] : scanned.rows)
+    page.rows.push_back({std::move(key), std::move(r.value), r.version, r.deleted, r.flags});
+  return page;
+}
+
+}  // namespace
+
+ReplicaAccess::ReplicaAccess(RepairParts parts)
+    : parts_(std::move(parts)), timer_(parts_.loop, [this] {
+        for (const auto& fn : std::exchange(waiting_, {})) fn();
+      }) {}
+
+base::Result<repair::Replica> ReplicaAccess::find(const model::PartitionId& partition) const {
+  const auto tenure = parts_.engine.find(partition);
+  if (!tenure) return base::fail(Code::stale_route, "this server has no replica of the partition");
+  const auto map = parts_.map(tenure->table);
+  if (!map || map->dropped) return base::fail(Code::unavailable, "this server does not have the table's partition map");
+  const auto* p = map->find(partition);
+  const auto* own = p == nullptr ? nullptr : model::find_assignment(*p, tenure->id.assignment);
+  if (own == nullptr) return base::fail(Code::stale_route, "the partition is not assigned to this server");
+  repair::Replica replica;
+  replica.table = map->name;
+  replica.partition = partition;
+  replica.interval = p->interval;
+  replica.quorum = map->replication == model::Replication::quorum;
+  replica.complete = tenure->whole && model::answers_reads(own->state);
+  replica.horizon = tenure->horizon;
+  std::set<uint32_t> slots;
+  for (const auto& a : p->assignments) {
+    if (!model::answers_reads(a.state) && proto::push::adds_slot(*p, a.id)) continue;
+    slots.insert(a.slot);
+    if (a.server != own->server && a.state != model::AssignmentState::proposed && !model::given_up(*p, a.id))
+      replica.peers.push_back({a.server, a.slot, model::answers_reads(a.state)});
+  }
+  replica.slots = slots.size();
+  return replica;
+}
+
+std::optional<model::Interval> ReplicaAccess::first_gap(const model::PartitionId& partition,
+                                                        const model::Interval& range) const {
+  std::optional<model::Interval> first;
+  for (const auto& damage : parts_.engine.damaged())
+    if (damage.partition == partition && !damage.interval.intersect(range).empty() &&
+        (!first || damage.interval < *first))
+      first = damage.interval;
+  return first;
+}
+
+void ReplicaAccess::read(const model::PartitionId& partition, const model::Interval& range, PageSize size,
+                         PageRead done) {
+  const auto gap = first_gap(partition, range);
+  if (gap && gap->contains(range.begin))
+    return done(repair::Page{range.intersect(*gap), {}, gap, parts_.engine.visible(partition)});
+  const model::Interval intact{range.begin, gap ? gap->begin : range.end};
+  store::ScanRange scan;
+  scan.from = intact.begin;
+  scan.to = intact.end;
+  scan.tombstones = true;
+  scan.records_max = size.records;
+  scan.bytes_max = size.bytes;
+  parts_.engine.scan_async(partition, scan,
+                           [this, alive = alive_, partition, intact, size,
+                            done = std::move(done)](base::Result<store::Engine::ScanRows> scanned) {
+                             if (!*alive) return;
+                             if (scanned) return done(page_of(intact, std::move(*scanned)));
+                             if (first_gap(partition, intact)) return read(partition, intact, size, done);
+                             done(base::fail(Code::unavailable, scanned.error().text));
+                           });
+}
+
+void ReplicaAccess::write(const repair::Replica& replica, const std::optional<model::Interval>& gap,
+                          const repair::Rows& rows, store::Engine::Done done) {
+  std::string records;
+  model::Version newest;
+  for (const auto& r : rows) {
+    wire::append_record(records,
+                        {r.deleted ? model::Op::del : model::Op::put, r.key, r.value, r.version, 0, 0, r.flags});
+    newest = std::max(newest, r.version);
+  }
+  if (!replica.quorum) {
+    if (proto::too_far_ahead(newest, parts_.loop.wall_ms()))
+      return done(base::fail(Code::unavailable, "a peer's record is ahead of this server's clock"));
+    parts_.version_seen(newest);
+  }
+  // Draining first keeps the index from holding a record past its applied LSN.
+  const model::Interval no_keys{"-", "-"};
+  parts_.engine.drain([this, alive = alive_, partition = replica.partition, range = gap.value_or(no_keys),
+                       records = std::move(records), done = std::move(done)](base::Status status) mutable {
+    if (!*alive) return;
+    if (status)
+      status = parts_.engine.replace(partition, range, std::move(records), [alive, done](const base::Status& stored) {
+        if (*alive) done(stored);
+      });
+    if (!status) done(status);
+  });
+}
+
+void ReplicaAccess::run(std::shared_ptr<repair::Exchange> exchange, std::function<void(uint64_t)> done) {
+  tick(std::make_shared<Running>(Running{std::move(exchange), std::move(done)}));
+}
+
+void ReplicaAccess::after_tick(std::function<void()> fn) {
+  if (waiting_.empty()) timer_.start(repair::kTickEvery);
+  waiting_.push_back(std::move(fn));
+}
+
+void ReplicaAccess::tick(const std::shared_ptr<Running>& running) {
+  step(running, repair::Tick{});
+  if (!running->exchange->done()) after_tick([this, running] { tick(running); });
+}
+
+void ReplicaAccess::step(const std::shared_ptr<Running>& running, repair::Input input) {
+  auto& exchange = *running->exchange;
+  if (exchange.done()) return;
+  const auto& replica = exchange.replica();
+  const auto asks = exchange.step({parts_.loop.now(), parts_.engine.visible(replica.partition)}, std::move(input));
+  if (exchange.done()) {
+    bytes_sent_ += running->bytes;
+    return running->done(running->bytes);
+  }
+  for (const auto& ask : asks) {
+    const auto request = wire::encode(ask.request);
+    running->bytes += request.size();
+    parts_.links.call(replica.peers[ask.peer].server, "repair.read", request, kPeerTimeout,
+                      [this, alive = alive_, running, peer = ask.peer](const base::Result<std::string_view>& reply) {
+                        if (!*alive) return;
+                        if (!reply) return step(running, repair::Answered{peer, base::fail(reply.error())});
+                        running->bytes += reply->size();
+                        step(running, repair::Answered{peer, wire::decode<model::RepairReadReply>(*reply)});
+                      });
+  }
+}
+
+void ReplicaAccess::serve_read(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::RepairRead>(call.params);
+  if (!request) return responder.fail(request.error());
+  const auto& range = request->range;
+  if (request->hashes.size() > model::kRepairBuckets)
+    return responder.fail({Code::too_large, "more than " + std::to_string(model::kRepairBuckets) + " hashes"});
+  if (std::max(range.begin.size(), range.end.size()) > model::kRoutingKeyMax + 1)
+    return responder.fail({Code::too_large, "a bound of the range is longer than any key"});
+  const auto replica = find(request->partition);
+  if (!replica) return responder.fail(replica.error());
+  if (range.empty() || !replica->interval.contains(range))
+    return responder.fail({Code::invalid, "the range is empty or outside the partition"});
+  if (replica->quorum && parts_.engine.visible(request->partition) < request->lsn)
+    return responder.fail({Code::catching_up, "the replica has not reached LSN " + to_string(request->lsn)});
+  read(request->partition, range, kPeerPage,
+       [asked = *request, complete = replica->complete, responder](base::Result<repair::Page> page) {
+         if (!page) return responder.fail(page.error());
+         auto reply = repair::answer(asked, std::move(*page));
+         reply.intact = reply.intact && complete;
+         responder.ok(wire::encode(reply));
+       });
+}
+
+}  // namespace cantle::partd

@@ -1,0 +1,78 @@
+// ReplicaAccess: the I/O of repair. It reads and writes pages of local replicas, runs exchanges with peers, and answers
+// their repair.read.
+//
+// Ownership: owns none of its parts. Callbacks not yet made when it is destroyed are never made.
+// Threads: the loop's.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "cmd/partd/links.h"
+#include "lib/io/loop.h"
+#include "lib/io/timer.h"
+#include "lib/model/metadata.h"
+#include "lib/proto/repair/exchange.h"
+#include "lib/rpc/server.h"
+#include "lib/store/engine/engine.h"
+
+namespace cantle::partd {
+
+namespace repair = proto::repair;
+
+struct RepairParts {
+  io::Loop& loop;
+  store::Engine& engine;
+  store::Disk& disk;
+  Links& links;
+  std::function<std::shared_ptr<const model::Metadata>(const model::TableUuid&)> map;  // null: unknown table
+  std::function<void(const model::Version&)> version_seen;  // of a push record that bypasses the journal
+};
+
+struct PageSize {
+  uint32_t records = 0;
+  size_t bytes = 0;
+};
+constexpr PageSize kScrubPage{512, size_t{128} << 10}, kCheckPage{8192, size_t{1} << 20};
+
+class ReplicaAccess {
+ public:
+  using PageRead = std::function<void(base::Result<repair::Page>)>;
+
+  explicit ReplicaAccess(RepairParts parts);
+  ~ReplicaAccess() { *alive_ = false; }
+
+  // stale_route: the map assigns no such replica to this server.
+  base::Result<repair::Replica> find(const model::PartitionId& partition) const;
+  // The lowest known damaged range that overlaps `range`.
+  std::optional<model::Interval> first_gap(const model::PartitionId& partition, const model::Interval& range) const;
+  // Reads a prefix of `range`: either intact rows or one gap.
+  void read(const model::PartitionId& partition, const model::Interval& range, PageSize size, PageRead done);
+  // Stores rows from peers. With `gap`, they replace that damaged range.
+  void write(const repair::Replica& replica, const std::optional<model::Interval>& gap, const repair::Rows& rows,
+             store::Engine::Done done);
+  // Runs the exchange to its end; `done` gets the bytes sent in both directions.
+  void run(std::shared_ptr<repair::Exchange> exchange, std::function<void(uint64_t)> done);
+  void after_tick(std::function<void()> fn);
+  void serve_read(const rpc::Call& call, const rpc::Responder& responder);
+
+  uint64_t bytes_sent() const { return bytes_sent_; }
+
+ private:
+  struct Running {
+    std::shared_ptr<repair::Exchange> exchange;
+    std::function<void(uint64_t)> done;
+    uint64_t bytes = 0;
+  };
+  void tick(const std::shared_ptr<Running>& running);
+  void step(const std::shared_ptr<Running>& running, repair::Input input);
+
+  RepairParts parts_;
+  std::vector<std::function<void()>> waiting_;
+  io::Timer timer_;
+  uint64_t bytes_sent_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cantle::partd
