@@ -152,7 +152,7 @@ std::map<model::PartitionId, mv::LogState> changed_logs(store::JournalReader& jo
 
 base::Result<mv::SnapshotChunk> read_chunk(store::DirectReader& index, const mv::ReadSnapshot& ask) {
   store::SnapshotReader reader(index, {ask.partition, ask.stream.own}, ask.interval, ask.after_key);
-  TRY_ASSIGN(auto chunk, reader.next(ask.bytes, ask.compare ? model::kDigestEntriesMax : UINT32_MAX));
+  TRY_ASSIGN(auto chunk, reader.next(ask.bytes, ask.compare ? model::kDigestEntriesMax : UINT32_MAX, ask.skip_damaged));
   mv::SnapshotChunk out;
   out.records = {std::make_shared<const std::string>(std::move(chunk.records)), chunk.count};
   out.through_key = std::move(chunk.through_key);
@@ -167,7 +167,8 @@ base::Result<mv::SnapshotChunk> read_chunk(store::DirectReader& index, const mv:
   return out;
 }
 
-mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, model::ServerNumber self, size_t bytes_max) {
+mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, model::ServerNumber self,
+                       size_t bytes_max) {
   mv::LogRead out;
   out.stream = ask.stream;
   out.ticket = ask.ticket;
@@ -181,7 +182,8 @@ mv::LogRead read_batch(store::JournalReader& journal, const mv::ReadLog& ask, mo
       return out;
     }
   }
-  LogSorter sorter(ask.interval, {ask.offer_own ? std::nullopt : std::optional(self), ask.incarnation, ask.await}, bytes_max);
+  LogSorter sorter(ask.interval, {ask.offer_own ? std::nullopt : std::optional(self), ask.incarnation, ask.await},
+                   bytes_max);
   auto end = journal.end(ask.partition);
   if (end && ask.until.value != 0) end->lsn = std::min(end->lsn, ask.until);
   model::Lsn from = ask.after.lsn.next();

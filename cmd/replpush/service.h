@@ -81,6 +81,7 @@ class Service {
   void perform(mv::Drop& e);
   void perform(mv::Note& e);
   using Digested = std::function<void(base::Result<model::DigestReply>)>;
+  void request_repair(const model::PartitionId& partition, const std::string& from, int pages);
   void digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done);
 
   // service_rpc.cc

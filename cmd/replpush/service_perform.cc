@@ -5,6 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/model/client_messages.h"
+#include "lib/model/repair_messages.h"
 #include "lib/store/engine/digest_ranges.h"
 #include "lib/wire/codec.h"
 
@@ -14,6 +15,7 @@ using base::Level;
 
 namespace {
 
+constexpr int kRepairPages = 128;  // more than one chunk covers
 constexpr base::Duration kShort = std::chrono::seconds(10);
 constexpr base::Duration kLong = std::chrono::seconds(25);  // below what the mover waits
 
@@ -91,16 +93,30 @@ void Service::perform(mv::OpenSnapshot& e) {
   });
 }
 void Service::perform(mv::ReadSnapshot& e) {
-  source_.read_snapshot(std::move(e), [this](mv::SnapshotRead in) {
+  source_.read_snapshot(e, [this, e](mv::SnapshotRead in) {
+    if (!in.chunk && store::is_record_damage(in.chunk.error()))
+      request_repair(e.partition, std::max(e.interval.begin, e.after_key), kRepairPages);
     in.now = loop_.now();
     feed(std::move(in));
   });
 }
 void Service::perform(mv::ReadProof& e) {
-  source_.read_proof(std::move(e), [this](mv::ProofRead in) {
+  source_.read_proof(e, [this, e](mv::ProofRead in) {
+    if (!in.chunk && store::is_record_damage(in.chunk.error()))
+      request_repair(e.partition, std::max(e.interval.begin, e.after_key), kRepairPages);
     in.now = loop_.now();
     feed(std::move(in));
   });
+}
+
+// partd does not know about damage that only this process has read. The failed read is retried as usual.
+void Service::request_repair(const model::PartitionId& partition, const std::string& from, int pages) {
+  partd_.call("repair.check", wire::encode(model::RepairCheck{partition, from, model::RepairMode::repair}), kLong,
+              [this, partition, pages](const auto& r) {
+                const auto page = as<model::RepairCheckReply>(r);
+                if (page && pages > 1 && !page->resume.empty() && page->repaired + page->damaged == 0)
+                  request_repair(partition, page->resume, pages - 1);
+              });
 }
 
 // --- Sending -------------------------------------------------------------------------------------------

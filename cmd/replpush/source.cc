@@ -258,6 +258,8 @@ void Source::read_proof(mv::ReadProof ask, Done<mv::ProofRead> done) {
               range.from = ask.after_key.empty() ? ask.interval.begin : ask.after_key + '\0';
               range.to = ask.interval.end;
               range.tombstones = true;
+              // A replica that is out of service is not repaired, and keeping it would not save a damaged record.
+              range.skip_damaged = tenure.state == store::TenureState::aside;
               range.records_max = static_cast<uint32_t>(ask.entries);
               range.bytes_max = size_t{64} << 20;  // values are passed over, not copied
               TRY_ASSIGN(auto end, direct.scan(id, range, [&](std::string_view key, const store::Found& found) {

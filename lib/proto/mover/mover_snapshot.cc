@@ -92,7 +92,7 @@ void MoverStream::copy_more(Instant now, Effects& out) {
   if (items_.size() >= 2 || read_ticket_ != 0 || read_last_) return;
   if (!begin_read(read_size(kSnapshotBytes), kSnapshotsBytesMax)) return;
   out.emplace_back(ReadSnapshot{target_.id, read_ticket_, target_.source, target_.interval, read_key_, reading_,
-                                role_ == FillRole::compare});
+                                role_ == FillRole::compare, target_.unloading && answers_reads(target_.state)});
 }
 
 void MoverStream::on(SnapshotRead in, Effects& out) {

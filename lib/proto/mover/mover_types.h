@@ -323,7 +323,8 @@ struct ReadSnapshot {
   model::Interval interval;
   std::string after_key;  // empty: from the beginning
   size_t bytes = 0;
-  bool compare = false;  // at most kDigestEntriesMax records, with their entries
+  bool compare = false;       // at most kDigestEntriesMax records, with their entries
+  bool skip_damaged = false;  // the source is past repair, and the target is complete without it
 };
 struct SendBegin {
   StreamId stream;

@@ -220,6 +220,11 @@ class CheckedCursor final : public Cursor {
   base::Result<MaybeRow> seek(std::string_view key) override {
     row_.reset();
     if (key.empty() || db_ == Db::samples) return arrive(raw_->seek(key), true, key);
+    if (!end_.empty() && begin_ == end_) {  // the caller skips damage; a misled search must not repeat keys
+      auto row = arrive(raw_->seek(key), true, key);
+      while (row && *row && (*row)->key < key) row = next();
+      return row;
+    }
     TRY_ASSIGN(const auto l, search(key));
     if (l.exact) return arrive(l.at, true, key);
     return arrive(l.before ? raw_->next() : raw_->seek(""), true, key);

@@ -267,12 +267,12 @@ model::Interval index_keys(const Part& part) {
 }
 
 base::Status each_row(Source& source, const Part& part, bool reverse,
-                      const std::function<base::Result<bool>(const RowAt&)>& each) {
+                      const std::function<base::Result<bool>(const RowAt&)>& each, bool skip_damaged) {
   if (part.interval.empty()) return ok();
   const auto prefix = extent_key(part.extent);
   const auto range = index_keys(part);
   TRY_ASSIGN(auto cursor, source.cursor(Db::records));
-  cursor->limit_checks(range.begin, range.end);
+  cursor->limit_checks(range.begin, skip_damaged ? range.begin : range.end);
   TRY_ASSIGN(auto at, reverse ? cursor->seek_before(range.end) : cursor->seek(range.begin));
   while (at && in_extent(at->key, prefix)) {
     const auto key = at->key.substr(4);

@@ -77,7 +77,7 @@ struct RowAt {
   StoredRow row;
 };
 base::Status each_row(Source& source, const Part& part, bool reverse,
-                      const std::function<base::Result<bool>(const RowAt&)>& each);
+                      const std::function<base::Result<bool>(const RowAt&)>& each, bool skip_damaged = false);
 base::Result<std::string_view> value_of(Source& source, RecordKey& keys, const RowAt& at, std::string& buffer);
 
 // Removes up to `max` records of the extent from `from` on, below `to` ("" = all). Returns the key to go on from, or

@@ -191,7 +191,7 @@ base::Result<std::vector<std::string>> DirectReader::sample(const TenureId& id, 
 SnapshotReader::SnapshotReader(DirectReader& reader, TenureId id, model::Interval interval, std::string after)
     : reader_(reader), id_(id), interval_(std::move(interval)), after_(std::move(after)) {}
 
-base::Result<SnapshotChunk> SnapshotReader::next(size_t bytes_max, uint32_t records_max) {
+base::Result<SnapshotChunk> SnapshotReader::next(size_t bytes_max, uint32_t records_max, bool skip_damaged) {
   SnapshotChunk chunk;
   chunk.through_key = after_;
   if (done_) {
@@ -206,6 +206,7 @@ base::Result<SnapshotChunk> SnapshotReader::next(size_t bytes_max, uint32_t reco
   range.from = after_.empty() ? interval_.begin : std::max(interval_.begin, after_ + '\0');
   range.to = interval_.end;
   range.tombstones = true;
+  range.skip_damaged = skip_damaged;
   range.records_max = records_max;
   range.bytes_max = std::min(bytes_max, model::kBlockMax / 2);  // encoded, it stays below a block's limit
   auto end = reader_.scan(id_, range, [&](std::string_view key, const Found& f) {

@@ -77,7 +77,7 @@ class SnapshotReader {
   SnapshotReader(DirectReader& reader, TenureId id, model::Interval interval, std::string after);
   // Where the index stood when the first chunk was read; nothing before that.
   const std::optional<model::LogPoint>& start() const { return start_; }
-  base::Result<SnapshotChunk> next(size_t bytes_max, uint32_t records_max = UINT32_MAX);
+  base::Result<SnapshotChunk> next(size_t bytes_max, uint32_t records_max = UINT32_MAX, bool skip_damaged = false);
 
  private:
   DirectReader& reader_;

@@ -57,15 +57,17 @@ class Merge {
   base::Status one(const Part& part, const OverlayRows& overlay) {
     RecordKey keys(part.extent);
     size_t next = 0;
-    TRY(each_row(source_, part, range_.reverse, [&](const RowAt& row) -> base::Result<bool> {
+    const auto each = [&](const RowAt& row) -> base::Result<bool> {
       while (next < overlay.entries.size() && before(overlay.entries[next]->key(), row.key, range_.reverse))
         if (!give(*overlay.entries[next++])) return false;
       if (overlay.bound && before(*overlay.bound, row.key, range_.reverse)) return false;
       const Entry* same =
           next < overlay.entries.size() && overlay.entries[next]->key() == row.key ? overlay.entries[next++] : nullptr;
       if (same != nullptr && same->version >= row.row.version) return give(*same);
+      if (range_.skip_damaged && !value_of(source_, keys, row, buffer_)) return true;
       return give(keys, row);
-    }));
+    };
+    TRY(each_row(source_, part, range_.reverse, each, range_.skip_damaged));
     while (next < overlay.entries.size() && !end_.more)
       if (!give(*overlay.entries[next++])) break;
     if (overlay.bound && !end_.more) stop_behind(*overlay.bound);

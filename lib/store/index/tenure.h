@@ -82,6 +82,7 @@ struct ScanRange {
   bool tombstones = false;
   uint32_t records_max = 1000;
   size_t bytes_max = size_t{1} << 20;  // of keys and values; the first record is given whatever its size
+  bool skip_damaged = false;           // leave out damaged records instead of failing
 };
 struct ScanEnd {
   bool more = false;   // stopped by a limit
