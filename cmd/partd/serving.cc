@@ -95,8 +95,11 @@ void Serving::start() {
   admin_.add_handlers(server_);
   status_.add_handlers(server_);
   pusher_.start();
+  collector_.start(server_);
   status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));
   status_.add_source(std::bind_front(&Serving::add_counts, this));
+  status_.add_source(std::bind_front(&TombstoneCollector::report, &collector_));
+  status_.add_source(std::bind_front(&HorizonGuard::report, &guard_));
   status_.add_source(std::bind_front(&Repair::report, &repair_));
   const auto store = engine_.status();
   if (store.read_only) push_.input(push::StoreState{store.read_only_reason, false});
@@ -172,6 +175,7 @@ void Serving::maybe_ready() {
 
 void Serving::drain(std::function<void()> done) {
   push_.input(push::DrainAsked{true});
+  collector_.stop();
   const auto until = loop_.now() + config_.timing.drain_writes;
   // Leaders hand over first, while this server is still one that may be asked.
   quorum_.hand_over(loop_.now() + config_.timing.hand_over, [this, until, done = std::move(done)] {

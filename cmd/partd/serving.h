@@ -10,6 +10,7 @@
 #include "cmd/partd/requests/peer_requests.h"
 #include "cmd/partd/requests/status_report.h"
 #include "cmd/partd/requests/writes.h"
+#include "cmd/partd/tombstones/tombstone_collector.h"
 
 namespace cantle::partd {
 
@@ -83,10 +84,12 @@ class Serving {
   PusherLink pusher_{host_, config_, run_, storage_, server_, peers_, membership_, push_};
   Repair repair_{repair_parts(), config_.scrub};
   ParkedRequests parked_{loop_, session_, maps_, tables_};
-  Writes writes_{loop_, tables_, parked_, push_, quorum_};
+  HorizonGuard guard_{engine_, push_};
+  TombstoneCollector collector_{loop_, storage_, peers_.links(), tables_, push_};
+  Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_};
   Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
   Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
-  PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_,
+  PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};

@@ -168,6 +168,8 @@ constexpr std::array kOptions = {
     OptionRule{"split_writes", "0", "writes per second above which it splits a partition (0: no limit)", {}, 2},
     OptionRule{"split_cooldown", "300", "seconds that it waits before and after a merge", {}, 2, 0, 604800},
     OptionRule{"min_partitions", "1", "partition count below which it does not merge", {}, 2, 1},
+    OptionRule{
+        "tombstone_grace", "86400", "seconds for which tombstones are kept at least (0: forever)", {}, 3, 0, 315360000},
 };
 
 std::optional<uint64_t> parse_scaled(std::string_view text) {

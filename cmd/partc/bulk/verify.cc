@@ -54,7 +54,7 @@ base::Result<model::HashPartition> held_by(const Hashes& hashes, const model::Pa
 bool comparable(const ReplicaHash& r) { return r.held && r.held->serving && answers_reads(r.assignment.state); }
 
 bool same(const model::HashPartition& a, const model::HashPartition& b) {
-  return a.hash == b.hash && a.records == b.records && a.tombstones == b.tombstones;
+  return a.hash == b.hash && a.records == b.records;
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
 // Verify: do all replicas of a table hold the same, and is it what it should be?
 //
 // compare_replicas asks every assigned server for the content hashes of its partitions (keys, versions and values,
-// tombstones included). While replpush still brings one up to date they differ; wait_for_replicas asks again until
-// they agree or the time is over.
+// tombstones included before format 3). While replpush still brings one up to date they differ; wait_for_replicas asks
+// again until they agree or the time is over.
 //
 // Expected is what a table should hold after an input was loaded: the last record of each key. It keeps a
 // hash of each value, so that an input larger than memory's values can be checked.
@@ -30,7 +30,7 @@ struct PartitionReplicas {
   model::Region region;
   model::Interval interval;
   std::vector<ReplicaHash> replicas;
-  // All answered, and hash, records and tombstones are the same.
+  // All answered, and hash and records are the same.
   bool agree() const;
   // Two that should hold the same do not, or one that is said to have everything does not hold the partition. A replica
   // that did not answer, or is still brought up to date, is no difference: it could not be compared.

@@ -36,6 +36,8 @@ class PushHost {
   void write(const wire::WriteRequest& request, std::string_view method, model::Level level, rpc::Responder responder);
   const proto::PushServer& machine() const { return machine_; }
   void next_view(uint64_t since, model::MoverView* view) { machine_.next_view(since, view); }
+  // Has the replica's stored state sent to replpush again.
+  void replica_changed(const model::PartitionId& partition) { input(push::FillSeen{partition, peers_.self()}); }
   PushInbox& inbox() { return inbox_; }
   size_t unanswered() const { return writes_.unanswered(); }
 

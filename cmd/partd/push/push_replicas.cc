@@ -24,6 +24,7 @@ void PushReplicas::perform(push::Create& e) {
   };
   store::TenureSpec spec{{partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval};
   spec.expects_snapshot = e.expects_snapshot;
+  spec.unverified = e.expects_snapshot && storage_.identity().format >= model::kHorizonFormat;
   const auto begun = storage_.engine().create(spec, done);
   if (begun) return;
   if (begun.error().code == Code::exists) return input_(push::Created{partition, base::ok()});
@@ -88,7 +89,8 @@ void PushReplicas::perform(push::SetLive& e) { storage_.page().set_confirmed({e.
 void PushReplicas::perform(push::ForgetLive& e) { storage_.page().forget({e.own, e.target}); }
 
 void PushReplicas::perform(push::MarkWhole& e) {
-  auto done = [](const base::Status& s) {
+  auto done = [this, partition = e.partition](const base::Status& s) {
+    input_(push::FillSeen{partition, storage_.identity().server});  // replpush may now pass on its horizon
     if (!s)
       base::log(base::Level::warn, "mark-whole", {{"error", to_string(s.error())}});  // the next start heals again
   };

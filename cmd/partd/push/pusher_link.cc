@@ -118,9 +118,16 @@ void PusherLink::serve_view(const rpc::Call& call, rpc::Responder responder) {
     view.tables.back().map = wire::encode_map_delta(encoded);
     file = encoded.file;
   }
-  for (auto& h : view.held)
-    if (const auto tenure = storage_.engine().find(store::TenureId{h.partition, h.assignment}))
-      h.hollow = tenure->hollow;
+  for (auto& h : view.held) {
+    const auto tenure = storage_.engine().find(store::TenureId{h.partition, h.assignment});
+    if (!tenure) continue;
+    // Receivers take records at or below a horizon only from snapshots, so the log alone no longer fills a replica.
+    h.hollow = tenure->hollow || !tenure->horizon.none();
+    if (tenure->state != store::TenureState::live) continue;
+    const auto& state = storage_.engine().tombstone_state(h.partition);
+    h.hollow = h.hollow || !state.floor.none();
+    if (tenure->whole && !tenure->horizon.none()) h.horizon = state.horizon;
+  }
   for (const auto& entry : peers_.servers().all()) {
     if (entry.active.role != coord::Role::partd) continue;
     // This server itself among them: what it should give up under an old tenure may be its own under a new one.

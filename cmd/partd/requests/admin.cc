@@ -125,7 +125,9 @@ void Admin::serve_hash(const rpc::Call& call, rpc::Responder responder) {
             return state->responder.fail(at.error());
           }
           auto sum = at->hash.records;
-          sum += at->hash.tombstones;
+          // Replicas collect tombstones at different times. Older servers, which include them, never run at that
+          // format.
+          if (storage_.identity().format < model::kHorizonFormat) sum += at->hash.tombstones;
           std::string raw;
           base::put_u64_be(raw, sum.high);
           base::put_u64_be(raw, sum.low);

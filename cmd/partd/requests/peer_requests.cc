@@ -111,6 +111,9 @@ void PeerRequests::serve_push_write(const rpc::Call& call, rpc::Responder respon
   auto message = decode<model::PushWrite>(call, responder);
   if (!message) return;
   received(message, push::Purpose::write, responder, [this, message, responder] {
+    if (guard_.filter(message->envelope, false, message->records, message->count))
+      return responder.ok(
+          wire::encode(model::PushWriteReply{engine_.visible(message->envelope.partition), loop_.wall_ms()}));
     const auto id = push_.inbox().add({responder, PushInbox::Call::Kind::write, std::move(message->records), {}});
     auto seen = look_at(push_.inbox().records(id), message->count);
     if (!seen) {
@@ -138,6 +141,7 @@ void PeerRequests::serve_bulk_block(const rpc::Call& call, rpc::Responder respon
         message->count > 0 && admission.kind == push::Admission::Kind::ok) {
       if (message->delivered) push_.input(push::DeliveryTold{message->envelope, *message->delivered});
       leave_out_known(engine_, admission.log, *message);
+      guard_.filter(message->envelope, false, message->records, message->count);
       if (message->count == 0)
         return responder.ok(
             push_.inbox().bulk_reply(admission.log, engine_.durable(admission.log).value_or(model::LogPoint{}).lsn));
@@ -175,6 +179,7 @@ void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc
       push_.input(push::FillSeen{log, from});
       s ? responder.ok(wire::encode(model::BulkBlockReply{})) : responder.fail(s.error());
     };
+    guard_.filter(message->envelope, true, message->records, message->count);
     store::Engine::Chunk chunk{message->snapshot, std::move(message->records), std::move(message->through_key),
                                message->last};
     if (auto begun = engine_.ingest(tenure->id, std::move(chunk), done); !begun) responder.fail(begun.error());
@@ -185,18 +190,27 @@ void PeerRequests::serve_bulk_begin(const rpc::Call& call, rpc::Responder respon
   auto message = decode<model::BulkBegin>(call, responder);
   if (!message) return;
   admitted(message, push::Purpose::bulk, responder, [this, message, responder](const model::PartitionId& log) {
-    model::BulkBeginReply reply;
-    reply.incarnation = identity_.incarnation;
-    reply.heal = push_.machine().heal(log);
-    const auto tenure = engine_.find(log);
-    if (message->wants_role) push_.input(push::FillSeen{log, message->envelope.from, true});
-    reply.role = push_.machine().fill_role(*message, tenure ? tenure->fill.snapshot : 0);
-    if (message->kind == model::BulkKind::snapshot && tenure && tenure->fill.snapshot == message->snapshot) {
-      reply.filled_to = tenure->fill.to;
-      reply.filled_all = tenure->fill.all;
-    }
-    responder.ok(wire::encode(reply));
+    guard_.open_stream(*message, [this, message, responder, log](const base::Status& s) {
+      if (!s) return responder.fail(s.error());
+      const auto still = push_.machine().admit(message->envelope, push::Purpose::bulk);
+      if (still.kind != push::Admission::Kind::ok) return responder.fail(still.error);
+      responder.ok(wire::encode(begin_reply(*message, log)));
+    });
   });
+}
+
+model::BulkBeginReply PeerRequests::begin_reply(const model::BulkBegin& message, const model::PartitionId& log) {
+  model::BulkBeginReply reply;
+  reply.incarnation = identity_.incarnation;
+  reply.heal = push_.machine().heal(log);
+  const auto tenure = engine_.find(log);
+  if (message.wants_role) push_.input(push::FillSeen{log, message.envelope.from, true});
+  reply.role = push_.machine().fill_role(message, tenure ? tenure->fill.snapshot : 0);
+  if (message.kind == model::BulkKind::snapshot && tenure && tenure->fill.snapshot == message.snapshot) {
+    reply.filled_to = tenure->fill.to;
+    reply.filled_all = tenure->fill.all;
+  }
+  return reply;
 }
 
 void PeerRequests::serve_bulk_end(const rpc::Call& call, rpc::Responder responder) {
@@ -221,6 +235,7 @@ void PeerRequests::serve_digest(const rpc::Call& call, rpc::Responder responder)
     for (const auto& entry : message->entries) offers.push_back({entry.key, entry.version});
     auto lacking = engine_.lacking(log, offers);
     if (!lacking) return responder.fail(lacking.error());
+    guard_.filter(*message, *lacking);
     if (message->delivered) push_.input(push::DeliveryTold{message->envelope, *message->delivered});
     push_.input(push::FillSeen{log, message->envelope.from});
     responder.ok(wire::encode(model::DigestReply{std::move(*lacking), push_.machine().delivered(log),

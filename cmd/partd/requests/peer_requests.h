@@ -3,19 +3,21 @@
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/requests/scans.h"
+#include "cmd/partd/tombstones/horizon_guard.h"
 
 namespace cantle::partd {
 
 class PeerRequests {
  public:
   PeerRequests(io::Loop& loop, const store::Identity& identity, store::Engine& engine, ParkedRequests& parked,
-               PushHost& push, Scans& scans, Repair& repair, std::function<void()> maybe_ready)
+               PushHost& push, Scans& scans, HorizonGuard& guard, Repair& repair, std::function<void()> maybe_ready)
       : loop_(loop),
         identity_(identity),
         engine_(engine),
         parked_(parked),
         push_(push),
         scans_(scans),
+        guard_(guard),
         repair_(repair),
         maybe_ready_(std::move(maybe_ready)) {}
 
@@ -29,6 +31,7 @@ class PeerRequests {
   void push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder);
   void push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder);
   void serve_bulk_begin(const rpc::Call& call, rpc::Responder responder);
+  model::BulkBeginReply begin_reply(const model::BulkBegin& message, const model::PartitionId& log);
   void serve_bulk_block(const rpc::Call& call, rpc::Responder responder);
   void serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Responder responder);
   void serve_bulk_end(const rpc::Call& call, rpc::Responder responder);
@@ -49,6 +52,7 @@ class PeerRequests {
   ParkedRequests& parked_;
   PushHost& push_;
   Scans& scans_;
+  HorizonGuard& guard_;
   Repair& repair_;
   std::function<void()> maybe_ready_;
   uint64_t received_ = 0;

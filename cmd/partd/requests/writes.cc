@@ -46,6 +46,9 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
     return responder.fail({Code::invalid, std::string(method) + " is for quorum tables, and " +
                                               std::string(request.table) + " is a push table"});
   if (map) wire::map_keys(model::key_mapping(*map), request);
+  if (map && request.version)
+    if (const auto s = guard_.check_write(*map, request.keys.front(), *request.version); !s)
+      return responder.fail(s.error());
   const auto level = request.has_level || !map ? request.level : model::default_write_level(*map);
   push_.write(request, method, level, std::move(responder));
 }

@@ -2,13 +2,15 @@
 #pragma once
 
 #include "cmd/partd/requests/parked_requests.h"
+#include "cmd/partd/tombstones/horizon_guard.h"
 
 namespace cantle::partd {
 
 class Writes {
  public:
-  Writes(io::Loop& loop, const Tables& tables, ParkedRequests& parked, PushHost& push, Quorum& quorum)
-      : loop_(loop), tables_(tables), parked_(parked), push_(push), quorum_(quorum) {}
+  Writes(io::Loop& loop, const Tables& tables, ParkedRequests& parked, PushHost& push, Quorum& quorum,
+         const HorizonGuard& guard)
+      : loop_(loop), tables_(tables), parked_(parked), push_(push), quorum_(quorum), guard_(guard) {}
 
   void add_handlers(rpc::Server& server);
   uint64_t count() const { return count_; }
@@ -24,6 +26,7 @@ class Writes {
   ParkedRequests& parked_;
   PushHost& push_;
   Quorum& quorum_;
+  const HorizonGuard& guard_;
   uint64_t count_ = 0;
 };
 

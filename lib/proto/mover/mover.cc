@@ -170,6 +170,7 @@ void Mover::take_held(View& view, Instant now) {
   for (const auto& own : view.gone) forget(own);
   for (auto& held : view.held) {
     const auto own = held.assignment;
+    shared_.horizons[own] = held.horizon;
     Copy& copy = copies_[own];
     if (by_partition_.emplace(held.partition, own).second)
       unmeasured_.insert(own);
@@ -192,6 +193,7 @@ void Mover::forget(const model::AssignmentId& own) {
   if (!node) return;
   const Copy& copy = node.mapped();
   by_partition_.erase({copy.held.partition, own});
+  shared_.horizons.erase(own);
   retiring_.erase(own);
   for (auto* set : {&unplanned_, &unmeasured_, &unloading_, &proving_}) set->erase(own);
   for (const auto& id : copy.streams) erase_stream(id);

@@ -446,6 +446,8 @@ void MoverStream::begin(Instant now, Effects& out) {
   m.interval = target_.interval;
   m.snapshot = mark_.snapshot;
   m.wants_role = !target_.both_filling();
+  if (const auto it = shared_.horizons.find(m.envelope.from_assignment); it != shared_.horizons.end())
+    m.horizon = it->second;
   out.emplace_back(SendBegin{target_.id, ticket_, target_.server, std::move(m)});
 }
 

@@ -80,7 +80,8 @@ struct Shared {
   std::map<model::ServerId, Peer> peers;
   std::map<model::ServerNumber, model::ServerId> numbers;
   std::map<model::PartitionId, LogState> logs;
-  uint64_t measure = 0, measured = 0;  // asked for, answered
+  std::map<model::AssignmentId, std::optional<model::Horizon>> horizons;  // of local replicas
+  uint64_t measure = 0, measured = 0;                                     // asked for, answered
   uint64_t tickets = 0;
   size_t bytes = 0;    // read and not confirmed
   size_t reading = 0;  // asked of reads in progress

@@ -1,0 +1,127 @@
+#include "cmd/partd/tombstones/horizon_guard.h"
+
+#include "lib/base/log.h"
+#include "lib/wire/block.h"
+
+namespace cantle::partd {
+
+using base::Code;
+using proto::tombstones::Standing;
+
+namespace {
+
+constexpr size_t kOpeningMax = 16;  // waiting bulk.begin requests per replica
+
+}  // namespace
+
+base::Status HorizonGuard::check_write(const model::Metadata& map, std::string_view key,
+                                       const model::Version& version) const {
+  const auto* partition = map.find(key);
+  if (partition == nullptr || version.none() || version > engine_.tombstone_state(partition->id).floor)
+    return base::ok();
+  return base::fail(Code::invalid, "version " + to_string(version) +
+                                       " is older than the table's tombstone_grace; write again without a version");
+}
+
+Standing HorizonGuard::standing(const model::Envelope& envelope) const {
+  const auto map = push_.machine().installed(envelope.table);
+  const auto tenure = engine_.find(envelope.partition);
+  if (!map || !tenure) return {};
+  return proto::tombstones::standing_of(*map, envelope, tenure->interval.begin, tenure->whole,
+                                        engine_.tombstone_state(envelope.partition).horizon);
+}
+
+bool HorizonGuard::filter(const model::Envelope& envelope, bool snapshot, std::string& records, uint32_t& count) {
+  const auto& state = engine_.tombstone_state(envelope.partition);
+  if (state.floor.none()) return false;
+  model::RecordView r;
+  bool any_old = false;
+  for (wire::RecordReader in(records); !any_old && in.next(r);) any_old = r.version <= state.floor;
+  if (!any_old || push_.machine().admit(envelope, push::Purpose::bulk).kind != push::Admission::Kind::ok) return false;
+
+  const auto from = standing(envelope);
+  std::string kept;
+  uint32_t seen = 0, dropped = 0;
+  wire::RecordReader in(records);
+  for (; in.next(r); seen++) {
+    if (drops(state, from, snapshot, r.key, r.version))
+      dropped++;
+    else
+      wire::append_record(kept, r);
+  }
+  if (!in.status() || seen != count) return false;
+  count_dropped(envelope, from, dropped);
+  records = std::move(kept);
+  count -= dropped;
+  return count == 0;
+}
+
+void HorizonGuard::filter(const model::Digest& digest, std::vector<uint32_t>& lacking) {
+  const auto& state = engine_.tombstone_state(digest.envelope.partition);
+  if (state.floor.none() || lacking.empty()) return;
+  const auto from = standing(digest.envelope);
+  const auto dropped = [&](uint32_t i) {
+    return drops(state, from, true, digest.entries[i].key, digest.entries[i].version);
+  };
+  count_dropped(digest.envelope, from, std::erase_if(lacking, dropped));
+}
+
+void HorizonGuard::count_dropped(const model::Envelope& envelope, Standing from, size_t records) {
+  dropped_ += records;
+  if (records == 0 || from.sender != Standing::Sender::removed || warned_ == envelope.from_assignment) return;
+  warned_ = envelope.from_assignment;
+  base::log(base::Level::warn, "old-records-dropped",
+            {{"table", envelope.table}, {"partition", to_string(envelope.partition)}, {"from", envelope.from.name}});
+}
+
+void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Engine::Done& done) {
+  const auto partition = message.envelope.partition;
+  const auto& state = engine_.tombstone_state(partition);
+  const auto horizon = message.horizon.value_or(model::Horizon{});
+  if (!state.unverified && horizon.ranges.empty()) return done(base::ok());
+  const auto from = standing(message.envelope);
+  if (from.sender != Standing::Sender::serving) return done(base::ok());
+  const auto keys = engine_.find(partition)->interval;
+  auto raised = state;
+  raised.raise(horizon, keys);
+  if (!state.unverified && raised == state) return done(base::ok());
+
+  auto& waiting = opening_[partition];
+  if (waiting.size() == kOpeningMax)
+    return done(base::fail(Code::unavailable, "the replica is discarding outdated records; retry later"));
+  waiting.emplace_back(message, done);
+  if (waiting.size() > 1) return;
+  const bool outdated = state.unverified && !from.complete && !horizon.ranges.empty();
+  push_.input(push::VersionSeen{raised.floor});
+  const auto change = [horizon, keys, outdated](model::TombstoneState& stored) {
+    stored.raise(horizon, keys);
+    stored.unverified = outdated;
+  };
+  engine_.change_tombstone_state(partition, change, [=, this, alive = alive_.flag()](const base::Status& s) {
+    if (!*alive) return;
+    if (s && outdated) return discard(partition, horizon, "");
+    finish(partition, s);
+  });
+}
+
+void HorizonGuard::discard(const model::PartitionId& partition, const model::Horizon& horizon, std::string from) {
+  const auto select = [horizon](std::string_view key, const store::Found& f) { return f.version <= horizon.at(key); };
+  const auto swept = [=, this, alive = alive_.flag()](base::Result<store::Engine::SweepPage> page) {
+    if (!*alive) return;
+    if (!page) return finish(partition, base::fail(page.error()));
+    if (!page->next.empty()) return discard(partition, horizon, std::move(page->next));
+    const auto verified = [](model::TombstoneState& state) { state.unverified = false; };
+    engine_.change_tombstone_state(partition, verified, [this, alive, partition](const base::Status& s) {
+      if (*alive) finish(partition, s);
+    });
+  };
+  engine_.sweep(partition, {std::move(from), select, true}, swept);
+}
+
+void HorizonGuard::finish(const model::PartitionId& partition, const base::Status& status) {
+  push_.replica_changed(partition);
+  const auto waiting = opening_.extract(partition);
+  for (const auto& [message, done] : waiting.mapped()) status ? open_stream(message, done) : done(status);
+}
+
+}  // namespace cantle::partd

@@ -1,0 +1,193 @@
+#include "cmd/partd/tombstones/tombstone_collector.h"
+
+#include <algorithm>
+#include <set>
+
+#include "lib/model/table_config.h"
+#include "lib/wire/block.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+using base::Code;
+namespace tombstones = proto::tombstones;
+
+namespace {
+
+constexpr base::Duration kCollectTick = std::chrono::milliseconds(500);
+constexpr base::Duration kTickPerReplica = std::chrono::milliseconds(1);  // bounds the cost with many replicas
+constexpr base::Duration kPagePause = std::chrono::milliseconds(2);
+constexpr base::Duration kSyncTimeout = std::chrono::seconds(2);
+
+}  // namespace
+
+void TombstoneCollector::start(rpc::Server& server) {
+  server.handle("horizon.sync", [this](const rpc::Call& call, const rpc::Responder& responder) {
+    const auto reply = serve_sync(call.params);
+    reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+  });
+  tick_timer_.start(kCollectTick);
+}
+
+void TombstoneCollector::report(model::StatusReply& reply) const {
+  const auto rounds =
+      std::count_if(jobs_.begin(), jobs_.end(), [](const auto& j) { return j.second->collection.in_round(); });
+  reply.counts.push_back({"tombstones_collected", collected_});
+  reply.counts.push_back({"tombstone_rounds", static_cast<uint64_t>(rounds)});
+}
+
+std::optional<TombstoneCollector::Replica> TombstoneCollector::eligible(const model::PartitionId& partition) const {
+  if (stopped_ || storage_.identity().format < model::kHorizonFormat) return std::nullopt;
+  const auto tenure = engine_.find(partition);
+  const auto map = tenure && tenure->whole ? tables_.by_uuid(tenure->table) : nullptr;
+  const auto* p = map && !map->dropped ? map->find(partition) : nullptr;
+  if (p == nullptr || model::find_assignment(*p, tenure->id.assignment) == nullptr) return std::nullopt;
+  const std::chrono::seconds grace(model::number_option(*map, "tombstone_grace"));
+  if (grace.count() == 0) return std::nullopt;
+  Replica replica{partition, p->min_txnseq, p->interval, tenure->mode == store::LogMode::quorum, {}, grace};
+  if (replica.quorum) return replica;
+  if (p->state != model::PartitionState::active || !p->moves.empty()) return std::nullopt;
+  for (const auto& a : p->assignments) {
+    if (a.state != model::AssignmentState::available) return std::nullopt;
+    if (a.id != tenure->id.assignment) replica.peers.push_back(a.server);
+  }
+  return replica;
+}
+
+TombstoneCollector::JobPtr TombstoneCollector::job_for(const model::PartitionId& partition) {
+  const auto replica = eligible(partition);
+  if (!replica) {
+    jobs_.erase(partition);
+    return nullptr;
+  }
+  auto& job = jobs_[partition];
+  if (!job || job->replica != *replica)
+    job = std::make_shared<Job>(Job{*replica, {replica->quorum, replica->peers.size(), loop_.now()}});
+  return job;
+}
+
+tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
+  const auto& state = engine_.tombstone_state(replica.partition);
+  return {.now = loop_.now(),
+          .wall = loop_.wall_ms(),
+          .grace = replica.grace,
+          .has_tombstones = std::binary_search(with_tombstones_.begin(), with_tombstones_.end(), replica.partition),
+          .floor = state.floor,
+          .horizon = state.horizon.at(replica.keys),
+          .applied = engine_.applied(replica.partition).value_or(model::LogPoint{}).lsn,
+          .mark = state.mark,
+          .mark_ms = state.mark_ms};
+}
+
+void TombstoneCollector::tick() {
+  with_tombstones_ = engine_.with_tombstones();
+  std::set<model::PartitionId> partitions(with_tombstones_.begin(), with_tombstones_.end());
+  for (const auto& [partition, job] : jobs_) partitions.insert(partition);
+  for (const auto& partition : partitions)
+    if (const auto job = job_for(partition)) step(job, tombstones::Tick{});
+  tick_timer_.start(kCollectTick + kTickPerReplica * std::ssize(partitions));
+}
+
+void TombstoneCollector::step(const JobPtr& job, const tombstones::Input& input) {
+  for (const auto& effect : job->collection.step(view_of(job->replica), input))
+    std::visit([&](const auto& e) { this->perform(job, e); }, effect);
+}
+
+void TombstoneCollector::answer(const JobPtr& job, const tombstones::Input& input) {
+  if (job_for(job->replica.partition) == job) step(job, input);
+}
+
+void TombstoneCollector::perform(const JobPtr& job, const tombstones::StoreFloor& e) {
+  push_.input(push::VersionSeen{e.version});
+  save(job, [e](model::TombstoneState& state) { state.floor = std::max(state.floor, e.version); });
+}
+
+void TombstoneCollector::perform(const JobPtr& job, const tombstones::StoreHorizon& e) {
+  save(job, [e, r = job->replica](model::TombstoneState& state) {
+    state.raise({{{r.keys, e.version}}, r.txnseq}, r.keys);
+  });
+}
+
+void TombstoneCollector::perform(const JobPtr& job, const tombstones::StoreMark& e) {
+  save(job, [e](model::TombstoneState& state) {
+    state.mark = e.lsn;
+    state.mark_ms = e.wall;
+  });
+}
+
+void TombstoneCollector::save(const JobPtr& job, store::Engine::TombstoneChange change) {
+  const auto saved = [this, alive = alive_.flag(), job](const base::Status& s) {
+    if (!*alive) return;
+    push_.replica_changed(job->replica.partition);
+    s ? answer(job, tombstones::Stored{}) : answer(job, tombstones::Failed{});
+  };
+  engine_.change_tombstone_state(job->replica.partition, std::move(change), saved);
+}
+
+void TombstoneCollector::perform(const JobPtr& job, const tombstones::Scan& e) {
+  if (scans_.empty()) scan_timer_.start(kPagePause);
+  scans_.emplace_back(job, e);
+}
+
+void TombstoneCollector::scan_next() {
+  while (!scans_.empty() && job_for(scans_.front().first->replica.partition) != scans_.front().first)
+    scans_.pop_front();
+  if (scans_.empty()) return;
+  const auto job = scans_.front().first;
+  const auto scan = scans_.front().second;
+  const bool erase = scan.purpose == tombstones::Scan::Purpose::erase;
+  const auto select = [scan](std::string_view, const store::Found& f) { return scan.selects(f.version, f.deleted); };
+  const auto scanned = [this, alive = alive_.flag(), job, erase](base::Result<store::Engine::SweepPage> page) {
+    if (!*alive) return;
+    scans_.pop_front();
+    if (!scans_.empty()) scan_timer_.start(kPagePause);
+    if (!page) return answer(job, tombstones::Failed{});
+    if (erase) collected_ += page->rows.size();
+    answer(job, tombstones::Scanned{std::move(page->rows), std::move(page->next)});
+  };
+  engine_.sweep(job->replica.partition, {scan.from, select, erase}, scanned);
+}
+
+void TombstoneCollector::perform(const JobPtr& job, const tombstones::Sync& e) {
+  const auto& replica = job->replica;
+  const model::HorizonSync request{replica.partition, replica.txnseq, e.target, e.rows};
+  links_.call(replica.peers[e.peer], "horizon.sync", wire::encode(request), kSyncTimeout,
+              [this, alive = alive_.flag(), job, peer = e.peer](const base::Result<std::string_view>& bytes) {
+                if (!*alive) return;
+                if (!bytes) return answer(job, tombstones::Failed{});
+                const auto reply = wire::decode<model::HorizonSyncReply>(*bytes);
+                reply ? answer(job, tombstones::Synced{peer, *reply}) : answer(job, tombstones::Failed{});
+              });
+}
+
+base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string_view params) {
+  TRY_ASSIGN(auto request, wire::decode<model::HorizonSync>(params));
+  auto& rows = request.rows;
+  if (rows.size() > store::kSweepPageRows)
+    return base::fail(Code::too_large, "more than " + std::to_string(store::kSweepPageRows) + " rows");
+  if (std::any_of(rows.begin(), rows.end(), [&](const auto& row) { return row.version > request.target; }))
+    return base::fail(Code::invalid, "a row is newer than the target horizon");
+  const auto job = job_for(request.partition);
+  if (!job || job->replica.quorum || job->replica.txnseq != request.txnseq)
+    return base::fail(Code::unavailable, "no push replica here is ready to collect under that map; retry later");
+
+  const auto& state = engine_.tombstone_state(request.partition);
+  std::erase_if(rows, [&](const auto& row) { return row.version <= state.horizon.at(row.key); });
+  std::vector<store::Engine::Offer> offers;
+  for (const auto& row : rows) offers.push_back({row.key, row.version});
+  TRY_ASSIGN(const auto lacking, engine_.lacking(request.partition, offers));
+  // Anti-entropy does not copy the tombstone of an absent key, so the round could wait for it forever.
+  std::string missing;
+  for (const uint32_t i : lacking)
+    if (rows[i].deleted && rows[i].version <= state.floor)
+      wire::append_record(missing, {model::Op::del, rows[i].key, "", rows[i].version, 0, 0, 0});
+  const model::Interval no_keys{"-", "-"};
+  if (!missing.empty())
+    TRY(engine_.replace(request.partition, no_keys, std::move(missing), [](const base::Status&) {}));
+
+  step(job, tombstones::Asked{request.target});
+  const auto view = view_of(job->replica);
+  return model::HorizonSyncReply{job->collection.verified(view), view.horizon, lacking.empty()};
+}
+
+}  // namespace cantle::partd

@@ -1,0 +1,72 @@
+// TombstoneCollector: runs a proto::tombstones::Collection for each local replica that needs one.
+// All replicas share one queue of index pages, which is served at a fixed pace.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "cmd/partd/tables.h"
+#include "lib/proto/tombstones/collection.h"
+
+namespace cantle::partd {
+
+class TombstoneCollector {
+ public:
+  TombstoneCollector(io::Loop& loop, const Storage& storage, Links& links, const Tables& tables, PushHost& push)
+      : loop_(loop), storage_(storage), links_(links), tables_(tables), push_(push) {}
+
+  void start(rpc::Server& server);
+  void stop() { stopped_ = true; }
+  void report(model::StatusReply& reply) const;
+
+ private:
+  struct Replica {
+    model::PartitionId partition;
+    model::TxnSeq txnseq;  // of its entry in the partition map
+    model::Interval keys;
+    bool quorum = false;
+    std::vector<model::ServerId> peers;
+    base::Duration grace{};
+    bool operator==(const Replica&) const = default;
+  };
+  struct Job {
+    Replica replica;
+    proto::tombstones::Collection collection;
+  };
+  using JobPtr = std::shared_ptr<Job>;
+
+  // Nothing: the replica may not collect now.
+  std::optional<Replica> eligible(const model::PartitionId& partition) const;
+  JobPtr job_for(const model::PartitionId& partition);
+  proto::tombstones::View view_of(const Replica& replica) const;
+  void tick();
+  void step(const JobPtr& job, const proto::tombstones::Input& input);
+  void answer(const JobPtr& job, const proto::tombstones::Input& input);
+  void perform(const JobPtr& job, const proto::tombstones::StoreFloor& e);
+  void perform(const JobPtr& job, const proto::tombstones::StoreHorizon& e);
+  void perform(const JobPtr& job, const proto::tombstones::StoreMark& e);
+  void perform(const JobPtr& job, const proto::tombstones::Scan& e);
+  void perform(const JobPtr& job, const proto::tombstones::Sync& e);
+  void save(const JobPtr& job, store::Engine::TombstoneChange change);
+  void scan_next();
+  base::Result<model::HorizonSyncReply> serve_sync(std::string_view params);
+
+  io::Loop& loop_;
+  const Storage& storage_;
+  Links& links_;
+  const Tables& tables_;
+  PushHost& push_;
+  store::Engine& engine_ = storage_.engine();
+  std::vector<model::PartitionId> with_tombstones_;  // sorted
+  std::map<model::PartitionId, JobPtr> jobs_;
+  std::deque<std::pair<JobPtr, proto::tombstones::Scan>> scans_;  // one per job at most; the first is in progress
+  uint64_t collected_ = 0;
+  bool stopped_ = false;
+  io::Timer tick_timer_{loop_, [this] { tick(); }};
+  io::Timer scan_timer_{loop_, [this] { scan_next(); }};
+  Alive alive_;
+};
+
+}  // namespace cantle::partd
