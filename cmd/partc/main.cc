@@ -1,6 +1,7 @@
 // partc: the client. Flags here, a verb a function (verbs.h), what they stand on in tool.h.
 #include <CLI/CLI.hpp>
 
+#include "cmd/partc/backup/commands.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/verbs.h"
 
@@ -83,6 +84,8 @@ struct AllFlags {
   RouteFlags route;
   StatusFlags status;
   BenchFlags bench;
+  backup::BackupFlags backup;
+  backup::RestoreFlags restore;
 };
 
 void add_record_verbs(Verbs& verbs, AllFlags& f) {
@@ -280,6 +283,31 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   status->footer("example: partc status --at unix:/run/cantle/partd-p1.sock");
 }
 
+void add_backup_verbs(Verbs& verbs, AllFlags& f) {
+  auto* save = verbs.add("backup", "Back up a table to a directory, online", f.backup, backup::run_backup);
+  add_table(save, f.backup);
+  save->add_option("dir", f.backup.directory, "Backup directory; later backups in it are incremental");
+  save->add_flag("--full", f.backup.full, "Store all records, independently of earlier backups");
+  save->add_flag("--verify", f.backup.verify, "Read the backup back; with only DIR, list and check its backups");
+  save->add_option("--level", f.backup.level, "Push replicas that must be read (default: majority, or all if write_level is one)")
+      ->type_name("TEXT:{one,majority,all}");
+  save->add_flag("--progress", f.backup.progress, "Show progress even if stderr is not a terminal");
+  add_timeout(save, f.backup, "60s");
+  save->footer("--timeout applies to the retries of each partition.\nexample: partc backup orders /backup/orders --verify");
+
+  auto* restore = verbs.add("restore", "Restore a backup into a new or empty table", f.restore, backup::run_restore);
+  restore->add_option("dir", f.restore.directory, "Backup directory")->required();
+  restore->add_option("--as", f.restore.table, "Table name (default: as in the backup)");
+  restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")->check(CLI::Range(1, INT32_MAX));
+  restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")->check(CLI::Range(1, 9));
+  restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
+      ->check(CLI::IsMember({"push", "quorum"}));
+  restore->add_flag("--verify", f.restore.verify, "Compare the restored table with the backup");
+  restore->add_flag("--progress", f.restore.progress, "Show progress even if stderr is not a terminal");
+  add_timeout(restore, f.restore, "60s");
+  restore->footer("--timeout applies to each request.\nexample: partc restore /backup/orders --as orders_copy");
+}
+
 void add_bench_verb(Verbs& verbs, AllFlags& f) {
   auto& b = f.bench;
   auto* bench = verbs.add("bench", "Measure throughput and latency with a closed-loop workload", b, partc::bench);
@@ -323,6 +351,7 @@ int main(int argc, char** argv) {
   add_record_verbs(verbs, flags);
   add_update_verbs(verbs, flags);
   add_bulk_verbs(verbs, flags);
+  add_backup_verbs(verbs, flags);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);
   return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });

@@ -35,6 +35,8 @@ Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags), parts_(std::make_u
 Tool::~Tool() = default;
 
 io::Loop& Tool::loop() { return parts_->loop; }
+coord::SyncSession& Tool::coordination() { return *parts_->coord; }
+client::MdClient& Tool::metadata() { return *parts_->md; }
 
 base::Status Tool::connect() {
   if (parts_->coord) return base::ok();

@@ -12,6 +12,13 @@
 #include "lib/client/client.h"
 #include "lib/daemon/app.h"
 
+namespace cantle::client {
+class MdClient;
+}
+namespace cantle::coord {
+class SyncSession;
+}
+
 namespace cantle::partc {
 
 // A little longer than the request itself may take: its own deadline gives the better answer.
@@ -44,6 +51,9 @@ class Tool {
   // The partition servers that ever arrived and were not declared dead, whether they live or not.
   base::Result<std::vector<model::ServerId>> partition_servers();
   base::Result<client::MapPtr> map(const std::string& table, base::Duration timeout);
+  // Available once client() has succeeded.
+  coord::SyncSession& coordination();
+  client::MdClient& metadata();
 
  private:
   struct Parts;

@@ -27,7 +27,7 @@ void KeptScans::expire(base::Instant now, uint64_t index_bytes) {
     if (grown)
       base::log(base::Level::warn, "scan-cut-off",
                 {{"table", k.table}, {"lsn", k.pin.at().value}, {"index_bytes", index_bytes}});
-    return grown || now - k.used >= model::kScanKeptIdle || now - k.since >= model::kScanKeptMost;
+    return grown || now - k.used >= model::kScanKeptIdle || now - k.since >= k.lifetime;
   });
 }
 

@@ -1,6 +1,6 @@
 // KeptScans: the states that consistent scans go on in from page to page, each of one partition, by a number that
 // stands in the scan's cursor (model/client_messages.h). A state keeps pages of the index from being used again, so
-// each is let go of kScanKeptIdle after its last page, kScanKeptMost after its first, and when the index has grown by
+// each is let go of kScanKeptIdle after its last page, `lifetime` after its first, and when the index has grown by
 // kGrowthMost since: what comes later is SNAPSHOT_TOO_OLD. There are store::kPinsMax at most.
 //
 // Threads: the loop's.
@@ -28,6 +28,7 @@ class KeptScans {
     model::TxnSeq txnseq;  // of the map that its first page was answered by
     base::Instant since{}, used{};
     uint64_t index_bytes = 0;  // when it was taken
+    base::Duration lifetime = model::kScanKeptMost;
   };
 
   explicit KeptScans(base::Random& random) : random_(random) {}

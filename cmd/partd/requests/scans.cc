@@ -26,7 +26,9 @@ struct Scans::ScanPlan {
   std::optional<store::Engine::Pin> pin;
   uint64_t kept = 0;
   model::ServerId server;
+  bool tombstones = false;
 
+  bool backup() const { return request.consistent && request.backup.value_or(false); }
   // The cursor to go on with; empty at the end.
   std::string cursor(bool more, const std::string& resume, model::Lsn lsn) const {
     std::string bound;
@@ -71,11 +73,15 @@ class ScanAnswer {
   explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {})
       : keys_only_(keys_only), filter_(std::move(filter)) {}
   const model::ScanFilter& filter() const { return filter_; }
-  void add(std::string_view routing_key, std::string_view value, const model::Version& version) {
+  void add(std::string_view routing_key, std::string_view value, const model::Version& version, bool deleted = false) {
     const auto key = filter_.accept(routing_key);
     if (!key) return;
     wire::Writer w(records_);
-    w.map(keys_only_ ? 2 : 3);
+    w.map((keys_only_ ? 2U : 3U) + (deleted ? 1U : 0U));
+    if (deleted) {
+      w.str("deleted");
+      w.boolean(true);
+    }
     w.str("key");
     w.bin(*key);
     if (!keys_only_) {
@@ -148,7 +154,12 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked)
     const bool has_map = parked || r.txnseq <= map->txnseq;
     return scan_quorum(std::move(plan), params, std::move(responder), has_map);
   }
-  if (r.consistent && map && !map->dropped) return responder.fail(no_states());
+  if (r.consistent && map && !map->dropped) {
+    if (!plan.backup() || r.level != model::Level::one) return responder.fail(no_states());
+    plan.tombstones = true;
+    if (const auto cursor = model::decode_cursor(r.cursor); cursor && cursor->kept != 0)
+      return scan_kept(std::move(plan), *cursor, params, std::move(responder));
+  }
   if (!model::is_push_level(r.level) && map && !map->dropped) return responder.fail(quorum_level(r.level));
   const auto where = machine_.where_scan(r.table, plan.start, r.txnseq, r.hop);
   if (where.kind == push::Where::Kind::forward)
@@ -173,6 +184,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked)
   plan.txnseq = where.txnseq;
   fit(plan, where.partition->interval);
   if (plan.nothing) return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq));
+  if (plan.backup()) return scan_anew(std::move(plan), std::move(responder));
   if (r.level == model::Level::one) return scan_one(plan, std::move(responder));
   scan_many(plan, where, std::move(responder));
 }
@@ -187,7 +199,7 @@ void Scans::fit(ScanPlan& plan, const model::Interval& interval) {
   plan.range = {.from = clipped.begin,
                 .to = clipped.end,
                 .reverse = r.reverse,
-                .tombstones = false,
+                .tombstones = plan.tombstones,
                 .records_max = limited(r.limit, model::kScanRecordsMax),
                 .bytes_max = limited(r.bytes, model::kScanBytesMax)};
 }
@@ -236,11 +248,14 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
     if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
       return responder.fail({Code::unavailable, "this server no longer serves the partition; retry"});
     if (!pin) return responder.fail(pin.error());
+    if (plan.backup() && !pin->interval().contains(plan.serve))
+      return responder.fail({Code::unavailable, "the partition is being split or merged; retry"});
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
     plan.may_answer = nullptr;
     const auto now = loop_.now();
-    plan.kept = kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes});
+    plan.kept = kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes,
+                                  plan.backup() ? store::kSnapshotMost : model::kScanKeptMost});
     plan.pin = std::move(*pin);
     plan.server = peers_.self();
     // A division between the question and the state: what is not in this state any more is another partition's.
@@ -282,7 +297,8 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
         if (!*alive) return;
         if (!rows) return read_failed(plan, rows.error(), responder);
         ScanAnswer answer(plan.request.keys_only, plan.filter);
-        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
+        for (const auto& row : rows->rows)
+          answer.add(row.key, row.record.value, row.record.version, row.record.deleted);
         if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
         responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
                                    rows->end.at, plan.txnseq, plan.lag_ms));

@@ -1,0 +1,53 @@
+// A chain is a full backup and the incremental backups on top of it. ChainReader merges it into the table's records;
+// ChainWriter compares a table with it to produce the next backup. Copy either one to save its position.
+#pragma once
+
+#include <vector>
+
+#include "cmd/partc/backup/data_file.h"
+
+namespace cantle::backup {
+
+constexpr size_t kChainMax = 32;  // bounds memory and restore time
+
+class ChainReader {
+ public:
+  // `files` is newest first. The reader starts at the first record.
+  static base::Result<ChainReader> open(std::vector<DataReader> files);
+
+  // Null at the end; never a delete.
+  const Record* record() const { return current_ < files_.size() ? files_[current_].record() : nullptr; }
+  base::Status next();
+  base::Status for_each(const RecordSink& sink);
+  size_t length() const { return files_.size(); }
+
+ private:
+  base::Status pass_key();
+  base::Status find_live();
+
+  std::vector<DataReader> files_;
+  size_t current_ = 0;
+};
+
+// A key that is in the chain but not in the table is recorded as deleted, so no tombstones are needed.
+class ChainWriter {
+ public:
+  // An empty `previous` gives a full backup.
+  ChainWriter(ChainReader previous, DataWriter out) : previous_(std::move(previous)), out_(std::move(out)) {}
+
+  // Takes every live record of the table, in key order.
+  base::Status add(const Record& record);
+  // Sets the manifest's counts and data summary.
+  base::Status finish(Manifest& manifest);
+  uint64_t records() const { return records_; }
+
+ private:
+  base::Status delete_previous();
+
+  ChainReader previous_;
+  DataWriter out_;
+  std::string last_key_;
+  uint64_t records_ = 0, puts_ = 0, deletes_ = 0;
+};
+
+}  // namespace cantle::backup

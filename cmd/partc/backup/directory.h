@@ -1,0 +1,40 @@
+// Directory: the numbered backups of one table. A backup exists once its manifest does, and is never modified.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "cmd/partc/backup/chain.h"
+
+namespace cantle::backup {
+
+class Directory {
+ public:
+  // not_found: it holds no complete backup.
+  static base::Result<Directory> open(const std::string& path);
+  // Creates the directory if necessary and locks out other writers.
+  static base::Result<Directory> open_for_writing(const std::string& path);
+
+  const std::set<uint64_t>& backups() const { return backups_; }
+  uint64_t newest() const { return backups_.empty() ? 0 : *backups_.rbegin(); }
+  // Also counts data files that have no manifest.
+  uint64_t highest_number() const { return highest_; }
+  std::string data_path(uint64_t number) const;
+  std::string manifest_path(uint64_t number) const;
+
+  base::Result<Manifest> manifest(uint64_t number) const;
+  base::Result<ChainReader> read(const Manifest& manifest) const;
+  // Reads and checks every byte that a restore would use, and passes the records to `sink`.
+  base::Status verify(const Manifest& manifest, const RecordSink& sink) const;
+
+ private:
+  explicit Directory(std::string path) : path_(std::move(path)) {}
+  base::Status list();
+
+  std::string path_;
+  std::shared_ptr<const int> lock_;
+  std::set<uint64_t> backups_;
+  uint64_t highest_ = 0;
+};
+
+}  // namespace cantle::backup

@@ -1,0 +1,36 @@
+// Meter: the progress line of one phase of a backup or restore.
+#pragma once
+
+#include <string>
+
+#include "cmd/partc/stream.h"
+
+namespace cantle::backup {
+
+class Meter {
+ public:
+  // `total` is 0 if unknown.
+  Meter(bool asked, std::string phase, uint64_t total) : line_(asked), phase_(std::move(phase)), total_(total) {}
+  ~Meter() {
+    if (line_.on()) show();
+    line_.end();
+  }
+  Meter(const Meter&) = delete;
+  Meter& operator=(const Meter&) = delete;
+
+  void count() {
+    if (++records_ % 64 == 0 && line_.due(base::SystemClock().now())) show();
+  }
+  void rewind(uint64_t records) { records_ = records; }
+
+ private:
+  void show() {
+    line_.show(phase_ + " " + std::to_string(records_) + (total_ != 0 ? " of " + std::to_string(total_) : "") + " records");
+  }
+
+  partc::Progress line_;
+  std::string phase_;
+  uint64_t total_, records_ = 0;
+};
+
+}  // namespace cantle::backup

@@ -1,0 +1,49 @@
+// SnapshotScan: reads one server's snapshot of a partition, from a routing key to the partition's end. The next page is
+// fetched while the current one is consumed. Calls run the client's loop.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "lib/client/client.h"
+#include "lib/model/key_mapping.h"
+
+namespace cantle::backup {
+
+class SnapshotScan {
+ public:
+  // An empty `server` lets the client choose. A request that is not consistent ends after one page.
+  SnapshotScan(client::Client& client, const model::KeyMapping& mapping, model::ServerId server,
+               model::ScanRequest request, base::Duration timeout);
+  ~SnapshotScan();
+  SnapshotScan(const SnapshotScan&) = delete;
+  SnapshotScan& operator=(const SnapshotScan&) = delete;
+
+  // Moves to the first or next record.
+  base::Status next();
+  bool done() const { return position_ >= page_.size(); }
+  const model::ScanRecord& record() const { return page_[position_]; }
+  const std::string& routing_key() const { return mapped_ ? routing_key_ : record().key; }
+  // Once done: where the next partition begins, or empty after the last.
+  const std::string& end() const { return cursor_.bound; }
+  const model::ServerId& server() const { return server_; }
+
+ private:
+  void request_page();
+  base::Status receive_page();
+
+  client::Client& client_;
+  const model::KeyMapping& mapping_;
+  const bool mapped_;
+  model::ServerId server_;
+  model::ScanRequest request_;
+  base::Duration timeout_;
+  std::shared_ptr<std::optional<base::Result<model::ScanReply>>> pending_;
+  std::vector<model::ScanRecord> page_;
+  size_t position_ = 0;
+  model::ScanCursor cursor_;
+  std::string routing_key_;
+};
+
+}  // namespace cantle::backup

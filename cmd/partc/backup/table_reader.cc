@@ -1,0 +1,131 @@
+#include "cmd/partc/backup/table_reader.h"
+
+#include "lib/io/loop.h"
+
+namespace cantle::backup {
+namespace {
+
+constexpr int kFailuresBeforeSkip = 3;
+constexpr base::Duration kRetryPause = std::chrono::milliseconds(200);
+// The other replicas' snapshots must not expire while one replica is awaited.
+constexpr base::Duration kReplicaTimeout = model::kScanKeptIdle * 4 / 5;
+
+}  // namespace
+
+base::Status TableReader::read_partition(const RecordSink& sink, const std::function<void()>& undo) {
+  auto& loop = client_.loop();
+  std::optional<base::Instant> deadline;
+  for (;;) {
+    bool sink_failed = false;
+    auto status = attempt([&](const Record& record) {
+      auto taken = sink(record);
+      sink_failed = !taken;
+      return taken;
+    });
+    if (status) return done_ ? refresh_map() : status;
+    if (sink_failed || status.error().code == base::Code::denied) return status;
+    if (!deadline) deadline = loop.refresh_now() + timeout_;
+    if (loop.refresh_now() >= *deadline)
+      return base::fail(std::move(status).error().wrap("cannot read region " +
+                                                       to_string(map_->find(position_)->region) + " of table " +
+                                                       map_->name + " (see zkctl status)"));
+    undo();
+    loop.run_for(kRetryPause, [] { return false; });
+    if (auto fresh = refresh_map(); !fresh && fresh.error().code == base::Code::no_such_table) return fresh;
+  }
+}
+
+base::Status TableReader::attempt(const RecordSink& sink) {
+  const bool quorum = map_->replication == model::Replication::quorum;
+  model::ScanRequest request;
+  request.table = map_->name;
+  request.txnseq = map_->txnseq;
+  request.hop = false;
+  request.backup = request.consistent = consistent_;
+  if (!position_.empty()) request.cursor = model::encode_cursor({false, position_, {}});
+  Scans scans;
+  if (quorum || !consistent_) {
+    request.level = quorum ? model::Level::linearizable : level_;
+    scans.emplace_back(client_, model::key_mapping(*map_), model::ServerId{}, request, timeout_);
+  } else {
+    request.level = model::Level::one;
+    TRY_ASSIGN(const auto servers, choose_servers());
+    for (const auto& server : servers)
+      scans.emplace_back(client_, model::key_mapping(*map_), server, request, kReplicaTimeout);
+  }
+  TRY(merge(scans, sink));
+  for (const auto& scan : scans) {
+    if (scan.end() != scans.front().end())
+      return base::fail(base::Code::stale_route, "the partition was split or merged while it was being read");
+    failures_.erase(scan.server());
+  }
+  position_ = scans.front().end();
+  done_ = position_.empty();
+  return base::ok();
+}
+
+// Leaves out the servers that keep failing, if the others satisfy the consistency level.
+base::Result<std::vector<model::ServerId>> TableReader::choose_servers() {
+  const auto& partition = *map_->find(position_);
+  std::vector<model::ServerId> healthy, failing;
+  std::set<uint32_t> healthy_slots, readable_slots;
+  size_t slots = model::slot_count(partition);
+  for (const auto& move : partition.moves)
+    if (move.adds() && !model::answers_reads(model::find_assignment(partition, move.to)->state)) slots--;
+  for (const auto& replica : partition.assignments) {
+    if (!model::answers_reads(replica.state) || model::given_up(partition, replica.id)) continue;
+    const bool usable = failures_[replica.server] < kFailuresBeforeSkip;
+    (usable ? healthy : failing).push_back(replica.server);
+    readable_slots.insert(replica.slot);
+    if (usable) healthy_slots.insert(replica.slot);
+  }
+  const size_t needed = level_ == model::Level::all ? slots : level_ == model::Level::one ? 1 : slots / 2 + 1;
+  if (healthy_slots.size() >= needed) {
+    skipped_.insert(failing.begin(), failing.end());
+    return healthy;
+  }
+  if (readable_slots.size() < needed)
+    return base::fail(base::Code::no_quorum,
+                      "too few replicas are available for --level " + std::string(to_string(level_)));
+  for (const auto& server : failing) {
+    failures_[server] = kFailuresBeforeSkip - 1;
+    healthy.push_back(server);
+  }
+  return healthy;
+}
+
+base::Status TableReader::merge(Scans& scans, const RecordSink& sink) {
+  for (auto& scan : scans) TRY(advance(scan));
+  for (;;) {
+    SnapshotScan* first = nullptr;
+    for (auto& scan : scans) {
+      if (scan.done()) continue;
+      const int order = first == nullptr ? -1 : scan.routing_key().compare(first->routing_key());
+      if (order < 0 || (order == 0 && scan.record().version > first->record().version)) first = &scan;
+    }
+    if (first == nullptr) return base::ok();
+    if (!first->record().deleted.value_or(false)) TRY(sink({first->routing_key(), first->record().value}));
+    for (auto& scan : scans)
+      if (&scan != first && !scan.done() && scan.routing_key() == first->routing_key()) TRY(advance(scan));
+    TRY(advance(*first));
+  }
+}
+
+base::Status TableReader::advance(SnapshotScan& scan) {
+  auto status = scan.next();
+  if (status || scan.server().name.empty()) return status;
+  // Older servers reject consistent scans of push tables.
+  if (status.error().code == base::Code::invalid) consistent_ = false;
+  if (status.error().code != base::Code::stale_route) failures_[scan.server()]++;
+  return base::fail(std::move(status).error().wrap("server " + scan.server().name));
+}
+
+base::Status TableReader::refresh_map() {
+  TRY_ASSIGN(auto map, cluster_.map(map_->name));
+  if (map->table != map_->table)
+    return base::fail(base::Code::no_such_table, "table " + map_->name + " was dropped while it was being read");
+  map_ = std::move(map);
+  return base::ok();
+}
+
+}  // namespace cantle::backup

@@ -1,0 +1,52 @@
+// TableReader: reads a live table one partition at a time, each from a snapshot.
+//
+// A quorum partition is read from its leader. For a push partition, the snapshots of all reachable replicas are merged
+// and the newest version of each key wins. The position is a routing key, so splits, merges and moves cannot cause
+// gaps or duplicates.
+#pragma once
+
+#include <list>
+#include <map>
+#include <set>
+
+#include "cmd/partc/backup/data_file.h"
+#include "cmd/partc/backup/snapshot_scan.h"
+#include "lib/client/rebalancer.h"
+
+namespace cantle::backup {
+
+class TableReader {
+ public:
+  // `level`: how many replicas of a push partition must be read. `timeout`: how long to retry one partition.
+  TableReader(client::Client& client, client::Rebalancer& cluster, client::MapPtr map, model::Level level,
+              base::Duration timeout)
+      : client_(client), cluster_(cluster), map_(std::move(map)), level_(level), timeout_(timeout) {}
+
+  bool done() const { return done_; }
+  // Passes the live records of the next partition to `sink`. Before a retry, `undo` must discard them.
+  base::Status read_partition(const RecordSink& sink, const std::function<void()>& undo);
+
+  // False if a server was too old to provide a snapshot.
+  bool consistent() const { return consistent_; }
+  const std::set<model::ServerId>& skipped_servers() const { return skipped_; }
+
+ private:
+  using Scans = std::list<SnapshotScan>;
+  base::Status attempt(const RecordSink& sink);
+  base::Result<std::vector<model::ServerId>> choose_servers();
+  base::Status merge(Scans& scans, const RecordSink& sink);
+  base::Status advance(SnapshotScan& scan);
+  base::Status refresh_map();
+
+  client::Client& client_;
+  client::Rebalancer& cluster_;
+  client::MapPtr map_;
+  model::Level level_;
+  base::Duration timeout_;
+  std::string position_;
+  bool done_ = false, consistent_ = true;
+  std::map<model::ServerId, int> failures_;  // consecutive
+  std::set<model::ServerId> skipped_;
+};
+
+}  // namespace cantle::backup

@@ -1,0 +1,94 @@
+#include "cmd/partc/backup/target.h"
+
+#include <algorithm>
+
+#include "cmd/partc/bulk/pages.h"
+#include "lib/client/await.h"
+#include "lib/client/rebalancer.h"
+#include "lib/route/goals.h"
+
+namespace cantle::backup {
+namespace {
+
+// A dropped table keeps its name until its servers have released it, so this waits for that.
+base::Result<bool> table_exists(client::MdClient& md, const std::string& name, base::Duration timeout) {
+  const auto deadline = md.loop().refresh_now() + timeout;
+  do {
+    const auto config = client::await<model::TableConfig>(md.loop(), timeout + partc::kSlack,
+                                                          [&](auto done) { md.config(name, timeout, done); });
+    if (!config && config.error().code == base::Code::no_such_table) return false;
+    if (!config) return base::fail(config.error());
+    if (!config->dropped) return true;
+    md.loop().run_for(std::chrono::milliseconds(20), [] { return false; });
+  } while (md.loop().refresh_now() < deadline);
+  return base::fail(base::Code::exists, "dropped table " + name + " is still being removed; check zkctl status and retry");
+}
+
+base::Status require_empty(client::Client& client, const std::string& name, base::Duration timeout) {
+  model::ScanRequest request;
+  request.table = name;
+  request.level = model::Level::majority;
+  request.keys_only = true;
+  return client::walk(client::pages_of(client, timeout), request, 0, [&](const model::ScanRecord&) -> base::Result<bool> {
+    return base::fail(base::Code::exists, "table " + name + " exists and is not empty; drop it, or pass --as NAME");
+  });
+}
+
+model::ops::CreateTable define_table(const std::string& name, const model::Metadata& source, const RestoreFlags& flags) {
+  model::ops::CreateTable create;
+  create.name = name;
+  create.keyspace = source.keyspace;
+  create.options = source.options;
+  create.replicas = flags.replicas != 0 ? flags.replicas : source.replicas;
+  create.replication = source.replication;
+  if (!flags.replication.empty())
+    create.replication = flags.replication == "quorum" ? model::Replication::quorum : model::Replication::push;
+  return create;
+}
+
+base::Status create_table(client::Rebalancer& cluster, model::ops::CreateTable create, const Manifest& manifest) {
+  TRY_ASSIGN(auto servers, cluster.servers());
+  std::erase_if(servers, [](const auto& server) { return !server.receives(); });
+  if (servers.size() < create.replicas)
+    return base::fail(base::Code::unavailable, "too few partition servers for " + std::to_string(create.replicas) +
+        " replicas (" + std::to_string(servers.size()) + " usable); add servers, or pass a lower --replicas");
+  const bool ring = model::option(manifest.table, "placement") == "ring";
+  const route::Policy policy{.replicas = create.replicas,
+                             .placement = ring ? route::Placement::ring : route::Placement::spread,
+                             .seed = base::crc32c(create.name)};
+  const auto& keys = manifest.boundaries;
+  TRY_ASSIGN(const auto rows, route::place_new_table(std::move(servers), keys.size() + 1, policy));
+  base::SystemRandom random;
+  create.table = model::TableUuid::draw(random);
+  model::ops::SetGoals leaders;
+  for (size_t i = 0; i < rows.size(); i++) {
+    auto& partition = create.partitions.emplace_back();
+    partition.id = model::PartitionId::draw(random);
+    partition.interval = {i > 0 ? keys[i - 1] : "", i < keys.size() ? keys[i] : ""};
+    for (const auto& server : rows[i]) partition.assignments.push_back({server, model::AssignmentId::draw(random)});
+    leaders.goals.push_back({partition.id, rows[i], rows[i].front()});
+  }
+  std::vector<model::Operation> operations{create};
+  // Preferred leaders would raise the format of a range table.
+  if (create.keyspace != model::Keyspace::range && create.replication == model::Replication::quorum)
+    operations.emplace_back(std::move(leaders));
+  TRY(cluster.commit(create.name, std::move(operations)));
+  return base::ok();
+}
+
+}  // namespace
+
+base::Status prepare_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,
+                            const RestoreFlags& flags, base::Duration timeout) {
+  TRY_ASSIGN(auto* client, tool.client());
+  TRY_ASSIGN(const bool exists, table_exists(tool.metadata(), name, timeout));
+  if (!exists) {
+    client::Rebalancer cluster(tool.coordination(), tool.metadata());
+    return create_table(cluster, define_table(name, manifest.table, flags), manifest);
+  }
+  if (flags.replicas != 0 || !flags.replication.empty())
+    return base::fail(base::Code::exists, "table " + name + " exists, but --replicas and --replication need a new table; drop it, or pass --as NAME");
+  return require_empty(*client, name, timeout);
+}
+
+}  // namespace cantle::backup
