@@ -75,6 +75,18 @@ void TableAgent::hint() {
   reader_.read([this](const proto::ConfigAnswer&) { reading_ = false; });
 }
 
+// A missing TableConfig can also mean that the coordination data was lost. Then these files are needed to rebuild it.
+bool TableAgent::drop_confirmed(const model::TableUuid& uuid) {
+  auto& check = dropped_[uuid];
+  if (check.confirmed || now() < check.next) return check.confirmed;
+  check.next = now() + kForgetUnborn;
+  host_.session().exists(host_.layout().dropped(uuid), nullptr,
+                         [this, alive = weak(), uuid](const base::Result<coord::Stat>& marker) {
+                           if (alive.lock() && marker) dropped_[uuid].confirmed = true;
+                         });
+  return false;
+}
+
 void TableAgent::tick() {
   if (now() >= next_poll_) hint();
   for (auto& [uuid, r] : replicas_) r->tick();
@@ -83,6 +95,8 @@ void TableAgent::tick() {
     const auto& r = *entry.second;
     if (&r == live_ || !r.idle() || now() - r.last_used() < kForgetUnborn) return false;
     if (live_ == nullptr && !seen_none_) return false;
+    if (r.machine().seen().value != 0 && !drop_confirmed(entry.first)) return false;
+    dropped_.erase(entry.first);
     host_.files().forget(entry.first);
     return true;
   });

@@ -109,6 +109,7 @@ class TableAgent {
   void on_config(const proto::ConfigAnswer& answer, ConfigReader::Asked asked);
   TableReplica& replica(const model::TableUuid& uuid);
   base::Instant now() const { return host_.timers().now(); }
+  bool drop_confirmed(const model::TableUuid& uuid);
   std::weak_ptr<bool> weak() const { return alive_; }
 
   // table_changes.cc
@@ -154,6 +155,11 @@ class TableAgent {
   ConfigReader reader_;
   std::map<model::TableUuid, std::unique_ptr<TableReplica>> replicas_;
   TableReplica* live_ = nullptr;
+  struct DropCheck {
+    base::Instant next;
+    bool confirmed = false;
+  };
+  std::map<model::TableUuid, DropCheck> dropped_;
   bool seen_none_ = false;  // the last read found no TableConfig
   base::Instant none_at_;   // … when it was sent
   base::Instant next_poll_;
