@@ -114,7 +114,8 @@ void Daemon::read_format() {
     if (!alive.lock()) return;
     if (!node && node.error().code == Code::not_found)
       return fail(base::Error(
-          Code::identity, "no cluster " + config_.cluster + " at " + config_.coord + "; create it with zkctl init"));
+          Code::identity, "no cluster " + config_.cluster + " at " + config_.coord +
+                              "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"));
     if (!node) {
       timers_.after(kFormatRetry, [this, alive] {
         if (alive.lock()) read_format();
@@ -135,7 +136,8 @@ void Daemon::format_read(const coord::Format& format) {
   if (format.cluster != cluster_)
     return fail(base::Error(Code::identity, "the data directory " + config_.own.data_dir + " belongs to cluster " +
                                                 to_string(cluster_) + ", but " + config_.cluster + " at " +
-                                                config_.coord + " is " + to_string(format.cluster)));
+                                                config_.coord + " is " + to_string(format.cluster) +
+                                                "; if the coordination data was lost, use zkctl rebuild"));
   format_checked_ = true;
   world_->format_gate().start([this](const coord::Format& current) {
     if (auto supported = coord::check_can_join(current); !supported) return fail(std::move(supported).error());

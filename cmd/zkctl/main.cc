@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/zkctl/membership.h"
+#include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/verbs.h"
 
 namespace {
@@ -55,6 +56,8 @@ struct AllFlags {
   StatusFlags status;
   FsckFlags fsck;
   ExplainFlags explain;
+  rebuild::InventoryFlags inventory;
+  rebuild::RebuildFlags rebuild;
 };
 
 void add_timeout(CLI::App* sub, std::string& timeout) {
@@ -255,6 +258,25 @@ void add_md_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   leave->footer("example: zkctl md leave orders m1");
 }
 
+void add_rebuild_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+  auto* inventory = verbs.add(&app, "inventory", "Summarize a stopped server's data directory for zkctl rebuild",
+                              f.inventory, rebuild::run_inventory);
+  inventory->add_option("dir", f.inventory.data_dir, "Data directory of a partd or mdserver")->required();
+  inventory->add_option("file", f.inventory.file, "Output file")->required();
+  inventory->add_option("--index-dir", f.inventory.index_dir, "Index directory of a partd (default: DIR/index)");
+  inventory->footer("example: zkctl inventory /var/lib/cantle/p1 p1.inventory");
+
+  auto* sub = verbs.add(&app, "rebuild", "Rebuild lost coordination data from the stopped servers", f.rebuild,
+                        rebuild::run_rebuild);
+  sub->add_option("source", f.rebuild.sources, "Data directory or inventory file of every mdserver and partd")
+      ->required();
+  sub->add_flag("--dry-run", f.rebuild.dry_run, "Print the plan, change nothing and exit with status 2");
+  sub->add_option("--lost", f.rebuild.lost, "Partition servers that are permanently lost, comma-separated");
+  sub->add_option("--choose", f.rebuild.choose, "Transaction IDs of the maps to use where several are possible");
+  sub->add_flag("--replace", f.rebuild.replace, "Overwrite this cluster's outdated or damaged coordination data");
+  sub->footer("example: zkctl rebuild --dry-run *.inventory");
+}
+
 void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below")->required();
@@ -301,6 +323,7 @@ int main(int argc, char** argv) {
   add_node_verbs(app, verbs, flags);
   add_quorum_verbs(app, verbs, flags);
   add_md_verbs(app, verbs, flags);
+  add_rebuild_verbs(app, verbs, flags);
   add_checks(app, verbs, flags);
   return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
 }

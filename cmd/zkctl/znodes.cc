@@ -1,6 +1,7 @@
 // init, ls, cat, set: the znodes as they are.
 #include <algorithm>
 
+#include "cmd/zkctl/rebuild/tree_writer.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/base/log.h"
@@ -22,6 +23,8 @@ base::Result<int> init(Tool& tool, const InitFlags& flags) {
     return fail(Code::exists,
                 "cluster " + tool.flags().cluster + " already exists with ID " + to_string(there->cluster));
   if (there.error().code != Code::not_found) return fail(there.error());
+  if (session->exists(rebuild::marker_path(at)))
+    return fail(Code::conflict, "a rebuild of this cluster has not finished; run zkctl rebuild again");
   for (const auto& path : at.skeleton()) {
     const auto made = session->settled_create(path, "");
     if (!made && made.error().code != Code::exists) return fail(made.error());

@@ -470,12 +470,29 @@ with_a_damaged_end() {
   each "$POINTS_QUORUM_DAMAGED" with_a_damaged_end
 }
 
+POINTS_COORDINATION="zkctl:coordination.batch_rebuilt"
+@test "crash points: zkctl rebuild can be repeated" {
+  local batch
+  quorum_up
+  partc put q k v
+  server stop r{1,2,3} p{1,2,3} m1
+  for batch in 1 3 6; do
+    CANTLE_CRASH_AT=${POINTS_COORDINATION#*:}:$batch run -137 zkctl rebuild --replace "$CLUSTER_DIR"/[mp][0-9]
+    run -3 zkctl status
+    run -4 zkctl init --if-missing
+  done
+  zkctl rebuild "$CLUSTER_DIR"/[mp][0-9]
+  server up
+  assert_equal "$(partc get q k)" v
+}
+
 # bats test_tags=slow
 @test "crash points: none is left out" {
   local program point
   for program in partd mdserver replpush splitter zkctl partc; do
     for point in $("$program" --list-crash-points); do
-      [[ "$POINTS_START $POINTS_LOAD $POINTS_PUSH $POINTS_SPLIT $POINTS_SEGMENT $POINTS_MOVE $POINTS_QUORUM_LOAD \
+      [[ "$POINTS_COORDINATION \
+        $POINTS_START $POINTS_LOAD $POINTS_PUSH $POINTS_SPLIT $POINTS_SEGMENT $POINTS_MOVE $POINTS_QUORUM_LOAD \
         $POINTS_QUORUM_ELECT $POINTS_QUORUM_HAND_OVER $POINTS_QUORUM_CUT $POINTS_QUORUM_SPLIT $POINTS_QUORUM_MERGE \
         $POINTS_QUORUM_MOVE $POINTS_QUORUM_SNAPSHOT $POINTS_QUORUM_DAMAGED " =~ :${point}[[:space:]] ]] ||
         { echo "$point of $program is in no scenario" && false; }
