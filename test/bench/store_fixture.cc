@@ -4,6 +4,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/store/index/checked_index.h"
 #include "lib/wire/block.h"
 
 namespace cantle::bench {
@@ -22,6 +23,7 @@ StoreUnderTest::StoreUnderTest(std::string dir) : dir_(std::move(dir)) {
   CHECK(disk_->make_dir(""));
   factory_ = std::make_unique<store::LmdbIndexFactory>(dir_ + "/index");
   base::SeededRandom random(1);
+  identity_.format = store::kChecksumClusterFormat;
   identity_.server.name = "bench";
   identity_.cluster = model::ClusterUuid::draw(random);
   tenure_ = {model::PartitionId::draw(random), model::AssignmentId::draw(random)};

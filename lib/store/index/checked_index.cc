@@ -356,12 +356,17 @@ class CheckedTxn final : public WriteTxn {
       TRY_ASSIGN(const auto state, raw_->get(Db::meta, kIndexHeaderKey));
       if (!state) return base::fail(base::Code::invalid, "the index has no state row");
       TRY(raw_->put(Db::meta, kMovedStateKey, std::string(*state)));
+      // These go first, so that an older direct reader fails on them before it can misread a record.
+      std::string next;
+      do {
+        TRY_ASSIGN(next, migrate(Db::partitions, next, UINT32_MAX));
+      } while (!next.empty());
     }
     auto& header = checker_.change_header();
     header.format = IndexHeader::kChecksummed;
     for (; !header.complete(); header.next_db++) {
       const auto db = static_cast<Db>(header.next_db);
-      if (!takes_checksums(db)) continue;
+      if (!takes_checksums(db) || db == Db::partitions) continue;
       TRY_ASSIGN(header.next_key, migrate(db, header.next_key, rows_max));
       if (!header.next_key.empty()) break;
     }

@@ -28,7 +28,7 @@ struct IndexHeader {
   static constexpr uint32_t kChecksummed = 2;
 
   uint32_t format = 1;
-  // Rows before this position have checksums.
+  // Rows before this position have checksums, and so do all rows of Db::partitions.
   uint32_t next_db = 0;
   std::string next_key;
   std::vector<model::Interval> quarantined;  // keys of Db::records
@@ -39,7 +39,7 @@ struct IndexHeader {
   bool checks(Db db) const { return enabled() && takes_checksums(db); }
   bool covers(Db db, std::string_view key) const {
     const auto n = static_cast<uint32_t>(db);
-    return n < next_db || (n == next_db && key < next_key);
+    return n < next_db || db == Db::partitions || (n == next_db && key < next_key);
   }
 };
 

@@ -6,8 +6,6 @@
 
 #include <cstring>
 
-#include "lib/base/check.h"
-
 namespace cantle::store {
 namespace {
 
@@ -51,7 +49,7 @@ std::string suspect_reason(const std::string& dir) {
 
 void mark_suspect_on_crash(const std::string& dir) {
   const auto path = suspect_path(dir);
-  CHECK(path.size() < sizeof g_suspect_path);
+  if (path.size() >= sizeof g_suspect_path) return;  // such a directory cannot be opened either
   const bool installed = g_suspect_path[0] != '\0';
   std::memcpy(g_suspect_path, path.c_str(), path.size() + 1);
   if (installed) return;

@@ -102,6 +102,7 @@ class Store {
   uint64_t ms = 1000;
 
   Store() {
+    identity.format = 3;
     config.segment_bytes = 64 << 10;
     config.overlay_bytes = 256 << 10;
     config.reserve_bytes = 1 << 20;

@@ -1,6 +1,7 @@
 // Index checksums, quarantine, migration, page checks and compaction.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -78,7 +79,6 @@ TEST(IndexDamage, a_flipped_bit_is_never_served_and_can_be_repaired) {
     SCOPED_TRACE(seed);
     std::mt19937_64 random(seed);
     Store s;
-    s.identity.format = 3;
     auto records = populate(s);
     ASSERT_TRUE(s.files.flip_bit(seed % 10 == 0 ? Db::pieces : Db::records, random()));
     if (seed % 2 == 1) {  // older and newer writes meet the damage first
@@ -109,7 +109,6 @@ TEST(IndexDamage, a_flipped_bit_is_never_served_and_can_be_repaired) {
 TEST(IndexDamage, replacing_with_nothing_gives_up_only_the_damaged_record) {
   for (const Db db : {Db::records, Db::pieces}) {
     Store s;
-    s.identity.format = 3;
     auto records = populate(s);
     const auto lost = s.files.flip_bit(db, 0)->substr(4, 6);
     EXPECT_GT(failed_reads(s, 1, records), 0);
@@ -124,7 +123,6 @@ TEST(IndexDamage, a_damaged_catalog_row_or_header_rebuilds_the_index) {
   for (uint64_t seed = 0; seed < 30; seed++) {
     SCOPED_TRACE(seed);
     Store s;
-    s.identity.format = 3;
     const auto records = populate(s);
     ASSERT_TRUE(s.files.flip_bit(std::array{Db::partitions, Db::extents, Db::meta}[seed % 3], seed * seed));
     ASSERT_TRUE(s.open());
@@ -136,7 +134,6 @@ TEST(IndexDamage, a_damaged_catalog_row_or_header_rebuilds_the_index) {
 
 TEST(IndexDamage, a_deduplication_row_with_a_damaged_key_stops_the_store) {
   Store s;
-  s.identity.format = 3;
   populate(s);
   const SeriesKey key{partition(1), {1}, 7};
   {
@@ -155,6 +152,7 @@ TEST(IndexDamage, a_deduplication_row_with_a_damaged_key_stops_the_store) {
 
 TEST(IndexDamage, migration_survives_writes_and_a_crash_after_every_step) {
   Store s;
+  s.identity.format = 1;
   auto records = populate(s);
   uint64_t steps = 0;
   for (; !s.engine->index().health().checksummed; steps++) {
@@ -170,6 +168,17 @@ TEST(IndexDamage, migration_survives_writes_and_a_crash_after_every_step) {
     ASSERT_EQ(failed_reads(s, 1, records) + failed_reads(s, 2, records), 0);
   }
   EXPECT_GT(steps, 5U);
+}
+
+TEST(IndexDamage, checksums_are_added_only_after_they_are_enabled) {
+  Store s;
+  s.identity.format = 2;
+  const auto records = populate(s);
+  EXPECT_FALSE(s.engine->index().health().checksummed);
+  s.engine->enable_checksums();
+  flush(s);
+  EXPECT_TRUE(s.engine->index().health().checksummed);
+  EXPECT_EQ(failed_reads(s, 1, records), 0);
 }
 
 class IndexFile : public testing::Test {
@@ -227,7 +236,7 @@ TEST_F(IndexFile, no_flipped_bit_gives_a_wrong_answer) {
   std::vector<size_t> targets;  // bytes near something other than padding and values
   for (size_t at = 2; at < good.size(); at++)
     if (good[at] != good[at - 1] || good[at] != good[at - 2]) targets.push_back(at);
-  std::mt19937_64 random(1);
+  std::mt19937_64 random(static_cast<uint64_t>(GTEST_FLAG_GET(random_seed)));
   int rebuilt = 0, repaired = 0;
   for (int round = 0; round < 400 && !HasFailure(); round++) {
     auto bytes = good;
@@ -283,6 +292,33 @@ TEST_F(IndexFile, only_a_crash_inside_lmdb_marks_the_index) {
     EXPECT_FALSE(LmdbIndexFactory(dir).open());
     EXPECT_TRUE(LmdbIndexFactory(dir).set_aside("test"));
   }
+}
+
+TEST_F(IndexFile, a_slow_reader_is_reported_and_left_running) {
+  Store s;
+  s.lanes = std::make_unique<InlineExecutor>();
+  int start[2], ready[2];
+  ASSERT_TRUE(::pipe(start) == 0 && ::pipe(ready) == 0);
+  char byte = 0;
+  const pid_t child = ::fork();  // before the index is open, because LMDB handles do not survive a fork
+  if (child == 0) {
+    ::close(start[1]);
+    if (::read(start[0], &byte, 1) != 1) ::_exit(1);
+    const auto reader = open_lmdb(dir, {}).value()->reader();
+    ::_exit(reader->renew() && ::write(ready[1], &byte, 1) == 1 && ::read(start[0], &byte, 1) == 0 ? 0 : 1);
+  }
+  ::close(ready[1]);
+  LmdbIndexFactory factory(dir);
+  s.engine = Engine::open({s.disk, factory, s.gate, s.clock}, s.config, s.identity).value();
+  EXPECT_TRUE(::write(start[1], &byte, 1) == 1 && ::read(ready[0], &byte, 1) == 1);
+  EXPECT_TRUE(s.create(1, 1));
+  s.settle();
+  EXPECT_EQ(s.engine->status().stale_readers, std::vector<int>{child});
+  for (const int fd : {start[0], start[1], ready[0]}) ::close(fd);
+  int status = -1;
+  ::waitpid(child, &status, 0);
+  EXPECT_EQ(status, 0);
+  s.kill();
 }
 
 TEST_F(IndexFile, random_writes_and_compactions_pass_the_audit) {
