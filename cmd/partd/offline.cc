@@ -250,8 +250,10 @@ base::Result<int> restore(const Offline& what) {
   TRY_ASSIGN(const auto dir, store::DataDir::open(disk, {known.server, known.cluster}));  // refused while a server runs
   store::ThreadExecutor executor([&](auto fn) { loop.post(std::move(fn)); },
                                  [&](auto fn) { loop.defer(std::move(fn)); });
-  store::LmdbIndexFactory indexes(what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir)
-                                                         : what.index_dir);
+  store::LmdbOptions lmdb{.write = true};
+  if (what.index_map_bytes != 0) lmdb.map_bytes = what.index_map_bytes;
+  store::LmdbIndexFactory indexes(
+      what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir, lmdb);
   store::EngineConfig config;
   config.retention_time = kKeepAll;  // what the journal need not keep is the server's to say
   config.retention_bytes = UINT64_MAX;

@@ -113,6 +113,8 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
 base::Status verify_index(const Offline& what, bool compare, Findings& findings,
                           const std::map<model::PartitionId, model::LogPoint>& ends) {
   const auto dir = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
+  if (const auto pages = compare ? store::audit_index(dir) : base::ok(); !pages)
+    return findings.add(dir, pages.error().text), base::ok();
   auto reader = store::DirectReader::open(what.data_dir, what.index_dir);
   if (!reader && base::is_newer_format(reader.error())) return base::fail(reader.error());
   if (!reader) return findings.add(dir, reader.error().text), base::ok();
@@ -125,6 +127,14 @@ base::Status verify_index(const Offline& what, bool compare, Findings& findings,
   TRY(rows->renew());
   TRY_ASSIGN(const auto extents, store::read_extents(*rows));
   TRY_ASSIGN(const auto copies, store::read_tenures(*rows));
+  {
+    TRY_ASSIGN(const auto cursor, rows->cursor(store::Db::series));
+    TRY_ASSIGN(auto row, cursor->seek(""));
+    while (row) {
+      TRY(store::decode_series_row(row->value));
+      TRY_ASSIGN(row, cursor->next());
+    }
+  }
   std::set<model::ExtentId> filling;  // beside the copy whose place they are to take
   for (const auto& row : copies)
     if (row.refill) filling.insert(row.refill->extent);
@@ -170,7 +180,11 @@ base::Result<int> verify(const Offline& what) {
     return base::fail(roots.error());
   verify_roots(disk, findings);
   TRY(verify_journal(disk, findings, ends));
-  TRY(verify_index(what, lock.has_value(), findings, lock ? ends : std::map<model::PartitionId, model::LogPoint>{}));
+  if (!lock) ends.clear();
+  if (const auto index = verify_index(what, lock.has_value(), findings, ends); !index) {
+    if (index.error().code != Code::corrupt) return base::fail(index.error());
+    findings.add("index", index.error().text);
+  }
   if (findings.count() == 0 && what.format == daemon::Format::table)
     daemon::print_line("server " + identity.server.name + ": no problems found" +
                        (lock ? "" : " (checksums were not compared because the server is running)"));

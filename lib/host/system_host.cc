@@ -9,6 +9,7 @@
 
 #include "lib/store/disk/position.h"
 #include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/suspect.h"
 
 namespace cantle::host {
 namespace {
@@ -52,11 +53,15 @@ class PageWatch final : public Watch {
 
 }  // namespace
 
-SystemHost::SystemHost(io::Loop& loop, const std::string& data_dir, const std::string& index_dir)
+SystemHost::SystemHost(io::Loop& loop, const std::string& data_dir, const std::string& index_dir,
+                       uint64_t index_map_bytes)
     : loop_(loop),
       data_dir_(data_dir),
       index_dir_(index_dir.empty() ? data_dir + "/" + std::string(store::kIndexDir) : index_dir),
-      disk_(data_dir) {}
+      index_map_bytes_(index_map_bytes != 0 ? index_map_bytes : store::kIndexMapBytes),
+      disk_(data_dir) {
+  store::mark_suspect_on_crash(index_dir_);
+}
 
 std::string SystemHost::name() const {
   utsname system{};
@@ -80,8 +85,8 @@ uint64_t SystemHost::disk_waits() {
 }
 
 std::unique_ptr<store::IndexFactory> SystemHost::make_index_factory() {
-  store::mark_suspect_on_sigbus(index_dir_);
-  return std::make_unique<store::LmdbIndexFactory>(index_dir_);
+  return std::make_unique<store::LmdbIndexFactory>(index_dir_,
+                                                   store::LmdbOptions{.write = true, .map_bytes = index_map_bytes_});
 }
 
 base::Result<std::unique_ptr<store::DirectReader>> SystemHost::open_index_reader() {

@@ -31,9 +31,10 @@ struct StorageUsage {
   std::vector<TableUsage> tables, trash;
   std::vector<TrashFiles> files;
   uint64_t index_disk_bytes = 0;
+  bool checksummed = false;
   bool freeing = false, compacting = false;
   std::string compact_error;  // of the last compaction
-  CANTLE_FIELDS(tables, trash, files, index_disk_bytes, freeing, compacting, compact_error)
+  CANTLE_FIELDS(tables, trash, files, index_disk_bytes, checksummed, freeing, compacting, compact_error)
 };
 
 struct PurgeRequest {

@@ -47,6 +47,7 @@ void Reclaimer::usage(std::function<void(const model::StorageUsage&)> done) {
   for (const auto& [uuid, table] : tables) usage->tables.push_back(table);
   for (const auto& [uuid, table] : trash) usage->trash.push_back(table);
   usage->index_disk_bytes = catalog_.index()->space(false).value_or(IndexSpace{}).allocated_bytes;
+  usage->checksummed = catalog_.index()->health().checksummed;
   usage->freeing = freeing();
   usage->compacting = compaction_wanted_ || compacting_;
   usage->compact_error = compact_error_;
