@@ -37,7 +37,17 @@ void Quorum::add_handlers(rpc::Server& server) {
   catch_up_.add_handlers(server);
 }
 
+quorum::ReplicaSet& Quorum::attach(QuorumProbe probe) {
+  before_effect_ = std::move(probe.before_effect);
+  log_.on_built(std::move(probe.built));
+  if (probe.get_on_loop) hooks_.get_on_loop = std::move(probe.get_on_loop);
+  catch_up_.limit_transfers(probe.transfer_bytes);
+  kept_room_ = probe.kept_room;
+  return replicas_;
+}
+
 void Quorum::perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect) {
+  if (before_effect_ && !before_effect_(r, effect)) return;
   std::visit([&](auto& e) { dispatch_effect(r, e, elections_, log_, pipes_, catch_up_, writes_, lifecycle_); }, effect);
 }
 

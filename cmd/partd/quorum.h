@@ -49,6 +49,16 @@ struct QuorumParts {
   model::Incarnation incarnation;
 };
 
+// Lets the simulator observe replicas, inject faults and reach size limits with little data.
+struct QuorumProbe {
+  // Called before each effect, which it may change. If it returns false, the effect is skipped.
+  std::function<bool(const quorum::Replica&, proto::quorum::ReplicaEffect&)> before_effect;
+  std::function<void(const quorum::Replica&, const quorum::Built&)> built;
+  std::function<bool()> get_on_loop;     // replaces the hook
+  uint32_t transfer_bytes = UINT32_MAX;  // see CatchUp::limit_transfers()
+  proto::quorum::KeptRoom kept_room;
+};
+
 class Quorum {
  public:
   Quorum(const QuorumParts& parts, proto::quorum_tables::Self self, QuorumHooks hooks);
@@ -94,6 +104,9 @@ class Quorum {
   // Gives every partition that it leads to the replica that is most level with it; then, or at the deadline, done().
   void hand_over(base::Instant deadline, std::function<void()> done);
 
+  // Call before the first map arrives. Returns the replicas, for inspection.
+  quorum::ReplicaSet& attach(QuorumProbe probe);
+
  private:
   void perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect);
   void release_held(const model::PartitionId& partition);
@@ -106,6 +119,7 @@ class Quorum {
   store::Engine& engine_;
   model::ServerId self_;
   QuorumHooks hooks_;
+  decltype(QuorumProbe::before_effect) before_effect_;
   proto::QuorumTables tables_;
   proto::quorum::KeptRoom kept_room_;  // of all replicas
   quorum::ReplicaSet replicas_;

@@ -97,16 +97,15 @@ TEST_F(QuorumFailover, sim_s07_a_leader_that_slept_past_its_lease_answers_no_rea
   auto* next = new_leader();
   ASSERT_NE(next, nullptr);
   ASSERT_TRUE(sent(*next, put("k9", "new")).has_value());
-  std::vector<Network::Answer> answers;
+  std::vector<QuorumWorld::GetAnswer> answers;
   // On their way when it wakes.
   for (int i = 0; i < 3; ++i)
-    world.network.call(client, leader->id.name + "/partd", QuorumGet{0, "k9"}, 10s,
-                       [&](const Network::Answer& a) { answers.push_back(a); });
+    world.call(client, leader->id.name, QuorumGet{0, "k9"}, 10s, [&](const auto& a) { answers.push_back(a); });
   ASSERT_TRUE(world.wait([&] { return answers.size() == 3; }, 12s));
   EXPECT_FALSE(leader->process.paused());
   for (const auto& a : answers) {
     if (a) {
-      EXPECT_EQ(std::any_cast<const QuorumValue&>(*a).value, "new");
+      EXPECT_EQ(a->value, "new");
     }
   }
 }

@@ -46,6 +46,8 @@ struct QuorumWrite {
   int64_t by = 1;        // incr
   uint64_t client = 0, series = 0, series_low = 0, age_ms = 0;
   int64_t within_ms = 0;
+  bool hop = false;      // the server may forward it
+  model::TxnSeq txnseq;  // of the client's map; 0 if it has none
 };
 
 class QuorumLedger {

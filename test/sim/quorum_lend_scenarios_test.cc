@@ -7,6 +7,7 @@ namespace {
 
 class QuorumLends : public QuorumScenario {
  protected:
+  QuorumLends() { world.transfer_bytes = 2200; }
   // Of the two that are left one has resigned, and has what the other lacks: nobody waits until it may lead again.
   void only_left(QuorumHost& resigned, QuorumHost& shorter) {
     ASSERT_TRUE(world.wait([&] { return !elected(resigned); }, 5s)) << world.describe();

@@ -190,8 +190,8 @@ TEST_F(QuorumMergeScenario, a_merge_that_nothing_comes_of_is_aborted_and_writes_
   for (size_t i = 0; i < 2; ++i) {
     auto& [to, write] = writes[i];
     write.within_ms = 5000;
-    world.network.call(client, to->id.name + "/partd", write, 5s, [&answers, i](const Network::Answer& a) {
-      if (a) answers[i] = std::any_cast<const QuorumWritten&>(*a);
+    world.call(client, to->id.name, write, 5s, [&answers, i](const auto& a) {
+      if (a) answers[i] = *a;
     });
   }
   ASSERT_TRUE(world.wait([&] { return !is_merging(); }, 3s)) << world.describe();

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-#include "test/sim/quorum_node.h"
+#include "test/sim/quorum_observer.h"
 #include "test/sim/quorum_world.h"
 
 namespace cantle::sim {
@@ -92,14 +92,9 @@ class QuorumScenario : public testing::Test {
 
   // Sends it; its answer comes into the slot, unless the test is over by then.
   void send(const QuorumHost& to, const QuorumWrite& write, Answer* answer) {
-    world.network.call(client, to.id.name + "/partd", write, 3s,
-                       [answer, test = std::weak_ptr(here)](const Network::Answer& a) {
-                         if (test.expired()) return;
-                         if (a)
-                           *answer = std::any_cast<const QuorumWritten&>(*a);
-                         else
-                           *answer = base::fail(a.error());
-                       });
+    world.call(client, to.id.name, write, 3s, [answer, test = std::weak_ptr(here)](const auto& a) {
+      if (!test.expired()) *answer = a;
+    });
   }
   base::Result<QuorumWritten> sent(const QuorumHost& to, const QuorumWrite& write) {
     Answer answer;
@@ -147,6 +142,12 @@ class QuorumScenario : public testing::Test {
     world.scheduler.run_for(10ms);
   }
   bool ready(const QuorumHost& host) { return host.process.alive() && host.node && host.node->replica(0) != nullptr; }
+  // A server needs the coordination service to start. It loses it before its replica has read the leader record.
+  void start_uninformed(QuorumHost& host) {
+    world.start(host);
+    ASSERT_TRUE(world.wait([&] { return ready(host); }, 1s));
+    world.coord.cut(host.id.name);
+  }
   // The two that do not lead.
   std::pair<QuorumHost*, QuorumHost*> followers() {
     std::vector<QuorumHost*> others;
@@ -156,10 +157,7 @@ class QuorumScenario : public testing::Test {
   }
   base::Result<QuorumValue> get(const QuorumHost& from, const std::string& key, bool any = false) {
     std::optional<base::Result<QuorumValue>> answer;
-    world.network.call(
-        client, from.id.name + "/partd", QuorumGet{0, key, {}, any}, 3s, [&answer](const Network::Answer& a) {
-          answer.emplace(a ? base::Result<QuorumValue>(std::any_cast<const QuorumValue&>(*a)) : base::fail(a.error()));
-        });
+    world.call(client, from.id.name, QuorumGet{0, key, {}, any}, 3s, [&answer](const auto& a) { answer = a; });
     EXPECT_TRUE(world.wait([&] { return answer.has_value(); }, 5s));
     return answer ? *answer : base::fail(base::Code::cancelled, "never answered");
   }

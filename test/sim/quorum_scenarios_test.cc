@@ -163,8 +163,8 @@ TEST_F(QuorumScenario, sim_s24_what_waited_for_a_leader_is_judged_by_what_it_fou
   world.network.cut_both(leader->id.name, b->id.name);
   send(*leader, known, &lost);
   const auto durable = [&, a = a] { return a->node->engine().quorum_log(world.partition_id(0))->durable.lsn; };
-  ASSERT_TRUE(world.wait([&] { return durable() > before; }, 100ms));
-  world.kill(*leader);  // before anybody heard that it is committed
+  ASSERT_TRUE(world.wait([&] { return durable() > before; }, 300ms));  // b may be first in the chain
+  world.kill(*leader);                                                 // before anybody heard that it is committed
   const auto leads = [&, a = a] { return a->node->replica(0)->election().leads().has_value(); };
   ASSERT_TRUE(world.wait(leads, 10s)) << world.describe();
   ASSERT_FALSE(a->node->replica(0)->serving());
@@ -295,10 +295,9 @@ TEST_F(QuorumRebuilds, sim_s11_a_snapshot_does_not_make_a_replica_forget_what_it
   ASSERT_TRUE(world.wait([&] { return elected(*other); }, 2s)) << world.describe();
   ASSERT_TRUE(world.wait([&] { return away->rebuilt == 1; }, 1s)) << world.describe();
   cut_pair(*away, *other);
-  world.coord.cut(away->id.name);
   world.kill(*away);
   world.scheduler.run_for(1ms);
-  world.start(*away);
+  start_uninformed(*away);
   Answer answer;
   ASSERT_TRUE(world.wait([&] { return !leader->process.paused(); }, 3s));
   send(*leader, put("k9", "by one that was replaced"), &answer);
@@ -361,18 +360,35 @@ TEST_F(QuorumScenario, r16_one_whose_seal_may_be_lost_obeys_nobody_before_it_has
   ASSERT_GT(log()->promised, log()->end.epoch);
   const auto end = damaged->node->engine().status().head;  // the seal stands before it
   for (const auto* one : {leader, damaged}) cut_pair(*winner, *one);
-  world.coord.cut(damaged->id.name);
   world.kill(*damaged);
   world.scheduler.run_for(1ms);
   spoil(*damaged, store::segment_path(end.segment), end.offset - store::framed_size(0) + 4);
-  world.start(*damaged);
-  ASSERT_TRUE(world.wait([&] { return damaged->node && log().has_value(); }, 2s));
+  ASSERT_NO_FATAL_FAILURE(start_uninformed(*damaged));
   EXPECT_FALSE(log()->whole);
   Answer answer;
   ASSERT_TRUE(world.wait([&] { return !leader->process.paused(); }, 3s));
   send(*leader, put("k9", "by one that was replaced"), &answer);
   world.scheduler.run_for(2s);
   EXPECT_FALSE(told_yes(answer));
+}
+
+// Damage hides the last block of a follower's log. If it voted, a leader without that block could be elected.
+TEST_F(QuorumScenario, r16_a_replica_that_may_have_lost_an_acknowledged_block_does_not_vote) {
+  auto [damaged, lagging] = followers();
+  world.scheduler.run_for(1s);
+  cut_off(*lagging);
+  const auto block = damaged->node->engine().status().head;
+  ASSERT_TRUE(sent(*leader, put("k9", "on two")).has_value());
+  world.kill(*leader);
+  world.kill(*damaged);
+  world.scheduler.run_for(1ms);
+  spoil(*damaged, store::segment_path(block.segment), block.offset + 4);
+  world.network.heal();
+  world.start(*damaged);
+  ASSERT_FALSE(world.wait([&] { return world.leader(0) != nullptr; }, 5s)) << world.describe();
+  world.start(*leader);
+  ASSERT_NE(any_leader(), nullptr);
+  EXPECT_TRUE(shows(*damaged, "k9", "on two", 10s));
 }
 
 // Nobody can lead before its log is mended, and nobody leads who could mend it: they give each other what they lack.

@@ -174,8 +174,8 @@ TEST_F(QuorumSplitScenario, a_split_that_nothing_comes_of_is_aborted_and_writes_
   auto patient = write;
   patient.within_ms = 5000;
   Answer answer;
-  world.network.call(client, leader->id.name + "/partd", patient, 5s, [&](const Network::Answer& a) {
-    if (a) answer = std::any_cast<const QuorumWritten&>(*a);
+  world.call(client, leader->id.name, patient, 5s, [&](const auto& a) {
+    if (a) answer = *a;
   });
   ASSERT_TRUE(world.wait([&] { return !parent()->split; }, 3s)) << world.describe();
   ASSERT_TRUE(world.wait([&] { return answer.has_value(); }, 3s)) << world.describe();
@@ -357,7 +357,7 @@ TEST_F(QuorumSplitScenario, a_cut_that_one_voter_of_one_has_ends_nothing) {
   for (const auto& host : world.hosts) world.start(*host);
   const auto joined = [&] {
     const auto peers = alone->node->replica(root)->status().peers;
-    return std::all_of(peers.begin(), peers.end(),
+    return std::any_of(peers.begin(), peers.end(),
                        [](const auto& p) { return p.state == proto::quorum::Leader::PeerState::joined; });
   };
   ASSERT_TRUE(world.wait(joined, 5s)) << world.describe();

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "test/sim/quorum_node.h"
+#include "test/sim/daemons.h"
+#include "test/sim/md_rpc.h"
+#include "test/sim/quorum_observer.h"
 
 namespace cantle::sim {
 
@@ -22,6 +24,11 @@ bool flip_before(QuorumHost& host, Process& by, const store::JournalPosition& en
   if (!byte || byte->size() != 1) return false;
   byte->front() = static_cast<char>(byte->front() ^ (1 << random.below(8)));
   return (*file)->write(end.offset - back, *byte) && (*file)->sync();
+}
+
+void release(QuorumHost& host) {
+  host.partd.reset();
+  host.node.reset();
 }
 
 }  // namespace
@@ -43,6 +50,7 @@ QuorumChaos QuorumChaos::draw(base::Random& random) {
   c.pipeline = some(0.6) ? proto::quorum::Pipeline::chain : proto::quorum::Pipeline::star;
   c.forgets = some(0.4);
   c.flip = some(0.2) && c.servers > 1 && !c.power;  // see flip()
+  c.shutdowns = some(0.4);
   return c;
 }
 
@@ -126,18 +134,22 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
   }
   if (chaos_.small_store) engine.overlay_bytes = 6 << 10;
   coord.faults().session_timeout = 2s;
-  // No transport doubles a request. Copies come from those who send again, and know it: send_copies().
-  network.never_double([](const std::any& request) { return request.type() == typeid(QuorumWrite); });
+  watch_network();
   cluster = model::ClusterUuid::draw(random_);
-  for (const auto& dir : layout.skeleton()) coord.put(dir, "");
+  init_cluster(coord, cluster);
+  serve_maps();
   for (size_t i = 0; i < chaos_.servers + chaos_.spares; ++i) {
     hosts.push_back(std::make_unique<QuorumHost>(scheduler, "p" + std::to_string(i + 1)));
     auto& host = *hosts.back();
     host.clock->drift = (static_cast<double>(random_.below(2001)) - 1000.0) * 1e-6;  // as far as the lease allows for
     host.medium.on_power_loss([this, &host] { power_cut(host); });
+    host.process.on_log([&host](std::string_view event, Process::LogFields fields) {
+      if (host.process.alive() && host.node) host.node->logged(event, fields);
+    });
     host.process.on_death([this, &host] {
+      host.stopping = false;
       scheduler.after(0ns, [&host, life = host.process.life()] {
-        if (!host.process.alive() && host.process.life() == life) host.node.reset();
+        if (!host.process.alive() && host.process.life() == life) release(host);
       });
     });
   }
@@ -159,6 +171,7 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
     }
     maps_.emplace_back();
     past_.emplace_back();
+    files_.emplace_back();
     CHECK(commit(p, create));
   }
   operator_session_ = coord.open(operator_);
@@ -169,7 +182,12 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
   });
 }
 
-QuorumWorld::~QuorumWorld() = default;
+QuorumWorld::~QuorumWorld() {
+  for (auto& host : hosts) {
+    kill(*host);
+    release(*host);
+  }
+}
 
 void QuorumWorld::violation(const std::string& text) {
   if (violation_.empty())
@@ -183,18 +201,29 @@ std::optional<size_t> QuorumWorld::find(const model::TableUuid& table) const {
 
 void QuorumWorld::start(QuorumHost& host) {
   if (host.process.alive() || &host == lost_) return;
-  host.node.reset();
+  release(host);
   ++host.starts;
   host.process.restart();
-  host.node = std::make_unique<QuorumNode>(*this, host);
-  for (size_t p = 0; p < maps_.size(); ++p) tell(host, p);
-  // Whoever was connected to the life before hears that it is over.
-  for (auto& other : hosts) {
-    if (other.get() == &host || !other->process.alive() || !other->node) continue;
-    scheduler.after(some(50ms), [&host, o = other.get(), life = other->process.life()] {
-      if (o->process.alive() && o->process.life() == life && o->node) o->node->link_lost(host.id);
-    });
-  }
+  partd::Config config;
+  config.engine = engine;
+  host.partd = std::make_unique<PartdNode>(HostParts{host.process, network, coord, times, host.medium, host.index},
+                                           std::move(config), [this, &host](const base::Error& error) {
+                                             if (error.code == base::Code::cancelled)
+                                               violation(host.id.name + ": " + error.text);
+                                           });
+  observe(host);
+}
+
+void QuorumWorld::observe(QuorumHost& host) {
+  if (!host.process.alive()) return;
+  if (!host.node && host.partd->engine() != nullptr) host.node = std::make_unique<QuorumObserver>(*this, host);
+  if (host.node) host.node->attach();
+}
+
+void QuorumWorld::shut_down(QuorumHost& host) {
+  if (!host.process.alive()) return;
+  host.stopping = true;
+  host.partd->shut_down();
 }
 
 void QuorumWorld::power_cut(QuorumHost& host) {
@@ -206,10 +235,9 @@ void QuorumWorld::power_cut(QuorumHost& host) {
 
 void QuorumWorld::wipe(QuorumHost& host) {
   kill(host);
-  host.node.reset();
+  release(host);
   host.medium.wipe();
   host.index.clear();
-  host.seen.clear();
   ++host.wipes;
 }
 
@@ -259,16 +287,16 @@ void QuorumWorld::check() {
   for (const auto& map : maps_) newest.second += map->txnseq.value;
   if (std::exchange(electorates_at_, newest) != newest)
     for (size_t p = 0; p < maps_.size(); ++p) check_electorate(p);
-  std::map<model::PartitionId, QuorumHost*> leading;
+  leading_.clear();
   for (auto& host : hosts) {
+    observe(*host);
     if (!host->process.alive() || !host->node) continue;
     host->node->each_replica([&](const model::PartitionId& id, const proto::QuorumReplica& r) {
       if (!r.election().leads()) return;
-      const auto [at, first] = leading.emplace(id, host.get());
-      if (first || !leased(*host, id)) return;
-      if (leased(*at->second, id))
-        violation(at->second->id.name + " and " + host->id.name + " serve at the same time (S7)");
-      at->second = host.get();
+      for (const auto& [led, other] : leading_)
+        if (led == id && leased(*host, id) && leased(*other, id))
+          violation(other->id.name + " and " + host->id.name + " serve at the same time (S7)");
+      leading_.emplace_back(id, host.get());
     });
   }
 }
@@ -301,6 +329,14 @@ void QuorumWorld::acknowledged(const QuorumHost& host, size_t partition, const m
   if (e != nullptr && e->cut && lsn > e->cut->at.lsn)
     violation(host.id.name + " acknowledges a write at LSN " + to_string(lsn) + " of a partition that ended at " +
               to_string(e->cut->at.lsn) + " (S43)");
+}
+
+// Whoever it promised that to may be elected, and has not what is acknowledged here.
+void QuorumWorld::obeys(const QuorumHost& host, const model::AssignmentId& replica, model::Epoch epoch) {
+  const auto promised = host.promised.find(replica);
+  if (promised != host.promised.end() && epoch < promised->second)
+    violation(host.id.name + " obeys a leader of epoch " + to_string(epoch) + " and has sealed " +
+              to_string(promised->second) + " (S11)");
 }
 
 // --- what goes wrong ---------------------------------------------------------------------------------
@@ -339,6 +375,7 @@ void QuorumWorld::strike() {
   };
   std::vector<Fn> strikes;
   if (chaos_.kill) strikes.emplace_back([&] { kill(*victim), revive(); });
+  if (chaos_.shutdowns) strikes.emplace_back([&] { shut_down(*victim), revive(); });
   if (chaos_.power) {
     strikes.emplace_back([&] { power_cut(*victim), revive(); });
     if (random_.chance(0.1))  // all at once
@@ -467,7 +504,7 @@ Verdict QuorumWorld::run() {
 void QuorumWorld::finish() {
   if (!violation_.empty()) return;
   stop_faults();
-  for (auto& host : hosts) wait([&] { return !host->process.paused(); }, 5s);
+  for (auto& host : hosts) wait([&] { return !host->process.paused() && !host->stopping; }, 60s);
   // What dies of an earlier fault now comes back.
   const auto all_up = [this] {
     for (auto& host : hosts) start(*host);

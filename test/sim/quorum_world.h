@@ -1,5 +1,5 @@
-// QuorumWorld: quorum tables as a whole under faults, from one seed: partition servers with the real machines and the
-// real store, a coordination service, clients.
+// QuorumWorld: quorum tables as a whole under faults, from one seed: production partd servers, a coordination service
+// and clients.
 //
 // Clients put, delete, swap, increment, append and write batches, each write with its series; whose answer was lost, or
 // says that it may be tried again, sends the same again, to whatever server. Copies of requests come out later, too:
@@ -8,7 +8,7 @@
 // Keys: k… every value is written once; v few values, so that one comes back (no swap by version there); n… counters;
 // s… what is appended to.
 //
-// Each partition is a table of its own, whose METADATA is the world's: servers hear of a new map when it comes to them.
+// Each partition is a table of its own, whose METADATA is the world's: servers fetch it by md.get, often late.
 // It may be split, and its children, at any time, by the real operations and the real driver; neighbours may be merged;
 // and that aborted.
 // Replicas are replaced by the real operations and the real driver, of which there is always one, and now and then
@@ -53,6 +53,7 @@
 #include "lib/proto/reshape/drivers.h"
 #include "lib/store/engine/engine.h"
 #include "lib/store/index/mem_index.h"
+#include "lib/wire/metadata_codec.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"
@@ -67,6 +68,7 @@ namespace cantle::sim {
 struct QuorumChaos {
   bool kill = false, power = false, crash_at_effect = false, pause = false, cut = false, lossy = false;
   bool coord_faults = false, coord_outage = false, fail_sync = false, slow_disk = false, resign = false;
+  bool shutdowns = false;     // graceful, with leadership transfer
   bool small_store = false;   // of little room: its overlay is full now and then
   bool refuse_block = false;  // the store takes a block of the leader's not, now and then, as when it is full
   bool copies = true;         // of requests
@@ -91,7 +93,8 @@ struct QuorumChaos {
   static QuorumChaos draw_everything(base::Random& random);
 };
 
-class QuorumNode;
+class PartdNode;
+class QuorumObserver;
 
 // What survives a server's lives.
 struct QuorumHost {
@@ -110,30 +113,28 @@ struct QuorumHost {
   size_t rebuilt = 0;                                    // copies whose place a snapshot took
   size_t borrowed = 0;                                   // answers of voters that have more and cannot lead
   size_t mended = 0;                                     // gaps of logs that were filled
-  std::map<model::TableUuid, model::TxnSeq> seen;        // in its state file
-  std::unique_ptr<QuorumNode> node;
+  bool stopping = false;                                 // a graceful shutdown is in progress
+  std::unique_ptr<PartdNode> partd;
+  std::unique_ptr<QuorumObserver> node;  // null until the store is open
 };
 
 // Of a QuorumWrite, and of a read.
 struct QuorumWritten {
   model::WriteOutcome outcome;
   bool repeat = false;
-  model::PartitionId by = {};
 };
 struct QuorumGet {
-  struct Session {
-    model::PartitionId of;
-    model::Lsn seen;
-  };
   size_t partition = 0;
   std::string key;
-  std::optional<Session> session = {};
-  bool any = false;  // neither: linearizable
+  std::optional<uint64_t> session = {};  // the highest LSN that the client has seen
+  bool any = false;                      // neither: linearizable
+  bool hop = false;
+  model::TxnSeq txnseq = {};
+  uint32_t within_ms = 300;
 };
 struct QuorumValue {
   std::optional<std::string> value;
   model::Version version{};
-  model::PartitionId by = {};
   model::Lsn lsn = {};  // as of there, or later
 };
 
@@ -156,6 +157,7 @@ class QuorumWorld {
   }
   void start(QuorumHost& host);
   void kill(QuorumHost& host) { host.process.kill(); }
+  void shut_down(QuorumHost& host);  // as on SIGTERM
   void power_cut(QuorumHost& host);
   void wipe(QuorumHost& host);  // its disk is lost: it comes back with an empty one, under its name (S6)
   // One that serves under a valid lease. By number: of a table that has one partition.
@@ -165,7 +167,14 @@ class QuorumWorld {
   const std::string& violated() const { return violation_; }
   std::string describe() const;
 
-  // From the nodes.
+  using WriteAnswer = base::Result<QuorumWritten>;
+  using GetAnswer = base::Result<QuorumValue>;
+  void call(Process& from, const std::string& server, const QuorumWrite& write, Duration timeout,
+            std::function<void(const WriteAnswer&)> done);
+  void call(Process& from, const std::string& server, const QuorumGet& get, Duration timeout,
+            std::function<void(const GetAnswer&)> done);
+
+  static size_t table_number(const std::string& name) { return std::stoul(name.substr(1)); }
   static std::string table_name(size_t partition) { return "q" + std::to_string(partition); }
   static std::string distribution(size_t partition) {
     return coord::distribution(model::Keyspace::range, table_name(partition));
@@ -177,7 +186,7 @@ class QuorumWorld {
   model::Voters voters(size_t partition) const;  // as METADATA would have it
   std::optional<size_t> find(const model::TableUuid& table) const;
   bool holds(const QuorumHost& host, size_t at) const { return find_assignment(partition(at), host.id) != nullptr; }
-  base::Status commit(size_t partition, const model::Operation& operation);
+  base::Status commit(size_t partition, const model::Operation& operation, model::ChangeId change = {});
   model::AttemptId replace(size_t partition, const model::ServerId& from, const model::ServerId& to, bool dead) {
     return replace(partition, partition_id(partition), from, to, dead);
   }
@@ -190,7 +199,6 @@ class QuorumWorld {
   void split(size_t partition, const model::PartitionId& which, const std::string& point);
   void merge(size_t partition, const model::PartitionId& low, const model::PartitionId& high);
   void hold_drivers(bool on) { drivers_held_ = on; }
-  void ask_abort(const QuorumHost& from, size_t partition, const model::Operation& abort);
   bool aborts_are_heard = true;
   void committed(const QuorumHost& host, size_t partition, const model::PartitionId& id, const model::LogPoint& point);
   // A write in that partition's log: not behind the cut by which it ended.
@@ -199,7 +207,8 @@ class QuorumWorld {
   // It sends a swap of the government; `on_swap` hears of it before it is sent.
   std::function<void(const QuorumHost& host, const model::Government& to)> on_swap;
   void swapping(const QuorumHost& host, size_t partition, const model::Region& region, const model::Government& to);
-  void observed(const QuorumHost& host, const std::string& table, model::TxnSeq txnseq);
+  // The replica accepts a leader of that epoch.
+  void obeys(const QuorumHost& host, const model::AssignmentId& replica, model::Epoch epoch);
   bool refuses_block() { return striking_ && chaos_.refuse_block && random_.chance(0.03); }
   bool striking() const { return striking_; }
   std::function<std::string()> unsettled;  // if set, must become empty after the faults stop
@@ -210,6 +219,7 @@ class QuorumWorld {
   CoordService coord;
   SimExecutor::Times times;
   store::EngineConfig engine;
+  std::optional<uint32_t> transfer_bytes;  // of snapshot parts and lent blocks; random if unset
   coord::Layout layout{"c"};
   model::ClusterUuid cluster;
   QuorumLedger ledger;
@@ -230,24 +240,27 @@ class QuorumWorld {
     uint64_t number = 0, values = 0, series = 0;
     Writing writing;
     std::map<std::string, QuorumValue> seen;
-    std::map<model::PartitionId, model::Lsn> tokens;
+    // By table and key: the lowest session token that must still prevent a stale read.
+    std::map<std::pair<size_t, std::string>, model::Lsn> tokens;
   };
   void plan(Client& client);
   void act(Client& client);
   void read(Client& client, size_t partition);
   void read_session(Client& client, size_t partition, const std::string& key);
   std::string draw_key();
-  static void saw(Client& client, const model::PartitionId& by, model::Lsn lsn) {
-    client.tokens[by] = std::max(client.tokens[by], lsn);
+  static void saw(Client& client, size_t partition, const std::string& key, model::Lsn lsn) {
+    auto& token = client.tokens[{partition, key}];
+    token = std::max(token, lsn);
   }
-  model::Lsn token(const Client& client, size_t partition, const model::PartitionId& of) const;
-  void got(Client& client, size_t operation, const Network::Answer& answer);
+  template <class Request>
+  Request routed(Request request);
+  void got(Client& client, size_t operation, const GetAnswer& answer);
   QuorumWrite draw_write(Client& client, size_t partition);
   void draw_swap(Client& client, QuorumWrite& write);
   void note_begin(Client& client);
   void send(Client& client);
   void send_copies(Client& client);
-  void ended(Client& client, const Network::Answer& answer);
+  void ended(Client& client, const WriteAnswer& answer);
   void done(Client& client, const QuorumWritten& written);
   void refused(Client& client);
   void given_up(Client& client);
@@ -257,7 +270,10 @@ class QuorumWorld {
   void check();
   void check_electorate(size_t partition);
   static bool leased(QuorumHost& host, const model::PartitionId& partition);
-  void tell(QuorumHost& host, size_t partition);
+  void publish(size_t partition);
+  void serve_maps();
+  void watch_network();
+  void observe(QuorumHost& host);
   QuorumHost* find_host(const std::string& name);
   void plan_move();
   void move();
@@ -293,12 +309,14 @@ class QuorumWorld {
   QuorumChaos chaos_;
   base::SeededRandom random_;
   std::vector<MapPtr> maps_;
-  std::vector<model::Metadata> past_;  // of each table: all that ever ended, swept or not
-  std::map<std::pair<model::TableUuid, model::ServerId>, model::TxnSeq> observed_;
+  std::vector<model::Metadata> past_;                                // of each table: all that ever ended, swept or not
+  std::vector<wire::EncodedFile> files_;                             // of maps_
+  std::vector<std::pair<model::PartitionId, QuorumHost*>> leading_;  // scratch space of check()
   std::set<model::PartitionId> recovered_;
   std::pair<int64_t, uint64_t> electorates_at_;                   // by a change of the tree, or of the maps
   std::map<model::PartitionId, std::string> electorate_checked_;  // the government, as it was looked at
   bool driven_ = false, drivers_held_ = false;
+  Process mdserver_{scheduler, "m1", "md"};
   Process operator_;  // whoever drives what METADATA says is under way
   std::unique_ptr<coord::Session> operator_session_;
   std::set<model::AttemptId> cancelled_;

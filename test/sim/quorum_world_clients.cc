@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "test/sim/quorum_node.h"
+#include "test/sim/quorum_observer.h"
 #include "test/sim/quorum_world.h"
 
 namespace cantle::sim {
@@ -13,6 +13,8 @@ namespace {
 
 constexpr Duration kAnswerWithin = 1500ms, kWriteWithin = 900ms;
 constexpr Duration kCopyLate = 4s;
+constexpr std::string_view kCrossing = "a batch must stay within one partition";
+constexpr std::string_view kRefusedBlock = "commit LSN is past the end of the log";  // injected by QuorumObserver
 
 bool is_counter(const std::string& key) { return key[0] == 'n'; }
 bool is_appended(const std::string& key) { return key[0] == 's'; }
@@ -44,6 +46,14 @@ void QuorumWorld::act(Client& client) {
   send(client);
 }
 
+// Some requests may be forwarded, and some name the newest map, which the server may have to wait for.
+template <class Request>
+Request QuorumWorld::routed(Request request) {
+  request.hop = random_.chance(0.5);
+  if (random_.chance(0.2)) request.txnseq = maps_[request.partition]->txnseq;
+  return request;
+}
+
 // --- reads -----------------------------------------------------------------------------------------
 
 std::string QuorumWorld::draw_key() {
@@ -64,38 +74,26 @@ void QuorumWorld::read(Client& client, size_t partition) {
   op.outcome = linear::Outcome::unknown;
   const auto index = operations_.size();
   operations_.push_back(std::move(op));
-  network.call(client.process, client.at + "/partd", QuorumGet{partition, key}, kAnswerWithin,
-               [this, &client, index](const Network::Answer& answer) { got(client, index, answer); });
-}
-
-// As a client has it (lib/client/flow.cc): a token of the partition, or of one that it goes on from.
-model::Lsn QuorumWorld::token(const Client& client, size_t partition, const model::PartitionId& of) const {
-  for (auto id = of; !id.none();) {
-    if (const auto it = client.tokens.find(id); it != client.tokens.end()) return it->second;
-    const auto* parent = model::find_parent(*maps_[partition], id);
-    id = parent != nullptr ? parent->id : model::PartitionId{};
-  }
-  return {};
+  call(client.process, client.at, routed(QuorumGet{partition, key}), kAnswerWithin,
+       [this, &client, index](const auto& answer) { got(client, index, answer); });
 }
 
 // Anywhere: that the replica leads is no matter.
 void QuorumWorld::read_session(Client& client, size_t partition, const std::string& key) {
-  const auto* at = maps_[partition]->find(key);
-  QuorumGet get{partition, key, QuorumGet::Session{at->id, token(client, partition, at->id)}};
-  network.call(client.process, any_server() + "/partd", std::move(get), kAnswerWithin,
-               [this, &client, partition, key](const Network::Answer& answer) {
-                 plan(client);
-                 if (!answer) return;
-                 const auto& value = std::any_cast<const QuorumValue&>(*answer);
-                 saw(client, value.by, value.lsn);
-                 if (value.value)
-                   sessions_.saw(partition, client.number, key, value.version);
-                 else
-                   sessions_.saw_none(partition, client.number, key);
-               });
+  const auto get = routed(QuorumGet{partition, key, client.tokens[{partition, key}].value});
+  call(client.process, any_server(), get, kAnswerWithin, [this, &client, partition, key](const auto& answer) {
+    plan(client);
+    if (!answer) return;
+    const auto& value = *answer;
+    saw(client, partition, key, value.lsn);
+    if (value.value)
+      sessions_.saw(partition, client.number, key, value.version);
+    else
+      sessions_.saw_none(partition, client.number, key);
+  });
 }
 
-void QuorumWorld::got(Client& client, size_t index, const Network::Answer& answer) {
+void QuorumWorld::got(Client& client, size_t index, const GetAnswer& answer) {
   auto& op = operations_[index];
   op.end = scheduler.now().since_boot.count();
   plan(client);
@@ -104,13 +102,13 @@ void QuorumWorld::got(Client& client, size_t index, const Network::Answer& answe
     client.at = answer.error().code == Code::not_leader ? answer.error().detail : "";
     return;
   }
-  const auto& value = std::any_cast<const QuorumValue&>(*answer);
+  const auto& value = *answer;
   op.outcome = linear::Outcome::ok;
   op.result = value.value;
   client.seen[op.key] = value;
-  saw(client, value.by, value.lsn);
   const auto slash = op.key.find('/');
   const auto table = std::stoull(op.key.substr(0, slash));
+  saw(client, table, op.key.substr(slash + 1), value.lsn);
   if (value.value)
     sessions_.saw(table, client.number, op.key.substr(slash + 1), value.version);
   else
@@ -210,8 +208,8 @@ void QuorumWorld::send(Client& client) {
   w.write.age_ms = static_cast<uint64_t>(base::to_ms(w.sent - w.begun));
   if (w.maybe) w.write.age_ms = std::max<uint64_t>(w.write.age_ms, 1);
   for (const auto i : w.history) operations_[i].outcome = linear::Outcome::unknown;
-  network.call(client.process, client.at + "/partd", w.write, kAnswerWithin,
-               [this, &client](const Network::Answer& answer) { ended(client, answer); });
+  call(client.process, client.at, routed(w.write), kAnswerWithin,
+       [this, &client](const auto& answer) { ended(client, answer); });
   if (chaos_.copies) send_copies(client);
 }
 
@@ -220,7 +218,7 @@ void QuorumWorld::send_copies(Client& client) {
   const auto copy = [this, &client](Duration after) {
     client.writing.maybe = true;
     scheduler.after(after, [this, &client, to = any_server(), write = client.writing.write] {
-      if (asking_) network.call(client.process, to + "/partd", write, kAnswerWithin, [](const Network::Answer&) {});
+      if (asking_) call(client.process, to, routed(write), kAnswerWithin, [](const auto&) {});
     });
   };
   if (random_.chance(0.04)) copy(0ms);
@@ -228,9 +226,9 @@ void QuorumWorld::send_copies(Client& client) {
   if (random_.chance(0.04)) copy(some(kCopyLate));
 }
 
-void QuorumWorld::ended(Client& client, const Network::Answer& answer) {
+void QuorumWorld::ended(Client& client, const WriteAnswer& answer) {
   auto& w = client.writing;
-  if (answer) return done(client, std::any_cast<const QuorumWritten&>(*answer));
+  if (answer) return done(client, *answer);
   const auto& error = answer.error();
   client.at = error.code == Code::not_leader ? error.detail : "";
   switch (error.code) {
@@ -238,7 +236,8 @@ void QuorumWorld::ended(Client& client, const Network::Answer& answer) {
       if (w.write.kind == model::WriteKind::cas) return refused(client);
       [[fallthrough]];
     case Code::invalid:
-      if (error.detail == kCrossing) return given_up(client);
+      if (error.text == kCrossing) return given_up(client);
+      if (chaos_.refuse_block && error.text == kRefusedBlock) break;
       [[fallthrough]];
     case Code::series_old:
     case Code::series_expired:
@@ -284,7 +283,7 @@ void QuorumWorld::done(Client& client, const QuorumWritten& written) {
     if (is_counter(w.write.ops[0].key) || is_appended(w.write.ops[0].key)) op.result = std::to_string(o.value);
   }
   const auto& last = w.write.ops.back();  // its version is the answer's
-  saw(client, written.by, o.lsn);
+  saw(client, w.write.partition, last.key, o.lsn);
   sessions_.saw(w.write.partition, client.number, last.key, model::quorum_version(o.epoch, o.lsn));
   if (kind == model::ResultKind::place && last.op == model::Op::put)
     client.seen[std::to_string(w.write.partition) + "/" + last.key] = {last.value,

@@ -3,8 +3,10 @@
 #include "lib/coord/governments.h"
 #include "lib/coord/ring.h"
 #include "lib/meta/config_ops.h"
+#include "lib/model/table_config.h"
 #include "lib/proto/quorum/quorum_recovery.h"
-#include "test/sim/quorum_node.h"
+#include "test/sim/md_rpc.h"
+#include "test/sim/quorum_observer.h"
 #include "test/sim/quorum_world.h"
 
 namespace cantle::sim {
@@ -17,12 +19,12 @@ constexpr Duration kToldWithin = 300ms, kToldSoon = 20ms, kToldLate = 1500ms, kD
 constexpr size_t kLeavesMax = 5;
 }  // namespace
 
-base::Status QuorumWorld::commit(size_t p, const model::Operation& operation) {
+base::Status QuorumWorld::commit(size_t p, const model::Operation& operation, model::ChangeId change) {
+  if (change.none()) change = model::ChangeId::draw(random_);
   const std::vector<model::Operation> list{operation};
   const auto* before = maps_[p].get();
-  auto next = model::apply(
-      before, list,
-      {model::TxnId::draw(random_), model::ChangeId::draw(random_), before == nullptr ? "" : std::string(32, 'h')});
+  auto next =
+      model::apply(before, list, {model::TxnId::draw(random_), change, before == nullptr ? "" : files_[p].file.hash()});
   if (!next) return base::fail(next.error());
   if (before != nullptr) TRY(check_governments(p, operation));
   const auto was = maps_[p] == nullptr ? model::Metadata{} : *maps_[p];
@@ -32,7 +34,7 @@ base::Status QuorumWorld::commit(size_t p, const model::Operation& operation) {
     if (find_ended(past_[p], e.id) == nullptr) past_[p].ended.push_back(e);
   make_governments(p, was);
   note_merge(p, was, operation);
-  for (auto& host : hosts) tell(*host, p);
+  publish(p);
   return base::ok();
 }
 
@@ -75,18 +77,10 @@ void QuorumWorld::sweep_ended(size_t p) {
   const auto map = maps_[p];
   for (const auto& e : map->ended) {
     const bool all = std::all_of(e.parent_assignments.begin(), e.parent_assignments.end(), [&](const auto& a) {
-      const auto it = observed_.find({map->table, a.server});
-      return it != observed_.end() && it->second >= e.at;
+      const auto* text = coord.value(layout.observed(distribution(p), a.server));
+      return text != nullptr && coord::parse_observed(*text)->txnseq >= e.at;
     });
     if (all && !model::being_filled(*map, e.interval)) (void)commit(p, model::ops::SweepEnded{e.id, e.attempt});
-  }
-}
-
-void QuorumWorld::observed(const QuorumHost& host, const std::string& table, model::TxnSeq txnseq) {
-  for (const auto& map : maps_) {
-    if (map->name != table) continue;
-    auto& at = observed_[{map->table, host.id}];
-    at = std::max(at, txnseq);
   }
 }
 
@@ -238,15 +232,44 @@ QuorumHost* QuorumWorld::find_host(const std::string& name) {
   return nullptr;
 }
 
-// The map as it is now, some time later: another may have come by then.
-void QuorumWorld::tell(QuorumHost& host, size_t p) {
-  const auto late = chaos_.splits && random_.chance(0.3) ? kToldLate : kToldWithin;
-  const bool very = chaos_.late_maps && random_.chance(0.4);
-  const auto wait = some(very ? kToldLate : random_.chance(0.2) ? late : kToldSoon);
-  scheduler.after(wait, [this, &host, p, map = maps_[p], life = host.process.life()] {
-    if (!host.hears_maps || !host.process.alive() || host.process.life() != life) return;
-    if (host.node) host.node->map_came(p, map);
-  });
+void QuorumWorld::publish(size_t p) {
+  files_[p] = wire::encode_next(nullptr, maps_[p]);
+  model::TableConfig config;
+  config.table_uuid = maps_[p]->table;
+  config.replication = model::Replication::quorum;
+  config.replicas = maps_[p]->replicas;
+  config.metadata_servers = {{mdserver_.host()}};
+  model::set_current(config, *maps_[p], files_[p].file.hash());
+  coord.set_now(layout.config(distribution(p)), model::to_text(config));
+}
+
+// A map is sent as it is now, some time later. The only changes that servers request are aborts.
+void QuorumWorld::serve_maps() {
+  register_mdserver(coord, network, mdserver_);
+  const MdBackend backend{[this](const std::string& table) { return &files_[table_number(table)]; },
+                          [this](const std::string& table, const model::ChangeId& id, const auto& operations) {
+                            CHECK(operations.size() == 1);
+                            return commit(table_number(table), operations.front(), id);
+                          }};
+  network.listen(mdserver_,
+                 [this, backend](const std::string& from, const std::any& request, const Network::Reply& reply) {
+                   const auto& rpc = std::any_cast<const Rpc&>(request);
+                   if (is_handshake(rpc)) return reply(answer_md(rpc, backend));
+                   const auto& host = *find_host(from.substr(0, from.find('/')));
+                   const bool change = rpc.method == "md.change";
+                   if (change ? !aborts_are_heard || !coord.reachable(host.id.name) : !host.hears_maps)
+                     return reply(base::fail(Code::unavailable, "the metadata server is unavailable"));
+                   if (change) {
+                     scheduler.after(some(kToldWithin), [=] { reply(answer_md(rpc, backend)); });
+                     return;
+                   }
+                   const auto late = chaos_.splits && random_.chance(0.3) ? kToldLate : kToldWithin;
+                   const bool very = chaos_.late_maps && random_.chance(0.4);
+                   scheduler.after(some(very                  ? kToldLate
+                                        : random_.chance(0.2) ? late
+                                                              : kToldSoon),
+                                   [reply, answer = answer_md(rpc, backend)] { reply(answer); });
+                 });
 }
 
 // --- the driver --------------------------------------------------------------------------------------
@@ -357,13 +380,6 @@ void QuorumWorld::merge(size_t p, const model::PartitionId& low, const model::Pa
   const auto *a = maps_[p]->find(low), *b = maps_[p]->find(high);
   if (a != nullptr && b != nullptr) (void)commit(p, model::draw_merge(*a, *b, random_));
   if (!driven_) plan_drive();
-}
-
-// A metadata server does it, if it can be reached.
-void QuorumWorld::ask_abort(const QuorumHost& from, size_t p, const model::Operation& abort) {
-  scheduler.note("ask_abort", from.id.name, model::operation_name(abort));
-  if (!aborts_are_heard || !coord.reachable(from.id.name)) return;
-  scheduler.after(some(kToldWithin), [this, p, abort] { (void)commit(p, abort); });
 }
 
 }  // namespace cantle::sim

@@ -1,5 +1,6 @@
 #include "cmd/partd/quorum/catch_up.h"
 
+#include <algorithm>
 #include <functional>
 
 #include "lib/base/log.h"
@@ -128,7 +129,8 @@ void CatchUp::perform(Replica& r, proto::quorum::PullSnapshot& e) {
   const auto told = [this, id = r.assignment, number = e.number](const base::Result<model::SnapshotPlace>& place) {
     replicas_.run(id, [&](Replica& to, Out& out) { to.machine->snapshot_pulled(loop_.now(), number, place, out); });
   };
-  const model::QuorumSnapshot ask{transport_.envelope(r, e.from.assignment), e.place, model::kSnapshotPartBytes};
+  const model::QuorumSnapshot ask{transport_.envelope(r, e.from.assignment), e.place,
+                                  std::min<uint32_t>(model::kSnapshotPartBytes, transfer_bytes_)};
   transport_.call<model::QuorumSnapshotPart>(
       e.from.server, "quorum.snapshot", ask, proto::quorum::kPartTimeout,
       [this, partition = r.partition, told](base::Result<model::QuorumSnapshotPart> part) {
@@ -208,7 +210,7 @@ void CatchUp::perform(Replica& r, proto::quorum::FetchBlocks& e) {
 void CatchUp::serve_lend(const Replica& r, const model::QuorumLend& message, const rpc::Responder& responder) {
   const auto after = r.machine->may_lend(message);
   if (!after) return responder.fail(after.error());
-  auto behind = engine_.read_behind(r.partition, *after, model::kLendBytes);
+  auto behind = engine_.read_behind(r.partition, *after, std::min<size_t>(model::kLendBytes, transfer_bytes_));
   if (!behind) return responder.fail(behind.error());
   base::log(base::Level::notice, "lend",
             {{"partition", to_string(r.partition)},

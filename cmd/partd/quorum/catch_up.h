@@ -23,6 +23,8 @@ class CatchUp {
       : loop_(loop), engine_(engine), tables_(tables), replicas_(replicas), transport_(transport), log_(log) {}
 
   void add_handlers(rpc::Server& server);
+  // Lowers the size of a snapshot part and of a quorum.lend answer.
+  void limit_transfers(uint32_t bytes) { transfer_bytes_ = bytes; }
 
   // Sender.
   void perform(Replica& r, proto::quorum::FindPoint& e);
@@ -51,6 +53,7 @@ class CatchUp {
   LogWriter& log_;
   std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> old_;  // not begun
   size_t old_reading_ = 0;
+  uint32_t transfer_bytes_ = UINT32_MAX;
   proto::CopyThrottle throttle_;
   SnapshotQueue snapshots_{loop_, engine_, throttle_};
   io::Timer old_timer_{loop_, [this] { read_old(); }};

@@ -19,7 +19,8 @@ base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, c
   };
   TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit}, payload, done));
   const proto::quorum::Leader::Placed placed{header.first, point_of(header), payload.size()};
-  kept_[r.assignment][header.last()] = {header, std::move(payload)};
+  const auto& block = kept_[r.assignment][header.last()] = {header, std::move(payload)};
+  if (on_built_) on_built_(r, block);
   return placed;
 }
 

@@ -32,6 +32,7 @@ class LogWriter {
   base::Result<proto::quorum::Leader::Placed> build(const Replica& r, const proto::quorum::Build& e,
                                                     std::string payload);
   const Built& kept(const Replica& r, model::Lsn last) const { return kept_.at(r.assignment).at(last); }
+  void on_built(std::function<void(const Replica&, const Built&)> fn) { on_built_ = std::move(fn); }
   void commit(const Replica& r, model::Lsn lsn);
   void forget(const Replica& r) { kept_.erase(r.assignment); }
 
@@ -53,6 +54,7 @@ class LogWriter {
   std::unordered_map<model::AssignmentId, std::map<model::Lsn, Built>> kept_;  // by last LSN
   std::unordered_map<proto::quorum::CallId, Block> blocks_;
   proto::quorum::CallId last_id_ = 0;
+  std::function<void(const Replica&, const Built&)> on_built_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -302,7 +302,6 @@ void Leader::commit(Instant now, Effects& out) {
   }
   // Not now: they are judged by the store, which has not heard of this commit yet.
   take_waiting_ = !waiting_.empty();
-  if (MUTANT("take_waiting_at_commit")) take_waiting(out);
 }
 
 // --- time ----------------------------------------------------------------------------------------
