@@ -88,6 +88,7 @@ RepairParts Serving::repair_parts() {
 void Serving::start() {
   quorum_.add_handlers(server_);
   writes_.add_handlers(server_);
+  storage_requests_.add_handlers(server_);
   gets_.add_handlers(server_);
   scans_.add_handlers(server_);
   peer_requests_.add_handlers(server_);
@@ -96,6 +97,7 @@ void Serving::start() {
   status_.add_handlers(server_);
   pusher_.start();
   collector_.start(server_);
+  status_.add_source(std::bind_front(&StorageRequests::add_status, &storage_requests_));
   status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));
   status_.add_source(std::bind_front(&Serving::add_counts, this));
   status_.add_source(std::bind_front(&TombstoneCollector::report, &collector_));
@@ -121,7 +123,19 @@ void Serving::add_counts(model::StatusReply& r) const {
                                      {"scans_kept", scans_.kept_count()}});
 }
 
+void Serving::follow_cluster_format() {
+  if (storage_.identity().format >= model::kFormatMax) return;
+  session_.get(layout_.format(), nullptr, [this, alive = alive_.flag()](const base::Result<coord::Node>& node) {
+    if (!*alive || !node) return;
+    const auto cluster = coord::parse_format(node->value);
+    if (!cluster || cluster->cluster != storage_.identity().cluster) return;
+    if (const auto raised = storage_.raise_format(std::min(cluster->format, model::kFormatMax)); !raised)
+      base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
+  });
+}
+
 void Serving::reconcile() {
+  follow_cluster_format();
   peers_.read_live();
   maps_.read_tables();
 }

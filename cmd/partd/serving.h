@@ -9,6 +9,7 @@
 #include "cmd/partd/requests/gets.h"
 #include "cmd/partd/requests/peer_requests.h"
 #include "cmd/partd/requests/status_report.h"
+#include "cmd/partd/requests/storage_requests.h"
 #include "cmd/partd/requests/writes.h"
 #include "cmd/partd/tombstones/tombstone_collector.h"
 
@@ -54,6 +55,7 @@ class Serving {
   RepairParts repair_parts();
   void add_counts(model::StatusReply& r) const;
   void reconcile();
+  void follow_cluster_format();
   void maybe_ready();
   void wait_for_writes(base::Instant deadline, std::function<void()> done);
 
@@ -92,6 +94,7 @@ class Serving {
   PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
+  StorageRequests storage_requests_{engine_};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
   Alive alive_;
 };

@@ -1,6 +1,7 @@
 #include "cmd/partd/storage.h"
 
 #include "lib/base/log.h"
+#include "lib/store/index/checked_index.h"
 
 namespace cantle::partd {
 
@@ -58,6 +59,12 @@ base::Status Storage::set_number(model::ServerNumber number) {
                                           ", nodes/info/" + id.server.name + " says " + to_string(number));
   TRY(dir_->set_number(number));
   return open_store();
+}
+
+base::Status Storage::raise_format(uint32_t format) {
+  TRY(dir_->raise_format(format));
+  if (engine_ && format >= store::kChecksumClusterFormat) engine_->enable_checksums();
+  return base::ok();
 }
 
 void Storage::remember_push(const proto::push::Remember& e) {

@@ -21,7 +21,7 @@ class Storage {
   base::Status open_dir(const model::ClusterUuid& cluster);
   // Records the server number at the first start and opens the engine. identity: the directory has another number.
   base::Status set_number(model::ServerNumber number);
-  base::Status raise_format(uint32_t format) { return dir_->raise_format(format); }
+  base::Status raise_format(uint32_t format);
 
   bool has_dir() const { return dir_ != nullptr; }
   const store::Identity& identity() const { return dir_->identity(); }

@@ -30,7 +30,7 @@ base::Result<int> init(Tool& tool, const InitFlags& flags) {
     if (!made && made.error().code != Code::exists) return fail(made.error());
   }
   // Last: it is what makes a cluster. Two who try at once: one uuid wins.
-  const coord::Format format{coord::kLayoutVersion, model::ClusterUuid::draw(tool.random())};
+  const coord::Format format{coord::kLayoutVersion, model::ClusterUuid::draw(tool.random()), model::kFormatMax};
   const auto made = session->settled_create(at.format(), coord::format_text(format));
   if (!made && made.error().code == Code::exists && flags.if_missing) return daemon::kExitDone;
   if (!made) return fail(made.error());

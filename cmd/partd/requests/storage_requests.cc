@@ -1,0 +1,52 @@
+#include "cmd/partd/requests/storage_requests.h"
+
+#include "lib/model/storage_messages.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+void StorageRequests::add_handlers(rpc::Server& server) {
+  server.handle("storage.usage", [this](const rpc::Call&, const rpc::Responder& responder) { send_usage(responder); });
+  server.handle("storage.purge", std::bind_front(&StorageRequests::serve_purge, this));
+  server.handle("storage.compact", [this](const rpc::Call&, const rpc::Responder& responder) {
+    engine_.compact();
+    send_usage(responder);
+  });
+}
+
+void StorageRequests::send_usage(const rpc::Responder& responder) {
+  engine_.usage([responder](const model::StorageUsage& usage) { responder.ok(wire::encode(usage)); });
+}
+
+void StorageRequests::serve_purge(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::PurgeRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  if (!request->accept_loss)
+    return responder.fail({base::Code::invalid, "purged data cannot be recovered; set accept_loss to confirm"});
+  engine_.purge_trash(request->table, [this, responder](const base::Status& purged) {
+    purged ? send_usage(responder) : responder.fail(purged.error());
+  });
+}
+
+void StorageRequests::add_status(model::StatusReply& reply) const {
+  const auto store = engine_.status();
+  reply.counts.insert(reply.counts.end(), {{"index_checksummed", engine_.index().health().checksummed ? 1U : 0U},
+                                           {"index_map_bytes", store.index.map_bytes},
+                                           {"index_disk_bytes", store.index.allocated_bytes},
+                                           {"index_disk_free_bytes", store.index.disk_free}});
+  if (store.index_map_full)
+    reply.problems.push_back({"index-map-full",
+                              "",
+                              {},
+                              "the index has reached its size limit",
+                              "restart partd with a larger --index-map-mib"});
+  for (const int pid : store.stale_readers)
+    reply.problems.push_back(
+        {"stale-reader",
+         "",
+         {},
+         "process " + std::to_string(pid) + " has held an index snapshot for over a minute, so the index grows",
+         "resume or stop that process, then run zkctl node compact " + reply.server.name});
+}
+
+}  // namespace cantle::partd

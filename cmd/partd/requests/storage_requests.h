@@ -1,0 +1,24 @@
+// StorageRequests: the storage.* methods, and the index's part of the status reply.
+#pragma once
+
+#include "lib/model/client_messages.h"
+#include "lib/rpc/server.h"
+#include "lib/store/engine/engine.h"
+
+namespace cantle::partd {
+
+class StorageRequests {
+ public:
+  explicit StorageRequests(store::Engine& engine) : engine_(engine) {}
+
+  void add_handlers(rpc::Server& server);
+  void add_status(model::StatusReply& reply) const;
+
+ private:
+  void serve_purge(const rpc::Call& call, const rpc::Responder& responder);
+  void send_usage(const rpc::Responder& responder);
+
+  store::Engine& engine_;
+};
+
+}  // namespace cantle::partd
