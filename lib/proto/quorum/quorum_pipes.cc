@@ -168,6 +168,7 @@ void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
   if (reply->faulted) {
     peer->why = "it has faulted and needs an operator";
     peer->state = PeerState::faulted;
+    peer->again = now + kOutsideAgain;  // the operator may rebuild it
     return;
   }
   peer->end = reply->end;
@@ -203,8 +204,10 @@ void Leader::point_found(Instant now, const model::Hop& hop, uint64_t generation
   if (peer->end.lsn == point->lsn) {
     // One leader appended in an epoch, so this is not the work of a fault that we know.
     peer->state = PeerState::faulted;
-    peer->why = "its block at LSN " + std::to_string(point->lsn.value) + " has a different checksum from the leader's";
-    out.emplace_back(Faulted{peer->hop.server.name + ": " + peer->why});
+    peer->again = now + kOutsideAgain;
+    const auto why =
+        "its block at LSN " + std::to_string(point->lsn.value) + " has a different checksum from the leader's";
+    if (std::exchange(peer->why, why) != why) out.emplace_back(Faulted{peer->hop.server.name + ": " + peer->why});
     return;
   }
   if (std::exchange(peer->cut, true)) return reopen(now, *peer, "its log was not truncated at the requested position");
