@@ -306,6 +306,7 @@ base::Status Replay::data(const Frame& frame, std::string_view payload) {
     if (rebuild_) follow(frame, payload);
     return ok();
   }
+  if (rebuild_ && frame.at.sequence < log->row.begins) return ok();
   const bool fresh = h.first.value == 1 && h.prev_epoch.value == 0 && h.prev_crc == 0;
   if (rebuild_ && fresh) log->end = {};  // a later tenure's log begins
   if (h.last() <= log->end.lsn) return ok();
@@ -447,7 +448,8 @@ void Replay::follow(const Frame& frame, std::string_view payload) {
   for (model::RecordView r; in.next(r);) {
     const auto partition = lineage_.heir(h.partition, r.key);
     // Of a quorum table's log it is not known here what was committed.
-    if (Log* log = e_.catalog.find_log(partition); log != nullptr && !log->quorum) {
+    if (Log* log = e_.catalog.find_log(partition);
+        log != nullptr && !log->quorum && frame.at.sequence >= log->row.begins) {
       std::string one;
       wire::append_record(one, r);
       e_.memtable.put_records(*log, one, nullptr);

@@ -78,6 +78,7 @@ void Tenures::create_now(const TenureSpec& spec, Done done) {
   row->interval = spec.interval;
   row->born = env_.epoch;
   row->whole = spec.whole;
+  if (!spec.whole && spec.mode == LogMode::push) row->begins = journal_.durable().sequence;
   if (spec.unverified) row->tombstone_state().unverified = true;
   if (spec.expects_snapshot) checkpoints_.expect_snapshot(spec.id);
   if (spec.mode == LogMode::quorum) {

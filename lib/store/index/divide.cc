@@ -50,6 +50,7 @@ TenureRow child_row(const TenureRow& parent, const DivideNote& note, const Divid
   row.hollow = parent.hollow;
   row.whole = parent.whole;
   row.healed = parent.healed;
+  row.begins = parent.begins;
   if (parent.tombstones) row.tombstone_state().inherit(*parent.tombstones, interval);
   // A parent that was still being filled leaves children that are: they are filled anew, what is there stays.
   row.fill_all = parent.fill_all;

@@ -110,6 +110,7 @@ MergedRows merge_rows(const TenureRow& low, const TenureRow& high, const MergeNo
   row.hollow = low.hollow || high.hollow;
   row.whole = low.whole && high.whole;
   row.healed = std::min(low.healed, high.healed);
+  row.begins = std::min(low.begins, high.begins);
   for (const auto* parent : {&low, &high})
     if (parent->tombstones) row.tombstone_state().inherit(*parent->tombstones, row.interval);
   row.fill_all = low.fill_all && high.fill_all;

@@ -120,9 +120,11 @@ struct TenureRow {
   std::optional<QuorumRow> quorum;  // of a push table's: nothing
   std::optional<RefillRow> refill;
   std::optional<model::TombstoneState> tombstones;  // format 3
+  // Push only. Blocks with a lower journal sequence belong to a discarded replica; an index rebuild skips them.
+  std::optional<uint64_t> begins;
   CANTLE_FIELDS(partition, assignment, table, region, state, interval, born, log_start, applied, parts, children,
                 attempt, fill_snapshot, fill_to, fill_all, hollow, whole, healed, trash_until_ms, quorum, refill,
-                tombstones)
+                begins, tombstones)
   model::TombstoneState& tombstone_state() { return tombstones ? *tombstones : tombstones.emplace(); }
   friend bool operator==(const TenureRow&, const TenureRow&) = default;
 };
