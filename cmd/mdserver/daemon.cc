@@ -144,7 +144,7 @@ void Daemon::format_read(const coord::Format& format) {
     if (auto raised = dir_->raise_format(current.format); !raised)
       base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
   });
-  register_self();
+  clone_check_->run(active(), [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
 }
 
 base::Status Daemon::begin(const model::ClusterUuid& cluster) {
@@ -162,6 +162,7 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
   identity.token = config_.token;
   identity.role = "mdserver";
   identity.id = id.server.name;
+  clone_check_ = std::make_unique<client::CloneCheck>(loop_, *session_, layout_, identity);
   world_ =
       std::make_unique<World>(loop_, *session_, layout_, *files_, World::Self{id.server, id.incarnation, identity});
   service_ = std::make_unique<meta::Service>(*world_);
@@ -179,20 +180,24 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
   return base::ok();
 }
 
-void Daemon::register_self() {
+coord::Active Daemon::active() const {
   coord::Active active;
   active.role = coord::Role::mdserver;
   active.tcp = listening_.tcp;
   active.unix_socket = listening_.local;
   active.incarnation = dir_->identity().incarnation;
   active.instance = instance_;
+  return active;
+}
+
+void Daemon::register_self() {
   coord::NodeVersion version;
   version.software = CANTLE_VERSION;
   version.protocol_min = rpc::kProtocolMin;
   version.protocol_max = rpc::kProtocolMax;
   registration_ =
       std::make_unique<coord::Registration>(*session_, timers_, random_, dir_->identity().incarnation, instance_);
-  registration_->keep(layout_.active(dir_->identity().server), active_text(active));
+  registration_->keep(layout_.active(dir_->identity().server), active_text(active()));
   registration_->keep(layout_.version(dir_->identity().server), version_text(version));
   registration_->on_displaced([](const std::string& text) { base::log(Level::error, "displaced", {{"text", text}}); });
   registration_->start();

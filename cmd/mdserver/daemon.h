@@ -11,6 +11,7 @@
 #include "cmd/mdserver/config.h"
 #include "cmd/mdserver/reserve.h"
 #include "cmd/mdserver/world.h"
+#include "lib/client/clone_check.h"
 #include "lib/coord/registration.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
@@ -35,6 +36,7 @@ class Daemon {
   base::Status begin(const model::ClusterUuid& cluster);
   void read_format();
   void format_read(const coord::Format& format);
+  coord::Active active() const;
   void register_self();
   void write_info();
   void on_event(coord::Event event);
@@ -64,6 +66,7 @@ class Daemon {
   daemon::Listening listening_;
   base::SystemRandom random_;
   coord::LoopTimers timers_;
+  std::unique_ptr<client::CloneCheck> clone_check_;
   std::unique_ptr<coord::Registration> registration_;
   std::unique_ptr<daemon::Supervisor> life_;
   Reserve reserve_;
