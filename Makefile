@@ -76,6 +76,8 @@ NEEDS_daemon := coord rpc wire io model base
 NEEDS_meta := store coord wire io proto model base
 NEEDS_host := store coord wire io model base
 NEEDS_client := daemon coord rpc wire io route proto model base
+NEEDS_partd := client host store $(NEEDS_client)
+NEEDS_zkctl := meta $(NEEDS_meta) $(NEEDS_client)
 # What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
 NEEDS_support := base
 archive = $(B)/lib$(1).a

@@ -18,6 +18,7 @@ constexpr base::Duration kSweepPausePerReplica = std::chrono::milliseconds(1);
 constexpr base::Duration kRetryEvery = std::chrono::milliseconds(250);  // of what the coordination service did not take
 
 struct Timing {
+  base::Duration generation = std::chrono::seconds(1);  // between generations of a busy data directory
   base::Duration store_tick = std::chrono::milliseconds(100);
   base::Duration positions = std::chrono::milliseconds(500);  // between reads of replpush's positions
   base::Duration reconcile = std::chrono::seconds(2);         // the slow timer behind every watch (R29)

@@ -1,6 +1,7 @@
 #include "cmd/partd/enroll.h"
 
 #include <chrono>
+#include <utility>
 
 #include "lib/base/log.h"
 #include "lib/io/loop.h"
@@ -124,6 +125,10 @@ void Enrollment::arrive() {
 }
 
 void Enrollment::write_info() {
+  if (const auto check = std::exchange(spec_.before_write, nullptr))
+    return check(found_.number, [this, alive = alive_] {
+      if (*alive) write_info();
+    });
   auto info = before_.value_or(coord::NodeInfo{});  // flags that an operator set stay
   info.role = coord::Role::partd;
   info.number = found_.number;

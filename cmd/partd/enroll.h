@@ -30,6 +30,8 @@ struct EnrollSpec {
   bool first_start = false;  // the data directory is new
   // Asked before a new directory takes the name of another: has it lost what METADATA says is here (S6)?
   std::function<void(std::function<void(base::Status)> answer)> may_take_name;
+  // Called before nodes/info is written. Enrollment stops unless it calls `proceed`.
+  std::function<void(model::ServerNumber, std::function<void()> proceed)> before_write;
 };
 
 class Enrollment {

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "cmd/partd/serving.h"
+#include "cmd/partd/stale/directory_guard.h"
 #include "lib/coord/format_survey.h"
 #include "lib/host/system_host.h"
 
@@ -67,6 +68,7 @@ void Service::start(std::function<void()> on_ready, std::function<void(base::Err
 
 void Service::on_coord(coord::Event event) {
   if (run_.failed()) return;
+  if (guard_ && event == coord::Event::connected) guard_->check();
   if (membership_) membership_->coord_event(event);
   if (serving_) return serving_->coord_event(event);
   if (event == coord::Event::connected) check_cluster();
@@ -118,14 +120,25 @@ void Service::cluster_known(const model::ClusterUuid& cluster) {
   if (!listening) return run_.fail(listening.error());
   membership_ =
       std::make_unique<Membership>(host_, config_, run_, storage_, *session_, layout_, peers_->md(), *listening);
-  membership_->enroll(std::bind_front(&Service::enrolled, this));
+  guard_ = std::make_unique<DirectoryGuard>(host_, config_, run_, storage_, *session_, layout_, *peers_);
+  // A directory that has run before is checked before it changes nodes/info. A new one has no number until then.
+  const auto done = std::bind_front(&Service::enrolled, this);
+  if (!storage_.has_engine()) return membership_->enroll(done);
+  membership_->enroll(done, std::bind_front(&Service::claim_directory, this));
+}
+
+void Service::claim_directory(model::ServerNumber number, std::function<void()> done) {
+  if (auto set = storage_.set_number(number); !set) return run_.fail(set.error());
+  guard_->claim(membership_->active(), std::move(done));
 }
 
 void Service::enrolled(const Enrollment::Answer& answer) {
-  if (auto set = storage_.set_number(answer.number); !set) return run_.fail(set.error());
-  serving_ =
-      std::make_unique<Serving>(host_, config_, run_, storage_, *session_, layout_, server_, *peers_, *membership_,
-                                Serving::Start{answer.known_name && storage_.first_start(), on_ready_});
+  claim_directory(answer.number, std::bind_front(&Service::serve, this, answer.known_name && storage_.first_start()));
+}
+
+void Service::serve(bool known_name) {
+  serving_ = std::make_unique<Serving>(host_, config_, run_, storage_, *session_, layout_, server_, *peers_,
+                                       *membership_, Serving::Start{known_name, on_ready_});
   serving_->start();
 }
 
@@ -159,11 +172,12 @@ void Service::tick() {
 void Service::drain(std::function<void()> done) {
   run_.set_draining(true);
   if (!serving_ || run_.failed()) return done();
-  serving_->drain(std::move(done));
+  serving_->drain([this, done = std::move(done)] { guard_->close(done); });
 }
 
 std::string Service::status_line() const {
   if (!engine()) return "waiting for the coordination service";
+  if (guard_ && !guard_->waiting().empty()) return "stale data directory: " + guard_->waiting();
   if (!serving_) return "store open, waiting for the coordination service";
   return serving_->status_line();
 }

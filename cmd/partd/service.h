@@ -2,6 +2,7 @@
 //
 //   storage.h   the data directory and the storage engine
 //   cluster/    membership, other servers, partition maps
+//   stale/      detection and rebuild of an outdated data directory
 //   push/       replication of push tables
 //   quorum.h    replication of quorum tables
 //   tables.h    one view of both kinds
@@ -30,6 +31,7 @@
 
 namespace cantle::partd {
 
+class DirectoryGuard;
 class Serving;
 
 class Service {
@@ -60,7 +62,9 @@ class Service {
   void on_coord(coord::Event event);
   void check_cluster();
   void cluster_known(const model::ClusterUuid& cluster);
+  void claim_directory(model::ServerNumber number, std::function<void()> done);
   void enrolled(const Enrollment::Answer& answer);
+  void serve(bool known_name);
   void tick();
   void read_only_changed(const std::string& reason);
 
@@ -75,6 +79,7 @@ class Service {
   std::unique_ptr<coord::Session> session_;
   std::unique_ptr<Peers> peers_;
   std::unique_ptr<Membership> membership_;
+  std::unique_ptr<DirectoryGuard> guard_;
   rpc::Server server_{loop_};
   std::unique_ptr<Serving> serving_;
   io::Timer tick_timer_{loop_, [this] { tick(); }};

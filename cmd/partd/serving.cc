@@ -23,6 +23,10 @@ push::Self Serving::push_self() const {
     const auto end = aside ? std::nullopt : engine_.durable(t.id.partition);
     self.held.push_back({t.id.partition, t.id.assignment, t.region, t.table, t.interval, aside,
                          end ? end->lsn : model::Lsn{}, t.whole});
+    if (aside || !storage_.state().restored) continue;
+    // Even an accepted replica may lack records that it once confirmed.
+    self.held.back().whole = false;
+    self.held.back().emptied = !t.whole;
   }
   return self;
 }
@@ -134,6 +138,13 @@ void Serving::follow_cluster_format() {
   });
 }
 
+void Serving::finish_restore() {
+  if (!storage_.state().restored) return;
+  for (const auto& c : machine_.copies())
+    if (machine_.heal(c.copy.partition) != 0) return;
+  (void)storage_.set_restored(false);  // if this fails, the next start compares the replicas again
+}
+
 void Serving::reconcile() {
   follow_cluster_format();
   peers_.read_live();
@@ -169,6 +180,7 @@ void Serving::tick() {
   if (at >= reconcile_at_) {
     reconcile_at_ = at + config_.timing.reconcile;
     if (session_.connected()) reconcile();
+    finish_restore();
   }
   maybe_ready();
 }

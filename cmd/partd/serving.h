@@ -54,6 +54,7 @@ class Serving {
   QuorumHooks quorum_hooks();
   RepairParts repair_parts();
   void add_counts(model::StatusReply& r) const;
+  void finish_restore();
   void reconcile();
   void follow_cluster_format();
   void maybe_ready();

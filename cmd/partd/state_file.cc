@@ -17,6 +17,8 @@ base::Status parse_line(StateFile& file, const std::string& line) {
   in >> key >> a >> b >> c;
   if (key == "instance:") {
     file.instance = a;
+  } else if (key == "restored:") {
+    file.restored = true;
   } else if (key == "seen:" || key == "quorum-seen:") {
     TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(a));
     uint64_t txnseq = 0;
@@ -59,6 +61,7 @@ base::Status StateFile::save(store::Disk& disk) const {
     text += "quorum-seen: " + to_string(table) + " " + to_string(txnseq) + "\n";
   for (const auto& c : children)
     text += "child: " + to_string(c.child) + " " + to_string(c.parent) + " " + to_string(c.attempt) + "\n";
+  if (restored) text += "restored: yes\n";
   CRASH_POINT("state.before_write");
   TRY(disk.write_whole(kPath, text));
   CRASH_POINT("state.after_write");

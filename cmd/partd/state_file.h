@@ -4,6 +4,7 @@
 //   seen: <table uuid> <txnseq>                   a map of this table was acted on (S36)
 //   quorum-seen: <table uuid> <txnseq>            likewise of a quorum table: every copy that it asked for was durable
 //   child: <partition> <parent> <attempt>         begun as the child of a split (push_types.h, ChildOf)
+//   restored: yes                                 the directory was stale, and its push replicas are not yet repaired
 //
 // Written whole, aside, synced and renamed. Threads: one.
 #pragma once
@@ -24,6 +25,7 @@ struct StateFile {
   std::map<model::TableUuid, model::TxnSeq> seen;
   std::map<model::TableUuid, model::TxnSeq> quorum_seen;
   std::vector<proto::push::ChildOf> children;
+  bool restored = false;
 
   // Made anew, durably, where there is none. identity: it cannot be read.
   static base::Result<StateFile> load(store::Disk& disk, base::Random& random);

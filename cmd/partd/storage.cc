@@ -67,6 +67,24 @@ base::Status Storage::raise_format(uint32_t format) {
   return base::ok();
 }
 
+void Storage::raise_incarnation(model::Incarnation used, std::function<void()> done) {
+  if (identity().incarnation > used) return done();
+  const auto reopen = [this, used, done = std::move(done)] {
+    engine_.reset();
+    executor_ = host_.make_executor(static_cast<int>(config_.read_threads));
+    auto status = dir_->raise_incarnation(used);
+    if (status) status = open_store();
+    status ? done() : run_.fail(status.error());
+  };
+  engine_->shutdown(
+      [this, reopen](const base::Status& closed) { closed ? timers_.after({}, reopen) : run_.fail(closed.error()); });
+}
+
+base::Status Storage::set_restored(bool restored) {
+  state_.restored = restored;
+  return state_.save(host_.disk());
+}
+
 void Storage::remember_push(const proto::push::Remember& e) {
   state_.seen = e.seen;
   state_.children = e.children;

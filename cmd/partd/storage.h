@@ -7,6 +7,7 @@
 #include "cmd/partd/config.h"
 #include "cmd/partd/run_state.h"
 #include "cmd/partd/state_file.h"
+#include "lib/coord/timers.h"
 #include "lib/host/host.h"
 #include "lib/store/engine/engine.h"
 
@@ -22,6 +23,8 @@ class Storage {
   // Records the server number at the first start and opens the engine. identity: the directory has another number.
   base::Status set_number(model::ServerNumber number);
   base::Status raise_format(uint32_t format);
+  // Reopens the engine under an incarnation above `used`, if necessary. Only before the server starts serving.
+  void raise_incarnation(model::Incarnation used, std::function<void()> done);
 
   bool has_dir() const { return dir_ != nullptr; }
   const store::Identity& identity() const { return dir_->identity(); }
@@ -29,11 +32,13 @@ class Storage {
   bool has_engine() const { return engine_ != nullptr; }
   store::Engine& engine() const { return *engine_; }
   store::LivePage& page() const { return *page_; }
+  store::Executor& executor() const { return *executor_; }
   bool read_only() const { return store_read_only_; }
 
   const StateFile& state() const { return state_; }
   void remember_push(const proto::push::Remember& e);
   void remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen);
+  base::Status set_restored(bool restored);
   // Retries a save of the state file that failed on a full disk. False: it is still not saved.
   bool flush_state();
 
@@ -51,6 +56,7 @@ class Storage {
   std::unique_ptr<store::IndexFactory> indexes_;
   std::unique_ptr<store::LivePage> page_;
   std::unique_ptr<store::Engine> engine_;
+  coord::LoopTimers timers_{host_.loop()};
   StateFile state_;
   bool unremembered_ = false;  // the disk was full
   bool store_read_only_ = false;

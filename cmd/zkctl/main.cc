@@ -3,6 +3,7 @@
 
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
+#include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/verbs.h"
 
 namespace {
@@ -45,6 +46,7 @@ struct AllFlags {
   TableDropFlags drop;
   WaitFlags wait;
   NodeFlags node;
+  NodeAcceptFlags accept;
   NodeDeadFlags dead;
   NodeDrainFlags drain;
   NodeSetFlags node_set;
@@ -200,6 +202,13 @@ void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   replace->add_flag("--force", f.replace.force, "Allow a target that is marked dead or drain");
   add_timeout(replace, f.replace.timeout);
   replace->footer("Ctrl-C detaches; zkctl wait op:ATTEMPT:done resumes waiting.\nexample: zkctl node replace p2 p4");
+
+  auto* accept = verbs.add(node, "accept", "Use stale data directories where no current replica exists", f.accept,
+                           zkctl::node_accept);
+  accept->add_option("servers", f.accept.servers, "Servers that have no current data, separated by commas")->required();
+  accept->add_flag("--accept-loss", f.accept.accept_loss,
+                   "Confirm the loss of writes made since the copies were taken");
+  accept->footer("example: zkctl node accept p1,p2,p3 --accept-loss");
 
   add_membership_verbs(node, verbs, f);
 

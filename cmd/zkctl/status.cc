@@ -2,8 +2,10 @@
 #include <algorithm>
 
 #include "cmd/zkctl/reach.h"
+#include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
+#include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 
@@ -18,7 +20,14 @@ struct TableSummary {
   size_t short_of_replica = 0;   // partitions with a replica that is down or not filled
   size_t short_of_majority = 0;  // that cannot be read, or not written, at majority
   size_t unavailable = 0;        // of these, those that can at no level
+  bool unhealthy = false;        // a server reports a problem with one of its replicas
   std::vector<std::string> why;  // what is missing for the first of these
+};
+
+// A problem with stored data. Unlike the others, it sets the exit status without -x too.
+struct Condition {
+  model::ServerId server;
+  model::StatusProblem problem;
 };
 
 struct Overview {
@@ -27,6 +36,8 @@ struct Overview {
   Partds partds;
   std::vector<TableSummary> tables;
   std::vector<OpEntry> operations;
+  StaleNodes stale;
+  std::vector<Condition> conditions;
   std::vector<std::string> problems;
 };
 
@@ -55,7 +66,7 @@ const char* state_of(const TableSummary& t) {
   if (t.unavailable == n) return "unavailable";
   if (t.unavailable > 0) return "unavailable in part";
   if (t.short_of_majority > 0) return t.short_of_majority == n ? "no majority" : "no majority in part";
-  return t.short_of_replica ? "short of replicas" : "healthy";
+  return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : "healthy";
 }
 
 std::string count_text(size_t n, const char* what) { return std::to_string(n) + " " + what + (n == 1 ? "" : "s"); }
@@ -67,10 +78,49 @@ size_t live_metadata_servers(const model::TableConfig& config, const Nodes& node
   });
 }
 
+// A follower does not know when its last block differs from the leader's; only the leader reports that.
+void add_faulted_followers(Overview& o, const model::StatusTable& table) {
+  for (const auto& p : table.partitions) {
+    if (!p.quorum) continue;
+    for (const auto& follower : p.quorum->replicas) {
+      const auto same = [&](const Condition& c) { return c.server == follower.server && c.problem.partition == p.id; };
+      if (follower.state != "faulted" || std::any_of(o.conditions.begin(), o.conditions.end(), same)) continue;
+      o.conditions.push_back(
+          {follower.server,
+           {"faulted", table.name, p.id, follower.why,
+            "stop " + follower.server.name + ", run rm DATA-DIR/generation and start it to rebuild its replicas"}});
+    }
+  }
+}
+
+void find_conditions(Overview& o) {
+  for (const auto& [id, node] : o.stale)
+    if (const auto& info = o.nodes.at(id).info; info && !info->dead)
+      o.conditions.push_back({id, stale_problem(node.marker)});
+  for (const auto& [id, status] : o.partds)
+    if (status)
+      for (const auto& problem : status->problems) o.conditions.push_back({id, problem});
+  for (const auto& [id, status] : o.partds)
+    if (status)
+      for (const auto& table : status->tables) add_faulted_followers(o, table);
+  // One line for all replicas of a table that have the same kind of problem on one server.
+  std::map<std::tuple<model::ServerId, std::string, std::string>, std::vector<const Condition*>> groups;
+  for (const auto& c : o.conditions) groups[{c.server, c.problem.table, c.problem.kind}].push_back(&c);
+  for (const auto& [key, group] : groups) {
+    const auto& p = group.front()->problem;
+    auto line = group.front()->server.name;
+    if (!p.table.empty()) line += ", table " + p.table;
+    if (!p.partition.none()) line += ", partition " + to_string(p.partition);
+    if (group.size() > 1) line += " and " + std::to_string(group.size() - 1) + " more";
+    o.problems.push_back(base::printable(line + ": " + p.kind + ": " + p.text + "; fix: " + p.fix));
+    for (auto& t : o.tables) t.unhealthy = t.unhealthy || t.entry.name == p.table;
+  }
+}
+
 void find_problems(Overview& o) {
   const auto problem = [&](std::string text) { o.problems.push_back(std::move(text)); };
   for (const auto& [id, n] : o.nodes) {
-    if (!n.live() && n.info && !n.info->dead) problem(id.name + " is down");
+    if (!n.live() && n.info && !n.info->dead && !o.stale.contains(id)) problem(id.name + " is down");
     if (n.live() && n.info && n.info->dead)
       problem(id.name + " is marked dead but still registered: stop it, and add it again under a new ID");
   }
@@ -153,6 +203,8 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout) {
     maps.push_back(t.map);
   }
   if (auto operations = operations_in(tool, maps)) o.operations = std::move(*operations);
+  TRY_ASSIGN(o.stale, stale_nodes(tool, o.nodes));
+  find_conditions(o);
   find_problems(o);
   return o;
 }
@@ -178,6 +230,7 @@ void print_nodes(const Overview& o) {
     std::string state = n.live()                 ? (n.active->readonly ? "read-only" : "live")
                         : n.info && n.info->dead ? "dead"
                                                  : "down";
+    if (state == "down" && o.stale.contains(id)) state = "stale";
     size_t held = 0, serving = 0;
     const auto it = o.partds.find(id);
     const bool answered = it != o.partds.end() && it->second;
@@ -201,6 +254,16 @@ void print_json(const Overview& o, const std::string& cluster) {
       .member("healthy", o.problems.empty());
   j.key("problems").array();
   for (const auto& p : o.problems) j.text(p);
+  j.end().key("conditions").array();
+  for (const auto& [server, p] : o.conditions)
+    j.object()
+        .member("server", server.name)
+        .member("kind", p.kind)
+        .member("table", p.table)
+        .member("partition", p.partition.none() ? "" : to_string(p.partition))
+        .member("text", p.text)
+        .member("fix", p.fix)
+        .end();
   j.end().key("nodes").array();
   for (const auto& [id, n] : o.nodes) {
     j.object().member("id", id.name).member("live", n.live());
@@ -244,7 +307,8 @@ void print_json(const Overview& o, const std::string& cluster) {
 base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto o, look(tool, timeout));
-  const int exit = flags.problems_only && !o.problems.empty() ? daemon::kExitFindings : daemon::kExitDone;
+  const bool findings = flags.problems_only ? !o.problems.empty() : !o.conditions.empty();
+  const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
   if (flags.problems_only) {
     for (const auto& p : o.problems) daemon::print_line(p);

@@ -24,7 +24,8 @@ bool holds(const model::Partition& p, const model::ServerId& server) {
 
 }  // namespace
 
-void Membership::enroll(std::function<void(const Enrollment::Answer&)> done) {
+void Membership::enroll(std::function<void(const Enrollment::Answer&)> done,
+                        decltype(EnrollSpec::before_write) before_write) {
   EnrollSpec spec;
   spec.server = self_;
   spec.instance = storage_.state().instance;
@@ -32,6 +33,7 @@ void Membership::enroll(std::function<void(const Enrollment::Answer&)> done) {
   spec.host = host_.name();
   spec.weight = config_.weight;
   spec.first_start = storage_.identity().number.value == 0;
+  spec.before_write = std::move(before_write);
   spec.may_take_name = [this](std::function<void(base::Status)> answer) { check_name(std::move(answer)); };
   enrollment_ = std::make_unique<Enrollment>(host_.loop(), session_, layout_, spec,
                                              [this, done = std::move(done)](base::Result<Enrollment::Answer> answer) {
@@ -93,8 +95,7 @@ void Membership::publish_version(std::optional<uint32_t> replpush_format) {
                       coord::version_text({.software = CANTLE_VERSION, .replpush_format_max = replpush_format}));
 }
 
-void Membership::update_active() {
-  if (!registration_) return;
+coord::Active Membership::active() const {
   coord::Active active;
   active.readonly = storage_.read_only() || run_.draining();
   active.role = coord::Role::partd;
@@ -102,7 +103,11 @@ void Membership::update_active() {
   active.unix_socket = listening_.local;
   active.incarnation = storage_.identity().incarnation;
   active.instance = storage_.state().instance;
-  registration_->keep(layout_.active(self_), coord::active_text(active));
+  return active;
+}
+
+void Membership::update_active() {
+  if (registration_) registration_->keep(layout_.active(self_), coord::active_text(active()));
 }
 
 void Membership::coord_event(coord::Event event) {

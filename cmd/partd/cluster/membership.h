@@ -27,7 +27,9 @@ class Membership {
         listening_(std::move(listening)) {}
 
   // Publishes the configured rack and weight. At the first start it also obtains the server number.
-  void enroll(std::function<void(const Enrollment::Answer&)> done);
+  void enroll(std::function<void(const Enrollment::Answer&)> done,
+              decltype(EnrollSpec::before_write) before_write = {});
+  coord::Active active() const;
   void register_active();
   void publish_version(std::optional<uint32_t> replpush_format);
   void update_active();

@@ -94,8 +94,34 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"trash_copies", store.trash_tenures},
               {"reader_lag", store.reader_lag},
               {"disk_free_bytes", store.disk.free}};
+  add_problems(r, store);
   for (const auto& source : sources_) source(r);
   return r;
+}
+
+void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus& store) const {
+  if (store.read_only_reason.find("index map is full") != std::string::npos)
+    r.problems.push_back(
+        {"index-full", {}, {}, "the index has reached its size limit", "restart partd with a larger --index-map-mib"});
+  else if (store.read_only)
+    r.problems.push_back(
+        {"disk-full", {}, {}, store.read_only_reason, "free disk space, or run zkctl node drain " + r.server.name});
+  for (const auto& t : r.tables)
+    for (const auto& p : t.partitions) {
+      if (p.state == "kept") continue;
+      if (p.state == "faulted")
+        r.problems.push_back({"faulted", t.name, p.id, "the replica's committed log conflicts with the leader's",
+                              "stop " + r.server.name + ", run rm " + config_.own.data_dir +
+                                  "/generation and start it to rebuild its replicas"});
+      else if (p.quorum && (!p.quorum->whole || (p.state == "rebuilding" && p.role != "learner")))
+        r.problems.push_back({"rebuilding", t.name, p.id,
+                              "the replica is incomplete and is being copied from the leader",
+                              "wait; if there is no leader, run zkctl quorum show " + t.name + " " + to_string(p.id)});
+      else if (machine_.heal(p.id) != 0)
+        r.problems.push_back(
+            {"rebuilding", t.name, p.id, "the replica is incomplete and is being copied from the others",
+             "wait; start every partd and replpush of the table, or replace lost servers with zkctl node replace"});
+    }
 }
 
 std::string StatusReport::status_line() const {

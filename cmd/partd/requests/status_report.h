@@ -31,6 +31,7 @@ class StatusReport {
 
  private:
   void serve_status(const rpc::Call& call, rpc::Responder responder);
+  void add_problems(model::StatusReply& r, const store::EngineStatus& store) const;
   model::StatusReply status(const std::string& table);
 
   io::Loop& loop_;

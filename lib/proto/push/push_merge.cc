@@ -68,6 +68,7 @@ void PushServer::Impl::merge(Table& t, Copy& low, Copy& high, const model::Ended
                  .end = {}});
   c.caught_up = low.caught_up && high.caught_up;
   c.catch_up_until = std::max(low.catch_up_until, high.catch_up_until);
+  c.held.emptied = low.held.emptied || high.held.emptied;
   c.heal = std::max(low.heal, high.heal);
   if (!MUTANT("settled_before_the_rest"))
     c.track.begin({std::max({low.track.last().value, high.track.last().value, uint64_t{1}})});

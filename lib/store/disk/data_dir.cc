@@ -160,6 +160,12 @@ base::Status DataDir::raise_format(uint32_t format) {
   return save(std::move(next));
 }
 
+base::Status DataDir::raise_incarnation(model::Incarnation used) {
+  Identity next = identity_;
+  next.incarnation = std::max(next.incarnation, used.next());
+  return save(std::move(next));
+}
+
 base::Status DataDir::save(Identity next) {
   TRY(disk_.write_whole(kIdPath, encode(next)));
   keep_room(disk_, encode(next));

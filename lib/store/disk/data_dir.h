@@ -58,6 +58,8 @@ class DataDir {
   // Call before storing anything of that format: builds that do not support it then refuse the directory. Durable when
   // it returns; never lowers the format.
   base::Status raise_format(uint32_t format);
+  // Continues after `used`, which another copy of this directory has reached. Durable when it returns.
+  base::Status raise_incarnation(model::Incarnation used);
 
  private:
   DataDir(Disk& disk, Identity identity, bool first, std::unique_ptr<FileLock> lock);

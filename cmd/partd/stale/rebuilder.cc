@@ -1,0 +1,122 @@
+#include "cmd/partd/stale/rebuilder.h"
+
+#include <array>
+
+#include "lib/base/log.h"
+#include "lib/base/printable.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+namespace {
+constexpr base::Duration kSurveyTimeout = std::chrono::seconds(3);
+}  // namespace
+
+void Rebuilder::run(std::set<model::ServerId> accepted, Done done) {
+  accepted_ = std::move(accepted);
+  done_ = std::move(done);
+  enter(0);
+}
+
+void Rebuilder::enter(size_t phase) {
+  static constexpr std::array<Phase, 6> kPhases = {&Rebuilder::list,  &Rebuilder::survey,  &Rebuilder::decide,
+                                                   &Rebuilder::retag, &Rebuilder::discard, &Rebuilder::create};
+  if (phase == kPhases.size() || !outcome_.waiting.empty()) return done_(outcome_);
+  phase_ = phase + 1;
+  const auto started = begin();
+  (this->*kPhases[phase])();
+  started(base::ok());
+}
+
+store::Engine::Done Rebuilder::begin() {
+  pending_++;
+  return [this, alive = alive_.flag()](const base::Status& status) {
+    if (!*alive) return;
+    if (!status) outcome_.waiting = base::printable(status.error().text);
+    if (--pending_ == 0) enter(phase_);
+  };
+}
+
+void Rebuilder::list() {
+  peers_.servers().refresh([done = begin()] { done(base::ok()); });
+  session_.children(layout_.distributions(), nullptr, [this, done = begin()](const base::Result<coord::Children>& all) {
+    if (!all) return done(base::fail(all.error()));
+    for (const auto& name : all->names)
+      if (const auto d = coord::parse_distribution(name)) maps_.try_emplace(d->table);
+    done(base::ok());
+  });
+}
+
+void Rebuilder::survey() {
+  for (const auto& entry : maps_) read_map(entry.first);
+  for (const auto& server : peers_.servers().all()) {
+    const auto address = server.address();
+    if (!server.live || server.active.role != coord::Role::partd || server.id == peers_.self() || !address) continue;
+    // Not through Links, whose state changes the replication code must see from the beginning.
+    connections_.push_back(std::make_unique<rpc::Peer>(loop_, *address, peers_.options()));
+    connections_.back()->call("status", {}, kSurveyTimeout,
+                              [this, done = begin()](const base::Result<std::string_view>& answer) {
+                                if (answer)
+                                  if (const auto status = wire::decode<model::StatusReply>(*answer))
+                                    intact_.merge(intact_replicas(*status));
+                                done(base::ok());
+                              });
+  }
+}
+
+void Rebuilder::read_map(const std::string& table) {
+  const auto take = [this, table, done = begin()](base::Result<client::MdClient::MapPtr> map) {
+    if (!map && map.error().code != base::Code::no_such_table)
+      return done(base::fail(std::move(map).error().wrap("reading the partition map of table " + table)));
+    if (map && !(*map)->dropped) maps_[table] = *map;
+    done(base::ok());
+  };
+  peers_.md().config(table, kSurveyTimeout, [this, table, take](const base::Result<model::TableConfig>& config) {
+    if (!config) return take(base::fail(config.error()));
+    peers_.md().get(table, config->metadata_txnseq, kSurveyTimeout, take);
+  });
+}
+
+void Rebuilder::decide() {
+  StaleDirectory dir{peers_.self(), storage_.engine().tenures(), {}, accepted_};
+  for (const auto& t : dir.replicas)
+    if (const auto end = storage_.engine().durable(t.id.partition)) dir.ends[t.id.partition] = *end;
+  for (const auto& [table, map] : maps_) {
+    if (!map) continue;
+    const auto plan = plan_rebuild(*map, dir, intact_);
+    plan_.discard.insert(plan_.discard.end(), plan.discard.begin(), plan.discard.end());
+    plan_.create.insert(plan_.create.end(), plan.create.begin(), plan.create.end());
+    outcome_.missing.insert(plan.missing.begin(), plan.missing.end());
+    if (!plan.missing.empty())
+      outcome_.waiting +=
+          (outcome_.waiting.empty() ? "no running server has a current replica of table " : ", ") + table;
+  }
+}
+
+// The trash keeps a replica under its assignment ID, which the replacement needs.
+void Rebuilder::retag() {
+  base::log(base::Level::warn, "rebuilding", {{"discarded", plan_.discard.size()}, {"created", plan_.create.size()}});
+  if (auto saved = storage_.set_restored(true); !saved) return begin()(saved);
+  for (auto& t : plan_.discard) {
+    if (t.state != store::TenureState::live) continue;
+    const auto from = t.id;
+    t.id.assignment = model::AssignmentId::draw(loop_.random());
+    const auto done = begin();
+    if (const auto begun = storage_.engine().retag(from, t.id.assignment, done); !begun) done(begun);
+  }
+}
+
+void Rebuilder::discard() {
+  for (const auto& t : plan_.discard) {
+    const auto done = begin();
+    if (const auto begun = storage_.engine().drop(t.id, done); !begun) done(begun);
+  }
+}
+
+void Rebuilder::create() {
+  for (const auto& spec : plan_.create) {
+    const auto done = begin();
+    if (const auto begun = storage_.engine().create(spec, done); !begun) done(begun);
+  }
+}
+
+}  // namespace cantle::partd
