@@ -48,6 +48,7 @@ Version Checks::held(Host& host, const std::string& table, const std::string& ke
       continue;
     const auto found = engine.get(tenure.id.partition, key);
     if (found && *found) newest = std::max(newest, (*found)->version);
+    if (found && !*found) newest = std::max(newest, collected(engine, tenure, key));
   }
   return newest;
 }
@@ -79,7 +80,42 @@ void Checks::dying(Host& host) {
   }
 }
 
+size_t Checks::note_tombstones() {
+  size_t count = 0;
+  for (const auto& [name, host] : cluster_.hosts) {
+    if (!host->partd.alive() || !host->partd_node || !host->partd_node->engine()) continue;
+    auto& engine = *host->partd_node->engine();
+    for (const auto& tenure : engine.tenures()) {
+      if (tenure.state != store::TenureState::live) continue;
+      for (const auto& [key, stored] : stored_rows(engine, tenure.id.partition)) {
+        if (!stored.deleted) continue;
+        tombstones_[tenure.table][key].insert(stored.version);
+        count++;
+      }
+    }
+  }
+  return count;
+}
+
+Version Checks::collected(store::Engine& engine, const store::Tenure& tenure, const std::string& key) const {
+  const auto table = tombstones_.find(tenure.table);
+  if (table == tombstones_.end() || !table->second.contains(key)) return {};
+  const auto& versions = table->second.at(key);
+  const auto after = versions.upper_bound(engine.tombstone_state(tenure.id.partition).horizon.at(key));
+  return after == versions.begin() ? Version{} : *std::prev(after);
+}
+
 Checks::Content Checks::content(store::Engine& engine, const model::PartitionId& partition) const {
+  Content out = stored_rows(engine, partition);
+  const auto tenure = engine.find(partition);
+  if (!tenure || !tombstones_.contains(tenure->table)) return out;
+  for (const auto& [key, versions] : tombstones_.at(tenure->table))
+    if (const auto version = collected(engine, *tenure, key); !version.none())
+      out.emplace(key, Stored{true, version, ""});
+  return out;
+}
+
+Checks::Content Checks::stored_rows(store::Engine& engine, const model::PartitionId& partition) const {
   Content out;
   store::ScanRange range;
   range.tombstones = true;
@@ -230,8 +266,10 @@ void Checks::dropping(Host& host, const store::TenureId& id, const std::string& 
       if (!proto::push::adds_slot(*p, a.id)) slots.insert(a.slot);
       Host* other = cluster_.find(a.server);
       if (other && !other->gone && held(*other, name, key) >= stored.version) holding.insert(a.slot);
+      const auto* peer = other && other->partd_node ? other->partd_node->engine() : nullptr;
+      if (peer != nullptr && stored.version <= peer->tombstone_state(p->id).floor) too_late_.insert(stored.version);
     }
-    if (holding.size() < majority(slots.size()))
+    if (holding.size() < majority(slots.size()) && !too_late_.contains(stored.version))
       return fail(host.id.name + " drops " + key + " of " + name + " though only " + std::to_string(holding.size()) +
                   " servers have it");
   }
@@ -261,6 +299,8 @@ void Checks::sweep() {
           fail(name + ": " + key + " went back from " + to_string(before) + " to " + to_string(stored.version));
         before = stored.version;
       }
+      // It may discard its records up to the horizon and receive them again.
+      if (!tombstones_.empty() && engine.tombstone_state(tenure.id.partition).unverified) newest.clear();
       if (damaged(tenure)) continue;
       const auto now = content(engine, tenure.id.partition);
       if (cluster_.scheduler.tracing()) {
@@ -322,7 +362,8 @@ void Checks::check_table(const std::string& table) {
     for (const auto& ack : acks) {
       // By whom it was taken is in the version; a server that never came back may have been the only one to have it.
       const Host* by = cluster_.with_number(ack.version.server());
-      if (key.first == table && by && !by->gone && final_versions[key.second] < ack.version)
+      if (key.first == table && by && !by->gone && final_versions[key.second] < ack.version &&
+          !too_late_.contains(ack.version))
         fail("acknowledged at one, " + key.second + " is lost: " + to_string(ack.version));
     }
 }

@@ -15,6 +15,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "test/sim/cluster.h"
@@ -36,6 +37,9 @@ class Checks {
   void dying(Host& host);
   void sweep();
   void end();
+  // For runs that collect tombstones; call it often. The other checks then treat a key that is absent below a replica's
+  // horizon as holding the tombstone seen here. Returns how many tombstones the running servers have.
+  size_t note_tombstones();
   void set_damage_expected(bool on) { damage_ = on; }
 
   // Newest version of the key that is durable on the host; none if there is none.
@@ -57,6 +61,8 @@ class Checks {
   std::string table_name(const model::TableUuid& uuid) const;
   std::string answers_lack(const MapPtr& map, const std::string& key, const model::Version& version) const;
   Content content(store::Engine& engine, const model::PartitionId& partition) const;
+  Content stored_rows(store::Engine& engine, const model::PartitionId& partition) const;
+  model::Version collected(store::Engine& engine, const store::Tenure& tenure, const std::string& key) const;
   void check_table(const std::string& table);
   void check_leftovers();
 
@@ -64,6 +70,8 @@ class Checks {
   const History& history_;
   std::string violation_;
   bool damage_ = false;
+  std::map<model::TableUuid, std::map<std::string, std::set<model::Version>>> tombstones_;
+  std::set<model::Version> too_late_;  // on a removed replica, and at or below the floor of a current one
   // host → assignment → key → newest version seen.
   std::map<std::string, std::map<model::AssignmentId, std::map<std::string, model::Version>>> newest_;
 };

@@ -1,0 +1,41 @@
+// Push tables that collect tombstones after one second, under every fault (push_world.h).
+#include <gtest/gtest.h>
+
+#include "test/sim/push_world.h"
+
+namespace cantle::sim {
+namespace {
+
+Verdict run_collecting(uint64_t seed) {
+  Scheduler dice(seed);
+  Chaos chaos = seed % 2 == 0 ? Chaos::draw(dice.random()) : Chaos::draw_merges(dice.random());
+  chaos.tables = false;
+  chaos.lasts *= 3;
+  chaos.every_max = 2s;  // a round needs a moment with all replicas up
+  Load load;
+  load.keys = 40;
+  load.del = 0.4;
+  load.think_max = 200ms;
+  PushWorld world(seed, chaos, load);
+  auto& cluster = world.cluster();
+  cluster.scheduler.after(1ms, [&] {
+    const model::ops::SetOption grace{"tombstone_grace", "1"};
+    if (const auto set = cluster.maps.change({"t", model::ChangeId::draw(dice.random()), {grace}}); !set)
+      world.checks().fail(to_string(set.error()));
+  });
+  std::function<void()> watch = [&] {
+    world.checks().note_tombstones();
+    cluster.scheduler.after(100ms, watch);
+  };
+  watch();
+  world.unsettled = [&] { return world.checks().note_tombstones() == 0 ? "" : "tombstones are not collected"; };
+  return world.run();
+}
+const Simulation collecting("push_tombstones", run_collecting);
+
+TEST(SimPush, tombstones_are_collected_and_no_deleted_key_returns) {
+  run_seeds("push_tombstones", 200, run_collecting);
+}
+
+}  // namespace
+}  // namespace cantle::sim
