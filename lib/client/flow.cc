@@ -77,7 +77,11 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   Next next = attempts_.failed(error, now, others, client_.random_);
   if (!next.retry) return give_up(error);
   ++client_.counts_.retries;
-  if (error.code == Code::stale_route && next.at_least <= acted_on_) next.at_least = acted_on_.next();
+  if (error.code == Code::stale_route && next.at_least <= acted_on_) {
+    // The server has no newer map. Its replica may just not be ready, so there may never be one to wait for.
+    next.at_least = {};
+    next.elsewhere = true;
+  }
   if (next.at_least > at_least_) at_least_ = next.at_least;
   if (next.refresh && next.at_least.value == 0) {
     client_.refresh_in_background(table_);

@@ -116,7 +116,7 @@ base::Status TableReader::advance(SnapshotScan& scan) {
   if (status || scan.server().name.empty()) return status;
   // Older servers reject consistent scans of push tables.
   if (status.error().code == base::Code::invalid) consistent_ = false;
-  if (status.error().code != base::Code::stale_route) failures_[scan.server()]++;
+  if (status.error().txnseq <= map_->txnseq.value) failures_[scan.server()]++;
   return base::fail(std::move(status).error().wrap("server " + scan.server().name));
 }
 
