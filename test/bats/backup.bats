@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # partc backup and partc restore.
+# shellcheck disable=SC2030,SC2031  # setup assigns T for each test
 load ../lib/cluster
 
 setup_file() { cluster_up --servers 4 --mdservers 1; }
@@ -117,6 +118,30 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   assert_output --partial 'backup 2 has no manifest'
   verified survivor --against input --format tsv
   backup_reports 'incremental 301 1 0'
+}
+
+@test "a backup scan of a push replica keeps its snapshot across a split and returns tombstones" {
+  fill --replication push --servers p1,p2,p3
+  partc delete "$T" k0000001 --level all
+  cat >scan.py <<'END'
+import socket, subprocess, sys, msgpack
+table = sys.argv[2]
+server = socket.socket(socket.AF_UNIX)
+server.connect(sys.argv[1])
+replies = msgpack.Unpacker(server.makefile("rb", buffering=0))
+def scan(**fields):
+    server.sendall(msgpack.packb([0, 1, "scan", [dict(table=table, level=1, consistent=True, backup=True, **fields)]]))
+    _, _, error, page = next(replies)
+    assert error is None, error
+    return page
+first = scan(limit=1)
+subprocess.run(["partc", "delete", table, "k0000299", "--level", "all"], check=True)
+subprocess.run(["splitter", "split", table, "1", "--at", "k0000100"], check=True)
+records = scan(cursor=first["cursor"])["records"]
+assert len(records) == 299
+assert [r["key"] for r in records if r.get("deleted")] == [b"k0000001"]
+END
+  /usr/bin/python3 scan.py "$CLUSTER_DIR/run/p1.sock" "$T"
 }
 
 @test "a push table is backed up with a server down, unless all replicas are required" {

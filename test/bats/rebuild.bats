@@ -52,8 +52,9 @@ recovers() {
   assert_line --regexp '^quorum +active +quorum .* m1,m2$'
   run -3 zkctl status
   zkctl init # a natural first reaction, which must do no harm
-  run ! server start m1 p1
-  server stop m1 p1
+  run server start m1 p1
+  wait_for 20 not_running m1
+  wait_for 20 not_running p1
   zkctl inventory c/p3 p3.inventory
   zkctl inventory c/m2 m2.inventory
   head -c -1 p3.inventory >short
@@ -120,4 +121,25 @@ recovers() {
   serves_everything
   assert_equal "$(zkctl table list -o name | xargs)" 'push quorum'
   wait_for 30 zkctl fsck
+}
+
+@test "acknowledged writes survive a crash during a replica move" {
+  up --servers 4 --mdservers 1
+  zkctl table create q --replication quorum --servers p1,p2,p3
+  spawn load.log partc bench put q --in-flight 4 --records 500 --rate 500 --duration 600s --keep-going --timeout 2s \
+    --history history
+  WRITER=$SPAWN_PID
+  wait_for 30 grep -q '"ok"' history
+  zkctl node replace p1 p4 --detach
+  server kill p1 p2 p3 p4 m1
+  kill -INT "$WRITER"
+  wait "$WRITER" || true
+  unset WRITER
+  lose_coordination
+  zkctl rebuild c/[mp]?
+  server up
+  zkctl wait table:{q,push,quorum}:settled --timeout 60s
+  partc scan q --json >records
+  "$BATS_TEST_DIRNAME/../lib/acked.py" records history
+  serves_everything
 }

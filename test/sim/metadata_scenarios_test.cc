@@ -181,6 +181,21 @@ TEST(SimMetadata, sim_s36_a_service_restored_from_the_past_is_refused) {
   EXPECT_EQ(got.error().code, Code::regressed);
 }
 
+TEST(SimMetadata, maps_outlive_lost_coordination_data_but_not_a_drop) {
+  MdWorld w(1, quiet());
+  w.set_up();
+  w.scheduler().run_for(3s);
+  const auto map = w.current();
+  const auto deleted = [&] { return !w.host("m1").durable(map->table, map->txnseq, map->txnid); };
+  w.expect_regression();
+  w.coord().change_now({coord::OpRemove{w.layout().config("1_t")}});
+  w.scheduler().run_for(meta::kForgetUnborn + 60s);
+  EXPECT_FALSE(deleted());
+  w.coord().change_now({coord::OpCreate{w.layout().dropped(map->table), coord::dropped_text({"t", map->txnseq})}});
+  w.scheduler().run_for(meta::kForgetUnborn);
+  EXPECT_TRUE(deleted());
+}
+
 TEST(SimMetadata, sim_s38_a_proposer_that_dies_at_any_effect_leaves_a_change_that_is_made_or_not) {
   for (uint64_t effects = 1; effects <= 12; ++effects) {
     MdWorld w(effects, quiet());

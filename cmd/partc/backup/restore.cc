@@ -62,7 +62,8 @@ base::Hash128 record_digest(std::string_view key, std::string_view value) {
 }
 
 // Returns the digest of the records if --verify needs it.
-base::Result<base::Hash128> check_backup(const Directory& directory, const Manifest& manifest, const RestoreFlags& flags) {
+base::Result<base::Hash128> check_backup(const Directory& directory, const Manifest& manifest,
+                                         const RestoreFlags& flags) {
   const auto& mapping = model::key_mapping(manifest.table);
   Meter meter(flags.progress, "checked", manifest.records);
   base::Hash128 digest;
@@ -72,7 +73,8 @@ base::Result<base::Hash128> check_backup(const Directory& directory, const Manif
     return base::ok();
   });
   if (status) return digest;
-  return base::fail(status.error().code, status.error().text + "; nothing was restored; use another copy or an earlier --backup");
+  return base::fail(status.error().code,
+                    status.error().text + "; nothing was restored; use another copy or an earlier --backup");
 }
 
 base::Status write_records(const Directory& directory, const Manifest& manifest, BatchWriter writer, bool progress) {
@@ -111,18 +113,22 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
     tool.report(base::Code::not_found, "warning: backup " + std::to_string(directory.highest_number()) +
                                            " has no manifest; restoring backup " + std::to_string(manifest.number));
   TRY_ASSIGN(const auto expected, check_backup(directory, manifest, flags));
+  tool.loop().refresh_now();  // the check may have taken long
   TRY(prepare_target(tool, table, manifest, flags, timeout));
   TRY_ASSIGN(auto* client, tool.client());
   if (const auto written = write_records(directory, manifest, {*client, table, timeout}, flags.progress); !written)
-    return base::fail(written.error().code, written.error().text + "; table " + table + " is incomplete: drop it and restore again");
+    return base::fail(written.error().code,
+                      written.error().text + "; table " + table + " is incomplete: drop it and restore again");
   if (flags.verify) {
-    TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout), table, Meter(flags.progress, "compared", manifest.records)));
+    TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout), table,
+                                              Meter(flags.progress, "compared", manifest.records)));
     if (found != expected) {
       tool.report(base::Code::diverged, "table " + table + " differs from the backup; check for other writers");
       return daemon::kExitFindings;
     }
   }
-  daemon::print_object(tool.flags().format, {{"table", table}, {"backup", manifest.number}, {"records", manifest.records}});
+  daemon::print_object(tool.flags().format,
+                       {{"table", table}, {"backup", manifest.number}, {"records", manifest.records}});
   return daemon::kExitDone;
 }
 

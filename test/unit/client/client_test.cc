@@ -170,6 +170,17 @@ TEST_F(ClientTest, an_old_map_is_replaced_when_a_server_says_so) {
   EXPECT_EQ(client().counts().errors.at("STALE_ROUTE"), 1u);
 }
 
+TEST_F(ClientTest, a_stale_route_without_a_newer_map_is_retried_with_the_same_map) {
+  int refusals = 4;
+  cluster.before = [&](const std::string&, std::string_view) -> std::optional<Error> {
+    if (refusals-- <= 0) return std::nullopt;
+    Error not_ready(Code::stale_route, "the key is not served here");
+    not_ready.txnseq = client().map_in_hand("t")->txnseq.value;
+    return not_ready;
+  };
+  EXPECT_TRUE(put("a", "1"));
+}
+
 TEST_F(ClientTest, a_dead_server_is_passed_over) {
   cluster.stop("p1");
   cluster.stop("p3");
