@@ -27,7 +27,7 @@ TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strac
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-14-dev flake8 mypy git zsh
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
-PEERS_DEPS := redis-server etcd-server libnghttp2-dev
+PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -77,7 +77,7 @@ NEEDS_meta := store coord wire io proto model base
 NEEDS_host := store coord wire io model base
 NEEDS_client := daemon coord rpc wire io route proto model base
 NEEDS_partd := client host store $(NEEDS_client)
-NEEDS_zkctl := meta $(NEEDS_meta) $(NEEDS_client)
+NEEDS_zkctl := client meta $(NEEDS_meta) $(NEEDS_client)
 # What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
 NEEDS_support := base
 archive = $(B)/lib$(1).a
@@ -183,7 +183,7 @@ $(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(call archives,$(1))
 	$$(call link,-lgtest_main -lgtest)
 endef
 $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
-$(B)/test/unit_client: $(call archive,partc) $(call archive,splitter)
+$(B)/test/unit_client: $(call archive,partc) $(call archive,splitter) $(call archive,store)
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io.
@@ -264,6 +264,7 @@ FUZZ_SECONDS ?= 300
 FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/wire/*.cc lib/store/*/*.cc lib/io/*.cc lib/rpc/*.cc)
 FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
 FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(addprefix lib/proto/quorum/,quorum_recovery.cc quorum_log.cc)
+FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc)
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc
