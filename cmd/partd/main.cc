@@ -67,6 +67,11 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
                  "Journal size to keep for lagging replicas; 0: 10% of the disk, up to 64 GiB")
       ->capture_default_str();
   app.add_option("--index-dir", config.index_dir, "Index directory; default: DATA-DIR/index");
+  app.add_option("--index-map-mib", config.index_map_mib, "Maximum size of the index; default: 1048576 (1 TiB)")
+      ->check(CLI::Range(16, 1 << 24));
+  app.add_option("--trash-hours", config.trash_hours, "How long to keep dropped replicas and truncated log blocks")
+      ->check(CLI::Range(0, 8760))
+      ->capture_default_str();
   app.add_option("--pusher", config.pusher, "Unix socket of this server's replpush, for wake-up notifications");
   app.add_option("--read-threads", config.read_threads, "Number of threads for disk reads")
       ->check(CLI::Range(1, 64))
@@ -124,6 +129,7 @@ int main(int argc, char** argv) {
     if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
     offline.data_dir = config.own.data_dir;
     offline.index_dir = config.index_dir;
+    offline.index_map_bytes = uint64_t{config.index_map_mib} << 20;
     offline.format = flags.format;
     if (hash->parsed()) return partd::hash(offline);
     if (verify->parsed()) return partd::verify(offline);

@@ -15,10 +15,11 @@ namespace {
 
 constexpr std::string_view kRole = "partd";
 // These answer "starting" until their parts exist.
-constexpr std::array kMethods = {"get",       "put",        "delete",        "batch",      "cas",        "append",
-                                 "incr",      "scan",       "route",         "status",     "hash",       "sample",
-                                 "drop",      "drain",      "quorum.report", "mover.view", "push.write", "push.read",
-                                 "push.scan", "bulk.begin", "bulk.block",    "bulk.end",   "digest",     "epochs"};
+constexpr std::array kMethods = {
+    "get",           "put",        "delete",     "batch",         "cas",           "append",         "incr",
+    "scan",          "route",      "status",     "hash",          "sample",        "drop",           "drain",
+    "quorum.report", "mover.view", "push.write", "push.read",     "push.scan",     "bulk.begin",     "bulk.block",
+    "bulk.end",      "digest",     "epochs",     "storage.usage", "storage.purge", "storage.compact"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;
@@ -31,7 +32,8 @@ rpc::Identity identity_of(const Config& config) {
 }  // namespace
 
 Service::Service(io::Loop& loop, Config config)
-    : own_host_(std::make_unique<host::SystemHost>(loop, config.own.data_dir, config.index_dir)),
+    : own_host_(std::make_unique<host::SystemHost>(loop, config.own.data_dir, config.index_dir,
+                                                   uint64_t{config.index_map_mib} << 20)),
       host_(*own_host_),
       config_(std::move(config)) {}
 

@@ -4,6 +4,7 @@
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/stale.h"
+#include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/verbs.h"
 
 namespace {
@@ -56,6 +57,7 @@ struct AllFlags {
   RecoverApplyFlags recover_apply;
   MdFlags join, leave;
   StatusFlags status;
+  StorageFlags storage;
   FsckFlags fsck;
   ExplainFlags explain;
   rebuild::InventoryFlags inventory;
@@ -96,7 +98,7 @@ void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
 }
 
 void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
-  auto* table = app.add_subcommand("table", "Tables: create, list, show, set, drop");
+  auto* table = app.add_subcommand("table", "Tables: create, list, show, size, set, drop");
   table->require_subcommand(1);
   auto* create = verbs.add(table, "create", "Create a table", f.create, zkctl::table_create);
   create->add_option("name", f.create.name, "[a-z][a-z0-9_-]{0,62}")->required();
@@ -171,7 +173,7 @@ void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
 }
 
 void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
-  auto* node = app.add_subcommand("node", "List, configure, drain, replace and remove servers");
+  auto* node = app.add_subcommand("node", "List, configure, compact, drain, replace and remove servers");
   node->require_subcommand(1);
   verbs.add(node, "list", "List the servers", f.none, zkctl::node_list)->footer("example: zkctl node list");
 
@@ -286,6 +288,31 @@ void add_rebuild_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   sub->footer("example: zkctl rebuild --dry-run *.inventory");
 }
 
+void add_storage_verbs(CLI::App& app, Verbs& verbs, StorageFlags& f) {
+  auto* size =
+      verbs.add(app.get_subcommand("table"), "size", "Show the size of each table on each server", f, table_size);
+  size->footer("example: zkctl table size orders");
+  auto* trash = app.add_subcommand("trash", "Dropped replicas and discarded files: list, purge");
+  trash->require_subcommand(1);
+  auto* list = verbs.add(trash, "list", "List the trash of the partition servers", f, trash_list);
+  list->footer("example: zkctl trash list --server p1");
+  auto* purge = verbs.add(trash, "purge", "Delete the trash now", f, trash_purge);
+  purge->add_flag("--accept-loss", f.accept_loss, "Confirm that the trash will be deleted permanently");
+  purge->footer("example: zkctl trash purge --accept-loss");
+  for (auto* sub : {size, list, purge}) {
+    sub->add_option("table", f.table, "Only this table (name or UUID)");
+    sub->add_option("--server", f.server, "Only this partition server");
+  }
+  auto* compact =
+      verbs.add(app.get_subcommand("node"), "compact", "Return free index space to the file system", f, node_compact);
+  compact->add_option("id", f.server, "Partition server; default: all, one at a time");
+  compact->footer("example: zkctl node compact p1");
+  auto* raise =
+      verbs.add(&app, "upgrade", "Raise the cluster format and add index checksums; cannot be undone", f, upgrade);
+  raise->footer("example: zkctl upgrade --timeout 1h");
+  for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
+}
+
 void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below")->required();
@@ -332,6 +359,7 @@ int main(int argc, char** argv) {
   add_node_verbs(app, verbs, flags);
   add_quorum_verbs(app, verbs, flags);
   add_md_verbs(app, verbs, flags);
+  add_storage_verbs(app, verbs, flags.storage);
   add_rebuild_verbs(app, verbs, flags);
   add_checks(app, verbs, flags);
   return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });

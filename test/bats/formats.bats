@@ -17,6 +17,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replicas 1
   partc put t first 1
+  zkctl upgrade
   server stop r1 p1
   server start p1
   for what in frame block root index id; do
@@ -30,7 +31,11 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
     assert_output --partial "has format 9, but this build supports"
     run -78 partd verify --data-dir "$CLUSTER_DIR/p1"
     assert_equal "$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})" "$before"
-    set_format "$what" p1 1
+    case $what in
+      id) set_format id p1 3 ;;
+      index) set_format index p1 2 ;;
+      *) set_format "$what" p1 1 ;;
+    esac
     server start p1
     run -0 partc get t "$what"
   done
@@ -53,7 +58,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   server start m1
   run -0 zkctl table show t
   server stop r1 p1 m1
-  edit_format '1a format: 9'
+  edit_format 's/^format: 3/format: 9/'
   run -78 start_by_hand mdserver m1
   assert_output --partial "the cluster has format 9"
   run -78 start_by_hand partd p1
@@ -62,13 +67,18 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 
 @test "a server that was never seen upgraded blocks new features until it is marked dead" {
   cluster_up --servers 3 --mdservers 1
+  edit_format '/^format:/d'
+  server stop r1 p1
+  set_format id p1 1
+  server start p1 r1
   zkctl table create t --replicas 1 --servers p1
-  wait_for 20 format_has "p2=2 p3=2"
+  wait_for 20 format_has "p2=3 p3=3"
   server stop r2 p2 r3 p3
   wait_for 20 unregistered p3
-  edit_format 's/ p3=2//'
+  edit_format 's/ p3=3//'
   run -4 zkctl table set t split_bytes 1000000
   assert_output --partial "needs cluster format 2, which is not supported by p3 (down);"
+  run -4 zkctl upgrade
   # The metadata server enforces it for any client.
   ops=$(/usr/bin/python3 -c 'import msgpack; print(msgpack.packb([["SET_OPTION", {"name": "split_writes", "value": "9"}]]).hex())')
   run -1 "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/m1.sock" md.change \
@@ -83,4 +93,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   format_has "^format: 2"
   assert_equal "$(zkctl table show t --json | jq .format) $(zkctl table show h --json | jq .format)" "1 2"
   assert_equal "$(head -n 1 "$CLUSTER_DIR/p1/id")" "cantle-id 2"
+  server start p2 r2
+  zkctl upgrade
+  wait_for 20 grep -qx "cantle-id 3" "$CLUSTER_DIR/p1/id"
 }

@@ -46,6 +46,7 @@ upgrade() { # stop|kill NAME
   zkctl fsck
   refused_by "m1, m2, m3, p1, p2, p3, p4"
   run -4 zkctl table set push split_bytes 1000000
+  run -4 zkctl upgrade
 }
 
 @test "processes are upgraded one at a time under load, and nothing acknowledged is lost" {
@@ -134,4 +135,22 @@ upgrade() { # stop|kill NAME
   assert_output --partial "does not support cluster format 2"
   run -4 zkctl table create h2 --keyspace hash
   assert_output --partial "not supported by p9;"
+}
+
+@test "zkctl upgrade adds checksums to the indexes that the old release wrote" {
+  zkctl node dead p9 --mark-only --force
+  zkctl upgrade --timeout 120s
+  intact
+  intact old
+  partc get push k0000001 --direct "$CLUSTER_DIR/p1"
+  run ! old partc get push k0000001 --direct "$CLUSTER_DIR/p1"
+  server kill r1 p1
+  [ ! -e "$CLUSTER_DIR/p1/index.bad" ]
+  partd verify --data-dir "$CLUSTER_DIR/p1"
+  index=$CLUSTER_DIR/p1/index/data.mdb
+  grep -aob k0000001 "$index" | while IFS=: read -r at _; do
+    printf j | dd of="$index" bs=1 seek="$at" conv=notrunc status=none
+  done
+  run -1 partc get push k0000001 --direct "$CLUSTER_DIR/p1"
+  assert_output --partial "wrong checksum"
 }

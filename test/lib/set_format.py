@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """set_format.py WHAT DATA_DIR FORMAT: relabel stored data with another format number and valid checksums.
 
-WHAT is id, frame, block, root, index or metadata. Relabelling with format 1 gives readable data again.
+WHAT is id, frame, block, root, index or metadata. Relabelling with the original format gives readable data again.
 """
 import hashlib
 import pathlib
@@ -70,7 +70,7 @@ def edit_rows(environment, database, edit):
 
 def set_index(directory, number):
     def edit(key, value):
-        body = with_format(value[4:], number)
+        body = with_format(value[4:], number) if key == b"state" else value[4:]
         return key, struct.pack(">I", crc32c(body)) + body
 
     edit_rows(directory / "index", "meta", edit)

@@ -100,7 +100,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
 }
 
 void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus& store) const {
-  if (store.read_only_reason.find("index map is full") != std::string::npos)
+  if (store.index_map_full)
     r.problems.push_back(
         {"index-full", {}, {}, "the index has reached its size limit", "restart partd with a larger --index-map-mib"});
   else if (store.read_only)

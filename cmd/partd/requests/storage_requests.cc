@@ -34,12 +34,6 @@ void StorageRequests::add_status(model::StatusReply& reply) const {
                                            {"index_map_bytes", store.index.map_bytes},
                                            {"index_disk_bytes", store.index.allocated_bytes},
                                            {"index_disk_free_bytes", store.index.disk_free}});
-  if (store.index_map_full)
-    reply.problems.push_back({"index-map-full",
-                              "",
-                              {},
-                              "the index has reached its size limit",
-                              "restart partd with a larger --index-map-mib"});
   for (const int pid : store.stale_readers)
     reply.problems.push_back(
         {"stale-reader",

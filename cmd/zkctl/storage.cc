@@ -1,0 +1,200 @@
+#include "cmd/zkctl/storage.h"
+
+#include <algorithm>
+
+#include "lib/coord/format_survey.h"
+#include "lib/daemon/duration.h"
+#include "lib/daemon/exit.h"
+#include "lib/model/storage_messages.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::zkctl {
+namespace {
+
+using base::Code;
+using base::fail;
+using model::ServerId;
+using model::StorageUsage;
+
+constexpr base::Duration kStorageCallTimeout = std::chrono::seconds(30), kStoragePoll = std::chrono::milliseconds(200);
+
+// The servers and tables that the flags select, and the command's deadline.
+class StorageCommand {
+ public:
+  static base::Result<StorageCommand> start(Tool& tool, const StorageFlags& flags) {
+    TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+    StorageCommand command(tool, tool.loop().refresh_now() + timeout);
+    TRY_ASSIGN(const auto tables, tool.tables());
+    for (const auto& entry : tables) {
+      if (!entry.config) continue;
+      command.names_[entry.config->table_uuid] = entry.name;
+      if (entry.name == flags.table) command.table_ = entry.config->table_uuid;
+    }
+    if (!flags.table.empty() && command.table_.none()) {
+      command.table_ = model::parse_id<model::TableUuid>(flags.table).value_or(model::TableUuid{});
+      if (command.table_.none())
+        return fail(Code::no_such_table,
+                    "table " + flags.table +
+                        " does not exist; for a dropped table, give the UUID that zkctl trash list prints");
+    }
+    TRY_ASSIGN(const auto nodes, tool.nodes());
+    for (const auto& [id, node] : nodes)
+      if (node.info && node.info->role == coord::Role::partd &&
+          (flags.server.empty() ? !node.info->dead : id.name == flags.server))
+        command.servers_.push_back(id);
+    if (!flags.server.empty() && command.servers_.empty())
+      return fail(Code::not_found, "no partition server " + flags.server + "; see zkctl node list");
+    return command;
+  }
+
+  const model::TableUuid& table() const { return table_; }
+  std::string name_of(const model::TableUuid& table) const {
+    return names_.contains(table) ? names_.at(table) : to_string(table);
+  }
+
+  // A server that fails does not stop the others.
+  base::Result<int> each_server(const std::function<base::Status(const ServerId&)>& each) const {
+    std::optional<base::Error> failed;
+    for (const auto& server : servers_) {
+      auto status = each(server);
+      if (status) continue;
+      const auto error = std::move(status).error().wrap("server " + server.name);
+      failed = failed ? base::Error(failed->code, failed->text + "; " + error.text) : error;
+    }
+    if (failed) return fail(*failed);
+    return daemon::kExitDone;
+  }
+
+  // The reply, without the tables that were not selected.
+  base::Result<StorageUsage> ask(const ServerId& server, std::string_view method = "storage.usage",
+                                 const model::PurgeRequest& request = {}) const {
+    const auto left = std::clamp<base::Duration>(deadline_ - tool_.loop().refresh_now(), std::chrono::seconds(1),
+                                                 kStorageCallTimeout);
+    TRY_ASSIGN(const auto bytes, tool_.ask(server, method, wire::encode(request), left));
+    TRY_ASSIGN(auto usage, wire::decode<StorageUsage>(bytes));
+    if (table_.none()) return usage;
+    for (auto* list : {&usage.tables, &usage.trash})
+      std::erase_if(*list, [&](const model::TableUsage& t) { return t.table != table_; });
+    usage.files.clear();
+    return usage;
+  }
+
+  base::Status pause(const std::string& work) const {
+    if (tool_.loop().refresh_now() >= deadline_)
+      return fail(Code::cancelled, work + " did not finish within --timeout; it continues in the background");
+    tool_.loop().run_for(kStoragePoll, [] { return false; });
+    return base::ok();
+  }
+
+ private:
+  StorageCommand(Tool& tool, base::Instant deadline) : tool_(tool), deadline_(deadline) {}
+
+  Tool& tool_;
+  base::Instant deadline_;
+  model::TableUuid table_;
+  std::map<model::TableUuid, std::string> names_;
+  std::vector<ServerId> servers_;
+};
+
+base::Status raise_cluster_format(Tool& tool) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto read = std::make_shared<std::optional<base::Result<coord::FormatSurvey>>>();
+  coord::read_format_survey(session->session(), tool.at(), [read](const auto& result) { read->emplace(result); });
+  if (!session->wait(kStorageCallTimeout, [&] { return read->has_value(); }))
+    return fail(Code::unavailable, "the coordination service does not answer");
+  TRY_ASSIGN(const auto survey, **read);
+  TRY(coord::check_can_join(survey.cluster));
+  if (survey.cluster.format == model::kFormatMax) return base::ok();
+  TRY(coord::check_format(survey, model::kFormatMax));
+  const auto text = coord::format_text(coord::updated_format(survey, model::kFormatMax));
+  if (const auto set = session->set(tool.at().format(), text, survey.cluster_version); !set)
+    return fail(Code::unavailable, "updating the cluster format: " + set.error().text);
+  return base::ok();
+}
+
+}  // namespace
+
+base::Result<int> table_size(Tool& tool, const StorageFlags& flags) {
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
+  std::map<std::pair<std::string, std::string>, model::TableUsage> rows;
+  auto status = command.each_server([&](const ServerId& server) -> base::Status {
+    TRY_ASSIGN(const auto usage, command.ask(server));
+    for (const auto& t : usage.tables) rows[{command.name_of(t.table), server.name}] = t;
+    return base::ok();
+  });
+  daemon::Printer out(tool.format(), {"table", "server", "replicas", "records", "tombstones", "bytes", "exact"});
+  for (const auto& [key, t] : rows)
+    out.row({key.first, key.second, t.replicas, t.records, t.tombstones, t.bytes, t.exact});
+  return status;
+}
+
+base::Result<int> trash_list(Tool& tool, const StorageFlags& flags) {
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
+  daemon::Printer out(tool.format(), {"name", "server", "kind", "count", "bytes", "expires_in_s"});
+  return command.each_server([&](const ServerId& server) -> base::Status {
+    TRY_ASSIGN(const auto usage, command.ask(server));
+    const uint64_t now_ms = tool.loop().wall_ms();
+    for (const auto& t : usage.trash)
+      out.row({command.name_of(t.table), server.name, "replica", t.replicas, t.bytes,
+               (std::max(t.expires_ms, now_ms) - now_ms) / 1000});
+    for (const auto& f : usage.files) out.row({f.path, server.name, f.kind, f.files, f.bytes, daemon::Missing{}});
+    return base::ok();
+  });
+}
+
+base::Result<int> trash_purge(Tool& tool, const StorageFlags& flags) {
+  if (!flags.accept_loss) return fail(daemon::unsafe("purging deletes the trash permanently", "--accept-loss"));
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
+  daemon::Printer out(tool.format(), {"server", "purged_bytes"});
+  return command.each_server([&](const ServerId& server) -> base::Status {
+    TRY_ASSIGN(auto usage, command.ask(server));
+    uint64_t bytes = 0;
+    for (const auto& t : usage.trash) bytes += t.bytes;
+    for (const auto& f : usage.files) bytes += f.bytes;
+    while (!usage.trash.empty() || !usage.files.empty() || usage.freeing) {
+      TRY(command.ask(server, "storage.purge", {command.table(), true}));
+      TRY(command.pause("the purge"));
+      TRY_ASSIGN(usage, command.ask(server));
+    }
+    out.row({server.name, bytes});
+    return base::ok();
+  });
+}
+
+base::Result<int> node_compact(Tool& tool, const StorageFlags& flags) {
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
+  daemon::Printer out(tool.format(), {"server", "bytes_before", "bytes_after"});
+  return command.each_server([&](const ServerId& server) -> base::Status {
+    TRY_ASSIGN(auto usage, command.ask(server, "storage.compact"));
+    const uint64_t before = usage.index_disk_bytes;
+    while (usage.compacting) {
+      TRY(command.pause("the compaction"));
+      TRY_ASSIGN(usage, command.ask(server));
+    }
+    if (!usage.compact_error.empty()) return fail(Code::io_error, usage.compact_error);
+    out.row({server.name, before, usage.index_disk_bytes});
+    return base::ok();
+  });
+}
+
+base::Result<int> upgrade(Tool& tool, const StorageFlags& flags) {
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
+  auto raised = raise_cluster_format(tool);
+  while (!raised && raised.error().code == Code::unavailable && command.pause("")) raised = raise_cluster_format(tool);
+  TRY(raised);
+  daemon::Printer out(tool.format(), {"server", "format"});
+  auto migrated = command.each_server([&](const ServerId& server) -> base::Status {
+    TRY_ASSIGN(auto usage, command.ask(server));
+    while (!usage.checksummed) {
+      TRY(command.pause("the index migration"));
+      TRY_ASSIGN(usage, command.ask(server));
+    }
+    out.row({server.name, model::kFormatMax});
+    return base::ok();
+  });
+  return migrated
+             ? migrated
+             : fail(std::move(migrated).error().wrap("the cluster format is raised, but not every index is migrated"));
+}
+
+}  // namespace cantle::zkctl
