@@ -32,6 +32,7 @@ all_hold() {
 }
 
 @test "a directory restored from an old copy is rebuilt, across splits and new tables" {
+  for table in t q; do zkctl table set "$table" tombstone_grace 1; done
   cold_copy 2
   change t q
   for table in t q; do splitter split "$table" key:m --at m; done

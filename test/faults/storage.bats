@@ -171,6 +171,10 @@ loaded_until_gone() {
   assert_output kept
   run -0 partc status --server p1
   assert_output --partial "space"
+  server kill p1 # it must start even though it cannot save a new generation
+  server start p1
+  run -2 zkctl status
+  assert_line --regexp 'p1: disk-full: .*; fix: free disk space'
   rm "$MOUNTED/foreign"
   wait_for 20 partc put t after kept --level one --timeout 1s
   server kill p1
