@@ -15,6 +15,14 @@ namespace {
 
 size_t majority(size_t k) { return k / 2 + 1; }
 
+store::ScanRange all_rows() {
+  store::ScanRange range;
+  range.tombstones = true;
+  range.records_max = 100000;
+  range.bytes_max = 1 << 30;
+  return range;
+}
+
 // A copy that has been damaged says so and is not counted on.
 bool damaged(const store::Tenure& tenure) { return !tenure.whole; }
 
@@ -117,16 +125,22 @@ Checks::Content Checks::content(store::Engine& engine, const model::PartitionId&
 
 Checks::Content Checks::stored_rows(store::Engine& engine, const model::PartitionId& partition) const {
   Content out;
-  store::ScanRange range;
-  range.tombstones = true;
-  range.records_max = 100000;
-  range.bytes_max = 1 << 30;
-  const auto end = engine.scan(partition, range, [&](std::string_view key, const store::Found& found) {
+  const auto end = engine.scan(partition, all_rows(), [&](std::string_view key, const store::Found& found) {
     out[std::string(key)] = {found.deleted, found.version, std::string(found.value)};
     return true;
   });
   if (!end) cluster_.scheduler.note("scan_failed", to_string(end.error()));
   return out;
+}
+
+std::string Checks::unreadable(Host& host) const {
+  auto& engine = *host.partd_node->engine();
+  for (const auto& tenure : engine.tenures()) {
+    if (tenure.state != store::TenureState::live) continue;
+    const auto end = engine.scan(tenure.id.partition, all_rows(), [](auto, const auto&) { return true; });
+    if (!end) return host.id.name + ": " + to_string(end.error());
+  }
+  return "";
 }
 
 // Whether servers that could make up a read at majority all lack this version: then an acknowledged write can be
@@ -249,12 +263,8 @@ void Checks::dropping(Host& host, const store::TenureId& id, const std::string& 
     records = content(engine, id.partition);
   } else {
     store::DirectReader reader(engine.index());
-    store::ScanRange range;
-    range.tombstones = true;
-    range.records_max = 100000;
-    range.bytes_max = 1 << 30;
     if (reader.refresh())
-      (void)reader.scan(id, range, [&](std::string_view key, const store::Found& found) {
+      (void)reader.scan(id, all_rows(), [&](std::string_view key, const store::Found& found) {
         if (tenure->interval.contains(key)) records[std::string(key)] = {found.deleted, found.version, ""};
         return true;
       });
@@ -265,7 +275,8 @@ void Checks::dropping(Host& host, const store::TenureId& id, const std::string& 
     for (const auto& a : p->assignments) {
       if (!proto::push::adds_slot(*p, a.id)) slots.insert(a.slot);
       Host* other = cluster_.find(a.server);
-      if (other && !other->gone && held(*other, name, key) >= stored.version) holding.insert(a.slot);
+      if (other && !other->gone && (other->loses_data || held(*other, name, key) >= stored.version))
+        holding.insert(a.slot);
       const auto* peer = other && other->partd_node ? other->partd_node->engine() : nullptr;
       if (peer != nullptr && stored.version <= peer->tombstone_state(p->id).floor) too_late_.insert(stored.version);
     }
@@ -289,7 +300,7 @@ void Checks::sweep() {
              to_string(durable->lsn) + " of " + to_string(tenure.id.partition));
       const auto table = table_name(tenure.table);
       auto& newest = newest_[name][tenure.id.assignment];
-      if (damaged(tenure)) newest.clear();
+      if (damaged(tenure) || host->loses_data) newest.clear();
       for (const auto& [key, stored] : content(engine, tenure.id.partition)) {
         if (const auto why = history_.refute(table, key, stored.deleted, stored.version, stored.value); !why.empty())
           fail(name + ": " + why);

@@ -44,6 +44,8 @@ class Checks {
 
   // Newest version of the key that is durable on the host; none if there is none.
   model::Version held(Host& host, const std::string& table, const std::string& key) const;
+  // The error of reading all live replicas of the host; empty if they are intact.
+  std::string unreadable(Host& host) const;
   // Whether a delete at or after `version` explains why a read did not find the key.
   bool deleted_since(const std::string& table, const std::string& key, const model::Version& version) const;
 

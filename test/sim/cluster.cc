@@ -82,6 +82,8 @@ void Cluster::start_partd(Host& host) {
   host.partd.restart();
   partd::Config config;
   config.engine = engine;
+  config.timing = timing;
+  config.scrub = {scrub ? 1024U : 0U, 1};
   config.on_push_effect = EffectObserver(watchers, host);
   const auto failed = [this, &host](const base::Error& error) {
     if (error.code == base::Code::identity) host.exit_text = error.text;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/config.h"
 #include "lib/model/ids.h"
 #include "lib/store/engine/engine.h"
 #include "lib/store/index/mem_index.h"
@@ -40,6 +41,7 @@ struct Host {
   bool gone = false;   // never comes back: its disk is lost, or an operator gave it up
   bool wiped = false;  // its disk was taken away: it must not answer while METADATA says that it holds something (S6)
   Instant wiped_at{};
+  bool loses_data = false;  // its index was damaged or its directory rolled back
   model::ServerNumber number;  // of the arrival event that the present data directory made; 0: none yet
   // What its copies held when the process died: key → version, by table. What a dead server has durable.
   std::map<std::string, std::map<std::string, model::Version>> last_held;
@@ -68,6 +70,8 @@ struct Cluster {
   MapService maps;
   SimExecutor::Times times;
   store::EngineConfig engine;
+  partd::Timing timing;
+  bool scrub = false;  // off by default: anti-entropy would hide replication bugs
   std::map<std::string, std::unique_ptr<Host>> hosts;
   Watchers watchers;
 

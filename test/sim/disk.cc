@@ -31,6 +31,21 @@ std::unique_ptr<char, Unmap> zeros(size_t size) {
 }
 const Page& bytes_of(const PagePtr& page) { return page ? *page : kZeros; }
 
+Medium::Image durable_copy(Medium::Image files) {
+  for (auto& [path, inode] : files) {
+    auto copy = std::make_shared<Inode>();
+    copy->cache = copy->platter = inode->cache;
+    copy->size = copy->platter_size = inode->size;
+    if (inode->mapped) {
+      copy->mapped_size = inode->mapped_size;
+      copy->mapped = zeros(inode->mapped_size);
+      std::memcpy(copy->mapped.get(), inode->mapped.get(), inode->mapped_size);
+    }
+    inode = std::move(copy);
+  }
+  return files;
+}
+
 }  // namespace
 
 void Unmap::operator()(char* p) const { ::munmap(p, size); }
@@ -440,6 +455,14 @@ void Medium::wipe() {
   unsynced_names_.clear();
   locks_.clear();
   pages_ = 0;
+}
+
+Medium::Image Medium::image() const { return durable_copy(names_); }
+
+void Medium::restore(const Image& image) {
+  wipe();
+  names_ = platter_names_ = durable_copy(image);
+  for (const auto& [path, inode] : names_) pages_ += inode->cache.size() - std::ranges::count(inode->cache, PagePtr());
 }
 
 std::vector<std::string> Medium::paths() const {

@@ -66,6 +66,10 @@ class Medium {
   // The same in the last place where `text` stands, on one page.
   bool flip_text(const std::string& prefix, std::string_view text);
   void wipe();  // an empty disk under the old name
+  // An atomic copy of all files. Restore it only while no process has a file open.
+  using Image = std::map<std::string, InodePtr>;
+  Image image() const;
+  void restore(const Image& image);
   bool remove(const std::string& path) { return names_.erase(path) + platter_names_.erase(path) > 0; }
   std::vector<std::string> paths() const;
   void on_power_loss(Fn fn) { on_power_loss_ = std::move(fn); }

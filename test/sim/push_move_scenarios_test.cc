@@ -28,6 +28,10 @@ class Moves : public Scenario {
     ASSERT_TRUE(moved_from(from)) << world.describe();
     ASSERT_TRUE(world.come_to_rest(30s)) << world.restless();
   }
+  bool answers_reads(const std::string& host) {
+    const auto* assignment = model::find_assignment(map()->partitions.front(), model::ServerId{host});
+    return assignment != nullptr && model::answers_reads(assignment->state);
+  }
   uint64_t sent(const std::string& host) {
     const auto& node = world.host(host).push_node;
     return node ? node->mover().counters().bytes : 0;
@@ -108,6 +112,44 @@ TEST(SimPushMoves, a_new_replica_passes_on_what_only_its_snapshot_had) {
   ASSERT_TRUE(s.moved_from("p1"));
   s.run(3s);
   for (const char* other : {"p2", "p3"}) EXPECT_EQ(s.held(other, "alone"), written->version);
+  s.settle();
+}
+
+TEST(SimPushMoves, a_new_replica_has_every_record_when_it_becomes_available) {
+  Moves s(6);
+  s.fill(kRecords, 500);
+  s.limit(10000);
+  s.begin_move("p3", "p4");
+  ASSERT_TRUE(s.world.wait([&] { return s.answers_reads("p4"); }, 30s));
+  for (size_t i = 0; i < kRecords; ++i) ASSERT_FALSE(s.held("p4", Scenario::name(i)).none()) << i;
+  s.settle();
+}
+
+TEST(SimPushMoves, a_replica_filled_from_a_minority_answers_no_reads) {
+  Moves s(7);
+  s.fill(5);
+  for (const char* holder : {"p1", "p2"}) {
+    s.world.cluster().network.cut_both(holder, "p3");
+    s.world.cluster().kill_push(s.world.host(holder));
+  }
+  ASSERT_TRUE(s.write("p1", "k"));
+  s.begin_move("p1", "p4");
+  s.run(15s);
+  EXPECT_FALSE(s.answers_reads("p4"));
+  const auto read = s.read("p3", "k");
+  ASSERT_FALSE(read);
+  EXPECT_EQ(read.error().code, base::Code::no_quorum);
+  s.settle();
+}
+
+TEST(SimPushMoves, a_writer_that_missed_a_move_gets_no_majority) {
+  Moves s(8);
+  s.world.cluster().coord.cut("p1");
+  s.run(4s);
+  s.begin_move("p3", "p4");
+  ASSERT_TRUE(s.moved_from("p3"));
+  s.run(1s);
+  EXPECT_FALSE(s.write("p1", "k"));
   s.settle();
 }
 

@@ -306,6 +306,17 @@ TEST(SimPush, s63_index_and_journal_agree_after_a_crash_at_any_step) {
   }
 }
 
+TEST(SimPush, s63_a_write_is_invisible_until_it_is_durable) {
+  Scenario s(63);
+  s.world.cluster().times.task_min = 100ms;
+  s.world.client().put("p1", "t", "k", Level::one);
+  s.run(10ms);
+  EXPECT_FALSE(s.read("p1", "k", Level::one));
+  s.run(1s);
+  EXPECT_TRUE(s.read("p1", "k", Level::one));
+  s.settle();
+}
+
 // S64: segments come and go, and the power fails: no segment that was in use is without a name.
 TEST(SimPush, s64_a_segment_keeps_its_name_when_the_power_fails) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {

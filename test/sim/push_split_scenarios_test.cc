@@ -54,6 +54,18 @@ TEST(SimPush, s43_a_cut_off_writer_with_an_old_map_reaches_no_majority) {
   s.settle();
 }
 
+TEST(SimPush, s43_a_split_waits_until_a_majority_has_observed_it) {
+  Scenario s(4);
+  s.kill("p2");
+  s.kill("p3");
+  s.run(4s);
+  s.split("m");
+  s.run(2s);
+  ASSERT_TRUE(s.splitting());
+  EXPECT_EQ(s.map()->partitions[0].split->phase, model::SplitPhase::barrier);
+  s.settle();
+}
+
 // S39: whoever goes on with a split uses the key and the children of the first transaction.
 TEST(SimPush, s39_another_driver_goes_on_with_the_same_children) {
   Scenario s(3, 6);
