@@ -123,6 +123,8 @@ int main(int argc, char** argv) {
   dump->add_flag("--records", offline.records, "Also list the records, one per line");
   snapshot->get_option("--partition")->required();
   restore->get_option("--partition")->required();
+  restore->add_flag("--include-old", offline.include_old,
+                    "Also restore records whose tombstones may have been collected");
   snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     if (run->parsed()) return serve(flags, config);

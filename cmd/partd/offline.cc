@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "lib/base/bytes.h"
+#include "lib/base/log.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/store/engine/engine.h"
@@ -92,13 +93,15 @@ base::Result<int> hash(const Offline& what) {
   TRY_ASSIGN(auto reader, store::DirectReader::open(what.data_dir, what.index_dir));
   TRY(reader->refresh());
   TRY_ASSIGN(const auto tenures, reader->tenures());
+  store::RealDisk disk(what.data_dir);
+  TRY_ASSIGN(const auto identity, store::DataDir::read(disk));
   daemon::Printer out(what.format, {"partition", "assignment", "state", "interval", "records", "tombstones", "bytes",
                                     "hash", "applied"});
   for (const auto& t : tenures) {
     if (!named(what, t.id)) continue;
     TRY_ASSIGN(const auto sum, content_of(*reader, t.id));
     auto both = sum.records;
-    both += sum.tombstones;
+    if (identity.format < model::kHorizonFormat) both += sum.tombstones;
     out.row({to_string(t.id.partition), to_string(t.id.assignment),
              t.state == store::TenureState::live ? "live" : "aside", to_string(t.interval), sum.record_count,
              sum.tombstone_count, sum.bytes, base::to_hex(both), t.applied.lsn.value});
@@ -153,8 +156,10 @@ namespace {
 // have: what is newer here stays, and replpush brings the others what they lack.
 class Restoring {
  public:
-  Restoring(io::Loop& loop, store::Engine& engine, store::Tenure tenure)
-      : loop_(loop), engine_(engine), tenure_(std::move(tenure)), tick_(loop, [this] { engine_.tick(); }) {
+  Restoring(io::Loop& loop, store::Engine& engine, store::Tenure tenure, model::Version floor)
+      : loop_(loop), engine_(engine), tenure_(std::move(tenure)), floor_(floor), tick_(loop, [this] {
+          engine_.tick();
+        }) {
     // After that nothing that was appended is called back any more.
     engine_.on_fatal([this](const base::Error& error) {
       if (error_) error_ = base::fail(base::Error(error).wrap("the store failed"));
@@ -169,11 +174,22 @@ class Restoring {
     }
     const auto& part = std::get<wire::SnapshotPart>(item);
     uint32_t count = 0;
-    auto records = wire::filter_records(part.records, tenure_.interval, &count);
-    outside_ += part.count - count;
+    std::string records;
+    wire::RecordReader in(part.records);
+    for (model::RecordView r; in.next(r);) {
+      if (!tenure_.interval.contains(r.key)) {
+        outside_++;
+      } else if (!floor_.none() && r.version <= floor_) {
+        too_old_++;
+      } else {
+        wire::append_record(records, r);
+        count++;
+      }
+    }
     return count == 0 ? base::ok() : append(std::move(records), count);
   }
   uint64_t taken() const { return taken_; }
+  uint64_t too_old() const { return too_old_; }
   uint64_t outside() const { return outside_; }
   base::Status finish() {
     return wait([&] { return under_way_ == 0; });
@@ -215,6 +231,8 @@ class Restoring {
   io::Loop& loop_;
   store::Engine& engine_;
   store::Tenure tenure_;
+  model::Version floor_;  // records at or below it are skipped: their tombstones may be gone
+  uint64_t too_old_ = 0;
   uint64_t taken_ = 0, outside_ = 0, under_way_ = 0;
   base::Status error_ = base::ok();
   io::Timer tick_;
@@ -259,12 +277,20 @@ base::Result<int> restore(const Offline& what) {
   config.retention_bytes = UINT64_MAX;
   TRY_ASSIGN(auto engine, store::Engine::open({disk, indexes, executor, loop}, config, dir->identity()));
   TRY_ASSIGN(auto tenure, only(what, engine->tenures()));
-  Restoring restoring(loop, *engine, std::move(tenure));
+  const auto floor = what.include_old ? model::Version{} : engine->tombstone_state(tenure.id.partition).floor;
+  Restoring restoring(loop, *engine, std::move(tenure), floor);
   const auto read = read_snapshot(restoring);
   auto stopped = restoring.end();
   TRY(read);
   TRY(stopped);
-  daemon::print_object(what.format, {{"restored", restoring.taken()}, {"outside", restoring.outside()}});
+  daemon::print_object(
+      what.format,
+      {{"restored", restoring.taken()}, {"outside", restoring.outside()}, {"too_old", restoring.too_old()}});
+  if (restoring.too_old() > 0)
+    base::log(base::Level::warn, "restore",
+              {{"text",
+                "skipped records whose tombstones may have been collected; to restore them, run with --include-old on "
+                "every replica"}});
   return 0;
 }
 
