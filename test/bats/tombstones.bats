@@ -1,0 +1,151 @@
+#!/usr/bin/env bats
+# Tombstone collection: space is reused, and no deleted key comes back.
+load ../lib/cluster
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cluster_up --servers 3 --mdservers 1
+}
+teardown() { own_cluster_down; }
+
+rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; }
+counter() { rpc "$1" status | jq --arg name "$2" '.counts[] | select(.name == $name).value'; }
+positive() { [ "$(counter "$@")" -gt 0 ]; }
+create() {
+  zkctl table create t --keyspace range --replicas 3 "$@"
+  zkctl table set t tombstone_grace 1
+}
+insert() { seq -f '{"key":"k%060g","value":"v"}' "$1" "$2" | partc load t - "${@:3}" >/dev/null; }
+remove() { seq -f '{"key":"k%060g","deleted":true}' "$1" "$2" | partc load t - "${@:3}" >/dev/null; }
+# holds RECORDS TOMBSTONES SERVER...: the rows that a full scan on each server has to read.
+holds() {
+  local at
+  for at in "${@:3}"; do
+    assert_equal "$(rpc "$at" hash '{"table":"t"}' |
+      jq -r '.partitions | "\(map(.records) | add) \(map(.tombstones) | add)"')" "$1 $2" || return
+  done
+}
+
+# A queue of 2,000 records is replaced eight times. The margin allows for copy-on-write pages.
+queue_is_steady() {
+  local round warm
+  insert 0 1999
+  for round in 1 2 3 4 5 6 7 8; do
+    insert $((round * 2000)) $((round * 2000 + 1999))
+    remove $((round * 2000 - 2000)) $((round * 2000 - 1))
+    wait_for 60 holds 2000 0 p1 p2 p3
+    if [ "$round" = 4 ]; then warm=$(counter p1 index_bytes); fi
+    echo "round $round: $(counter p1 index_bytes) bytes"
+  done
+  assert [ "$(counter p1 index_bytes)" -le $((warm * 3 / 2)) ]
+  verified t
+}
+
+@test "a queue in a push table reaches a steady index size and scan cost" {
+  create
+  queue_is_steady
+}
+
+@test "a queue in a quorum table reaches a steady index size and scan cost" {
+  create --replication quorum
+  queue_is_steady
+}
+
+@test "push tombstones wait for an absent replica, whose own writes survive" {
+  create
+  insert 1 20 --level all
+  server stop p1 p2
+  wait_for 20 rpc p3 put '{"table":"t","key":"only-on-p3","value":"v","level":1}'
+  server kill p3 r3
+  server start p1 p2
+  remove 1 10
+  wait_for 30 positive p1 tombstone_rounds
+  holds 10 10 p1 p2
+  server start p3 r3
+  wait_for 60 holds 11 0 p1 p2 p3
+}
+
+@test "a quorum replica that was absent during collection loses the keys and verifies as equal" {
+  create --replication quorum
+  insert 1 20
+  wait_for 30 holds 20 0 p3
+  server stop p3
+  remove 1 10
+  wait_for 60 holds 10 0 p1 p2
+  zkctl table set t tombstone_grace 0
+  server start p3
+  wait_for 30 holds 10 10 p3
+  verified t
+}
+
+@test "a late retry, a replayed log, a rebuilt index and an old snapshot do not bring back a key" {
+  local version partition
+  create
+  insert 1 10 --level all
+  version=$(partc put t gone v --level all --json | jq -r .version)
+  partition=$(zkctl table show t --json | jq -r '.partitions[0].partition')
+  holds 11 0 p3
+  partd snapshot --data-dir "$CLUSTER_DIR/p3" --partition "$partition" >"$BATS_TEST_TMPDIR/snapshot"
+  partc delete t gone
+  wait_for 60 holds 10 0 p1 p2 p3
+
+  server kill p1 p2 p3 r2
+  rm -r "$CLUSTER_DIR/p2/index" "$CLUSTER_DIR/p2/push"
+  run -0 partd restore --data-dir "$CLUSTER_DIR/p3" --partition "$partition" --json <"$BATS_TEST_TMPDIR/snapshot"
+  assert_output --partial '"too_old":11'
+  server start p1 p2 p3 r2
+  run -1 rpc p1 put '{"table":"t","key":"gone","value":"v","version":{"hex":"'"$version"'"}}'
+  assert_output --partial tombstone_grace
+  wait_for 60 holds 10 0 p1 p2 p3
+
+  server stop p3
+  run -0 partd restore --data-dir "$CLUSTER_DIR/p3" --partition "$partition" --include-old --json \
+    <"$BATS_TEST_TMPDIR/snapshot"
+  assert_output --partial '"restored":11'
+}
+
+# Leaves p3 down with ten keys that were deleted and collected after p4 replaced it.
+replace_p3_and_collect() {
+  create
+  insert 0 20 --level all
+  remove 0 0
+  wait_for 60 holds 20 0 p1 p2 p3
+  server add server
+  server stop p3 r3
+  zkctl wait node:p3:gone --timeout 20s
+  zkctl node dead p3 --timeout 60s
+  remove 1 10
+  wait_for 60 holds 10 0 p1 p2 p4
+}
+
+@test "a replaced server that returns does not bring back deleted keys" {
+  replace_p3_and_collect
+  server start p3 r3
+  wait_for 60 positive p3 trash_copies
+  positive p4 horizon_dropped
+  holds 10 0 p1 p2 p4
+}
+
+@test "a replica that reuses a replaced server's data discards the deleted keys" {
+  replace_p3_and_collect
+  server start p3 # without replpush, the old replica is not dropped
+  zkctl node undrain p3
+  zkctl node replace p4 p3 --timeout 60s
+  server start r3
+  wait_for 60 holds 10 0 p1 p2 p3
+}
+
+@test "a directory that is rolled back to before a collection does not bring back deleted keys" {
+  create
+  insert 1 20 --level all
+  server stop p3 r3
+  cp -a "$CLUSTER_DIR/p3" "$BATS_TEST_TMPDIR/old"
+  server start p3 r3
+  remove 1 10
+  wait_for 60 holds 10 0 p1 p2 p3
+  server stop p3 r3
+  rm -r "$CLUSTER_DIR/p3"
+  mv "$BATS_TEST_TMPDIR/old" "$CLUSTER_DIR/p3"
+  server start p3 r3
+  wait_for 60 holds 10 0 p1 p2 p3
+}
