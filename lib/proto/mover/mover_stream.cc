@@ -500,14 +500,19 @@ bool MoverStream::take_turn() {
   const bool snapshot = mark_.snapshot != 0 || needs_snapshot() || index_owed();
   StreamSlots::Pool pool{target_.server, snapshot ? target_.table : std::string()};
   wants_turn_ = !shared_.slots.take(pool, target_.id);
-  if (!wants_turn_) slot_ = std::move(pool);
-  return !wants_turn_;
+  if (wants_turn_) return false;
+  slot_ = std::move(pool);
+  ++shared_.active;
+  ++shared_.active_at[target_.server];
+  return true;
 }
 
 void MoverStream::give_turn() {
   if (!slot_) return;
   shared_.slots.release(*slot_);
   slot_.reset();
+  --shared_.active;
+  --shared_.active_at[target_.server];
   shared_.freed = true;
 }
 

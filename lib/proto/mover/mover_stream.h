@@ -86,7 +86,9 @@ struct Shared {
   size_t bytes = 0;    // read and not confirmed
   size_t reading = 0;  // asked of reads in progress
   StreamSlots slots;
-  std::set<StreamId> starved;  // have a slot and wait for bytes
+  size_t active = 0;                            // streams that have a slot
+  std::map<model::ServerId, size_t> active_at;  // the same, by target server
+  std::set<StreamId> starved;                   // have a slot and wait for bytes
   struct Throttle {
     uint64_t rate = 0;  // move_rate
     SendSchedule schedule;
