@@ -117,6 +117,13 @@ TEST(SimPushMoves, a_new_replica_passes_on_what_only_its_snapshot_had) {
 
 TEST(SimPushMoves, a_new_replica_has_every_record_when_it_becomes_available) {
   Moves s(6);
+  // The indexes lag, so the snapshot is empty and the records come from the logs.
+  s.world.cluster().engine.overlay_age = s.world.cluster().engine.checkpoint_interval = 20s;
+  for (const char* source : {"p1", "p2", "p3"}) {
+    s.kill(source);
+    s.start(source);
+  }
+  ASSERT_TRUE(s.world.come_to_rest(10s));
   s.fill(kRecords, 500);
   s.limit(10000);
   s.begin_move("p3", "p4");
