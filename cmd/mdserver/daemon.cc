@@ -153,7 +153,8 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
   executor_ =
       std::make_unique<store::ThreadExecutor>([this](store::Executor::Fn fn) { loop_.post(std::move(fn)); },
                                               [this](store::Executor::Fn fn) { loop_.defer(std::move(fn)); }, 1);
-  TRY_ASSIGN(index_, store::open_lmdb(disk_.root() + "/meta", {.write = true}, {store::Db::records, store::Db::meta}));
+  TRY_ASSIGN(index_, store::open_lmdb(disk_.root() + "/meta", {.write = true, .audit = true},
+                                      {store::Db::records, store::Db::meta}));
   TRY_ASSIGN(files_, meta::FileStore::open(*index_, *executor_));
   files_->on_no_space([this] { return reserve_.release(); });
 

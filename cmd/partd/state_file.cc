@@ -3,6 +3,8 @@
 #include <charconv>
 #include <sstream>
 
+#include "lib/base/bytes.h"
+#include "lib/base/log.h"
 #include "lib/base/testing.h"
 
 namespace cantle::partd {
@@ -10,6 +12,34 @@ namespace {
 
 constexpr std::string_view kPath = "partd";
 constexpr size_t kSizeMax = size_t{64} << 20;
+
+// A spare copy. It is never older than the file, because every save first renames it away.
+constexpr std::string_view kSparePath = "partd.new";
+constexpr std::string_view kCrcKey = "crc: ";  // older builds ignore this line and do not write it
+
+std::string crc_line(std::string_view text) { return std::string(kCrcKey) + std::to_string(base::crc32c(text)) + "\n"; }
+
+bool intact(std::string_view text) {
+  const auto at = text.rfind(kCrcKey);
+  return at != std::string_view::npos && text.substr(at) == crc_line(text.substr(0, at));
+}
+
+base::Status write_with_spare(store::Disk& disk, const std::string& text) {
+  TRY(disk.write_whole(kPath, text));
+  if (const auto spare = disk.open(kSparePath, store::OpenMode::create)) (void)(*spare)->write(0, text);
+  return base::ok();
+}
+
+base::Status repair_from_spare(store::Disk& disk, std::string& text) {
+  if (auto spare = disk.read_whole(kSparePath, kSizeMax); spare && intact(*spare)) {
+    base::log(base::Level::warn, "state-file-repaired");
+    text = std::move(*spare);
+    return write_with_spare(disk, text);
+  }
+  if (text.find(kCrcKey) == std::string::npos) return base::ok();
+  return base::fail(base::Code::identity,
+                    "the file 'partd' in the data directory is damaged; replace the server with `zkctl node replace`");
+}
 
 base::Status parse_line(StateFile& file, const std::string& line) {
   std::istringstream in(line);
@@ -46,6 +76,7 @@ base::Result<StateFile> StateFile::load(store::Disk& disk, base::Random& random)
     TRY(file.save(disk));
     return file;
   }
+  if (!intact(*text)) TRY(repair_from_spare(disk, *text));
   std::istringstream lines(*text);
   for (std::string line; std::getline(lines, line);)
     if (auto parsed = parse_line(file, line); !parsed)
@@ -63,7 +94,7 @@ base::Status StateFile::save(store::Disk& disk) const {
     text += "child: " + to_string(c.child) + " " + to_string(c.parent) + " " + to_string(c.attempt) + "\n";
   if (restored) text += "restored: yes\n";
   CRASH_POINT("state.before_write");
-  TRY(disk.write_whole(kPath, text));
+  TRY(write_with_spare(disk, text + crc_line(text)));
   CRASH_POINT("state.after_write");
   return base::ok();
 }

@@ -56,10 +56,14 @@ base::Result<Int> number(std::string_view text) {
   return n;
 }
 
-base::Result<Identity> decode(std::string_view text) {
+bool intact(std::string_view text) {
   const auto crc_at = text.rfind("crc=");
-  if (text.substr(0, kHead.size()) != kHead || crc_at == std::string_view::npos ||
-      text.substr(crc_at) != crc_line(text.substr(0, crc_at)))
+  return text.starts_with(kHead) && crc_at != std::string_view::npos &&
+         text.substr(crc_at) == crc_line(text.substr(0, crc_at));
+}
+
+base::Result<Identity> decode(std::string_view text) {
+  if (!intact(text))
     return fail(Code::identity, "id file: damaged; restore it, or replace the server with `zkctl node replace`");
   text.remove_prefix(kHead.size());
   Identity id;
@@ -115,7 +119,10 @@ DataDir::DataDir(Disk& disk, Identity identity, bool first, std::unique_ptr<File
 
 base::Result<Identity> DataDir::read(Disk& disk) {
   TRY_ASSIGN(const auto text, disk.read_whole(kIdPath, kIdMax));
-  return decode(text);
+  if (intact(text)) return decode(text);
+  // The spare is never older: writing the id file renames it away.
+  const auto spare = disk.read_whole(std::string(kIdPath) + ".new", kIdMax);
+  return decode(spare && intact(*spare) ? *spare : text);
 }
 
 base::Result<std::unique_ptr<DataDir>> DataDir::open(Disk& disk, const Expected& expected) {
