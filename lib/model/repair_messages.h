@@ -29,8 +29,9 @@ struct RepairRead {
   Interval range;
   // None: send all rows. One: only report whether the range differs. kRepairBuckets: send the buckets that differ.
   std::vector<uint64_t> hashes;
-  Lsn lsn;  // quorum tables: answer catching_up until the log is visible up to here
-  CANTLE_FIELDS(partition, range, hashes, lsn)
+  Lsn lsn;        // quorum tables: answer catching_up until the log is visible up to here
+  Epoch epoch{};  // of the log at `lsn`: answer diverged if the local log has another
+  CANTLE_FIELDS(partition, range, hashes, lsn, epoch)
 };
 struct RepairReadReply {
   bool differs = false;

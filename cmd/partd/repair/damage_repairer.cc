@@ -1,5 +1,6 @@
 #include "cmd/partd/repair/damage_repairer.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -81,9 +82,10 @@ void DamageRepairer::repair_gap(const model::PartitionId& partition, const model
 void DamageRepairer::start(const Key& key, bool accept_loss) {
   const auto replica = access_.find(key.first);
   if (!replica) return finish(key, {not_yet(key.second, replica.error().text)});
-  const auto machine = std::make_shared<repair::GapRepair>(*replica, key.second.intersect(replica->interval),
-                                                           engine_.visible(key.first), accept_loss, loop_.now());
-  access_.run(machine, [this, key, machine](uint64_t sent) {
+  const auto lsn = engine_.visible(key.first);
+  const auto machine = std::make_shared<repair::GapRepair>(*replica, key.second.intersect(replica->interval), lsn,
+                                                           accept_loss, loop_.now());
+  access_.run(machine, [this, key, machine, lsn](uint64_t sent) {
     const auto verdict = machine->verdict();
     if (verdict == Verdict::no_good_copy)
       return finish(key, {no_good_copy(key.second, machine->replica().table), false, sent});
@@ -91,11 +93,18 @@ void DamageRepairer::start(const Key& key, bool accept_loss) {
       const auto& why = machine->failures();
       return finish(key, {not_yet(key.second, why.empty() ? "this replica is catching up" : why), false, sent});
     }
-    access_.write(machine->replica(), key.second, machine->take_rows(),
-                  [this, key, verdict, sent](const base::Status& stored) {
-                    if (!stored) return finish(key, {not_yet(key.second, stored.error().text), false, sent});
-                    finish(key, {base::ok(), verdict == Verdict::discard, sent});
-                  });
+    // The peer has confirmed that its log matches up to `lsn` only.
+    const auto rows = machine->take_rows();
+    const auto foreign = [&](const model::RepairRow& row) {
+      const auto at = model::quorum_lsn(row.version);
+      return at > lsn && access_.epoch_at(key.first, at) != model::quorum_epoch(row.version);
+    };
+    if (machine->replica().quorum && std::any_of(rows.begin(), rows.end(), foreign))
+      return finish(key, {not_yet(key.second, "a peer's log has diverged"), false, sent});
+    access_.write(machine->replica(), key.second, rows, [this, key, verdict, sent](const base::Status& stored) {
+      if (!stored) return finish(key, {not_yet(key.second, stored.error().text), false, sent});
+      finish(key, {base::ok(), verdict == Verdict::discard, sent});
+    });
   });
 }
 

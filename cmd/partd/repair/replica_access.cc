@@ -69,6 +69,14 @@ std::optional<model::Interval> ReplicaAccess::first_gap(const model::PartitionId
   return first;
 }
 
+model::Epoch ReplicaAccess::epoch_at(const model::PartitionId& partition, model::Lsn lsn) const {
+  model::Epoch epoch;
+  if (const auto log = parts_.engine.quorum_log(partition))
+    for (const auto& start : log->epochs)
+      if (start.first <= lsn) epoch = start.epoch;
+  return epoch;
+}
+
 void ReplicaAccess::read(const model::PartitionId& partition, const model::Interval& range, PageSize size,
                          PageRead done) {
   const auto gap = first_gap(partition, range);
@@ -136,12 +144,13 @@ void ReplicaAccess::step(const std::shared_ptr<Running>& running, repair::Input 
   auto& exchange = *running->exchange;
   if (exchange.done()) return;
   const auto& replica = exchange.replica();
-  const auto asks = exchange.step({parts_.loop.now(), parts_.engine.visible(replica.partition)}, std::move(input));
+  auto asks = exchange.step({parts_.loop.now(), parts_.engine.visible(replica.partition)}, std::move(input));
   if (exchange.done()) {
     bytes_sent_ += running->bytes;
     return running->done(running->bytes);
   }
-  for (const auto& ask : asks) {
+  for (auto& ask : asks) {
+    ask.request.epoch = epoch_at(replica.partition, ask.request.lsn);
     const auto request = wire::encode(ask.request);
     running->bytes += request.size();
     parts_.links.call(replica.peers[ask.peer].server, "repair.read", request, kPeerTimeout,
@@ -168,6 +177,9 @@ void ReplicaAccess::serve_read(const rpc::Call& call, const rpc::Responder& resp
     return responder.fail({Code::invalid, "the range is empty or outside the partition"});
   if (replica->quorum && parts_.engine.visible(request->partition) < request->lsn)
     return responder.fail({Code::catching_up, "the replica has not reached LSN " + to_string(request->lsn)});
+  // A replica that a forced recovery left out has committed writes that the others have discarded.
+  if (epoch_at(request->partition, request->lsn) != request->epoch)
+    return responder.fail({Code::diverged, "the logs differ at LSN " + to_string(request->lsn) + "; see zkctl status"});
   read(request->partition, range, kPeerPage,
        [asked = *request, complete = replica->complete, responder](base::Result<repair::Page> page) {
          if (!page) return responder.fail(page.error());

@@ -47,6 +47,8 @@ class ReplicaAccess {
   base::Result<repair::Replica> find(const model::PartitionId& partition) const;
   // The lowest known damaged range that overlaps `range`.
   std::optional<model::Interval> first_gap(const model::PartitionId& partition, const model::Interval& range) const;
+  // The epoch of the local quorum log at `lsn`; zero if unknown.
+  model::Epoch epoch_at(const model::PartitionId& partition, model::Lsn lsn) const;
   // Reads a prefix of `range`: either intact rows or one gap.
   void read(const model::PartitionId& partition, const model::Interval& range, PageSize size, PageRead done);
   // Stores rows from peers. With `gap`, they replace that damaged range.

@@ -336,7 +336,8 @@ void Scans::read_failed(const ScanPlan& plan, const base::Error& error, const rp
   // A snapshot keeps the damaged record. A first page takes a new one; a later page gets SNAPSHOT_TOO_OLD.
   if (plan.pin) kept_scans_.let_go(plan.kept);
   const auto where = machine_.where_scan(plan.request.table, plan.start, plan.txnseq, false);
-  if (where.kind == push::Where::Kind::here && where.log == plan.log) return scan_many(plan, where, responder);
+  if (!plan.pin && where.kind == push::Where::Kind::here && where.log == plan.log)
+    return scan_many(plan, where, responder);
   repair_and_retry(plan, responder);
 }
 

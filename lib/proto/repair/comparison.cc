@@ -20,8 +20,9 @@ void Comparison::answered(size_t peer, const model::RepairRead& request, model::
   }
   if (!reply.resume.empty() || (reply.differs && request.hashes.size() == 1))
     return ask(peer, page_.range, page_.hashes(model::kRepairBuckets));
+  if (!reply.intact) return;  // it may hold records that the others have deleted
   const auto slot = replica().peers[peer].slot;
-  if (reply.intact) compared_.insert(slot);
+  compared_.insert(slot);
   for (const auto& row : reply.rows)
     if (matters(row)) offers_[row.key][slot] = row;
 }

@@ -13,6 +13,8 @@ void GapRepair::answered(size_t peer, const model::RepairRead& request, model::R
   if (!reply.intact) damaged_peers_.insert(peer);
   if (replica().quorum) newest_ = std::max(newest_, reply.lsn);
   for (auto& row : reply.rows) {
+    // An incomplete peer may hold a record whose tombstone the others have collected.
+    if (!reply.intact && (replica().quorum || row.version <= replica().horizon)) continue;
     const auto [it, added] = rows_.try_emplace(row.key);
     if (added) bytes_ += sizeof(row) + row.key.size() + row.value.size();
     if (added || it->second.version < row.version) it->second = std::move(row);

@@ -132,6 +132,16 @@ TEST(Comparison, a_minority_cannot_resurrect_a_key_below_the_horizon) {
   EXPECT_EQ(compare(replica, {}, {has, has}).outvoted, has.rows);
 }
 
+TEST(Repair, old_rows_of_an_incomplete_peer_are_not_copied) {
+  auto replica = local(kPush);
+  replica.horizon = version(10);
+  const Copy incomplete{.rows = {row("deleted", 5), row("new", 11)}, .damaged = true};
+  EXPECT_EQ(count(compare(replica, {}, {incomplete, incomplete})), 0u);
+  GapRepair m(replica, {}, {}, false, {});
+  run(m, {incomplete, {}});
+  EXPECT_EQ(m.take_rows(), Rows{row("new", 11)});
+}
+
 TEST(Comparison, the_majority_decides_between_values_of_one_version) {
   const Copy a{{row("k", 1, "a")}}, b{{row("k", 1, "b")}}, c{{row("k", 1, "c")}};
   EXPECT_EQ(compare(local(kQuorum), a, {b, b}).outvoted, b.rows);
