@@ -2,6 +2,7 @@
 # Random bit flips in one server's files. SEED selects another sequence.
 
 load ../lib/cluster
+export BATS_TEST_TIMEOUT=900
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
