@@ -16,7 +16,7 @@ one_server() {
 sized() { [ "$(zkctl table size "$1" --json | jq .records)" = "$2" ]; }
 fill() { # TABLE KIND: 10 MB
   zkctl table create "$1" --replicas 1 --replication "$2"
-  records "$BATS_TEST_TMPDIR/in" 100 100000
+  printf 'k%s\t%0100000d\n' {1..200} >"$BATS_TEST_TMPDIR/in"
   partc load "$1" "$BATS_TEST_TMPDIR/in" --format tsv
   wait_for 60 sized "$1" 100
 }
@@ -76,7 +76,7 @@ overwrite() { # FILE OLD NEW
   assert_equal "$(partc get keep acct)" balance=1000
   server kill p1
   server down
-  cluster_up --partd-arg --index-map-mib=64
+  server up --partd-arg --index-map-mib=64
   partc put keep more 1
   sized t 100
 }
@@ -100,6 +100,17 @@ overwrite() { # FILE OLD NEW
   run ! partc scan keep --timeout 2s
   refute_output --partial balance=9000
   assert_equal "$(partc get keep other)" 1
+}
+
+@test "pages damaged under a running server cause one exit and a rebuild" {
+  one_server
+  wait_for 30 sized keep 1
+  dd if=/dev/zero of="$CLUSTER_DIR/p1/index/data.mdb" bs=4096 seek=2 count=200 conv=notrunc status=none
+  partc put keep more 1 --timeout 2s || true
+  wait_for 30 not_running p1
+  [ -e "$CLUSTER_DIR/p1/index/suspect" ]
+  server start p1
+  assert_equal "$(partc get keep acct)" balance=1000
 }
 
 rebuilds_into() { # INDEX_DIR DISCARDED

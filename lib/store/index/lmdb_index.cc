@@ -37,7 +37,7 @@ constexpr std::array<const char*, kDbs> kNames = {"records", "pieces",  "samples
 constexpr uint64_t kLowSpace = uint64_t{8} << 20;  // LMDB says EIO for a full disk: below this it is believed to be one
 constexpr uint64_t kSizeSlack = uint64_t{64} << 20;  // hole kept behind the last page in use (see Env::keep_size)
 constexpr size_t kCompactPages = 4096;               // per step
-constexpr MDB_dbi kNoDbi = ~MDB_dbi{0};
+constexpr MDB_dbi kNoDbi = ~MDB_dbi{0}, kMainDbi = 1;
 
 MDB_val val(std::string_view v) { return {v.size(), const_cast<char*>(v.data())}; }
 std::string_view view(const MDB_val& v) { return {static_cast<const char*>(v.mv_data), v.mv_size}; }
@@ -136,8 +136,15 @@ class LmdbCursor final : public Cursor {
     if (rc != 0 && rc != MDB_NOTFOUND) return fail(env_->error("cursor", rc));
     if (mapped_ && !enter(rc == 0 ? static_cast<const char*>(key_.mv_data) : nullptr, op))
       return fail(env_->error("cursor", MDB_CORRUPTED));
-    if (rc == MDB_NOTFOUND) return std::nullopt;
-    return KeyValue{view(key_), view(value)};
+    if (rc == 0) return KeyValue{view(key_), view(value)};
+    if ((op == MDB_FIRST || op == MDB_LAST) && !database_exists()) return fail(env_->error("cursor", MDB_CORRUPTED));
+    return std::nullopt;
+  }
+  // A database whose name is damaged looks empty.
+  bool database_exists() const {
+    const auto db = std::find(env_->dbi.begin(), env_->dbi.end(), mdb_cursor_dbi(cursor_)) - env_->dbi.begin();
+    MDB_val name = val(kNames[static_cast<size_t>(db)]), unused{};
+    return mdb_get(mdb_cursor_txn(cursor_), kMainDbi, &name, &unused) == 0;
   }
   // A damaged row count hides the last rows of a page, so a page is checked whenever the cursor passes its end.
   bool enter(const char* key, MDB_cursor_op op) {
@@ -160,7 +167,8 @@ base::Result<MaybeView> get_from(const Env& env, MDB_txn* txn, Db db, std::strin
   if (rc == 0) [[likely]]
     return view(v);
   if (rc == MDB_NOTFOUND) return std::nullopt;
-  return fail(env.error("get", rc));
+  // LMDB reports a damaged list of databases only by invalidating the transaction.
+  return fail(env.error("get", rc == MDB_BAD_TXN ? MDB_CORRUPTED : rc));
 }
 
 base::Result<std::unique_ptr<Cursor>> cursor_of(const std::shared_ptr<Env>& env, MDB_txn* txn, Db db, bool writes) {

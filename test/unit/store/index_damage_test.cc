@@ -278,6 +278,15 @@ TEST_F(IndexFile, a_page_that_loses_a_row_while_open_is_detected) {
   EXPECT_NE(index->health().condemned, "");
 }
 
+TEST_F(IndexFile, a_database_that_loses_its_name_while_open_does_not_look_empty) {
+  const auto index = build(3, 10);
+  auto bytes = load(index->space(false)->file_bytes);
+  for (size_t at = 0; (at = bytes.find("records", at)) != std::string::npos;) bytes[at + 6] = 'r';
+  save(bytes);
+  EXPECT_FALSE(read_all(*index));
+  EXPECT_NE(index->health().condemned, "");
+}
+
 TEST_F(IndexFile, only_a_crash_inside_lmdb_marks_the_index) {
   build(1, 1);
   const auto crash = [&](int signal, bool inside) {
