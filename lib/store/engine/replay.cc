@@ -600,6 +600,8 @@ base::Status Replay::rebuild_rows() {
     row.fill_to.clear();
     // Records that came in a snapshot were never in the journal.
     if (old.hollow) row.whole = false;
+    // Nor were tombstones that a repair stored, and the peers may have collected theirs.
+    if (old.tombstones && !old.tombstones->floor.none()) row.whole = false;
     row.fill_all = false;
     row.refill.reset();
     if (row.quorum) row.quorum->series_whole = false;

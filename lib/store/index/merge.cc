@@ -111,8 +111,11 @@ MergedRows merge_rows(const TenureRow& low, const TenureRow& high, const MergeNo
   row.whole = low.whole && high.whole;
   row.healed = std::min(low.healed, high.healed);
   row.begins = std::min(low.begins, high.begins);
-  for (const auto* parent : {&low, &high})
-    if (parent->tombstones) row.tombstone_state().inherit(*parent->tombstones, row.interval);
+  for (const auto* parent : {&low, &high}) {
+    if (!parent->tombstones) continue;
+    row.tombstone_state().inherit(*parent->tombstones, row.interval);
+    if (parent->tombstones->unverified && !parent->whole) row.tombstone_state().unverified = true;
+  }
   row.fill_all = low.fill_all && high.fill_all;
   if (low.quorum && high.quorum) row.quorum = target_log(low, high, note);
   return rows;

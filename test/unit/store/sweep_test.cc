@@ -86,6 +86,21 @@ TEST_F(Sweeping, a_pass_covers_every_extent_of_a_merged_replica) {
   EXPECT_EQ(hash(4).hash.tombstone_count, 0U);
 }
 
+TEST_F(Sweeping, an_index_rebuilt_after_a_collection_stays_unverified_through_a_split_and_a_merge) {
+  ASSERT_TRUE(write(1, "k", "v"));
+  raise_horizon(1, 5000);
+  settle();
+  kill();
+  ASSERT_TRUE(factory.set_aside("lost"));
+  ASSERT_TRUE(open());
+  EXPECT_FALSE(engine->find(partition(1))->whole);
+  ASSERT_TRUE(engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
+                             {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
+                                 {partition(4), {4}, assignment(4)}, nullptr));
+  EXPECT_TRUE(engine->tombstone_state(partition(4)).unverified);
+}
+
 TEST_F(Sweeping, each_key_keeps_its_horizon_through_a_split_a_merge_and_a_crash) {
   raise_horizon(1, 10);
   ASSERT_TRUE(engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
