@@ -19,7 +19,7 @@ hot_copy() { server kill "r$1" "p$1" --signal STOP && copy "$1" && server kill "
 put_back() { rm -r "${CLUSTER_DIR:?}/p$1" && mv "$BATS_TEST_TMPDIR/p$1" "$CLUSTER_DIR/p$1"; }
 change() { for table in "$@"; do partc put "$table" new 1 && partc delete "$table" gone || return; done; }
 marker() { printf 'arrivals/event-%010d/generation' "$(sed -n 's/^number=//p' "$CLUSTER_DIR/p$1/id")"; }
-generation() { sed -n 's/^generation: //p'; }
+generation() { sed -n '1s/^generation: //p'; }
 copy_is_behind() { (($(zkctl cat "$(marker "$1")" | generation) > $(generation <"$BATS_TEST_TMPDIR/p$1/generation"))); }
 conditions_are() { [ "$(zkctl status --json | jq -r '[.conditions[] | .server + ":" + .kind] | join(" ")')" = "$1" ]; }
 holds() { [ "$(partc scan "$2" --direct "$CLUSTER_DIR/p$1" --keys-only -o name | xargs)" = "$3" ]; }
@@ -60,11 +60,13 @@ all_hold() {
   wait_for 60 conditions_are p2:rebuilding
   run -2 zkctl status
   assert_line --regexp 'p2, table t, partition .*: rebuilding: .*; fix: '
-  server stop p1 p3
+  server stop p3
+  server start r1 # one peer is not enough: it might have been emptied too
+  wait_for 30 holds 2 t "new old"
   sleep 1
   run "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p2.sock" status
   assert_equal "$(jq -r '.tables[] | select(.name == "t").partitions[].state' <<<"$output")" catching_up
-  server start p1 p3 r1 r2 r3 --no-wait
+  server start p3 r2 r3 --no-wait
   all_hold "new old"
 }
 
@@ -181,6 +183,7 @@ all_hold() {
 @test "a crash does not make a directory stale, but a running server that falls behind its marker exits" {
   change t q
   server kill p2
+  sed -i '1s/^g/f/' "$CLUSTER_DIR/p2/generation" # nor does one flipped bit
   server start p2
   run ! grep stale-directory "$CLUSTER_DIR/run/p2.log"
   # This is what a machine sees after a rollback that includes its memory.

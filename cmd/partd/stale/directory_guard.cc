@@ -22,14 +22,17 @@ std::string generation_text(const coord::Generation& generation) {
   return lines.add("crc", uint64_t{base::crc32c(lines.text())}).text();
 }
 
-// A missing or damaged file counts as generation 0, which is behind every marker.
+// The file holds the record twice. Without an intact copy the generation is 0, which is behind every marker.
 base::Result<coord::Generation> load_generation(store::Disk& disk) {
   auto text = disk.read_whole(kGenerationPath, kGenerationBytesMax);
   if (!text && text.error().code != Code::not_found) return base::fail(std::move(text).error());
   if (!text) return coord::Generation{};
-  const auto lines = coord::Lines::parse(*text);
-  const coord::Generation found{lines.need_number("generation").value_or(0), lines.need_number("nonce").value_or(0)};
-  return generation_text(found) == *text ? found : coord::Generation{};
+  for (const auto& half : {text->substr(0, text->size() / 2), text->substr(text->size() / 2)}) {
+    const auto lines = coord::Lines::parse(half);
+    const coord::Generation found{lines.need_number("generation").value_or(0), lines.need_number("nonce").value_or(0)};
+    if (generation_text(found) == half) return found;
+  }
+  return coord::Generation{};
 }
 
 }  // namespace
@@ -139,7 +142,9 @@ void DirectoryGuard::advance(coord::Generation next) {
   };
   storage_.executor().run(
       store::Lane::background,
-      [disk = &host_.disk(), next, saved] { *saved = disk->write_whole(kGenerationPath, generation_text(next)); },
+      [disk = &host_.disk(), next, saved] {
+        *saved = disk->write_whole(kGenerationPath, generation_text(next) + generation_text(next));
+      },
       then);
 }
 

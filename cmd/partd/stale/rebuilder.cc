@@ -113,7 +113,9 @@ void Rebuilder::discard() {
 }
 
 void Rebuilder::create() {
-  for (const auto& spec : plan_.create) {
+  for (auto& spec : plan_.create) {
+    spec.unverified =
+        spec.mode == store::LogMode::push && !spec.whole && storage_.identity().format >= model::kHorizonFormat;
     const auto done = begin();
     if (const auto begun = storage_.engine().create(spec, done); !begun) done(begun);
   }

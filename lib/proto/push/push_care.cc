@@ -45,8 +45,8 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
     if (ask) emit(AskEpochs{a->server, envelope(t, parent, c.held.assignment, a->id)});
   }
   if (ask) c.ask_next = now.at + kAskEvery;
-  const auto refilled_by = [&](const auto& a) { return model::answers_reads(a.state) && c.healed.contains(a.id); };
-  if (c.held.emptied && c.heal != 0 && std::none_of(p.assignments.begin(), p.assignments.end(), refilled_by)) return;
+  // It waits for replicas that are down too, because the live ones may have been emptied as well.
+  if (c.held.emptied && c.heal != 0) return;
   if (missing.empty() && live_known) {
     c.caught_up = true;
     return say(base::Level::info, "caught-up", "partition " + to_string(p.id));

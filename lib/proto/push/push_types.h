@@ -45,7 +45,7 @@ struct Held {
   bool aside = false;
   model::Lsn end;        // durable end of its log
   bool whole = true;     // false: records may be missing, it has to be compared with every replica (store.md, damage)
-  bool emptied = false;  // it replaces a stale replica, so it must not serve until another replica has refilled it
+  bool emptied = false;  // it replaces a stale replica, so it must not serve until all other replicas have refilled it
 };
 // A copy that was begun as the child of a split on a server that does not hold the parent.
 struct ChildOf {
