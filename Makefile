@@ -4,7 +4,7 @@
 #   DEBUG=1                           unoptimised and quick to compile, in a directory of its own
 #   JOBS=n                            parallel compilers (default: nproc)
 #   UNITY=n                           source files per translation unit (1: compile each file alone)
-#   TESTING=1                         with crash points and mutants, in a directory of its own
+#   TESTING=1                         with crash points, in a directory of its own
 #   PREFIX=/usr/local SYSCONFDIR=/etc DESTDIR=    where `make install` puts things
 #   COORD=file|zk KEEP=1              for `make demo`
 
@@ -25,7 +25,7 @@ ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq
 TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-14-dev flake8 mypy git zsh
+  libclang-rt-14-dev flake8 mypy git patch zsh
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev
 
@@ -86,7 +86,7 @@ ALL_ARCHIVES := $(foreach r,client meta host daemon store coord rpc wire io rout
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
-# links them too, or they would make partc load libsystemd, or one of their private names collides with a name in a header.
+# links them too, or they would make partc load libsystemd, or a private name collides with a name in a header.
 UNITY ?= 16
 ALONE := lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc))))
@@ -109,7 +109,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-mutants test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -236,14 +236,18 @@ test-bats: deps ## the binaries as an operator meets them
 test-compat: deps ## a rolling upgrade from the previous release (COMPAT_BIN=dir: use its programs instead of building them)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
-# What catches mutants (test/sim/mutants.cc).
-MUTANT_TESTS := sim unit_proto unit_store
+# The patched copy of the tree, and the programs that test/sim/mutants.cc names.
+build_mutants = test/mutants/tree.sh apply && $(BUILD) -C build/mutants $(addprefix $(B)/test/,sim unit_proto unit_store)
+test-mutants: deps ## check that the tests catch every deliberate bug in test/mutants
+	+@$(build_mutants)
+	@SUITE_TIMEOUT=14400 test/run.sh build/mutants/$(B) mutants
 test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
 	+@$(BUILD) test-build
-	+@$(BUILD) TESTING=1 programs $(MUTANT_TESTS:%=build/release-testing/test/%)
+	+@$(BUILD) TESTING=1 programs
+	+@$(build_mutants)
 	@$(build_san)
 	@SUITE_TIMEOUT=14400 BATS_TEST_TIMEOUT=1800 test/run.sh $(B) models:long sim:100000 bats:slow faults:slow \
-	  build/release-testing mutants $(SAN_SUITES)
+	  build/mutants/$(B) mutants $(SAN_SUITES)
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)
 	@test/run.sh $(SAN_SUITES)
@@ -296,7 +300,7 @@ lint: deps ## check new files with clang-format, clang-tidy, shellcheck, flake8,
 	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py .build/%.py)
 	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
-	@test/lint/mutants.sh
+	@test/mutants/tree.sh check
 	+@$(BUILD) -k typecheck tidy
 	@echo "lint: ok"
 # One file at a time: a unity group can hide a missing #include.

@@ -7,7 +7,7 @@
 #   unit            every DIR/test/unit_*
 #   models[:long]   the exhaustive models of protocol rules; long: with wider bounds
 #   sim[:SEEDS]     the simulation, with that many seeds; narrow ones with a quarter of that, 2,000 at most
-#   mutants         the simulation's mutants (a TESTING=1 build)
+#   mutants         the simulation's mutants (the build of make test-mutants)
 #   conformance     the coordination backends
 #   bats[:FILTER]   test/bats/*.bats;  faults[:FILTER]  test/faults/*.bats; FILTER is a tag expression
 #   processes[:FILTER]  both in one pool of TEST_JOBS parallel files (default: two per core)

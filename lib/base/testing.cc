@@ -1,6 +1,5 @@
 #include "lib/base/testing.h"
 
-#ifdef CANTLE_TESTING
 #include <signal.h>
 #include <unistd.h>
 
@@ -9,6 +8,25 @@
 #include <cstdlib>
 #include <string>
 
+namespace cantle::base {
+namespace {
+
+std::string& current_mutant() {
+  static std::string name = [] {
+    const char* env = std::getenv("CANTLE_MUTANT");
+    return std::string(env == nullptr ? "" : env);
+  }();
+  return name;
+}
+
+}  // namespace
+
+bool mutant_on(std::string_view name) { return current_mutant() == name; }
+void set_mutant(std::string_view name) { current_mutant() = name; }
+
+}  // namespace cantle::base
+
+#ifdef CANTLE_TESTING
 // Made by the linker around the section that CRASH_POINT fills.
 extern "C" {
 extern const char __start_cantle_crash[] __attribute__((weak));
@@ -36,14 +54,6 @@ Armed& armed() {
   return a;
 }
 
-std::string& current_mutant() {
-  static std::string name = [] {
-    const char* env = std::getenv("CANTLE_MUTANT");
-    return std::string(env == nullptr ? "" : env);
-  }();
-  return name;
-}
-
 }  // namespace
 
 void crash_point_reached(const char* name) {
@@ -54,9 +64,6 @@ void crash_point_reached(const char* name) {
     for (;;) ::pause();
   }
 }
-
-bool mutant_on(std::string_view name) { return current_mutant() == name; }
-void set_mutant(std::string_view name) { current_mutant() = name; }
 
 std::vector<std::string_view> crash_points() {
   std::vector<std::string_view> names;

@@ -1,6 +1,5 @@
 #include <algorithm>
 
-#include "lib/base/testing.h"
 #include "lib/model/apply_parts.h"
 
 namespace cantle::model::detail {
@@ -74,7 +73,7 @@ base::Status expect_ready(const Child& target, const std::vector<AssignmentId>& 
       static_cast<size_t>(std::count_if(target.assignments.begin(), target.assignments.end(), [&](const Assignment& a) {
         return std::find(ready.begin(), ready.end(), a.id) != ready.end();
       }));
-  if (n < target.assignments.size() / 2 + 1 && !MUTANT("finalize_without_majority"))
+  if (n < target.assignments.size() / 2 + 1)
     return conflict("ready", std::to_string(n) + " of " + std::to_string(target.assignments.size()) +
                                  " assignments of " + to_string(target.id) + " are ready");
   return base::ok();

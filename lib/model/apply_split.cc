@@ -1,6 +1,5 @@
 #include <algorithm>
 
-#include "lib/base/testing.h"
 #include "lib/model/apply_parts.h"
 
 namespace cantle::model::detail {
@@ -131,7 +130,7 @@ base::Status apply(Draft& draft, const ops::FinalizeSplit& op) {
                                  : "a push table has no split marker (cut)");
   for (const auto* child : {&split.low, &split.high}) {
     TRY_ASSIGN(const auto ready, count_ready(parent, *child, op.ready));
-    if (ready < child->assignments.size() / 2 + 1 && !MUTANT("finalize_without_majority"))
+    if (ready < child->assignments.size() / 2 + 1)
       return conflict("ready", std::to_string(ready) + " of " + std::to_string(child->assignments.size()) +
                                    " assignments of " + to_string(child->id) + " are ready");
   }

@@ -17,7 +17,6 @@
 
 namespace cantle::sim {
 
-#ifdef CANTLE_TESTING
 namespace {
 
 // What is to catch it: a simulation, by its name; a scenario, a test of this program, as GoogleTest names it; or a unit
@@ -292,11 +291,5 @@ int run_mutants(const std::vector<std::string>& names) {
   if (failed > 0) std::printf("[  FAILED  ] %zu tests, listed below:\n", failed);
   return failed == 0 && passed > 0 ? 0 : 1;
 }
-#else
-int run_mutants(const std::vector<std::string>&) {
-  std::fprintf(stderr, "mutants are only in builds with TESTING=1\n");
-  return 2;
-}
-#endif
 
 }  // namespace cantle::sim

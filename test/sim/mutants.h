@@ -1,8 +1,8 @@
-// Mutants: the machines and the store broken on purpose (MUTANT in lib/base/testing.h), one at a time, to see
+// Mutants: the machines and the store broken on purpose (test/mutants), one at a time, to see
 // that the simulations notice.
 //
-//   build/release-testing/test/sim --mutants            all of them
-//   build/release-testing/test/sim --mutants NAME…      some
+//   sim --mutants            all of them
+//   sim --mutants NAME…      some
 //
 // A mutant names the simulation that is to catch it, or a scenario: a test of one forced schedule, which is to fail
 // with it and with nothing else. Each runs in a process of its own, since a broken machine may fail a CHECK: that
@@ -15,7 +15,7 @@
 
 namespace cantle::sim {
 
-// Exit status: 0 all caught, 1 some not, 2 not a testing build.
+// Exit status: 0 all caught, 1 some not.
 int run_mutants(const std::vector<std::string>& names);
 
 }  // namespace cantle::sim

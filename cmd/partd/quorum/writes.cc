@@ -163,7 +163,6 @@ void Writes::perform(Replica& r, proto::quorum::Build& e) {
 }
 
 void Writes::perform(Replica& r, proto::quorum::Commit& e) {
-  if (MUTANT("take_waiting_at_commit")) replicas_.run(r, [&](Out& out) { admit_waiting(r, out); });
   log_.commit(r, e.lsn);
   flush_soon(r);  // there may be room for writes that wait
 }

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto {
 
 using namespace beacon;
@@ -27,9 +25,7 @@ bool raise(Map& map, const PartitionId& partition, Epoch epoch) {
 }  // namespace
 
 Beacons::Beacons(ServerId self, Incarnation incarnation, Instant recovered)
-    : self_(std::move(self)), life_(incarnation), may_seal_from_(recovered + kPromise + drift(kPromise)) {
-  if (MUTANT("restart_forgets_promise")) may_seal_from_ = recovered;
-}
+    : self_(std::move(self)), life_(incarnation), may_seal_from_(recovered + kPromise + drift(kPromise)) {}
 
 // S8: while this process stood still its leases may have run out, whatever the clocks say.
 void Beacons::begin(const Now& now) {
@@ -112,7 +108,6 @@ std::optional<model::QuorumBeaconReply> Beacons::heard(const Now& now, const mod
   // The promise: from now on, whenever the beacon was sent.
   peer->promised_until = std::max(peer->promised_until, now.at + kPromise);
   model::QuorumBeaconReply reply{self_, life_, beacon.incarnation, beacon.stamp, now.wall, {}};
-  if (MUTANT("answer_names_nothing")) return reply;
   for (const auto& partition : peer->outgrown) reply.refused.push_back({partition, floor_.at(partition)});
   return reply;
 }
@@ -134,7 +129,7 @@ void Beacons::answered(const Now& now, const model::QuorumBeaconReply& reply) {
   peer->refused = std::move(refused);
   const auto sent = std::find_if(sent_.begin(), sent_.end(), [&](const Sent& s) { return s.stamp == reply.stamp; });
   if (sent != sent_.end()) {
-    const auto from = MUTANT("lease_from_answer") ? now.at : sent->at;
+    const auto from = sent->at;
     peer->granted_until = std::max(peer->granted_until, from + kPromise - drift(kPromise));
   }
   // A beacon that was sent when an earlier life of it was known says nothing that that one had heard.
@@ -205,10 +200,6 @@ void Beacons::release(Instant now, const model::Released& released) {
 void Beacons::forget(const PartitionId& partition) {
   changes_++;
   telling_.erase(partition);
-  if (MUTANT("forgets_promises_of_a_copy_that_is_gone")) {
-    floor_.erase(partition);
-    for (auto& [server, peer] : known_) peer.outgrown.erase(partition);
-  }
   releases_.erase(partition);
   for (auto& [server, peer] : known_) {
     peer.accepted_us.erase(partition);
@@ -230,8 +221,7 @@ Instant Beacons::granted(const model::Voter& voter, const PartitionId& partition
   const Peer* peer = find(voter.server);
   if (peer == nullptr) return {};
   const auto accepted = peer->accepted_us.find(partition);
-  if ((accepted == peer->accepted_us.end() || accepted->second != epoch) && !MUTANT("grant_without_acceptance"))
-    return {};
+  if (accepted == peer->accepted_us.end() || accepted->second != epoch) return {};
   const auto refusal = peer->refused.find(partition);
   return refusal == peer->refused.end() ? peer->granted_until : refusal->second.until;
 }

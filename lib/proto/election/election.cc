@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 
 namespace cantle::proto {
 
@@ -23,7 +22,7 @@ std::map<AssignmentId, Vote> counted(const model::Voters& voters, const std::vec
   for (auto vote : votes) {
     const Voter* voter = model::find_voter(voters, vote.assignment);
     if (voter == nullptr || voter->server != vote.server) continue;
-    if (vote.promise != promise && !MUTANT("any_promise_counts")) continue;
+    if (vote.promise != promise) continue;
     vote.slot = voter->slot;
     const auto [at, first] = of.emplace(vote.assignment, vote);
     const auto newer = [](const Vote& a, const Vote& b) {
@@ -35,9 +34,8 @@ std::map<AssignmentId, Vote> counted(const model::Voters& voters, const std::vec
 }
 
 bool has_voted(const Voter& voter, const std::vector<Vote>& votes, Epoch promise) {
-  return std::any_of(votes.begin(), votes.end(), [&](const Vote& v) {
-    return v.assignment == voter.assignment && (v.promise == promise || MUTANT("any_promise_counts"));
-  });
+  return std::any_of(votes.begin(), votes.end(),
+                     [&](const Vote& v) { return v.assignment == voter.assignment && v.promise == promise; });
 }
 
 // Of equal voters the one with the lowest goes first.
@@ -47,9 +45,7 @@ uint32_t turn_of(uint32_t slot, uint32_t first_slot) {
 
 void best_first(std::vector<Vote>& votes, uint32_t first_slot) {
   std::sort(votes.begin(), votes.end(), [first_slot](const Vote& a, const Vote& b) {
-    return a.token != b.token && !MUTANT("token_is_not_asked")
-               ? a.token > b.token
-               : turn_of(a.slot, first_slot) < turn_of(b.slot, first_slot);
+    return a.token != b.token ? a.token > b.token : turn_of(a.slot, first_slot) < turn_of(b.slot, first_slot);
   });
 }
 
@@ -66,9 +62,9 @@ std::vector<Vote> candidates(const model::Voters& voters, const std::vector<Vote
   for (const auto& [assignment, vote] : of) {
     const bool longest = model::majority_of(voters, [&of, mine = vote.token](const Voter& v) {
       const auto other = of.find(v.assignment);
-      return other != of.end() && (other->second.token <= mine || MUTANT("token_is_not_asked"));
+      return other != of.end() && other->second.token <= mine;
     });
-    if (vote.can_lead && (longest || MUTANT("elected_before_it_borrowed"))) able.push_back(vote);
+    if (vote.can_lead && longest) able.push_back(vote);
   }
   best_first(able, first_slot);
   return able;
@@ -78,7 +74,7 @@ Election::Election(Self self, Beacons& beacons)
     : self_(std::move(self)),
       beacons_(&beacons),
       log_{self_.token, self_.whole && !self_.hole, true},
-      doubt_(!self_.whole && !MUTANT("damaged_trusts_its_promise")),
+      doubt_(!self_.whole),
       promise_(self_.promised),
       highest_(self_.token.epoch) {
   set_floor();
@@ -110,12 +106,12 @@ std::string_view Election::doing() const {
 
 std::optional<Epoch> Election::leads() const { return leads_ ? std::optional(leads_->epoch) : std::nullopt; }
 
-bool Election::admits(Epoch epoch) const { return (epoch >= floor() && !doubt_) || MUTANT("obey_below_promise"); }
+bool Election::admits(Epoch epoch) const { return epoch >= floor() && !doubt_; }
 
 Instant Election::lease_until() const {
   if (!leads_ || !read_) return {};
   const auto& voters = read_->government.voters;
-  const auto& next = reform_ && !MUTANT("lease_by_one_set") ? reform_->to.voters : voters;
+  const auto& next = reform_ ? reform_->to.voters : voters;
   if (!lease_ || lease_->of != beacons_->changes())
     lease_ = Lease{beacons_->changes(), beacons_->lease_until(self_.partition, leads_->epoch, {&voters, &next})};
   return lease_->until;
@@ -222,8 +218,7 @@ void Election::on(Instant, const VotesRead& in, Effects&) {
   reading_votes_.out = false;
   if (!in.votes) return;
   // What was asked for on a connection that is lost may still be done: also the removal of a vote that was put again.
-  if (put_ && in.number >= put_since_ && std::find(in.votes->begin(), in.votes->end(), *put_) == in.votes->end() &&
-      !MUTANT("own_vote_is_not_looked_for")) {
+  if (put_ && in.number >= put_since_ && std::find(in.votes->begin(), in.votes->end(), *put_) == in.votes->end()) {
     standing_.erase(put_->token);
     put_.reset();
   }
@@ -354,7 +349,7 @@ void Election::adopt(Instant now, const Request& by, VersionedGovernment read, E
     out.emplace_back(Electorate{now_is.epoch, now_is.voters});
     return;
   }
-  if (ours || MUTANT("resume_leadership")) return lead(now, now_is, out);
+  if (ours) return lead(now, now_is, out);
   // Of a life before, or of a leadership that was resigned or given up: it is never taken up again (S6). Those who
   // hear this server's beacons would wait for it otherwise.
   if (leads_) stop(now, "the leader record names this server, which did not request leadership", {}, out);
@@ -432,7 +427,7 @@ void Election::enter(Instant now, Phase phase) {
     case Phase::reading: want_read(now); break;
     case Phase::voting:
       ballot_ = read_->government.epoch.next();
-      std::erase_if(votes_, [&](const Vote& v) { return v.promise != ballot_ && !MUTANT("any_promise_counts"); });
+      std::erase_if(votes_, [&](const Vote& v) { return v.promise != ballot_; });
       std::erase_if(heard_, [&](const auto& h) { return h.second.vote.promise != ballot_; });
       majority_since_.reset();
       nobody_since_.reset();
@@ -505,7 +500,7 @@ void Election::think_as_voter(Instant now, Effects& out) {
   empty_government(now, out);
   const auto why = cause(now);
   // R16. One whose log was whole when it started knows what it has confirmed since.
-  if (!self_.whole && !log_.whole && !MUTANT("damaged_votes")) {
+  if (!self_.whole && !log_.whole) {
     if (phase_ != Phase::calm) enter(now, Phase::calm);
     if (why != Cause::none) want_read_ = true;
     return read_if_due(now, out);
@@ -529,8 +524,7 @@ Cause Election::cause(Instant now) const {
   const auto heard = beacons_->heard(leader_.server);
   if (heard && leader_.life.value != 0 && heard->incarnation > leader_.life) return Cause::new_life;
   auto last = std::max({leader_.since, beacons_->gap_at(), heard ? heard->at : Instant{}});
-  if (MUTANT("restart_forgets_promise") && (!heard || heard->at == Instant{})) last = {};
-  const auto most = MUTANT("seal_within_promise") ? beacon::kSilent / 3 : beacon::kSilent;
+  const auto most = beacon::kSilent;
   return now - last > most ? Cause::silent : Cause::none;
 }
 
@@ -545,7 +539,7 @@ void Election::be_calm(Instant now, Cause why, Effects& out) {
 
 bool Election::majority_suspects(Instant now) const {
   return model::majority_of(read_->government.voters, [&](const Voter& v) {
-    if (v.assignment == self_.assignment || MUTANT("ask_nobody")) return true;
+    if (v.assignment == self_.assignment) return true;
     const auto said = agree_.find(v.assignment);
     return said != agree_.end() && said->second + beacon::kSilent >= now;
   });
@@ -582,8 +576,7 @@ void Election::hold(Instant now, Cause why, Effects& out) {
 void Election::look(Instant now, Cause why, Effects& out) {
   if (why == Cause::none) return enter(now, Phase::calm);
   const bool newest = read_->government.epoch >= leader_.epoch;
-  if ((newest && read_by_.number >= suspected_from_ && read_by_.sent + kFresh > now) || MUTANT("seal_without_read"))
-    return enter(now, Phase::waiting);
+  if (newest && read_by_.number >= suspected_from_ && read_by_.sent + kFresh > now) return enter(now, Phase::waiting);
   if (reading_.out && reading_.number < suspected_from_) reading_.out = false;  // it began too early
   want_read_ = true;
   read_if_due(now, out);
@@ -592,13 +585,12 @@ void Election::look(Instant now, Cause why, Effects& out) {
 void Election::wait_and_seal(Instant now, Cause why, Effects& out) {
   if (why == Cause::none) return enter(now, Phase::calm);
   const auto& government = read_->government;
-  if ((read_by_.sent + kFresh <= now || government.epoch < leader_.epoch) && !MUTANT("seal_without_read"))
-    return enter(now, Phase::reading);
+  if (read_by_.sent + kFresh <= now || government.epoch < leader_.epoch) return enter(now, Phase::reading);
   if (now < next_doubt_) return;  // a store that takes no more writes says so at once, and would be asked as often
   // S7: while the leader may rely on it.
   if (now < seals_from()) return;
   const auto epoch = government.epoch.next();
-  if (promise_ >= epoch || MUTANT("skip_seal")) return enter(now, Phase::voting);
+  if (promise_ >= epoch) return enter(now, Phase::voting);
   sealing_ = epoch;
   set_floor();
   seal_out_ = true;
@@ -612,8 +604,7 @@ Instant Election::seals_from() const {
   const auto& government = read_->government;
   auto from = beacons_->may_seal_from();
   const Voter* leader = model::find_voter(government.voters, government.leader);
-  if (leader != nullptr && !MUTANT("seal_within_promise"))
-    from = std::max(from, beacons_->promised_until(leader->server, self_.partition));
+  if (leader != nullptr) from = std::max(from, beacons_->promised_until(leader->server, self_.partition));
   const auto turn = turn_of(own_voter()->slot, first_slot(self_.partition, government.voters));
   return from + turn * kSealTurn;
 }
@@ -784,7 +775,7 @@ void Election::swap(Instant now, Epoch epoch, AssignmentId leader, Effects& out)
 void Election::swap(Instant now, Government to, Effects& out) {
   const uint64_t number = next_number_++;
   to.writer = self_.server.name + "/" + to_string(self_.incarnation) + "/" + std::to_string(number);
-  const int32_t version = MUTANT("swap_without_version") ? -1 : read_->version;
+  const int32_t version = read_->version;
   const bool leads_it = leads_ && leads_->epoch == to.epoch;
   if (!to.leader.none() && !leads_it) pending_[to.writer] = {version, to.epoch};
   swap_ = {{number, now, true}, to};

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 
 namespace cantle::proto {
 
@@ -142,7 +141,6 @@ void MetadataCommit::on(const Loaded& in, Effects& out) {
 }
 
 bool MetadataCommit::in_chain(const model::Metadata& map) const {
-  if (MUTANT("skip_own_change_check")) return false;
   return std::find(map.changes.begin(), map.changes.end(), request_.change) != map.changes.end();
 }
 
@@ -213,7 +211,7 @@ void MetadataCommit::on(const Stored& in, Effects& out) {
 void MetadataCommit::swap_if_majority(Effects& out) {
   size_t have = 0;
   for (const auto& server : config_.config.metadata_servers) have += stored_.contains(server) ? 1 : 0;
-  const size_t wanted = MUTANT("swap_without_majority") ? 1 : model::majority(config_.config);
+  const size_t wanted = model::majority(config_.config);
   if (have < wanted) return;
   backoff_.reset();
   enter(Phase::swapping);
@@ -226,10 +224,7 @@ void MetadataCommit::on(const Swapped& in, Effects& out) {
   if (phase_ != Phase::swapping) return;
   switch (in.result) {
     case SwapResult::done: return succeed(txnid_, built_->map->txnseq, false, out);
-    case SwapResult::unknown:
-      if (MUTANT("connection_loss_is_failure")) return give_up(in.now, out);
-      ambiguous_ = true;
-      return look(out);
+    case SwapResult::unknown: ambiguous_ = true; return look(out);
     case SwapResult::conflict:
       // Refused at this version. An earlier try at it, whose answer was lost, may be what moved it.
       return look(out);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto {
 
 using namespace member;
@@ -92,7 +90,7 @@ void MetadataMember::on(const Loaded& in, Effects& out) {
     return backoff_.failed(in.now);
   }
   // A server that joins has the file durable now, so the new list has a majority with it: the old one had.
-  if (request_.kind == Kind::join || MUTANT("leave_without_majority")) return swap(out);
+  if (request_.kind == Kind::join) return swap(out);
   enter(Phase::storing);
   stored_.clear();
   asked_.clear();

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto {
 
 using namespace replica;
@@ -55,7 +53,6 @@ void MetadataReplica::on(const ConfigSeen& in, Effects& out) {
 
 // S36: a lower txnseq, or another transaction at the same one.
 bool MetadataReplica::regression(const model::TableConfig& config) {
-  if (MUTANT("serve_after_regression")) return false;
   if (seen_txnid_.none()) return false;
   return config.metadata_txnseq < seen_txnseq_ ||
          (config.metadata_txnseq == seen_txnseq_ && config.metadata_txnid != seen_txnid_);
@@ -96,10 +93,6 @@ void MetadataReplica::fetch(Wanted& wanted, Effects& out) {
 void MetadataReplica::persist(Wanted& wanted, Effects& out) {
   wanted.step = Wanted::Step::persisting;
   // Mutant: an acknowledgement for what is still on its way to the disk.
-  if (MUTANT("count_store_before_durable")) {
-    for (const auto ticket : wanted.tickets) out.emplace_back(Answer{ticket, base::ok()});
-    wanted.tickets.clear();
-  }
   out.emplace_back(Persist{wanted.file.txnid});
   base_came(wanted.file.txnid, true, out);
 }
@@ -249,7 +242,6 @@ MetadataReplica::Chain MetadataReplica::chain() const {
 bool MetadataReplica::lost(const FileInfo& file, const Chain& links) const {
   if (!config_ || regressed()) return false;
   const auto& config = config_->config;
-  if (MUTANT("sweep_by_txnid_only")) return file.txnid != config.metadata_txnid;
   if (file.txnid == config.metadata_txnid || file.txnseq > config.metadata_txnseq) return false;
   const auto at = links.find(file.txnseq);
   return at != links.end() && at->second != file.txnid;

@@ -5,7 +5,6 @@
 #include <type_traits>
 #include <utility>
 
-#include "lib/base/testing.h"
 #include "lib/model/table_config.h"
 #include "lib/proto/push/push_plan.h"
 
@@ -235,9 +234,6 @@ void Mover::plan_streams(Copy& copy, Instant now, Effects& out) {
     copy.streams.push_back(id);
     auto& stream = streams_[id];
     if (!stream) {
-      if (MUTANT("position_kept_across_tenure"))
-        for (const auto& key : known_marks_)
-          if (key.own == id.own && key.server == target.server) target.marks.push_back(key);
       stream = std::make_unique<MoverStream>(shared_, target, now);
       stream->hold(held_back(target));
       readers_.emplace(target.source, id);
@@ -268,7 +264,7 @@ void Mover::join(Instant now, Effects& out) {
       if (it->second->stuck()) stuck++;
       if (it->second->caught_up()) through++;
     }
-    const bool all = through == joined.size() || MUTANT("joined_before_the_rest");
+    const bool all = through == joined.size();
     if (all || (known == joined.size() && stuck > 0)) stream->join(all, now, out);
   }
 }

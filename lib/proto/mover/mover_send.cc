@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/testing.h"
 #include "lib/model/record.h"
 #include "lib/proto/mover/mover_stream.h"
 
@@ -545,7 +544,7 @@ void MoverStream::pop(Instant now, Effects& out) {
   while (!items_.empty()) {
     Item& item = items_.front();
     const bool live = item.through && item.through->lsn <= mark_.at.lsn;
-    if (!item.done() && !live && !MUTANT("push_position_before_confirmed")) break;
+    if (!item.done() && !live) break;
     if (!item.done())
       unanswered_ -= (!item.own_done && item.own_ticket != 0 ? 1 : 0) +
                      (item.offer_ticket != 0 && (item.offer == Offer::asked || item.offer == Offer::sent) ? 1 : 0);
@@ -573,7 +572,7 @@ bool MoverStream::end_owed(Instant now) const { return now >= end_due(now); }
 Instant MoverStream::end_due(Instant now) const {
   if (target_.joined) return kNever;  // it is not all that this server has
   if (!goal_ || end_ticket_ != 0 || mark_.snapshot != 0 || needs_snapshot()) return kNever;
-  if ((mark_.at.lsn < goal_->lsn || (!verified_ && behind())) && !MUTANT("bulk_end_too_early")) return kNever;
+  if (mark_.at.lsn < goal_->lsn || (!verified_ && behind())) return kNever;
   const bool filling = target_.state == AssignmentState::initializing;
   if (filling && target_.catching_up) return kNever;  // what it lacks may be what the target has to have (S62)
   if (told_ && told_->enough && !target_.retiring) return kNever;

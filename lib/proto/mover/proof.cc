@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto::mover {
 
 using base::Instant;
@@ -36,13 +34,6 @@ void Proof::start(const std::vector<Target>& targets, const model::LogPoint& end
   last_ = final_ = false;
   proved_ = 0;
   why_.clear();
-  if (MUTANT("drop_before_proof")) {
-    last_ = final_ = true;
-    state_ = State::viewing;
-    asked_at_ = now;
-    out.emplace_back(RefreshView{});
-    return;
-  }
   read(now, out);
 }
 

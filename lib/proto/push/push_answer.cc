@@ -1,4 +1,3 @@
-#include "lib/base/testing.h"
 #include "lib/proto/push/push_impl.h"
 
 namespace cantle::proto {
@@ -100,7 +99,7 @@ base::Result<ReadPlan> PushServer::plan_read(const Where& where, std::string_vie
   for (const auto& a : p.assignments) {
     if (!model::answers_reads(a.state) && adds_slot(p, a.id)) continue;
     slots.insert(a.slot);
-    if (!model::answers_reads(a.state) && !MUTANT("count_proposed_as_read")) continue;
+    if (!model::answers_reads(a.state)) continue;
     if (level != model::Level::one && model::given_up(p, a.id)) continue;
     if (own != nullptr && a.id == own->held.assignment) {
       if (!own->caught_up || own->creating) continue;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "lib/base/testing.h"
 #include "lib/proto/push/push_plan.h"
 
 namespace cantle::proto::push {
@@ -32,7 +31,6 @@ class Sources {
       if (has_all(n, a)) whole.insert(a.slot);
       if (has_since_it_began(n, a)) any.insert(a.slot);
     }
-    if (MUTANT("available_before_majority_bulk_end") && !whole.empty()) return true;
     const size_t needed = read_quorum(std::max(slots(0), slots(n)));  // REMOVE_DEAD shortens an ancestor's list
     if (whole.size() >= needed) return true;
     any.insert(whole.begin(), whole.end());

@@ -1,4 +1,3 @@
-#include "lib/base/testing.h"
 #include "lib/proto/push/push_impl.h"
 
 namespace cantle::proto {
@@ -496,7 +495,7 @@ void PushServer::Impl::settle(Table& t) {
 void PushServer::Impl::publish(Table& t) {
   if (!wants_observed(t)) return;
   const TxnSeq at = ended_here(t);
-  if (at > t.indexed && !MUTANT("published_before_the_index")) {
+  if (at > t.indexed) {
     if (at > std::exchange(t.indexing, std::max(t.indexing, at))) emit(Index{t.uuid, at});
     return;
   }

@@ -1,4 +1,3 @@
-#include "lib/base/testing.h"
 #include "lib/proto/push/push_impl.h"
 
 // The end of a merge: a server that holds the two joins its copies of them.
@@ -70,8 +69,7 @@ void PushServer::Impl::merge(Table& t, Copy& low, Copy& high, const model::Ended
   c.catch_up_until = std::max(low.catch_up_until, high.catch_up_until);
   c.held.emptied = low.held.emptied || high.held.emptied;
   c.heal = std::max(low.heal, high.heal);
-  if (!MUTANT("settled_before_the_rest"))
-    c.track.begin({std::max({low.track.last().value, high.track.last().value, uint64_t{1}})});
+  c.track.begin({std::max({low.track.last().value, high.track.last().value, uint64_t{1}})});
   merging[target.partition] = {t.uuid, hold_back(t), false};
   remove(low.held.assignment);
   remove(high.held.assignment);

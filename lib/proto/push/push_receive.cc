@@ -1,4 +1,3 @@
-#include "lib/base/testing.h"
 #include "lib/proto/push/push_impl.h"
 
 namespace cantle::proto {
@@ -242,8 +241,7 @@ Admission PushServer::Impl::admit(const model::Envelope& e, Purpose purpose) con
     return refuse(Code::unavailable, "the replica is still being sent to its successors");
   if (entry.partition == nullptr)
     return refuse(Code::stale_route, "partition " + to_string(e.partition) + " is not in the map", t->map->txnseq);
-  if (e.txnseq < entry.partition->min_txnseq && !MUTANT("ignore_min_txnseq"))
-    return refuse(Code::stale_route, "the map has changed", t->map->txnseq);
+  if (e.txnseq < entry.partition->min_txnseq) return refuse(Code::stale_route, "the map has changed", t->map->txnseq);
   const auto* to = find_in(*entry.assignments, e.to_assignment);
   if (to == nullptr || to->server != self.server)
     return refuse(Code::unavailable, "assignment " + to_string(e.to_assignment) + " does not belong to this server");
@@ -258,8 +256,7 @@ Admission PushServer::Impl::admit(const model::Envelope& e, Purpose purpose) con
                     "assignment " + to_string(e.from_assignment) + " does not belong to server " + e.from.name);
   }
   if (purpose == Purpose::read) {
-    if ((entry.child != nullptr || !model::answers_reads(to->state) || !model::readable(entry.partition->state)) &&
-        !MUTANT("count_proposed_as_read"))
+    if (entry.child != nullptr || !model::answers_reads(to->state) || !model::readable(entry.partition->state))
       return refuse(Code::unavailable, "the replica is not serving reads");
     if (!c->caught_up) return refuse(Code::catching_up, "the replica is catching up");
   }

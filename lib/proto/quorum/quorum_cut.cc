@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto::quorum {
 
 using base::Instant;
@@ -28,9 +26,8 @@ bool majority_joined(const Leader& leader, const std::vector<std::vector<model::
 
 bool on_majority(const CutReport& report, const ReshapeSeen& state) {
   const auto& has = report.holders;
-  return majority_of_each(state.children, [&](const model::ServerId& s) {
-    return std::find(has.begin(), has.end(), s) != has.end() || MUTANT("cut_on_few");
-  });
+  return majority_of_each(state.children,
+                          [&](const model::ServerId& s) { return std::find(has.begin(), has.end(), s) != has.end(); });
 }
 
 void add_holders(CutReport& report, const std::vector<model::ServerId>& more) {
@@ -141,7 +138,6 @@ std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::C
     abort_at_ = now + kAbortAfter;
   }
   if (answer_ && answer_->state.there && answer_->state.attempt != cut.attempt) over_ = cut.attempt;
-  if (MUTANT("uncut_by_silence") && now >= abort_at_) over_ = cut.attempt;
   if (over_ == cut.attempt) {
     if (reported) return Report();
     out.emplace_back(Say{base::Level::notice, "uncut", "attempt " + to_string(cut.attempt) + " has ended"});

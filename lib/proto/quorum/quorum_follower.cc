@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto::quorum {
 
 using base::Code;
@@ -56,7 +54,7 @@ void Follower::open(Instant now, CallId call, const model::PipeOpen& m, Effects&
 }
 
 void Follower::answer_when_quiet(Effects& out) {
-  if (!opening_ || cutting_ || (!log_.quiet() && !MUTANT("open_before_sync"))) return;
+  if (!opening_ || cutting_ || !log_.quiet()) return;
   model::PipeOpenReply reply;
   reply.end = log_.end();
   reply.commit = log_.commit();
@@ -174,7 +172,6 @@ void Follower::take(const Early& b, Effects& out) {
   log_.append(b.header.first, point_of(b.header), mark);
   agreed_ = log_.end().lsn;
   out.emplace_back(Take{b.call, b.urgent});
-  if (MUTANT("ack_before_sync_at_follower")) ack(b.generation, log_.end(), false, "", out);
 }
 
 // What came before its turn.

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 
 namespace cantle::proto::quorum {
 
@@ -36,7 +35,7 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
     epoch_ = epoch;
     from_ = Lsn{first.value - 1};
   }
-  if (shown_ < from_ && !MUTANT("judge_before_the_store_shows")) {
+  if (shown_ < from_) {
     base::Error behind(Code::overloaded, "the store has not applied all committed writes; retry later");
     behind.retry_after_ms = kPendingRetryMs;
     return Refusal{std::move(behind), {}};
@@ -57,7 +56,7 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
 
 base::Result<Judge::Key> Judge::look(std::string_view key) const {
   Key out;
-  if (const auto it = newest_.find(key); it != newest_.end() && !MUTANT("judge_committed_only")) {
+  if (const auto it = newest_.find(key); it != newest_.end()) {
     const auto& p = at(it->second);
     out.after = p.lsn;
     if (p.record.op == model::Op::put) out.held = HeldValue{p.record.version, p.record.value};
@@ -96,7 +95,7 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
     if (const auto it = numbers.find(write.series); it != numbers.end()) {
       const auto& p = at(it->second);
       if (p.outcome.kind == model::ResultKind::refused) return Refusal{refused_before(), p.lsn};
-      return Repeat{p.outcome, MUTANT("repeat_answers_early") ? Lsn{} : p.lsn};
+      return Repeat{p.outcome, p.lsn};
     }
   }
   if (const auto* entry = window->find(write.series)) {
@@ -118,11 +117,10 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
 
 Verdict Judge::judge_cas(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
   const auto& e = write.expect;
-  const auto after = MUTANT("refusal_does_not_wait") ? Lsn{} : key.after;
+  const auto after = key.after;
   const auto failed = [&](const char* text) -> Verdict {
     auto error = condition_failed(text, key.held);
-    if (write.client != 0 && write.age_ms > 0 && !MUTANT("refusal_not_recorded"))
-      return refuse(write, std::move(error), epoch, first);
+    if (write.client != 0 && write.age_ms > 0) return refuse(write, std::move(error), epoch, first);
     return Refusal{std::move(error), after};
   };
   if (e.absent && key.held) return failed("the key already exists");
@@ -169,7 +167,7 @@ Verdict Judge::add(const Write& write, std::span<const model::WriteOp> ops, mode
     r.key = op.key;
     r.value = op.value;
     r.version = model::quorum_version(epoch, lsn);
-    if (&op == &ops.back() && !MUTANT("series_not_recorded")) {  // of a batch, the last one has it (lib/model/series.h)
+    if (&op == &ops.back()) {  // of a batch, the last one has it (lib/model/series.h)
       r.client = write.client;
       r.series = write.series;
       r.flags = model::result_flags(kind);
@@ -243,7 +241,7 @@ void Judge::forget_series(const Pending& p, uint64_t number) {
 
 // The store shows it from now on. When its block came is known by the log time before and after it.
 void Judge::follow(const Pending& p, uint64_t before_ms) {
-  if (p.record.client == 0 || MUTANT("windows_not_followed")) return;
+  if (p.record.client == 0) return;
   if (shown_ms_ - before_ms > kWindowSlackMs)
     windows_.forget(p.record.client);
   else
@@ -251,7 +249,6 @@ void Judge::follow(const Pending& p, uint64_t before_ms) {
 }
 
 void Judge::cut(Lsn first) {
-  if (MUTANT("judge_not_cut")) return;
   while (!pending_.empty() && pending_.back().lsn >= first) {
     const auto& p = pending_.back();
     const uint64_t number = front_ + pending_.size() - 1;
@@ -285,13 +282,12 @@ void Judge::committed(Lsn lsn) {
 }
 
 void Judge::reset() {
-  if (MUTANT("judge_not_reset")) return;
   epoch_ = {};
   front_ += pending_.size();
   pending_.clear();
   newest_.clear();
   series_.clear();
-  if (!MUTANT("windows_not_reset")) windows_.clear();
+  windows_.clear();
   bytes_ = 0;
 }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 
 namespace cantle::proto::quorum {
 
@@ -127,7 +126,7 @@ void Leader::place(const WriteSlot& slot, const Judged& judged, Effects& out) {
 
 // What was judged by something that may still be lost waits behind it (S24).
 void Leader::answer_later(const InBlock& request, Effects& out) {
-  if (request.last <= log_.commit() || MUTANT("answer_before_judged_by")) {
+  if (request.last <= log_.commit()) {
     out.emplace_back(Reply{request.id, Written{epoch_, request.last}});
     return;
   }
@@ -238,10 +237,9 @@ void Leader::cut(Instant now, model::BlockKind kind, const model::AttemptId& att
 }
 
 bool Leader::parked() const {
-  if (MUTANT("writes_not_parked")) return false;
   if (cutting_) return true;
   const auto cut = log_.open_cut();
-  return cut.has_value() && (cut->at.epoch == epoch_ || !MUTANT("new_leader_not_parked"));
+  return cut.has_value();
 }
 
 bool Leader::has_joined(const model::ServerId& server) const {
@@ -255,7 +253,7 @@ std::vector<model::ServerId> Leader::holders(Lsn lsn) const {
   for (const auto& v : voters_) {
     const auto* peer = find({v.server, v.assignment});
     const auto has = v.assignment == self_.assignment ? log_.durable().lsn : peer == nullptr ? Lsn{} : peer->acked.lsn;
-    if (has >= lsn || MUTANT("holders_who_have_not")) out.push_back(v.server);
+    if (has >= lsn) out.push_back(v.server);
   }
   return out;
 }
@@ -276,12 +274,11 @@ Lsn Leader::agreed(const model::Voters& voters) const {
 
 void Leader::commit(Instant now, Effects& out) {
   if (stopped_ || !start_) return;
-  Lsn lsn = MUTANT("commit_before_own_sync") && voters_.size() > 1 ? log_.end().lsn : log_.durable().lsn;
-  const bool by_new = next_voters_ && MUTANT("commit_by_new_set");
-  if (!MUTANT("commit_alone") && !by_new) lsn = std::min(lsn, agreed(voters_));
-  if (next_voters_ && !MUTANT("commit_by_one_set")) lsn = std::min(lsn, agreed(*next_voters_));
+  Lsn lsn = log_.durable().lsn;
+  lsn = std::min(lsn, agreed(voters_));
+  if (next_voters_) lsn = std::min(lsn, agreed(*next_voters_));
   // What was written under older epochs counts when the epoch start does, never by itself (S14).
-  if (lsn < *start_ && !MUTANT("count_older_epochs")) return;
+  if (lsn < *start_) return;
   if (!log_.commit(lsn)) return;
   out.emplace_back(Commit{lsn});
   if (!serving_) {

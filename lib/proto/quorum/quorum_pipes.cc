@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/testing.h"
 #include "lib/proto/quorum/quorum_leader.h"
 
 namespace cantle::proto::quorum {
@@ -28,7 +27,6 @@ Leader::Peer* Leader::find(const model::Hop& hop) {
 }
 
 bool Leader::reaches(const model::Voters& voters) const {
-  if (next_voters_ && &voters == &voters_ && MUTANT("commit_by_new_set")) return true;
   return model::majority_of(voters, [&](const model::Voter& v) {
     const auto* peer = find({v.server, v.assignment});
     return v.assignment == self_.assignment ||

@@ -1,7 +1,5 @@
 #include "lib/proto/quorum/quorum_rebuild.h"
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto::quorum {
 
 using base::Code;
@@ -21,7 +19,7 @@ void Rebuild::told(Instant now, const model::Hop& leader, Effects& out) {
 
 void Rebuild::go_on(Instant now, Effects& out) {
   if (!from_ || asked_ || installing_ || now < again_) return;
-  if (place_.all || (MUTANT("install_before_complete") && place_.records_done)) {
+  if (place_.all) {
     installing_ = true;
     out.emplace_back(InstallSnapshot{});
     return;

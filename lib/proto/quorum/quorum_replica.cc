@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 
 namespace cantle::proto {
 
@@ -179,7 +178,7 @@ void QuorumReplica::tick(Instant now, Out& out) {
 void QuorumReplica::heal(Out& out) {
   if (told_.whole || hole_ || marking_ || !election_.doubted()) return;
   for (const auto& e : log_.epochs())
-    if ((e.epoch >= *election_.doubted() && log_.commit() >= e.first) || MUTANT("whole_too_early")) {
+    if (e.epoch >= *election_.doubted() && log_.commit() >= e.first) {
       marking_ = true;
       out.emplace_back(MarkWhole{});
       return;
@@ -241,7 +240,7 @@ void QuorumReplica::borrow(const election::Borrow& e, Instant now, Out& out) {
 
 base::Result<model::Lsn> QuorumReplica::may_lend(const model::QuorumLend& m) const {
   if (election_.in_doubt() || election_.promise() != m.promise || log_.end().epoch >= m.promise || leader_ ||
-      follower_.leader() || MUTANT("nobody_lends"))
+      follower_.leader())
     return base::fail(Code::unavailable, "this replica is not in an election for epoch " + to_string(m.promise));
   return last_common(m.end, m.epochs, log_.end(), log_.epochs());
 }
@@ -314,13 +313,13 @@ void QuorumReplica::reform_if_due(Instant now, Out& out) {
   const auto& government = *election_.government();
   // It does not know why they are who they are: they may have been swapped by a newer map, and swapped back by this one
   // once what is swapped out has been dropped.
-  if (members_->txnseq < government.txnseq && !MUTANT("reform_by_an_older_map")) return;
+  if (members_->txnseq < government.txnseq) return;
   auto next = government.voters;
   bool due = government.txnseq < members_->acknowledge;
   for (const auto& wanted : members_->voters) {
     if (model::find_voter(next, wanted.assignment) != nullptr) continue;
     const auto at = std::find_if(next.begin(), next.end(), [&](const auto& v) { return v.slot == wanted.slot; });
-    if (!leader->level({wanted.server, wanted.assignment}) && !MUTANT("voter_not_level")) {
+    if (!leader->level({wanted.server, wanted.assignment})) {
       due = false;  // nothing is settled before it is who it should be
       continue;
     }
@@ -348,7 +347,7 @@ void QuorumReplica::reform_if_due(Instant now, Out& out) {
   }
   if (!due) return;
   Effects effects;
-  if (!MUTANT("reform_without_both")) leader->reform(now, next, effects);
+  leader->reform(now, next, effects);
   pass(now, effects, out);
   elect(now, election::Reform{next, members_->txnseq}, out);
 }
@@ -383,7 +382,7 @@ Instant QuorumReplica::next_tick() const {
 
 // At every step, as looks may be far apart: what was quiet at the last one says nothing of how long it has been busy.
 void QuorumReplica::watch_disk(Instant now) {
-  if (!log_.quiet() || MUTANT("disk_watched_at_looks_alone"))
+  if (!log_.quiet())
     busy_since_ = busy_since_.value_or(now);
   else
     busy_since_.reset();
@@ -391,7 +390,6 @@ void QuorumReplica::watch_disk(Instant now) {
 
 void QuorumReplica::tell_log(Instant now, Out& out) {
   watch_disk(now);
-  if (MUTANT("disk_watched_at_looks_alone") && log_.quiet()) busy_since_ = now;
   const bool moving = !busy_since_ || now - *busy_since_ < kDiskStill;
   election::LogState state{model::token_of(log_.durable()), told_.whole, moving};
   if (state.token == told_.token && state.moving == told_.moving) return;
@@ -680,9 +678,8 @@ void QuorumReplica::flush(Instant now, Out& out) {
 base::Status QuorumReplica::may_read(Instant now) const {
   if (!leader_ || leader_->stopped()) return base::fail(not_leader());
   if (!leader_->serving()) return base::fail(Code::unavailable, "the leader is taking over");
-  if (log_.committed_cut() && !MUTANT("reads_not_parked"))
-    return base::fail(Code::unavailable, "the partition is being split or merged");
-  if (election_.lease_until() <= now && !MUTANT("read_without_lease"))
+  if (log_.committed_cut()) return base::fail(Code::unavailable, "the partition is being split or merged");
+  if (election_.lease_until() <= now)
     return base::fail(Code::unavailable,
                       "the leader's lease has expired: a majority of the replicas has not responded");
   return base::ok();
@@ -704,7 +701,7 @@ base::Status QuorumReplica::may_read_any(model::Lsn shown) const {
 base::Status QuorumReplica::may_read_session(Instant now, model::Lsn shown, model::Lsn seen) const {
   TRY(may_read_any(shown));
   const bool current = may_read(now).has_value() || (word_at_ != Instant{} && shown >= told_commit_);
-  if ((shown >= seen || MUTANT("session_token_not_asked")) && current) return base::ok();
+  if (shown >= seen && current) return base::ok();
   return base::fail(Code::catching_up,
                     "this replica is behind the position seen by the client or reported by the leader; retry later");
 }

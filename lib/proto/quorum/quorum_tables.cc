@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 #include "lib/model/table_config.h"
 
 namespace cantle::proto {
@@ -127,8 +126,7 @@ void QuorumTables::arrange(Table& t, bool first, Out& out) {
       Copy copy;
       copy.held = {p.id, a->id, p.region, t.map->table, p.interval, false};
       const auto aside = aside_of(t, p.id, *a);
-      copy.held.whole = std::all_of(aside.begin(), aside.end(), [](const auto* c) { return c->held.whole; }) ||
-                        MUTANT("damaged_parent_is_none");
+      copy.held.whole = std::all_of(aside.begin(), aside.end(), [](const auto* c) { return c->held.whole; });
       copy.creating = true;
       ++t.creating;
       copy.empty = !p.parent.none() && !a->source.none();
@@ -153,13 +151,13 @@ void QuorumTables::arrange(Table& t, bool first, Out& out) {
                          place(c.held) + " of table " + t.name + " is not in METADATA; it is kept but not served"});
     if (std::exchange(c.begun, false)) out.emplace_back(End{c.held.partition});
   }
-  if (!MUTANT("aside_for_what_went_elsewhere")) drop_filled(out);
+  drop_filled(out);
 }
 
 // Should this copy have a log that is not here? One that came with the table has none yet, unless this server has
 // acted on that table before (S6).
 bool QuorumTables::lost(const Table& t, const model::Partition& p, const model::Assignment& a, bool first) const {
-  if (first && self_.fresh_under_known_name && !MUTANT("wiped_has_nothing_to_lose")) return true;
+  if (first && self_.fresh_under_known_name) return true;
   if (!model::answers_reads(a.state)) return false;
   if (was_parents(t, p.id, a)) return false;
   // What it continues came with the table, perhaps, and this server was never there.
@@ -470,7 +468,6 @@ std::vector<const QuorumTables::Copy*> QuorumTables::aside_of(const Table& t, co
 
 // What is here of an ancestor is about to become it.
 bool QuorumTables::comes_of(const model::Metadata& map, const model::PartitionId& partition) const {
-  if (MUTANT("begun_before_it_came_of_that")) return false;
   std::set<model::PartitionId> seen{partition};
   for (std::vector<model::PartitionId> todo{partition}; !todo.empty();) {
     const auto parents = parents_of(map, todo.back());
@@ -591,7 +588,7 @@ void QuorumTables::observe(Table& t, Out& out) {
       }
     }
     if (at <= t.observed_at) return;
-    if (at > t.settled && !MUTANT("observed_before_the_index")) {
+    if (at > t.settled) {
       if (at > std::exchange(t.settling, std::max(t.settling, at))) out.emplace_back(Settle{t.map->table, at});
       return;
     }
@@ -704,7 +701,7 @@ QuorumTables::Out QuorumTables::tick(Instant now) {
     const auto t = tables_.find(c.held.table);
     if (c.creating && c.why.empty()) {
       out.emplace_back(Create{c.held, t == tables_.end() ? "" : t->second.name});
-    } else if (c.creating && t != tables_.end() && !MUTANT("what_was_not_made_stays")) {
+    } else if (c.creating && t != tables_.end()) {
       // It is wanted no more, and nothing of it is under way: what comes of its partition must not wait for it.
       c.creating = false;
       --t->second.creating;

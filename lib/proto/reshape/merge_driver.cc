@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto {
 
 using driver::Outcome;
@@ -23,7 +21,7 @@ const model::CutReport* cut_of(const World& world, const model::PartitionId& par
   const auto seen = world.governments.find(partition);
   if (seen == world.governments.end()) return nullptr;
   const auto& cut = seen->second.government.cut;
-  return cut && (cut->attempt == attempt || MUTANT("cut_of_any_attempt")) ? &*cut : nullptr;
+  return cut && cut->attempt == attempt ? &*cut : nullptr;
 }
 
 bool holds(const model::CutReport* cut, const ServerId& server) {
@@ -37,8 +35,7 @@ std::vector<model::AssignmentId> holders_of_both(const model::Merge& merge, cons
   const auto* high = cut_of(world, merge.high, merge.attempt);
   std::vector<model::AssignmentId> out;
   for (const auto& a : merge.target.assignments) {
-    const bool has = MUTANT("merge_without_both_cuts") ? holds(low, a.server) || holds(high, a.server)
-                                                       : holds(low, a.server) && holds(high, a.server);
+    const bool has = holds(low, a.server) && holds(high, a.server);
     if (has) out.push_back(a.id);
   }
   return out;
@@ -49,7 +46,7 @@ std::vector<model::AssignmentId> observed_merge(const model::Merge& merge, const
   for (const auto& a : merge.target.assignments) {
     const auto it = world.observed.find(a.server);
     const bool observed = it != world.observed.end() && it->second >= merge.since;
-    if (observed || MUTANT("merge_skip_barrier")) out.push_back(a.id);
+    if (observed) out.push_back(a.id);
   }
   return out;
 }

@@ -4,8 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto {
 
 using driver::Outcome;
@@ -36,7 +34,7 @@ MoveStep voter_change_step(const World& world, const model::Partition& partition
   if (move.cancelled.value != 0) {
     // Of an older map it may have been swapped yet (see Government).
     const bool undone = (old_votes || move.adds()) && !new_votes && government.txnseq >= move.cancelled;
-    if (undone || MUTANT("cancel_without_leader")) return model::ops::CancelMove{partition.id, move.attempt, true};
+    if (undone) return model::ops::CancelMove{partition.id, move.attempt, true};
     if (move.adds() || move.removes()) return driver::Waiting{"the leader must confirm the cancellation", {}};
     return driver::Waiting{
         "the leader must restore the old replica as a voter; if that replica is permanently lost, resume the "
@@ -44,7 +42,7 @@ MoveStep voter_change_step(const World& world, const model::Partition& partition
         {find_assignment(partition, move.from)->server}};
   }
   const bool settled = government.txnseq >= move.since;
-  if ((old_votes || !(new_votes || move.removes()) || !settled) && !MUTANT("finalize_without_swap"))
+  if (old_votes || !(new_votes || move.removes()) || !settled)
     return driver::Waiting{move.removes()             ? "the leader must remove the replica from the voters"
                            : government.leader.none() ? "the partition has no leader to make the new replica a voter"
                            : move.adds()              ? "the new replica is being backfilled before it becomes a voter"

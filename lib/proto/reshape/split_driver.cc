@@ -4,8 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "lib/base/testing.h"
-
 namespace cantle::proto {
 
 using driver::Outcome;
@@ -57,9 +55,8 @@ std::vector<ServerId> split_barrier_waits_for(const model::Partition& parent, co
     if (world.live.contains(a.server)) live_missing.insert(a.server);
   }
   // The dead are not waited for, as long as a majority has observed: at start they read the current map first.
-  const bool enough = passed.size() >= majority_of(slots.size()) || MUTANT("split_barrier_without_majority");
+  const bool enough = passed.size() >= majority_of(slots.size());
   const auto& who = enough ? live_missing : missing;
-  if (MUTANT("split_skip_barrier")) return {};
   return {who.begin(), who.end()};
 }
 
@@ -82,10 +79,9 @@ std::vector<model::AssignmentId> holders_of(const model::Partition& parent, cons
   const auto seen = world.governments.find(parent.id);
   if (seen == world.governments.end() || !seen->second.government.cut) return out;
   const auto& cut = *seen->second.government.cut;
-  if (cut.attempt != parent.split->attempt && !MUTANT("cut_of_any_attempt")) return out;
+  if (cut.attempt != parent.split->attempt) return out;
   for (const auto& a : child.assignments)
-    if (std::find(cut.holders.begin(), cut.holders.end(), a.server) != cut.holders.end() || MUTANT("cut_on_few"))
-      out.push_back(a.id);
+    if (std::find(cut.holders.begin(), cut.holders.end(), a.server) != cut.holders.end()) out.push_back(a.id);
   return out;
 }
 
@@ -103,7 +99,7 @@ DriverBase::Decision SplitDriver::decide(const World& world) {
     return submit(model::ops::Initialize{parent->id, attempt_});
   }
   auto low = ready_of(*parent, split.low, world), high = ready_of(*parent, split.high, world);
-  if ((majority_ready(split.low, low) && majority_ready(split.high, high)) || MUTANT("finalize_without_majority")) {
+  if (majority_ready(split.low, low) && majority_ready(split.high, high)) {
     low.insert(low.end(), high.begin(), high.end());
     return submit(model::ops::FinalizeSplit{parent->id, attempt_, std::move(low)});
   }
@@ -121,7 +117,7 @@ DriverBase::Decision SplitDriver::decide_quorum(const model::Partition& parent, 
   const auto& government = seen->second.government;
   const auto* leader = model::find_voter(government.voters, government.leader);
   const auto& cut = government.cut;
-  if (!cut || (cut->attempt != attempt_ && !MUTANT("cut_of_any_attempt")))
+  if (!cut || cut->attempt != attempt_)
     return leader != nullptr
                ? wait_briefly("the parent's leader has not written the split marker yet", {leader->server})
                : wait_briefly("the parent has no leader");

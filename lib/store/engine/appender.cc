@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
 #include "lib/wire/block.h"
 
 namespace cantle::store {
@@ -85,7 +84,6 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
       else
         done(base::fail(std::move(s).error()));
     };
-  if (MUTANT("apply_ahead_of_journal")) memtable_.put_records(*log, payload, nullptr);
   block.payload = std::move(payload);
   queue_.count_payload(block.payload.size(), now);
   queue_.add(std::move(block));

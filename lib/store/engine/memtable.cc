@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 #include "lib/wire/block.h"
 
 namespace cantle::store {
@@ -76,7 +75,7 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
     const auto* left = r.value.size() >= env_.config.spill_value && crowded() ? place : nullptr;
     if (r.op != model::Op::none) {
       overlay_.put(part->extent, r, newest, left);
-      if (!MUTANT("cache_is_not_told_of_writes")) cache_.erase(part->extent, r.key);
+      cache_.erase(part->extent, r.key);
     }
     if (log.quorum && r.client != 0) note_series(log, r, time_ms);
   }

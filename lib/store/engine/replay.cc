@@ -5,7 +5,6 @@
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
-#include "lib/base/testing.h"
 #include "lib/store/journal/recovery.h"
 #include "lib/wire/block.h"
 
@@ -166,9 +165,8 @@ JournalScan Replay::scan() {
   scan.segment_bytes = e_.env.config.segment_bytes;
   scan.group_bytes_max = e_.env.config.group_bytes_max;
   const Root* root = e_.superblock.roots().newest();
-  scan.durable =
-      std::max({root == nullptr ? 0 : root->head.sequence, e_.catalog.index_applied().sequence,
-                e_.env.live == nullptr || MUTANT("damaged_end_is_torn") ? 0 : e_.env.live->durable_before()});
+  scan.durable = std::max({root == nullptr ? 0 : root->head.sequence, e_.catalog.index_applied().sequence,
+                           e_.env.live == nullptr ? 0 : e_.env.live->durable_before()});
   scan.frame = [this](const Frame& f, std::string_view payload) { return frame(f, payload); };
   scan.damage = [this](const DamagedPlace& place, const std::optional<Frame>& whose) { damage(place, whose); };
   return scan;
@@ -217,7 +215,6 @@ base::Status Replay::run() {
 // full disk is no reason not to start, nor to write over them.
 base::Status Replay::keep_lost_end(JournalPosition& end) {
   if (e_.report.damaged.empty() || !is_lost_end(e_.report.damaged.back(), end)) return ok();
-  if (MUTANT("damaged_end_not_kept")) return ok();
   auto kept = keep_lost_tail(e_.env.disk, e_.report.damaged.back().from, e_.env.config.segment_bytes,
                              e_.env.config.group_bytes_max, e_.env.clock.wall_ms());
   if (kept && !kept->empty()) base::log(base::Level::warn, "journal-end-kept", {{"file", *kept}});
@@ -344,7 +341,7 @@ base::Status Replay::quorum(Log& log, const Frame& frame, std::string_view paylo
     log.end = log.durable;
     q.epochs.cut(h.prev_lsn);
     q.cuts.truncate(h.prev_lsn);
-  } else if (model::is_mended(h.kind) && !MUTANT("mended_is_forgotten")) {
+  } else if (model::is_mended(h.kind)) {
     e_.tails.quorum_durable(log, frame, std::string(payload), nullptr);
   } else {
     e_.memtable.note_frame(frame);

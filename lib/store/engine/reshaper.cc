@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/base/log.h"
-#include "lib/base/testing.h"
 
 namespace cantle::store {
 
@@ -77,7 +76,7 @@ base::Result<LogPoint> Reshaper::divide_at(const model::PartitionId& parent, con
     if (!child->assignment.none() && catalog_.find_log(child->partition) != nullptr)
       return base::fail(Code::exists, "a replica of a child partition already exists on this server");
   TRY(queue_.can_add_local(*log));
-  if (!MUTANT("divide_without_the_cut")) TRY(end_at(*log, cut));
+  TRY(end_at(*log, cut));
   DivideNote note;
   note.attempt = attempt;
   note.at = cut;

@@ -79,8 +79,7 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
       CHECK(meta);
       auto& fresh = row.refill.emplace();
       // A new one, or what was deleted meanwhile would be there still (S17).
-      fresh.extent =
-          MUTANT("refill_into_the_old_copy") ? row.parts.front().extent : model::ExtentId{meta->next_extent++};
+      fresh.extent = model::ExtentId{meta->next_extent++};
       fresh.at = p->at;
       fresh.epochs = p->epochs;
       fresh.cuts = p->cuts;
@@ -97,7 +96,6 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
     TRY_ASSIGN(auto extent, read_extent(txn, refill.extent));
     wire::RecordReader in(p->records);
     for (model::RecordView r; in.next(r);) {
-      if (r.op == model::Op::del && MUTANT("refill_into_the_old_copy")) continue;
       Piece* piece = extent.find(r.key);
       if (piece == nullptr) return base::fail(Code::corrupt, "index: a replica's key range is missing from its extent");
       auto put = put_record(txn, keys, r, piece->counts);
@@ -131,12 +129,10 @@ base::Status SnapshotInstaller::install(const model::PartitionId& partition, Don
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(queue_.can_add_local(*log));
   auto& q = *log->quorum;
-  if (!log->row.refill || (!log->row.refill->place.all && !MUTANT("install_before_complete")))
-    return base::fail(Code::invalid, "the snapshot is not complete");
+  if (!log->row.refill || !log->row.refill->place.all) return base::fail(Code::invalid, "the snapshot is not complete");
   const auto& at = log->row.refill->at;
   const bool further = model::token_of(at) < model::token_of(log->end) || at.lsn < q.commit;
-  if (further && !MUTANT("install_over_a_longer_log"))
-    return base::fail(Code::conflict, "the log extends past the snapshot");
+  if (further) return base::fail(Code::conflict, "the log extends past the snapshot");
   if (catalog_.busy().contains(partition) || !q.cut_off.empty())
     return base::fail(later(Code::unavailable, "another change to this partition is in progress; retry later"));
   catalog_.mark_busy(partition);
@@ -176,7 +172,7 @@ void SnapshotInstaller::install_now(const std::shared_ptr<Log>& log, Done done) 
         row->log_start = row->applied = refill.at;
         row->hollow = true;
         auto& q = *row->quorum;
-        q.promised = MUTANT("install_forgets_promise") ? model::Epoch{} : std::max(q.promised, promised);
+        q.promised = std::max(q.promised, promised);
         q.highest = std::max({q.highest, highest, refill.at.epoch});
         q.commit = refill.at.lsn;
         q.epochs = refill.epochs;
@@ -222,7 +218,6 @@ void SnapshotInstaller::installed(Log& log, const TenureRow& row) {
   q.learned = true;
   q.epochs = EpochTable(row.quorum->epochs);
   q.cuts = model::CutTable(row.quorum->cuts);
-  if (MUTANT("install_forgets_promise")) q.promised = q.sealed = {};
   q.highest = row.quorum->highest;
   q.commit = row.applied.lsn;
   q.recovered = {};

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
-#include "lib/base/testing.h"
 #include "lib/store/index/scan.h"
 #include "lib/wire/block.h"
 
@@ -45,7 +44,6 @@ base::Status read_records(const OpenSnapshot& from, SnapshotPlace& place, size_t
 
 // The windows of a client lie under as many keys as its copy was divided or merged from.
 base::Status read_windows(const OpenSnapshot& from, SnapshotPlace& place, size_t bytes, QuorumSnapshotPart& part) {
-  if (MUTANT("series_left_behind")) place.all = true;
   for (size_t taken = part.records.size();
        !place.all && taken < bytes && part.series.size() < model::kSnapshotSeriesMax;) {
     if (place.after_client == UINT64_MAX) {
@@ -108,7 +106,7 @@ base::Result<OpenSnapshot> Snapshots::open_snapshot(const model::PartitionId& pa
   // disk had confirmed would wait for a majority that waits for it.
   auto cuts = model::CutTable(row->quorum->cuts);
   cuts.truncate(s.at.lsn);
-  if (!MUTANT("snapshot_of_a_parked_copy")) s.cuts = cuts.marks();
+  s.cuts = cuts.marks();
   auto epochs = EpochTable(row->quorum->epochs);
   epochs.cut(row->applied.lsn);
   s.epochs = epochs.starts();

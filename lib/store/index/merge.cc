@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
 #include "lib/model/series.h"
 #include "lib/wire/codec.h"
 
@@ -51,7 +50,6 @@ QuorumRow target_log(const TenureRow& low, const TenureRow& high, const MergeNot
   for (const auto& [parent, end] : {std::pair(&low, &note.low), std::pair(&high, &note.high)}) {
     const uint64_t ahead = row.log_time_ms - std::min(row.log_time_ms, end->log_time_ms);
     const auto own = series_key(*parent, 0);
-    if (MUTANT("merge_series_of_one") && parent == &high) break;
     add_origin(row.origins, {own.partition, own.extent, row.log_time_ms + kSeriesExpiryMs, ahead});
     for (const auto& o : parent->quorum->origins)
       if (o.until_ms > end->log_time_ms)

@@ -1,4 +1,3 @@
-#include "lib/base/testing.h"
 #include "lib/store/index/overlay.h"
 
 #include <sys/mman.h>
@@ -205,7 +204,7 @@ void Half::settle(const Half* older) {
     }
     const auto it = tree->empty() || Less()(*tree->rbegin(), slot) ? tree->end() : tree->lower_bound(slot);
     if (it != tree->end() && !Less()(slot, *it)) {
-      if (it->entry->version < slot.entry->version || MUTANT("apply_older_version")) it->entry = slot.entry;
+      if (it->entry->version < slot.entry->version) it->entry = slot.entry;
       continue;
     }
     tree->insert(it, slot);

@@ -56,7 +56,7 @@ base::Result<std::shared_ptr<File>> make_segment(Disk& disk, uint64_t segment, u
   CRASH_POINT("journal.segment_zeroed");
   TRY(disk.rename(kTemporary, segment_path(segment)));
   CRASH_POINT("journal.segment_named");
-  if (!MUTANT("name_not_synced")) TRY(disk.sync_dir(kJournalDir));  // S64
+  TRY(disk.sync_dir(kJournalDir));  // S64
   return file;
 }
 
@@ -98,10 +98,8 @@ Status Journal::Group::run() {
   CRASH_POINT("journal.before_write");
   TRY(file->write(blocks.front().frame.at.offset, parts));
   CRASH_POINT("journal.before_sync");
-  if (MUTANT("ack_before_sync")) return base::ok();
   auto synced = file->sync();
   CRASH_POINT("journal.after_sync");
-  if (MUTANT("ignore_sync_error")) return base::ok();
   return synced;
 }
 
@@ -233,7 +231,7 @@ void Journal::make_ready() {
       }
       TRY(disk.rename(segment_path(made->from), segment_path(made->segment)));
       CRASH_POINT("journal.segment_recycled");
-      if (!MUTANT("name_not_synced")) TRY(disk.sync_dir(kJournalDir));  // S64
+      TRY(disk.sync_dir(kJournalDir));  // S64
       return std::shared_ptr<File>(std::move(file));
     };
     for (const auto old : made->remove) (void)disk.remove(segment_path(old));

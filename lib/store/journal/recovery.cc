@@ -249,7 +249,6 @@ base::Result<Tail> finish_tail(Disk& disk, const JournalPosition& end, uint64_t 
   SegmentScanner scanner(*medium, end.segment, end.offset, std::min({size, segment_bytes, end.offset + written}));
   TRY_ASSIGN(tail.zeroed, scanner.nonzero_from(end.offset));
   CRASH_POINT("recovery.before_zero");
-  if (MUTANT("no_torn_tail_zeroing")) return tail;
   if (tail.zeroed > 0) TRY(zero(*tail.file, end.offset, end.offset + tail.zeroed));
   if (size < segment_bytes) TRY(zero(*tail.file, size, segment_bytes));  // cut short: made whole again
   CRASH_POINT("recovery.after_zero");
