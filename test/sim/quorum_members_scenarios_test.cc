@@ -151,6 +151,21 @@ TEST_F(QuorumMembers, sim_s13_what_is_under_way_when_voters_change_is_on_a_major
   ASSERT_TRUE(world.wait([&] { return replaced(); }, 15s)) << world.describe();
 }
 
+// The leader never learns that the change succeeded, and reaches only the replica that lost its vote.
+TEST_F(QuorumMembers, sim_s61_the_old_voters_alone_grant_no_lease_during_a_change) {
+  auto [stays, leaves] = followers();
+  begin_replacing(*leaves);
+  ASSERT_TRUE(world.wait([&] { return votes(spare()); }, 5s)) << world.describe();
+  for (const auto* host : {leader, leaves}) {
+    world.coord.cut(host->id.name);
+    cut_pair(*host, *stays);
+    cut_pair(*host, spare());
+  }
+  world.scheduler.run_for(proto::beacon::kPromise + 10ms);
+  EXPECT_FALSE(leader->node->replica(0)->may_read(leader->process.now()));
+  EXPECT_NE(new_leader(), nullptr);
+}
+
 // A follower is gone, and another one, which is well, is to be replaced. It goes when what comes in its place is level,
 // and not as surplus before that: there are as many voters as the table should have, and a majority that lives.
 TEST_F(QuorumMembers, sim_s19_a_live_replica_goes_only_when_another_has_what_it_has) {
