@@ -21,6 +21,8 @@ void Links::refresh() {
     const auto* entry = servers_.find(server);
     if (entry == nullptr) continue;
     if (auto address = entry->address()) peer->move_to(*address);
+    // A restarted server may be needed for a majority now, so do not wait for the backoff to end.
+    if (entry->live) peer->connect();
   }
 }
 

@@ -83,5 +83,18 @@ TEST_F(QuorumRouting, a_leader_that_shuts_down_finishes_its_writes_and_transfers
   EXPECT_TRUE(world.wait([&] { return !leader->process.alive(); }, 1s));
 }
 
+TEST_F(QuorumRouting, the_leader_reconnects_as_soon_as_a_follower_has_restarted) {
+  auto [down, up] = followers();
+  world.kill(*down);
+  for (int i = 0; i < 6; ++i, std::swap(down, up)) {
+    world.scheduler.run_for(5s);  // the reconnection backoff reaches its maximum
+    world.start(*down);
+    ASSERT_TRUE(world.wait([&, down = down] { return ready(*down); }, 1s));
+    world.kill(*up);
+    ASSERT_FALSE(world.wait([&] { return !elected(*leader); }, 3s)) << "restart " << i;
+    EXPECT_TRUE(sent(*leader, forwardable()));
+  }
+}
+
 }  // namespace
 }  // namespace cantle::sim
