@@ -196,6 +196,7 @@ TEST_F(QuorumFailover, sim_s14_copies_of_an_older_epoch_do_not_count_before_the_
 // One survivor has what was under way, the other has not: after the promotion both have the same.
 TEST_F(QuorumFailover, sim_s15_whoever_is_promoted_brings_the_survivors_to_one_log) {
   auto [with, without] = followers();
+  ASSERT_TRUE(world.wait([&, with = with] { return shows_all(*with); }, 1s));
   world.network.cut_both(leader->id.name, without->id.name);
   Answer answer;
   const auto before = end_of(*with);

@@ -50,6 +50,7 @@ void QuorumWorld::act(Client& client) {
 template <class Request>
 Request QuorumWorld::routed(Request request) {
   request.hop = random_.chance(0.5);
+  if (random_.chance(0.8)) request.within_ms = 20;  // otherwise clients would spend most outages parked
   if (random_.chance(0.2)) request.txnseq = maps_[request.partition]->txnseq;
   return request;
 }
