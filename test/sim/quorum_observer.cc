@@ -89,7 +89,9 @@ void QuorumObserver::logged(std::string_view event, Process::LogFields fields) {
   if (fields.size() == 0) return;
   const auto& last = *std::prev(fields.end());
   const bool failed = last.key == "error" || last.key == "text";
-  if (event == "faulted" || (event == "copy-lost" && host_.wipes == 0) ||
+  // A repair must not hide a replication bug.
+  const bool repairs = event == "divergence-repaired" || (event == "damage-found" && !world_.chaos().index_damage);
+  if (repairs || event == "faulted" || (event == "copy-lost" && host_.wipes == 0) ||
       (failed && (event == "commit" || event == "set-aside" || event == "divide" || event == "replica")))
     world_.violation(host_.id.name + " logs " + std::string(event) + ": " + last.value);
 }

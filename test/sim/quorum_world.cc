@@ -51,6 +51,7 @@ QuorumChaos QuorumChaos::draw(base::Random& random) {
   c.forgets = some(0.4);
   c.flip = some(0.2) && c.servers > 1 && !c.power;  // see flip()
   c.shutdowns = some(0.4);
+  c.collects = some(0.2);
   return c;
 }
 
@@ -161,6 +162,7 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
     create.replication = model::Replication::quorum;
     create.replicas = static_cast<uint32_t>(chaos_.servers);
     if (chaos_.pipeline == proto::quorum::Pipeline::star) create.options["pipeline"] = "star";
+    if (chaos_.collects) create.options["tombstone_grace"] = "1";
     std::string begin;
     for (size_t n = 0; n <= chaos_.points.size(); ++n) {
       const auto end = n < chaos_.points.size() ? chaos_.points[n] : "";
@@ -206,6 +208,7 @@ void QuorumWorld::start(QuorumHost& host) {
   host.process.restart();
   partd::Config config;
   config.engine = engine;
+  config.scrub.interval_s = 2;
   host.partd = std::make_unique<PartdNode>(HostParts{host.process, network, coord, times, host.medium, host.index},
                                            std::move(config), [this, &host](const base::Error& error) {
                                              if (error.code == base::Code::cancelled)
@@ -216,6 +219,7 @@ void QuorumWorld::start(QuorumHost& host) {
 
 void QuorumWorld::observe(QuorumHost& host) {
   if (!host.process.alive()) return;
+  if (host.node && &host.node->engine() != host.partd->engine()) host.node.reset();  // a rebuild reopens the store
   if (!host.node && host.partd->engine() != nullptr) host.node = std::make_unique<QuorumObserver>(*this, host);
   if (host.node) host.node->attach();
 }
@@ -617,7 +621,7 @@ void QuorumWorld::compare(size_t p, const model::Partition& at, std::vector<Quor
   for (auto* host : having) {
     std::vector<std::pair<std::string, std::string>> rows;
     store::ScanRange range;
-    range.tombstones = true;
+    range.tombstones = !chaos_.collects;
     range.records_max = 1000;
     auto& e = host->node->engine();
     const auto visible = e.quorum_log(at.id);

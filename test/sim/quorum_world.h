@@ -68,8 +68,10 @@ namespace cantle::sim {
 struct QuorumChaos {
   bool kill = false, power = false, crash_at_effect = false, pause = false, cut = false, lossy = false;
   bool coord_faults = false, coord_outage = false, fail_sync = false, slow_disk = false, resign = false;
-  bool shutdowns = false;     // graceful, with leadership transfer
-  bool small_store = false;   // of little room: its overlay is full now and then
+  bool shutdowns = false;                        // graceful, with leadership transfer
+  bool index_damage = false, rollbacks = false;  // see quorum_damage_test.cc
+  bool collects = false;                         // tombstones are collected after a second
+  bool small_store = false;                      // of little room: its overlay is full now and then
   bool refuse_block = false;  // the store takes a block of the leader's not, now and then, as when it is full
   bool copies = true;         // of requests
   bool moves = false;         // replicas are replaced, and that is cancelled
