@@ -183,7 +183,7 @@ TEST_F(QuorumScenario, sim_s24_what_waited_for_a_leader_is_judged_by_what_it_fou
 // Little of the log is kept.
 class QuorumForgets : public QuorumScenario {
  protected:
-  QuorumForgets() : QuorumScenario(forgetful()) {}
+  explicit QuorumForgets(const QuorumChaos& chaos = forgetful()) : QuorumScenario(chaos) {}
   bool level(const QuorumHost& host) {
     const auto mine = host.node ? host.node->engine().quorum_log(world.partition_id(0)) : std::nullopt;
     return mine && mine->visible == end_of(*world.leader(0));
@@ -239,6 +239,31 @@ TEST_F(QuorumForgets, sim_s17_what_was_deleted_stays_deleted_where_the_delete_ne
   const auto answer = get(*away, "k9");
   ASSERT_TRUE(answer.has_value());
   EXPECT_EQ(answer->value, std::nullopt);
+}
+
+class QuorumDamagedSource : public QuorumForgets {
+ protected:
+  QuorumDamagedSource() : QuorumForgets(with_damage()) {}
+  static QuorumChaos with_damage() {
+    auto c = forgetful();
+    c.index_damage = true;
+    return c;
+  }
+};
+
+TEST_F(QuorumDamagedSource, a_snapshot_that_meets_a_damaged_record_starts_again_after_the_repair) {
+  auto* away = followers().first;
+  ASSERT_TRUE(world.wait([&] { return level(*away); }, 2s));
+  const auto end = end_of(*away);
+  world.kill(*away);
+  for (const auto* key : {"a", "b", "c", "z"}) ASSERT_TRUE(sent(*leader, put(key, std::string(3000, '.'))));
+  ASSERT_NO_FATAL_FAILURE(write_until_forgotten(end));
+  world.start(*away);
+  ASSERT_TRUE(world.wait([&] { return away->node->engine().refilled(world.partition_id(0)).snapshot != 0; }, 5s));
+  auto& last_row = leader->index.dbs[static_cast<size_t>(store::Db::records)].rbegin()->second;
+  last_row.back().value->back() ^= 1;
+  ASSERT_TRUE(world.wait([&] { return away->rebuilt == 1 && level(*away); }, 5s)) << world.describe();
+  EXPECT_EQ(read(*away, "z"), std::string(3000, '.'));
 }
 
 // It dies in the middle of it, now and then; what came stays, and the old copy is the copy until the end.

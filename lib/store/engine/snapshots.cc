@@ -181,6 +181,8 @@ void Snapshots::read_snapshot(const model::PartitionId& partition, const Snapsho
                       if (const auto it = snapshots_.find(number); it != snapshots_.end()) {
                         it->second.reading = false;
                         it->second.asked = env_.clock.now();
+                        // A repair is not visible through this reader, so the transfer has to start again.
+                        if (!work->status) it->second.reader.reset();
                         if (work->status && work->part.place.all) {
                           it->second.last = {asked, work->part};
                           it->second.reader.reset();
