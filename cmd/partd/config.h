@@ -48,6 +48,7 @@ struct Config {
   Timing timing{};
   std::optional<store::EngineConfig> engine{};                       // replaces the settings derived from the flags
   std::function<void(const proto::push::Effect&)> on_push_effect{};  // called before each effect is performed
+  bool report_tombstones = false;  // a multi-replica get puts the version of the delete in the detail of NOT_FOUND
 };
 
 }  // namespace cantle::partd

@@ -90,7 +90,7 @@ class Serving {
   HorizonGuard guard_{engine_, push_};
   TombstoneCollector collector_{loop_, storage_, peers_.links(), tables_, push_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_};
-  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
+  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_, config_.report_tombstones};
   Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
   PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};

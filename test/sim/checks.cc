@@ -62,14 +62,8 @@ Version Checks::held(Host& host, const std::string& table, const std::string& ke
 }
 
 bool Checks::deleted_since(const std::string& table, const std::string& key, const Version& version) const {
-  for (const auto& write : history_.writes()) {
-    if (!write.del || write.told == Told::refused || write.table != table || write.keys.front() != key) continue;
-    if (write.version >= version) return true;
-    if (!write.version.none()) continue;
-    // The client was not told this delete's version. A server has it or a later one, unless a disk has lost data.
-    for (const auto& [name, host] : cluster_.hosts)
-      if (held(*host, table, key) > version || host->wiped_at >= write.asked || damage_) return true;
-  }
+  for (const auto& [uuid, keys] : tombstones_)
+    if (table_name(uuid) == table && keys.contains(key)) return *keys.at(key).rbegin() >= version;
   return false;
 }
 

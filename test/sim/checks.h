@@ -46,7 +46,7 @@ class Checks {
   model::Version held(Host& host, const std::string& table, const std::string& key) const;
   // The error of reading all live replicas of the host; empty if they are intact.
   std::string unreadable(Host& host) const;
-  // Whether a delete at or after `version` explains why a read did not find the key.
+  // Whether note_tombstones() saw a delete at or after `version`. Its tombstone may have been collected since.
   bool deleted_since(const std::string& table, const std::string& key, const model::Version& version) const;
 
  private:

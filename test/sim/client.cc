@@ -149,7 +149,12 @@ void Client::get(const std::string& to, const std::string& table, const std::str
             violation("read at majority of " + key + " gave " + to_string(result->version) + " after " +
                       to_string(least) + " was acknowledged");
         } else if (result.error().code == Code::not_found && !least.none()) {
-          if (!cluster_.watchers.deleted_since(table, key, least) && everybody_has_the_map(table, key))
+          // A delete is newer than what was acknowledged, or something is wrong: the answer carries the tombstone's
+          // version.
+          const auto raw = base::from_hex(result.error().detail);
+          const auto version = raw ? model::Version::from_bytes(*raw) : base::fail(Code::invalid, "");
+          if ((!version || *version < least) && !cluster_.watchers.deleted_since(table, key, least) &&
+              everybody_has_the_map(table, key))
             violation("read at majority of " + key + " found nothing after " + to_string(least) + " was acknowledged");
         }
         if (done) done(result);

@@ -1,6 +1,7 @@
 #include "cmd/partd/requests/gets.h"
 
 #include "cmd/partd/requests/asking.h"
+#include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
 #include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
@@ -121,7 +122,8 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
       state->refused(reply.error());
     if (!state->decided()) return;
     if (!state->quorum.done()) return state->give_up();
-    const auto result = state->quorum.result();
+    auto result = state->quorum.result();
+    if (!result && report_tombstones_) result.error().detail = base::to_hex(state->quorum.version().view());
     if (!result) return state->responder.fail(result.error());
     encode_get(answer_, result->value, result->version);
     state->responder.ok(answer_);

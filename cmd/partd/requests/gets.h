@@ -11,7 +11,7 @@ namespace cantle::partd {
 class Gets {
  public:
   Gets(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair)
+       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair, bool report_tombstones)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
@@ -20,7 +20,8 @@ class Gets {
         budget_(budget),
         machine_(machine),
         quorum_(quorum),
-        repair_(repair) {}
+        repair_(repair),
+        report_tombstones_(report_tombstones) {}
 
   void add_handlers(rpc::Server& server);
   uint64_t count() const { return count_; }
@@ -43,6 +44,7 @@ class Gets {
   const proto::PushServer& machine_;
   Quorum& quorum_;
   Repair& repair_;
+  const bool report_tombstones_;
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;
   Alive alive_;

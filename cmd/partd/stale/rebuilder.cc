@@ -64,7 +64,8 @@ void Rebuilder::survey() {
 }
 
 void Rebuilder::read_map(const std::string& table) {
-  const auto take = [this, table, done = begin()](base::Result<client::MdClient::MapPtr> map) {
+  const auto done = begin();
+  const auto take = [this, table, done](base::Result<client::MdClient::MapPtr> map) {
     if (!map && map.error().code != base::Code::no_such_table)
       return done(base::fail(std::move(map).error().wrap("reading the partition map of table " + table)));
     if (map && !(*map)->dropped) maps_[table] = *map;

@@ -29,6 +29,7 @@ class QuorumGet {
   bool done() const { return slots_.size() >= needed_; }
   // not_found for a key that is not there, or deleted.
   base::Result<model::GetReply> result() const;
+  const model::Version& version() const { return newest_.version; }  // of the record or its tombstone
 
  private:
   uint32_t needed_;
