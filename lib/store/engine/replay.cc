@@ -589,14 +589,16 @@ base::Status Replay::rebuild_rows() {
   TRY_ASSIGN(auto meta, read_meta(*txn));
   CHECK(meta);
   for (const auto& old : lineage_.tenures) {
-    if (old.state != RowState::live) continue;  // what was set aside is gone with the index
-    promised_[old.partition] = old.applied;
+    // The records of a replica that was set aside are gone with the index. A quorum replica keeps an empty row, without
+    // which the server may not create its successors.
+    const bool aside = old.state == RowState::aside && old.quorum;
+    if (old.state != RowState::live && !aside) continue;
     TenureRow row = old;
     row.applied = row.log_start = {};
     row.fill_snapshot = 0;
     row.fill_to.clear();
     // Records that came in a snapshot were never in the journal.
-    if (old.hollow) row.whole = false;
+    if (old.hollow || aside) row.whole = false;
     // Nor were tombstones that a repair stored, and the peers may have collected theirs.
     if (old.tombstones && !old.tombstones->floor.none()) row.whole = false;
     row.fill_all = false;
@@ -613,11 +615,16 @@ base::Status Replay::rebuild_rows() {
     pieces.pieces.push_back({row.interval, row.partition, row.assignment, "", {}});
     TRY(write_extent(*txn, extent, pieces));
     TRY(write_tenure(*txn, row));
+    e_.catalog.update_extent(extent, std::move(pieces));
+    if (aside) {
+      e_.catalog.put_other(std::move(row));
+      continue;
+    }
+    promised_[old.partition] = old.applied;
     auto log = std::make_shared<Log>();
     log->row = row;
     begin_log(*log);
     e_.catalog.add_log(log);
-    e_.catalog.update_extent(extent, std::move(pieces));
   }
   TRY(write_meta(*txn, *meta));
   return txn->commit();
