@@ -255,7 +255,7 @@ TEST_F(QuorumSplitScenario, sim_s46_who_lacks_the_end_of_the_parent_does_not_go_
   }
 }
 
-// The server sets the parent aside, then meets index damage as it creates the children.
+// The server sets the parent aside, and loses its index before it has created the children.
 TEST_F(QuorumSplitScenario, a_server_that_missed_a_split_catches_up_after_an_index_rebuild) {
   auto& late = *followers().first;
   ASSERT_TRUE(world.wait([&] { return shows_all(late); }, 1s));
@@ -264,11 +264,13 @@ TEST_F(QuorumSplitScenario, a_server_that_missed_a_split_catches_up_after_an_ind
   ASSERT_TRUE(world.wait([&] { return is_split() && served(); }, 5s)) << world.describe();
   late.hears_maps = false;
   world.start(late);
-  world.scheduler.run_for(2s);
-  for (auto& [key, versions] : late.index.dbs[static_cast<size_t>(store::Db::meta)])
-    if (auto& value = versions.back().value; value && !value->empty()) value->back() ^= 1;
+  bool aside = false;
+  auto& engine = late.node->engine();
+  ASSERT_TRUE(engine.set_aside(engine.tenures().front().id, true, [&](const auto& done) { aside = done.has_value(); }));
+  ASSERT_TRUE(world.wait([&] { return aside; }, 2s));
+  world.kill(late);
+  late.index.damaged = "index: damaged";
   late.hears_maps = true;
-  ASSERT_TRUE(world.wait([&] { return !late.process.alive(); }, 10s));
   world.start(late);
   ASSERT_TRUE(late.node && late.node->engine().report().index_rebuilt);
   EXPECT_TRUE(world.wait([&] { return ready(late); }, 5s)) << world.describe();
