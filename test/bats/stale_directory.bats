@@ -209,3 +209,24 @@ all_hold() {
   server stop m1
   assert_equal "$(zkctl status --json | jq '.tables[] | select(.table == "t").partitions')" 3
 }
+
+@test "accepted copies from before and after a tombstone collection end with the newer records" {
+  zkctl table drop q --accept-loss
+  zkctl table set t tombstone_grace 1
+  cold_copy 1
+  cold_copy 2
+  change t
+  wait_for 60 collected p3
+  cold_copy 3
+  server stop r1 r2 r3 p1 p2 p3
+  for n in 1 2 3; do put_back "$n"; done
+  server start p1 p2 p3 r1 r2 r3 --no-wait
+  wait_for 60 conditions_are "p1:stale p2:stale p3:stale"
+  zkctl node accept p1,p2,p3 --accept-loss
+  wait_for 60 zkctl status -x
+  for n in 1 2 3; do wait_for 30 holds "$n" t "new old"; done
+}
+collected() {
+  "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" hash '{"table": "t"}' |
+    jq -e '.partitions[0].tombstones == 0'
+}

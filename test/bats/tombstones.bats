@@ -149,3 +149,37 @@ replace_p3_and_collect() {
   server start p3 r3
   wait_for 60 holds 10 0 p1 p2 p3
 }
+
+@test "two rebuilt indexes wait for the intact replica and do not bring back a key" {
+  create
+  insert 1 10 --level all
+  partc put t gone v --level all
+  # The tombstone reaches p1 and p2 by repair, so their journals have only the put.
+  server stop r1 r2 r3 p1 p2
+  wait_for 20 rpc p3 delete '{"table":"t","key":"gone","level":1}'
+  server start p1 p2 --no-wait
+  wait_for 60 holds 10 0 p1 p2 p3
+  server stop p1 p2 p3
+  rm -r "$CLUSTER_DIR"/p[12]/index
+  server start p1 p2 r1 r2 --no-wait
+  wait_for 60 refused r1
+  wait_for 60 refused r2
+  holds 11 0 p1 p2
+  run ! rpc p1 get '{"table":"t","key":"gone","level":2}'
+  server start p3 r3 --no-wait
+  wait_for 60 zkctl status -x
+  holds 10 0 p1 p2 p3
+}
+refused() { replpush list --socket "$CLUSTER_DIR/run/$1.sock" --json | grep -q 'wait for an intact one'; }
+
+@test "replicas keep their records when every index is rebuilt after a collection" {
+  create
+  insert 1 20 --level all
+  remove 1 10 --level all
+  wait_for 60 holds 10 0 p1 p2 p3
+  server stop p1 p2 p3
+  rm -r "$CLUSTER_DIR"/p[123]/index
+  server start p1 p2 p3 --no-wait
+  wait_for 60 zkctl status -x
+  wait_for 60 holds 10 0 p1 p2 p3
+}

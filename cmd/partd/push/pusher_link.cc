@@ -1,6 +1,7 @@
 #include "cmd/partd/push/pusher_link.h"
 
 #include "lib/base/log.h"
+#include "lib/proto/tombstones/opening.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -126,7 +127,9 @@ void PusherLink::serve_view(const rpc::Call& call, rpc::Responder responder) {
     if (tenure->state != store::TenureState::live) continue;
     const auto& state = storage_.engine().tombstone_state(h.partition);
     h.hollow = h.hollow || !state.floor.none();
-    if (tenure->whole && !tenure->horizon.none()) h.horizon = state.horizon;
+    using proto::tombstones::Content;
+    const auto intact = push_.machine().heal(h.partition) == 0 ? Content::complete : Content::restored;
+    h.horizon = announced_horizon(state, tenure->whole ? intact : Content::partial);
   }
   for (const auto& entry : peers_.servers().all()) {
     if (entry.active.role != coord::Role::partd) continue;

@@ -6,6 +6,8 @@
 namespace cantle::partd {
 
 using base::Code;
+using proto::tombstones::Content;
+using proto::tombstones::Opening;
 using proto::tombstones::Standing;
 
 namespace {
@@ -27,8 +29,15 @@ Standing HorizonGuard::standing(const model::Envelope& envelope) const {
   const auto map = push_.machine().installed(envelope.table);
   const auto tenure = engine_.find(envelope.partition);
   if (!map || !tenure) return {};
-  return proto::tombstones::standing_of(*map, envelope, tenure->interval.begin, tenure->whole,
-                                        engine_.tombstone_state(envelope.partition).horizon);
+  const auto& horizon = engine_.tombstone_state(envelope.partition).horizon;
+  bool intact = tenure->whole;
+  // A restored replica takes old records only from senders that have missed none of the collections it knows of.
+  if (const auto own = heard_.find(envelope.to_assignment);
+      intact && own != heard_.end() && push_.machine().heal(envelope.partition) != 0) {
+    const auto sender = own->second.find(envelope.from_assignment);
+    intact = sender == own->second.end() || proto::tombstones::behind(sender->second, horizon, tenure->interval);
+  }
+  return proto::tombstones::standing_of(*map, envelope, tenure->interval.begin, intact, horizon);
 }
 
 bool HorizonGuard::filter(const model::Envelope& envelope, bool snapshot, std::string& records, uint32_t& count) {
@@ -78,10 +87,24 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Eng
   const auto partition = message.envelope.partition;
   const auto& state = engine_.tombstone_state(partition);
   const auto horizon = message.horizon.value_or(model::Horizon{});
-  if (!state.unverified && horizon.ranges.empty()) return done(base::ok());
   const auto from = standing(message.envelope);
   if (from.sender != Standing::Sender::serving) return done(base::ok());
-  const auto keys = engine_.find(partition)->interval;
+  const auto tenure = engine_.find(partition);
+  const auto keys = tenure->interval;
+  const auto map = push_.machine().installed(message.envelope.table);
+  const auto content = tenure->whole && push_.machine().heal(partition) != 0 ? Content::restored
+                       : from.complete                                       ? Content::complete
+                                                                             : Content::partial;
+  auto& heard = heard_[message.envelope.to_assignment];
+  const auto opening = decide_opening(state, content, keys, *map->find(keys.begin), heard, message);
+  if (content == Content::restored || opening == Opening::refuse)
+    heard[message.envelope.from_assignment] = horizon;
+  else
+    heard_.erase(message.envelope.to_assignment);
+  if (opening == Opening::refuse)
+    return done(base::fail(Code::unavailable,
+                           "both replicas are incomplete and wait for an intact one; start the table's other servers, "
+                           "or run zkctl node dead for lost ones"));
   auto raised = state;
   raised.raise(horizon, keys);
   if (!state.unverified && raised == state) return done(base::ok());
@@ -91,7 +114,7 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Eng
     return done(base::fail(Code::unavailable, "the replica is discarding outdated records; retry later"));
   waiting.emplace_back(message, done);
   if (waiting.size() > 1) return;
-  const bool outdated = state.unverified && !from.complete && !horizon.ranges.empty();
+  const bool outdated = opening == Opening::discard;
   push_.input(push::VersionSeen{raised.floor});
   const auto change = [horizon, keys, outdated](model::TombstoneState& stored) {
     stored.raise(horizon, keys);

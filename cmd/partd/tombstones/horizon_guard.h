@@ -1,5 +1,5 @@
 // HorizonGuard: keeps deleted records from returning to push replicas after their tombstones were collected.
-// The rules are in lib/proto/tombstones/fence.h.
+// The rules are in lib/proto/tombstones/fence.h and opening.h.
 #pragma once
 
 #include <map>
@@ -8,6 +8,7 @@
 
 #include "cmd/partd/push/push_host.h"
 #include "lib/proto/tombstones/fence.h"
+#include "lib/proto/tombstones/opening.h"
 
 namespace cantle::partd {
 
@@ -21,8 +22,8 @@ class HorizonGuard {
   bool filter(const model::Envelope& envelope, bool snapshot, std::string& records, uint32_t& count);
   // Removes from `lacking` the offered entries that would be dropped.
   void filter(const model::Digest& digest, std::vector<uint32_t>& lacking);
-  // Adopts the horizon of a serving sender before its stream starts. An unverified replica first discards its own
-  // records up to that horizon; the stream then brings those that still exist. May call back at once.
+  // Adopts the horizon of a serving sender before its stream starts, or refuses the stream. An outdated replica first
+  // discards its own records up to that horizon; the stream then brings those that still exist. May call back at once.
   void open_stream(const model::BulkBegin& message, const store::Engine::Done& done);
   void report(model::StatusReply& reply) const { reply.counts.push_back({"horizon_dropped", dropped_}); }
 
@@ -36,6 +37,8 @@ class HorizonGuard {
   PushHost& push_;
   // Requests by partition; the first is being handled, and the others start again after it.
   std::map<model::PartitionId, std::vector<std::pair<model::BulkBegin, store::Engine::Done>>> opening_;
+  // By local replica; only for those that were restored or have refused a stream.
+  std::map<model::AssignmentId, proto::tombstones::Announcements> heard_;
   uint64_t dropped_ = 0;
   model::AssignmentId warned_;  // the last removed replica that was logged
   Alive alive_;

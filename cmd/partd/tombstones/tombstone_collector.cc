@@ -46,7 +46,8 @@ std::optional<TombstoneCollector::Replica> TombstoneCollector::eligible(const mo
   if (grace.count() == 0) return std::nullopt;
   Replica replica{partition, p->min_txnseq, p->interval, tenure->mode == store::LogMode::quorum, {}, grace};
   if (replica.quorum) return replica;
-  if (p->state != model::PartitionState::active || !p->moves.empty()) return std::nullopt;
+  if (p->state != model::PartitionState::active || !p->moves.empty() || push_.machine().heal(partition) != 0)
+    return std::nullopt;
   for (const auto& a : p->assignments) {
     if (a.state != model::AssignmentState::available) return std::nullopt;
     if (a.id != tenure->id.assignment) replica.peers.push_back(a.server);
