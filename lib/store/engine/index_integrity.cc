@@ -73,8 +73,19 @@ void IndexIntegrity::tick() {
       for (const auto& keys : without_owner(damaged, extents)) TRY(txn.lift_quarantine(keys));
       return txn.quarantine_damage();
     });
-  if (enabled_ && !state.checksummed && !health_.read_only())
-    run([](WriteTxn& txn) { return txn.add_checksums(kMigrateRows); });
+  if (!enabled_ || state.checksummed || health_.read_only()) return;
+  busy_ = true;
+  const auto extents = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
+  auto migrate = [extents](WriteTxn& txn) -> base::Status {
+    TRY(txn.add_checksums(kMigrateRows));
+    TRY_ASSIGN(const auto rows, read_extents(txn));  // the last step resets their sums
+    *extents = {rows.begin(), rows.end()};
+    return base::ok();
+  };
+  index_writer_.index_txn(std::move(migrate), [this, extents](const base::Status& s) {
+    busy_ = false;
+    if (s) catalog_.update_extents(*extents);
+  });
 }
 
 void IndexIntegrity::run(TxnGroup::Task task) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/store/index/row_checksum.h"
+#include "lib/store/index/rows.h"
 
 namespace cantle::store {
 namespace {
@@ -352,6 +353,7 @@ class CheckedTxn final : public WriteTxn {
   }
 
   base::Status add_checksums(uint32_t rows_max) override {
+    if (checker_.header().enabled() && checker_.header().complete()) return ok();
     if (!checker_.header().enabled()) {
       TRY_ASSIGN(const auto state, raw_->get(Db::meta, kIndexHeaderKey));
       if (!state) return base::fail(base::Code::invalid, "the index has no state row");
@@ -368,7 +370,16 @@ class CheckedTxn final : public WriteTxn {
       const auto db = static_cast<Db>(header.next_db);
       if (!takes_checksums(db) || db == Db::partitions) continue;
       TRY_ASSIGN(header.next_key, migrate(db, header.next_key, rows_max));
-      if (!header.next_key.empty()) break;
+      if (!header.next_key.empty()) return ok();
+    }
+    // Overwriting a record with undetected damage subtracts the wrong hash, so the sums are computed again.
+    TRY_ASSIGN(auto extents, read_extents(*this));
+    for (auto& [extent, row] : extents) {
+      for (auto& piece : row.pieces) {
+        piece.counts = {};
+        piece.counts.all = false;
+      }
+      TRY(write_extent(*this, extent, row));
     }
     return ok();
   }
