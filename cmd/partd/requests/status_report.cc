@@ -108,7 +108,17 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
         {"disk-full", {}, {}, store.read_only_reason, "free disk space, or run zkctl node drain " + r.server.name});
   for (const auto& t : r.tables)
     for (const auto& p : t.partitions) {
-      if (p.state == "kept") continue;
+      if (p.state == "kept") {
+        const auto tenure = storage_.engine().find(store::TenureId{p.id, p.assignment});
+        const auto map = machine_.installed(t.name);
+        if (tenure && !tenure->whole && map && !map->dropped && model::being_filled(*map, tenure->interval))
+          r.problems.push_back(
+              {"bad-source", t.name, p.id,
+               "this retired replica is damaged and cannot confirm that a new replica is complete",
+               "start the table's other servers; if one has lost its data, stop writes and run partc backup " + t.name +
+                   " DIR --level one && partc restore DIR --as NEW"});
+        continue;
+      }
       if (p.state == "faulted")
         r.problems.push_back({"faulted", t.name, p.id, "the replica's committed log conflicts with the leader's",
                               "stop " + r.server.name + ", run rm " + config_.own.data_dir +
