@@ -232,3 +232,67 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
   run -1 rpc p1 repair.read "{$request, \"epoch\": $((epoch + 1))}"
   assert_output --partial DIVERGED
 }
+
+@test "a backup of a push table that meets a damaged record is complete and correct" {
+  up_without_scrubber
+  cd "$BATS_TEST_TMPDIR"
+  records input 1500
+  partc load t input --format tsv --level all
+  partc dump t --format tsv >expected
+  local level
+  for level in majority all one; do
+    verified t
+    # Whichever replicas the backup reads, it meets damage.
+    corrupt p1
+    corrupt p2 last lust
+    corrupt p3 k0000700 k0000790
+    partc backup t "$level" --level "$level" --verify
+    partc restore "$level" --as "copy_$level"
+    partc dump "copy_$level" --format tsv | cmp - expected
+    zkctl table drop "copy_$level" --accept-loss
+    partc repair t
+  done
+}
+
+@test "zkctl upgrade corrects a content hash that undetected damage has left wrong" {
+  cluster_up --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
+  zkctl set format "$(zkctl cat format | sed '/^format:/d')" --force
+  server stop p1 p2 p3
+  for name in p1 p2 p3; do
+    "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/$name" 1
+    rm -r "$CLUSTER_DIR/$name/index" # the new one has no checksums
+  done
+  server start p1 p2 p3
+  zkctl table create t --keyspace range --replication push
+  partc put t account balance=1000 --level all
+  verified t
+  corrupt p1
+  partc put t account balance=2000 --level all
+  run -2 partc verify t --timeout 2s
+  zkctl upgrade
+  verified t
+}
+
+@test "status shows a damaged parent that blocks a child replica, and its fix saves the records" {
+  up_without_scrubber
+  cd "$BATS_TEST_TMPDIR"
+  server add server
+  server stop r1 r2 r3
+  diverge # p1's journal is now incomplete
+  server stop p1
+  rm -r "$CLUSTER_DIR/p1/index"
+  local servers
+  servers=$(zkctl table show t --json | jq -r '[.partitions[0].assignments[].server] | join(",")')
+  splitter split t key:b --at b --low "${servers/p1/p4}" --high "${servers/p1/p4}" --timeout 60s
+  server kill p2
+  server start p1 r1 r3
+  run -2 zkctl status
+  assert_output --regexp 'p1, table t.*: bad-source: .*partc backup t DIR --level one && partc restore DIR --as NEW'
+  run ! partc get t account --level majority --timeout 1s
+  partc backup t DIR --level one
+  partc restore DIR --as new
+  run -0 partc dump new --format tsv
+  assert_output $'a\tfirst\naccount\tbalance=1000\nz\tlast'
+  server start p2 r2 # with an intact majority of the parent, the child completes
+  wait_for 60 zkctl status -x
+}
