@@ -68,13 +68,15 @@ void Enrollment::begin() {
 // those of other directories under the same name.
 void Enrollment::find_event() {
   found_.number = {};
-  session_.children(
-      layout_.arrivals(), nullptr, guarded([this](base::Result<coord::Children> events) {
-        if (!events && events.error().code == Code::not_found)
-          return finish(base::fail(Code::identity, "no cluster at " + layout_.root() + "; create it with zkctl init"));
-        if (!events) return again();
-        look_at(events->names, 0);
-      }));
+  session_.children(layout_.arrivals(), nullptr, guarded([this](base::Result<coord::Children> events) {
+                      if (!events && events.error().code == Code::not_found)
+                        return finish(base::fail(
+                            Code::identity,
+                            "no cluster at " + layout_.root() +
+                                "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"));
+                      if (!events) return again();
+                      look_at(events->names, 0);
+                    }));
 }
 
 void Enrollment::look_at(std::vector<std::string> names, size_t i) {

@@ -83,7 +83,8 @@ void Service::check_cluster() {
     checking_cluster_ = false;
     if (!node && node.error().code == Code::not_found)
       return run_.fail(
-          {Code::identity, "no cluster '" + config_.cluster + "' at " + config_.coord + "; create it with zkctl init"});
+          {Code::identity, "no cluster '" + config_.cluster + "' at " + config_.coord +
+                               "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"});
     if (!node)
       return timers_.after(kRetryEvery, [this] {
         if (session_->connected()) check_cluster();

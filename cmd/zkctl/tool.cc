@@ -31,7 +31,8 @@ base::Result<coord::Format> Tool::cluster() {
   const auto node = session->get(layout_.format());
   if (!node && node.error().code == Code::not_found)
     return fail(Code::not_found,
-                "no cluster " + flags_.cluster + " at " + flags_.coord + "; create it with zkctl init");
+                "no cluster " + flags_.cluster + " at " + flags_.coord +
+                    "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost");
   if (!node) return fail(node.error());
   TRY_ASSIGN(format_, coord::parse_format(node->value));
   return *format_;

@@ -21,7 +21,8 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
       return fail(Code::invalid, "coordination URL must be file:///absolute/directory, not " + options.url);
     // A mistyped URL must not leave a store of its own behind.
     if (options.must_exist && ::access((dir + "/data.mdb").c_str(), F_OK) != 0 && errno == ENOENT)
-      return fail(Code::not_found, "no coordination service at " + options.url + "; create it with zkctl init");
+      return fail(Code::not_found, "no coordination service at " + options.url +
+                                       "; create it with zkctl init, or use zkctl rebuild if its data was lost");
     TRY_ASSIGN(auto session, file::FileSession::open(loop, dir, options.session_timeout, patience, options.read_only));
     return std::unique_ptr<Session>(std::move(session));
   }
