@@ -71,12 +71,15 @@ overwrite() { # FILE OLD NEW
   fill t push
   partc load keep "$BATS_TEST_TMPDIR/in" --format tsv --timeout 5s || true
   wait_for 60 status_has --index-map-mib
+  run -2 zkctl status
+  assert_line --regexp 'p1: index-full: .*; fix: restart partd'
   run ! partc put keep more 1 --timeout 1s
   assert_output --partial "the index map is full"
   assert_equal "$(partc get keep acct)" balance=1000
   server kill p1
   server down
   server up --partd-arg --index-map-mib=64
+  zkctl status
   partc put keep more 1
   sized t 100
 }
