@@ -11,6 +11,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
+#include "lib/model/default_levels.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/client_request.h"
 
@@ -62,6 +63,10 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
     pages = [&](const model::ScanRequest& page) { return direct->scan(page); };
   } else {
     TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
+    if (request.level == model::Level::unspecified) {  // the client library would default to level one
+      TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
+      request.level = model::default_read_level(*map, model::Level::majority);
+    }
     pages = client::pages_of(*c, timeout);
     if (flags.consistent) pages = naming(std::move(pages));
   }

@@ -67,6 +67,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   partc put r k v --level all
   server stop p2 p3
   run ! partc get r k --timeout 500ms
+  for method in scan count dump; do run -75 partc "$method" r --timeout 500ms; done
   run ! partc put r other v --timeout 500ms
   run -0 rpc p1 get '{"table":"r","key":"k"}'
   seq=$(set_option r read_level majority)
