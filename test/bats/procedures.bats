@@ -57,12 +57,7 @@ apply_fix() {
   server add server
   wait_for 30 reports rebuilding
 
-  run zkctl node replace p2 p4 --detach # a natural first reaction, which must not block the procedure
-  zkctl node dead p2 --mark-only
-  partc backup orders rescue --level one --verify
-  zkctl table drop orders --accept-loss
-  partc restore rescue --verify
-  zkctl node dead p2
+  zkctl node replace p2 p4 --timeout 60s
   wait_for 60 zkctl status -x
   verified orders --deep
   assert_equal "$(partc hash orders --json | jq -r .server | sort -u | xargs)" "p1 p3 p4"

@@ -130,7 +130,7 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
       else if (machine_.heal(p.id) != 0)
         r.problems.push_back(
             {"rebuilding", t.name, p.id, "the replica is incomplete and is being copied from the others",
-             "wait; start every partd and replpush of the table; if a server is lost, see cantle-operations(7)"});
+             "wait; start every partd and replpush of the table; if a server is lost, run zkctl node replace OLD NEW"});
     }
 }
 

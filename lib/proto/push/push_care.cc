@@ -46,7 +46,17 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
   }
   if (ask) c.ask_next = now.at + kAskEvery;
   // It waits for replicas that are down too, because the live ones may have been emptied as well.
-  if (c.held.emptied && c.heal != 0) return;
+  // Once another replica has refilled it, it stops waiting for one that is being replaced as dead: the replacement
+  // needs this replica as a source.
+  const auto awaited = [&](const model::Assignment& a) {
+    const auto dead = [&](const model::Move& move) { return move.from == a.id && move.from_dead; };
+    return a.server != self.server && model::answers_reads(a.state) && !c.healed.contains(a.id) &&
+           std::ranges::none_of(p.moves, dead);
+  };
+  const auto refilled_by = [&](const auto& a) { return model::answers_reads(a.state) && c.healed.contains(a.id); };
+  if (c.held.emptied && c.heal != 0 &&
+      (std::ranges::any_of(p.assignments, awaited) || std::ranges::none_of(p.assignments, refilled_by)))
+    return;
   if (missing.empty() && live_known) {
     c.caught_up = true;
     return say(base::Level::info, "caught-up", "partition " + to_string(p.id));
