@@ -28,5 +28,5 @@ if [ ! -x "$COMPAT_BIN/partd" ]; then
 fi
 COMPAT_BIN=$(realpath "$COMPAT_BIN")
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
-export COMPAT_BIN CANTLE_BIN
-exec bats --timing "$@" test/compat/upgrade.bats
+export COMPAT_BIN CANTLE_BIN RELEASE
+exec bats --timing "$@" test/compat
