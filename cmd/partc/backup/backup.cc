@@ -46,7 +46,8 @@ base::Result<int> verify_directory(partc::Tool& tool, const std::string& path, b
     }
     const daemon::Missing none;
     if (m)
-      out.row({number, m->table.name, kind_of(*m), utc_text(m->started_ms), m->records, m->data.bytes, status ? "ok" : "unusable"});
+      out.row({number, m->table.name, kind_of(*m), utc_text(m->started_ms), m->records, m->data.bytes,
+               status ? "ok" : "unusable"});
     else
       out.row({number, none, none, none, none, none, "unusable"});
   }
@@ -72,7 +73,8 @@ base::Result<ChainReader> choose_base(const Directory& directory, const BackupFl
                                                 "; use one directory per table");
   if (flags.full || (last && last->table.table != manifest.table.table)) return ChainReader();
   const auto intact = last.and_then([&](const Manifest& m) { return verify_backup(directory, m, flags.progress); });
-  if (!intact) return base::fail(intact.error().code, intact.error().text + "; pass --full to take an independent backup");
+  if (!intact)
+    return base::fail(intact.error().code, intact.error().text + "; pass --full to take an independent backup");
   TRY_ASSIGN(auto chain, directory.read(*last));
   if (chain.length() == kChainMax) return ChainReader();
   manifest.base = last->number;
@@ -91,7 +93,8 @@ DataWriter::WriteAt file_writer(int fd, const std::string& path) {
   };
 }
 
-base::Status write_data(TableReader& table, ChainReader previous, const std::string& path, bool progress, Manifest& manifest) {
+base::Status write_data(TableReader& table, ChainReader previous, const std::string& path, bool progress,
+                        Manifest& manifest) {
   TRY_ASSIGN(const auto file, daemon::OutputFile::open(path));
   ChainWriter writer(std::move(previous), DataWriter(file_writer(file->fd(), path)));
   Meter meter(progress, "read", 0);
@@ -117,11 +120,21 @@ base::Status write_data(TableReader& table, ChainReader previous, const std::str
 
 void report_backup(partc::Tool& tool, const TableReader& table, const Manifest& m) {
   for (const auto& server : table.skipped_servers())
-    tool.report(base::Code::unavailable, "warning: server " + server.name + " could not be read; writes that reached no other replica are not in the backup");
+    tool.report(base::Code::unavailable,
+                "warning: server " + server.name +
+                    " could not be read; writes that reached no other replica are not in the backup");
   if (!m.consistent)
-    tool.report(base::Code::invalid, "warning: a server is too old for snapshots of push tables; a batch written during the backup may be incomplete");
-  daemon::print_object(tool.flags().format, {{"backup", m.number}, {"table", m.table.name}, {"kind", kind_of(m)},
-      {"records", m.records}, {"puts", m.puts}, {"deletes", m.deletes}, {"bytes", m.data.bytes}, {"consistent", m.consistent}});
+    tool.report(base::Code::invalid,
+                "warning: a server is too old for snapshots of push tables; a batch written during the backup may be "
+                "incomplete");
+  daemon::print_object(tool.flags().format, {{"backup", m.number},
+                                             {"table", m.table.name},
+                                             {"kind", kind_of(m)},
+                                             {"records", m.records},
+                                             {"puts", m.puts},
+                                             {"deletes", m.deletes},
+                                             {"bytes", m.data.bytes},
+                                             {"consistent", m.consistent}});
 }
 
 }  // namespace

@@ -48,7 +48,8 @@ base::Status ChainReader::find_live() {
 
 base::Status ChainWriter::add(const Record& record) {
   if (record.key <= last_key_)
-    return base::fail(base::Code::corrupt, "key " + base::excerpt(record.key) + " was read out of order; run partc verify");
+    return base::fail(base::Code::corrupt,
+                      "key " + base::excerpt(record.key) + " was read out of order; run partc verify");
   last_key_ = record.key;
   records_++;
   while (previous_.record() != nullptr && previous_.record()->key < record.key) TRY(delete_previous());

@@ -96,7 +96,8 @@ base::Status DataReader::decode() {
 }
 
 base::Status DataReader::damaged(const std::string& what) const {
-  return base::fail(base::Code::corrupt, name_ + " is damaged near byte " + std::to_string(consumed_.bytes) + ": " + what);
+  return base::fail(base::Code::corrupt,
+                    name_ + " is damaged near byte " + std::to_string(consumed_.bytes) + ": " + what);
 }
 
 }  // namespace cantle::backup

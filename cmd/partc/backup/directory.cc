@@ -89,7 +89,8 @@ base::Result<Manifest> Directory::manifest(uint64_t number) const {
   if (!backups_.contains(number)) return base::fail(base::Code::not_found, path + " is missing");
   TRY_ASSIGN(const auto read_at, file_reader(path));
   std::error_code ignored;  // the read reports it
-  TRY_ASSIGN(const auto text, read_at(0, std::min<size_t>(std::filesystem::file_size(path, ignored), kManifestBytesMax)));
+  TRY_ASSIGN(const auto text,
+             read_at(0, std::min<size_t>(std::filesystem::file_size(path, ignored), kManifestBytesMax)));
   auto parsed = parse_manifest(text);
   if (!parsed) return base::fail(std::move(parsed).error().wrap(path));
   if (parsed->number != number)

@@ -83,7 +83,8 @@ void describe_table(const model::Metadata& map, Manifest& manifest) {
   const size_t step = (map.partitions.size() - 1) / model::kPartitionsAtCreation + 1;
   size_t index = 0;
   for (const auto& partition : map.partitions)
-    if (index++ % step == 0 && !partition.interval.begin.empty()) manifest.boundaries.push_back(partition.interval.begin);
+    if (index++ % step == 0 && !partition.interval.begin.empty())
+      manifest.boundaries.push_back(partition.interval.begin);
 }
 
 std::string with_checksum(std::string text) {

@@ -25,7 +25,8 @@ class Meter {
 
  private:
   void show() {
-    line_.show(phase_ + " " + std::to_string(records_) + (total_ != 0 ? " of " + std::to_string(total_) : "") + " records");
+    line_.show(phase_ + " " + std::to_string(records_) + (total_ != 0 ? " of " + std::to_string(total_) : "") +
+               " records");
   }
 
   partc::Progress line_;

@@ -10,8 +10,12 @@ namespace cantle::backup {
 
 SnapshotScan::SnapshotScan(client::Client& client, const model::KeyMapping& mapping, model::ServerId server,
                            model::ScanRequest request, base::Duration timeout)
-    : client_(client), mapping_(mapping), mapped_(!mapping.is_identity()), server_(std::move(server)),
-      request_(std::move(request)), timeout_(timeout) {
+    : client_(client),
+      mapping_(mapping),
+      mapped_(!mapping.is_identity()),
+      server_(std::move(server)),
+      request_(std::move(request)),
+      timeout_(timeout) {
   request_page();
 }
 
@@ -39,7 +43,8 @@ void SnapshotScan::request_page() {
   loop.refresh_now();
   pending_ = std::make_shared<std::optional<base::Result<model::ScanReply>>>();
   if (server_.name.empty()) {
-    client_.scan(request_, timeout_, [slot = pending_](base::Result<model::ScanReply> page) { *slot = std::move(page); });
+    client_.scan(request_, timeout_,
+                 [slot = pending_](base::Result<model::ScanReply> page) { *slot = std::move(page); });
   } else {
     client_.call(server_, "scan", wire::encode(request_), timeout_,
                  [slot = pending_](const base::Result<std::string_view>& reply) {

@@ -21,7 +21,8 @@ base::Result<bool> table_exists(client::MdClient& md, const std::string& name, b
     if (!config->dropped) return true;
     md.loop().run_for(std::chrono::milliseconds(20), [] { return false; });
   } while (md.loop().refresh_now() < deadline);
-  return base::fail(base::Code::exists, "dropped table " + name + " is still being removed; check zkctl status and retry");
+  return base::fail(base::Code::exists,
+                    "dropped table " + name + " is still being removed; check zkctl status and retry");
 }
 
 base::Status require_empty(client::Client& client, const std::string& name, base::Duration timeout) {
@@ -29,12 +30,14 @@ base::Status require_empty(client::Client& client, const std::string& name, base
   request.table = name;
   request.level = model::Level::majority;
   request.keys_only = true;
-  return client::walk(client::pages_of(client, timeout), request, 0, [&](const model::ScanRecord&) -> base::Result<bool> {
-    return base::fail(base::Code::exists, "table " + name + " exists and is not empty; drop it, or pass --as NAME");
-  });
+  return client::walk(
+      client::pages_of(client, timeout), request, 0, [&](const model::ScanRecord&) -> base::Result<bool> {
+        return base::fail(base::Code::exists, "table " + name + " exists and is not empty; drop it, or pass --as NAME");
+      });
 }
 
-model::ops::CreateTable define_table(const std::string& name, const model::Metadata& source, const RestoreFlags& flags) {
+model::ops::CreateTable define_table(const std::string& name, const model::Metadata& source,
+                                     const RestoreFlags& flags) {
   model::ops::CreateTable create;
   create.name = name;
   create.keyspace = source.keyspace;
@@ -51,7 +54,8 @@ base::Status create_table(client::Rebalancer& cluster, model::ops::CreateTable c
   std::erase_if(servers, [](const auto& server) { return !server.receives(); });
   if (servers.size() < create.replicas)
     return base::fail(base::Code::unavailable, "too few partition servers for " + std::to_string(create.replicas) +
-        " replicas (" + std::to_string(servers.size()) + " usable); add servers, or pass a lower --replicas");
+                                                   " replicas (" + std::to_string(servers.size()) +
+                                                   " usable); add servers, or pass a lower --replicas");
   const bool ring = model::option(manifest.table, "placement") == "ring";
   const route::Policy policy{.replicas = create.replicas,
                              .placement = ring ? route::Placement::ring : route::Placement::spread,
@@ -87,7 +91,9 @@ base::Status prepare_target(partc::Tool& tool, const std::string& name, const Ma
     return create_table(cluster, define_table(name, manifest.table, flags), manifest);
   }
   if (flags.replicas != 0 || !flags.replication.empty())
-    return base::fail(base::Code::exists, "table " + name + " exists, but --replicas and --replication need a new table; drop it, or pass --as NAME");
+    return base::fail(
+        base::Code::exists,
+        "table " + name + " exists, but --replicas and --replication need a new table; drop it, or pass --as NAME");
   return require_empty(*client, name, timeout);
 }
 

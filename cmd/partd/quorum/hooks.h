@@ -31,7 +31,9 @@ struct QuorumHooks {
   // Has the operation committed; what came of it is seen in the map.
   std::function<void(const std::string& table, model::Operation operation)> change;
   // Repairs the damage that a read of `key` met and calls `again`, or fails the request.
-  std::function<void(const model::PartitionId&, std::string_view key, const rpc::Responder&, std::function<void()> again)> repair;
+  std::function<void(const model::PartitionId&, std::string_view key, const rpc::Responder&,
+                     std::function<void()> again)>
+      repair;
 };
 
 }  // namespace cantle::partd

@@ -49,7 +49,8 @@ base::Result<std::optional<uint64_t>> Reads::may_answer(const Replica& r, model:
 }
 
 template <class Record>
-void Reads::answer_get(const Answering& a, std::string_view key, std::string_view params, const base::Result<std::optional<Record>>& found) {
+void Reads::answer_get(const Answering& a, std::string_view key, std::string_view params,
+                       const base::Result<std::optional<Record>>& found) {
   auto* r = replicas_.find(a.replica);
   if (r == nullptr) return a.responder.fail({Code::unavailable, "the replica was removed"});
   if (a.linearizable)
@@ -92,11 +93,11 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   if (!may) return refuse_read(*r, may.error(), call, responder);
   const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder)};
   if (!hooks_.get_on_loop())
-    return engine_.get_async(
-        r->partition, request.key,
-        [this, alive = std::weak_ptr(alive_), a, key = std::string(request.key), kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {
-          if (!alive.expired()) answer_get(a, key, kept, found);
-        });
+    return engine_.get_async(r->partition, request.key,
+                             [this, alive = std::weak_ptr(alive_), a, key = std::string(request.key),
+                              kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {
+                               if (!alive.expired()) answer_get(a, key, kept, found);
+                             });
   answer_get(a, request.key, params, engine_.get(r->partition, request.key));
 }
 

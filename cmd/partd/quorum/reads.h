@@ -47,7 +47,8 @@ class Reads {
     rpc::Responder responder;
   };
   template <class Record>  // as one of the store's reads gives it
-  void answer_get(const Answering& a, std::string_view key, std::string_view params, const base::Result<std::optional<Record>>& found);
+  void answer_get(const Answering& a, std::string_view key, std::string_view params,
+                  const base::Result<std::optional<Record>>& found);
 
   io::Loop& loop_;
   store::Engine& engine_;

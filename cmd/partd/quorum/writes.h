@@ -25,8 +25,8 @@ constexpr size_t kQuorumRequestsMax = 65536;  // of clients, not answered yet
 
 class Writes {
  public:
-  Writes(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, const proto::QuorumTables& tables, ReplicaSet& replicas, LogWriter& log,
-         Router& router)
+  Writes(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, const proto::QuorumTables& tables,
+         ReplicaSet& replicas, LogWriter& log, Router& router)
       : loop_(loop), engine_(engine), hooks_(hooks), tables_(tables), replicas_(replicas), log_(log), router_(router) {}
 
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);

@@ -20,7 +20,7 @@ namespace cantle::proto::repair {
 class Comparison final : public Exchange {
  public:
   struct Differences {
-    Rows newer;  // to copy because of their version
+    Rows newer;     // to copy because of their version
     Rows outvoted;  // to copy because a majority has them
     std::vector<std::string> conflicts;
   };

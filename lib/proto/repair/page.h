@@ -14,7 +14,7 @@ using Rows = std::vector<model::RepairRow>;
 
 struct Page {
   model::Interval range;
-  Rows rows;                          // in key order, tombstones included
+  Rows rows;                           // in key order, tombstones included
   std::optional<model::Interval> gap;  // a damaged range that contains `range`; then there are no rows
   model::Lsn lsn;
 
