@@ -1,5 +1,6 @@
 // Scenarios of quorum tables' leaders, logs and disks, each forced in a small quiet world (design/scenarios.md).
 #include "test/sim/quorum_scenario.h"
+#include "test/sim/rpc.h"
 
 namespace cantle::sim {
 namespace {
@@ -166,10 +167,16 @@ TEST_F(QuorumFailover, sim_s14_copies_of_an_older_epoch_do_not_count_before_the_
   world.scheduler.run_for(10ms);
   world.network.heal();
   // The first one leads again, and gives the third what it has of the old epoch; what comes behind it never gets there.
-  ASSERT_TRUE(world.wait([&] { return end_of(*third) >= copied; }, 20s)) << world.violated() << world.describe();
+  world.network.taps().delivered = [&](const std::string&, const std::string& to, const std::any& message) {
+    const auto* rpc = std::any_cast<Rpc>(&message);
+    if (rpc != nullptr && rpc->method == "pipe.block" && to == third->process.name())
+      world.network.cut(leader->id.name, third->id.name);
+  };
+  const bool arrived = world.wait([&] { return end_of(*third) >= copied; }, 20s);
+  world.network.taps().delivered = nullptr;
+  ASSERT_TRUE(arrived) << world.violated() << world.describe();
   ASSERT_EQ(end_of(*third), copied) << "the epoch start came with it";
   ASSERT_TRUE(elected(*leader));
-  world.network.cut(leader->id.name, third->id.name);
   const auto& first = *leader->node->replica(0);
   const auto acked = [&] {
     const auto peers = first.status().peers;
