@@ -314,6 +314,7 @@ std::string PushWorld::restless() const {
     if (!h->partd_node->machine()->caught_up()) return name + " has not caught up";
     if (h->partd_node->unanswered() > 0) return name + " has not answered everybody";
     if (!h->push_node) return name + " has no mover";
+    if (h->push.paused()) return name + "'s replpush is paused and may not have seen the last writes";
     if (const auto pending = h->push_node->pending(); !pending.empty()) return name + "'s mover: " + pending;
   }
   return unsettled ? unsettled() : "";
