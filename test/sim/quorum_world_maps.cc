@@ -170,7 +170,12 @@ void QuorumWorld::lose() {
 void QuorumWorld::replace_lost() {
   bool named = false;
   for (size_t p = 0; p < maps_.size(); ++p) named = replace_lost_in(p) || named;
-  if (!named) return start(*std::exchange(lost_, nullptr));
+  if (!named) {
+    auto* host = std::exchange(lost_, nullptr);
+    start(*host);
+    if (host->node) return;
+    lost_ = host;  // until it has joined, partd refuses the new directory if a move names the server again
+  }
   scheduler.after(100ms + some(300ms), [this] { replace_lost(); });
 }
 
