@@ -59,6 +59,12 @@ TEST(Rebuild, pulls_part_after_part_and_installs_only_what_is_complete) {
   EXPECT_EQ(asked.pull->place, place(7, "k"));
   r.pulled(t0, asked.pull->number - 1, place(7, "late", true), out);
   EXPECT_FALSE(take(out).install) << "an answer to an older question";
+  auto records_only = place(7, "z");
+  records_only.records_done = true;
+  r.pulled(t0, asked.pull->number, records_only, out);
+  asked = take(out);
+  EXPECT_FALSE(asked.install) << "the deduplication state is still missing";
+  ASSERT_TRUE(asked.pull);
   r.pulled(t0, asked.pull->number, place(7, "z", true), out);
   EXPECT_TRUE(take(out).install);
   EXPECT_TRUE(r.busy());
