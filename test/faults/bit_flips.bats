@@ -22,6 +22,18 @@ flips() {
   flips 6
 }
 
+@test "replpush replaces damaged positions and still delivers missed writes" {
+  server stop p3 r2
+  partc put push k v
+  server stop r1
+  dd if=/dev/zero of="$CLUSTER_DIR/p1/push/data.mdb" bs=4096 seek=2 count=16 conv=notrunc status=none
+  server start r1 p3 --no-wait
+  wait_for 30 grep -q positions-reset "$CLUSTER_DIR/run/r1.log"
+  server start r2
+  verified push
+  wait_for 60 zkctl status -x
+}
+
 # bats test_tags=slow
 @test "200 bit flips: no wrong value is returned, and the replicas end equal" {
   flips 200

@@ -155,7 +155,10 @@ def main():
         change(rng.sample(KEYS, 2))
         patterns = rng.choices(TARGETS, k=min(2, count - n))
         mdserver = ["m1"] if "m1/meta/data.mdb" in patterns else []
-        local(rng.choice(["stop", "kill"]), "p1", "r1", *mdserver)
+        end = rng.choice(["stop", "kill"])
+        for name in ("p1", "r1", *mdserver):
+            with contextlib.suppress(Unavailable):  # it may have just found damage and exited
+                local(end, name)
         for i, pattern in enumerate(patterns):
             print(f"flip {n + i}: {flip(pattern, random.Random(rng.random()))}", flush=True)
         flipped.update(patterns)

@@ -1,6 +1,9 @@
 #include "lib/store/index/position_store.h"
 
+#include <unistd.h>
+
 #include "lib/base/bytes.h"
+#include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/index/lmdb_index.h"
@@ -38,13 +41,30 @@ struct PositionStore::Impl {
   std::unique_ptr<Index> owned;
   Index* index = nullptr;
   std::unique_ptr<Reader> reader;
+  std::string dir, identity;  // of a file that another process writes, and may replace
 };
 
 base::Result<std::unique_ptr<PositionStore>> PositionStore::open(const std::string& data_dir, bool write) {
-  TRY_ASSIGN(auto index, open_lmdb(data_dir + "/" + std::string(kPositionsDir), {.write = write}, {Db::positions}));
-  auto store = std::make_unique<PositionStore>(*index);
-  store->impl_->owned = std::move(index);
-  return store;
+  const auto dir = data_dir + "/" + std::string(kPositionsDir);
+  const auto open_checked = [&]() -> base::Result<std::unique_ptr<PositionStore>> {
+    const auto identity = lmdb_identity(dir);
+    TRY_ASSIGN(auto index, open_lmdb(dir, {.write = write, .audit = true}, {Db::positions}));
+    auto store = std::make_unique<PositionStore>(*index);
+    store->impl_->owned = std::move(index);
+    if (write) {
+      TRY(store->all());
+    } else {
+      store->impl_->dir = dir;
+      store->impl_->identity = identity;
+    }
+    return store;
+  };
+  auto store = open_checked();
+  if (store || !write || store.error().code != Code::corrupt) return store;
+  // Positions only save work: without them, every record is compared with the targets again.
+  base::log(base::Level::error, "positions-reset", {{"dir", dir}, {"why", store.error().text}});
+  for (const char* file : {"/data.mdb", "/lock.mdb"}) ::unlink((dir + file).c_str());
+  return open_checked();
 }
 
 PositionStore::PositionStore(Index& index) : impl_(std::make_unique<Impl>()) {
@@ -85,6 +105,8 @@ base::Status PositionStore::remove_all(const std::vector<PositionKey>& keys) {
 }
 
 base::Result<std::map<PositionKey, Position>> PositionStore::all() {
+  if (!impl_->dir.empty() && lmdb_identity(impl_->dir) != impl_->identity)
+    return base::fail(Code::unavailable, "positions: the file was replaced and must be opened again");
   std::map<PositionKey, Position> out;
   TRY(impl_->reader->renew());
   const auto read = [&]() -> base::Status {
