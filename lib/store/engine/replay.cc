@@ -601,6 +601,8 @@ base::Status Replay::rebuild_rows() {
     if (old.hollow || aside) row.whole = false;
     // Nor were tombstones that a repair stored, and the peers may have collected theirs.
     if (old.tombstones && !old.tombstones->floor.none()) row.whole = false;
+    // A repair vouched for the old index. Blocks before it may have been damaged or released since.
+    if (!row.quorum) row.healed = 0;
     row.fill_all = false;
     row.refill.reset();
     if (row.quorum) row.quorum->series_whole = false;

@@ -99,6 +99,20 @@ TEST(Recovery, a_flipped_bit_before_a_synced_group_is_damage_and_is_passed_over)
     }
 }
 
+TEST(Recovery, an_index_rebuild_notices_damage_in_blocks_older_than_the_last_repair) {
+  Filled s;
+  ASSERT_TRUE(s.open());
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->mark_whole(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.create(2, 2));  // writes the list of replicas to the journal
+  s.kill();
+  s.disk.crash();
+  s.disk.flip(kSegment, s.ends[2].offset + 170);
+  s.files.clear();
+  ASSERT_TRUE(s.open());
+  EXPECT_EQ(s.all(1).size(), 9U);
+  EXPECT_FALSE(s.engine->find(partition(1))->whole);
+}
+
 // What shows that a place is damage, and not the torn tail, can be a frame of the torn tail itself. It is cut, and the
 // next recovery must all the same know what this one knew.
 TEST(Recovery, what_was_found_behind_damage_is_not_cut_when_the_torn_tail_that_showed_it_is) {
