@@ -15,7 +15,7 @@ namespace cantle::client {
 using base::Code;
 
 Client::Client(io::Loop& loop, Servers& servers, MapSource& maps, ClientOptions options)
-    : loop_(loop), servers_(servers), maps_(maps), options_(std::move(options)) {}
+    : loop_(loop), servers_(servers), maps_(maps), options_(std::move(options)), random_(loop.random()) {}
 Client::~Client() = default;
 
 // --- maps -----------------------------------------------------------------------------------------
@@ -63,6 +63,7 @@ void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
     fetch_map(table, at_least);
   }
   const MapPtr in_hand = t.map;
+  if (!in_hand && !t.fetching) tables_.erase(table);  // names of missing tables must not accumulate
   for (auto& w : ready) {
     if (in_hand && in_hand->txnseq >= w.at_least)
       w.done(in_hand);

@@ -63,13 +63,22 @@ struct ClientOptions {
   base::Duration attempt = std::chrono::seconds(2);  // one server has this long, then another is asked
 };
 
+// A write's identity (lib/model/series.h), chosen by the caller so that another process can retry the write. Quorum
+// tables only, and a batch is never divided. An error then describes this call alone, not earlier ones.
+struct Sequence {
+  uint64_t client = 0, series = 0;  // neither is 0
+  uint64_t age_ms = 1;              // since the write was first sent; 0 promises that it was not sent before
+};
+
 struct WriteOptions {
   model::Level level = model::Level::unspecified;
   base::Duration timeout{0};  // 0: ClientOptions::retry.deadline
   bool may_divide = false;    // batch: a batch that spans partitions goes in parts, each atomic by itself
+  std::optional<Sequence> sequence{};
 };
 struct UpdateOptions {
   base::Duration timeout{0};
+  std::optional<Sequence> sequence{};
 };
 struct ReadOptions {
   model::Level level = model::Level::unspecified;
@@ -150,7 +159,7 @@ class Client {
   Servers& servers_;
   MapSource& maps_;
   ClientOptions options_;
-  base::SystemRandom random_;
+  base::Random& random_;
   Lanes lanes_{random_};
   Health health_;
   ClientCounts counts_;

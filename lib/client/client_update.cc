@@ -13,9 +13,11 @@ namespace {
 template <class Request>
 class UpdateFlow final : public WriteFlow {
  public:
-  UpdateFlow(Client& client, const std::string& table, std::string_view method, Request request, base::Duration timeout,
-             Done<model::WriteReply> done)
-      : WriteFlow(client, table, timeout, std::move(done)), method_(method), request_(std::move(request)) {}
+  UpdateFlow(Client& client, const std::string& table, std::string_view method, Request request,
+             const UpdateOptions& options, Done<model::WriteReply> done)
+      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence),
+        method_(method),
+        request_(std::move(request)) {}
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
@@ -46,7 +48,7 @@ void Client::cas(const std::string& table, std::string key, model::Expect expect
   request.expect = std::move(expect);
   request.op = value ? model::Op::put : model::Op::del;
   request.value = std::move(value).value_or("");
-  std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, "cas", std::move(request), options.timeout,
+  std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, "cas", std::move(request), options,
                                                   std::move(done))
       ->begin();
 }
@@ -56,7 +58,7 @@ void Client::append(const std::string& table, std::string key, std::string bytes
   model::AppendRequest request;
   request.key = std::move(key);
   request.value = std::move(bytes);
-  std::make_shared<UpdateFlow<model::AppendRequest>>(*this, table, "append", std::move(request), options.timeout,
+  std::make_shared<UpdateFlow<model::AppendRequest>>(*this, table, "append", std::move(request), options,
                                                      std::move(done))
       ->begin();
 }
@@ -66,7 +68,7 @@ void Client::incr(const std::string& table, std::string key, int64_t by, const U
   model::IncrRequest request;
   request.key = std::move(key);
   request.by = by;
-  std::make_shared<UpdateFlow<model::IncrRequest>>(*this, table, "incr", std::move(request), options.timeout,
+  std::make_shared<UpdateFlow<model::IncrRequest>>(*this, table, "incr", std::move(request), options,
                                                    std::move(done))
       ->begin();
 }

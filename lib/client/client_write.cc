@@ -29,7 +29,9 @@ class BatchFlow final : public WriteFlow {
  public:
   BatchFlow(Client& client, const std::string& table, std::vector<model::BatchOp> ops, const WriteOptions& options,
             Done<model::WriteReply> done)
-      : WriteFlow(client, table, options.timeout, std::move(done)), options_(options), ops_(std::move(ops)) {}
+      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence),
+        options_(options),
+        ops_(std::move(ops)) {}
 
  private:
   // The parts of a divided batch: the last one to end answers for all.
@@ -44,6 +46,10 @@ class BatchFlow final : public WriteFlow {
   };
 
   const model::Partition* locate(const model::Metadata& map) override {
+    if (options_.sequence && map.replication != model::Replication::quorum) {
+      give_up({Code::invalid, "sequence numbers require a quorum table; " + table_ + " is a push table"});
+      return nullptr;
+    }
     const auto* partition = model::find_by_key(map, ops_.front().key);
     if (!partition) {
       give_up({Code::corrupt, "the map has no partition for the key"});
@@ -52,7 +58,11 @@ class BatchFlow final : public WriteFlow {
     const auto& mapping = model::key_mapping(map);
     for (const auto& op : ops_) {
       if (partition->interval.contains(mapping.routing_key(op.key))) continue;
-      if (options_.may_divide)
+      if (options_.sequence)
+        give_up({Code::conflict,
+                 "a batch with a sequence number must stay within one partition; if it was sent before a split, it "
+                 "may have been applied: read its keys, then send one batch per partition"});
+      else if (options_.may_divide)
         divide(map);
       else
         give_up(

@@ -20,8 +20,11 @@ namespace cantle::client {
 
 class WriteFlow : public Flow {
  protected:
-  WriteFlow(Client& client, const std::string& table, base::Duration timeout, Done<model::WriteReply> done)
-      : Flow(client, table, Purpose::write, timeout), done_(std::move(done)) {}
+  WriteFlow(Client& client, const std::string& table, base::Duration timeout, Done<model::WriteReply> done,
+            const std::optional<Sequence>& sequence = {})
+      : Flow(client, table, Purpose::write, timeout), sequence_(sequence), done_(std::move(done)) {
+    if (sequence_) attempts_.repeatable();
+  }
 
   // With what every write says.
   template <class Request>
@@ -36,12 +39,15 @@ class WriteFlow : public Flow {
         request.after = client_.newest_;
       }
     number();
-    if (number_) {
+    if (sequence_) {
+      request.client = sequence_->client;
+      request.series = sequence_->series;
+      request.age_ms = sequence_->age_ms + age_ms();
+    } else if (number_) {
       request.client = number_->client;
       request.series = number_->series;
       request.series_low = client_.lanes_.low(*number_);
-      const auto age_ms = static_cast<uint64_t>(base::to_ms(client_.loop_.now() - sent_));
-      request.age_ms = std::max<uint64_t>(age_ms, attempts_.maybe_happened() ? 1 : 0);  // it says that, too
+      request.age_ms = age_ms();
     }
     return wire::encode(request);
   }
@@ -56,8 +62,12 @@ class WriteFlow : public Flow {
   }
 
  private:
+  uint64_t age_ms() const {
+    const auto elapsed = static_cast<uint64_t>(base::to_ms(client_.loop_.now() - sent_));
+    return std::max<uint64_t>(elapsed, attempts_.maybe_happened() ? 1 : 0);  // it says that, too
+  }
   void number() {
-    if (!number_ && of_quorum()) {
+    if (!number_ && !sequence_ && of_quorum()) {
       number_ = client_.lanes_.draw();
       sent_ = client_.loop_.now();
       attempts_.repeatable();
@@ -84,6 +94,7 @@ class WriteFlow : public Flow {
     done_(base::fail(error));
   }
 
+  const std::optional<Sequence> sequence_;  // replaces number_
   std::optional<Lanes::Number> number_;
   base::Instant sent_;  // the first attempt that may have happened, or else the last one
   Done<model::WriteReply> done_;
