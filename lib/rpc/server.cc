@@ -120,6 +120,7 @@ void Server::handle_notify(std::string method, NotifyHandler handler) {
   core_->notify_handlers[std::move(method)] = std::move(handler);
 }
 void Server::on_gone(std::function<void(uint64_t)> fn) { core_->gone = std::move(fn); }
+void Server::observe(std::function<void(const Answered&)> fn) { core_->observer = std::move(fn); }
 void Server::set_identity(Identity identity) { core_->identity = std::move(identity); }
 
 bool Server::notify(uint64_t connection, std::string_view method, std::string_view params) {

@@ -71,6 +71,16 @@ struct Call {
   const Caller& caller;
 };
 
+// A request that has just been answered, for metrics and the slow-request log.
+struct Answered {
+  std::string_view method;  // the handler's name; empty if the request reached no handler
+  const Caller& caller;
+  base::Instant arrived;
+  model::PartitionId partition;  // see Responder::set_partition()
+  size_t bytes_in, bytes_out;    // of the request frame and of the result
+  const base::Error* error;      // null on success
+};
+
 class Responder {
  public:
   Responder() = default;  // answers nobody
@@ -79,6 +89,8 @@ class Responder {
   void fail(const base::Error& error) const;
   // False when the answer would reach nobody: answered, or the connection is gone.
   bool alive() const;
+  // Attributes the request to the local replica that serves it.
+  void set_partition(const model::PartitionId& partition) const;
 
  private:
   friend class Server;
@@ -106,6 +118,8 @@ class Server {
   void handle_notify(std::string method, NotifyHandler handler);  // unknown notifications are ignored
   // Called when a connection is gone: for what was kept for it.
   void on_gone(std::function<void(uint64_t connection)> fn);
+  // Called for every answered request except hello. One observer; null removes it.
+  void observe(std::function<void(const Answered&)> fn);
   void set_identity(Identity identity);
 
   // Sends a notification to every connection / to one; false when it is gone.

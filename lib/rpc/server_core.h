@@ -36,6 +36,7 @@ struct Server::Core {
   MethodMap<Handler> handlers;
   MethodMap<NotifyHandler> notify_handlers;
   std::function<void(uint64_t)> gone;
+  std::function<void(const Answered&)> observer;
   std::vector<std::unique_ptr<io::Listener>> listeners;
   std::map<uint64_t, std::shared_ptr<Session>> sessions;
   std::shared_ptr<std::vector<std::shared_ptr<Session>>> ready =

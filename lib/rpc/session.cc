@@ -15,16 +15,30 @@ constexpr size_t kGatheredMax = size_t{16} << 10;
 }  // namespace
 
 Responder::Pending::~Pending() {
-  if (session) session->answer_error(msgid, {base::Code::faulted, "the request was dropped without an answer"});
+  if (!session) return;
+  const base::Error error(base::Code::faulted, "the request was dropped without an answer");
+  report(0, &error);
+  session->answer_error(msgid, error);
+}
+
+void Responder::Pending::report(size_t bytes_out, const base::Error* error) const {
+  if (session->core && session->core->observer)
+    session->core->observer({method, session->caller, arrived, partition, bytes_in, bytes_out, error});
+}
+
+void Responder::set_partition(const model::PartitionId& partition) const {
+  if (pending_) pending_->partition = partition;
 }
 
 void Responder::ok(std::string_view result) const {
   if (!pending_ || !pending_->session) return;
+  pending_->report(result.size(), nullptr);
   std::exchange(pending_->session, nullptr)->answer(pending_->msgid, result);
 }
 
 void Responder::fail(const base::Error& error) const {
   if (!pending_ || !pending_->session) return;
+  pending_->report(0, &error);
   std::exchange(pending_->session, nullptr)->answer_error(pending_->msgid, error);
 }
 
@@ -39,6 +53,7 @@ Session::Session(Server::Core& server, uint64_t number, std::unique_ptr<io::Conn
 
 void Session::on_bytes(io::Conn&, std::string_view bytes) {
   core->counters.bytes_in += bytes.size();
+  read_at_ = core->loop.now();
   if (ready_ || (pending_.empty() && bytes.size() <= kGatheredMax)) {
     keep(bytes);
     if (core && !std::exchange(ready_, true)) core->serve_later(shared_from_this());
@@ -172,6 +187,8 @@ void Session::request(const wire::Frame& frame) {
   ++core->inflight;
   if (frame.method == "hello") return hello(frame);
   const Responder responder(std::make_shared<Responder::Pending>(shared_from_this(), frame.msgid));
+  responder.pending_->arrived = read_at_;
+  responder.pending_->bytes_in = frame.size;
   if (!core->identity.token.empty() && !caller.greeted) {
     ++core->counters.denied;
     return responder.fail({base::Code::denied, "not authenticated; call hello with the cluster token first"});
@@ -182,6 +199,7 @@ void Session::request(const wire::Frame& frame) {
     ++core->counters.unknown_methods;
     return responder.fail({base::Code::invalid, "unknown method '" + base::escape(frame.method) + "'"});
   }
+  responder.pending_->method = found->first;
   if (!frame.params_ok) return responder.fail({base::Code::invalid, "params must be an array of one map"});
   found->second({frame.method, frame.params, caller}, responder);
 }

@@ -22,8 +22,13 @@ struct Responder::Pending {
   Pending(const Pending&) = delete;
   Pending& operator=(const Pending&) = delete;
   ~Pending();
+  void report(size_t bytes_out, const base::Error* error) const;  // to the server's observer
   std::shared_ptr<Session> session;  // null once answered
   uint32_t msgid;
+  std::string_view method;  // a key of the server's handlers
+  base::Instant arrived;
+  model::PartitionId partition;
+  size_t bytes_in = 0;
 };
 
 struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
@@ -71,7 +76,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   std::string pending_;
   uint64_t bytes_swept_ = 0;  // in and out at the last sweep: without change the buffers are given back
   size_t accounted_ = 0;      // bytes of pending_ in the server's total
-  base::Instant eof_since_{};
+  base::Instant read_at_{}, eof_since_{};
   base::Instant partial_since_{};  // when the frame in pending_ began to arrive
   bool partial_ = false;
   bool ready_ = false;  // will be served in this turn

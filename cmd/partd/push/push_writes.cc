@@ -35,6 +35,7 @@ push::RequestId PushWrites::add(rpc::Responder responder) {
 }
 
 void PushWrites::perform(push::Gather& e, const Write& write) {
+  requests_.at(e.request).responder.set_partition(e.log);
   auto& batch = batches_[e.batch];
   model::RecordView record;
   record.version = e.version;

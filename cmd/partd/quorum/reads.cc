@@ -91,6 +91,7 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
       request.has_level ? request.level : model::default_read_level(*tables_.installed(request.table), request.level);
   const auto may = may_answer(*r, level, request.session);
   if (!may) return refuse_read(*r, may.error(), call, responder);
+  responder.set_partition(r->partition);
   const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder)};
   if (!hooks_.get_on_loop())
     return engine_.get_async(r->partition, request.key,

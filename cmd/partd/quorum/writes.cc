@@ -51,6 +51,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   }
   if (const auto may = r->machine->may_write(); !may)
     return router_.not_leader(r->partition, may.error(), call, responder);
+  responder.set_partition(r->partition);
   const auto id = ++last_id_;
   auto& kept = requests_[id];
   kept.responder = std::move(responder);

@@ -58,6 +58,7 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
   const auto where = machine_.where(request->table, request->key, request->txnseq, request->hop);
   switch (where.kind) {
     case push::Where::Kind::here:
+      responder.set_partition(where.log);
       if (request->level == model::Level::one && !damaged)
         return get_here(*request, where, params, std::move(responder));
       return get_many(*request, where, params, std::move(responder));

@@ -306,6 +306,7 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
 }
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
+  responder.set_partition(plan.log);
   if (plan.range.records_max <= kLoopScanMax && budget_.scan_on_loop()) {
     ScanAnswer answer(plan.request.keys_only, plan.filter);
     const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
@@ -347,6 +348,7 @@ void Scans::repair_and_retry(const ScanPlan& plan, const rpc::Responder& respond
 }
 
 void Scans::scan_many(const ScanPlan& plan, const push::Where& where, rpc::Responder responder) {
+  responder.set_partition(plan.log);
   const auto reads = machine_.plan_read(where, plan.request.table, plan.request.level);
   if (!reads) return responder.fail(reads.error());
   scan_replicas(plan, *reads, plan.range, std::move(responder));

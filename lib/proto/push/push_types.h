@@ -208,6 +208,7 @@ struct Gather {
   RequestId request = 0;
   BatchId batch = 0;
   model::Version version;
+  model::PartitionId log{};
 };
 // Append the batch's payload to the partition's log as one block; answered with Appended. `newest`: stamped
 // here just now, so newer than everything the store has. Where the store refuses it at once, none of the batch's

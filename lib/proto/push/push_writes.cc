@@ -138,7 +138,7 @@ void PushServer::Impl::gather(Table& t, const model::Partition& p, Copy& c, Side
   b.waiting.push_back({in.request, in.level, in.deadline, version, b.count});
   waiting_bytes += in.bytes;
   waiting_requests++;
-  emit(Gather{in.request, b.id, version});
+  emit(Gather{in.request, b.id, version, b.log});
 }
 
 // --- sending it ------------------------------------------------------------------------------------------

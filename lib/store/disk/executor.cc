@@ -45,6 +45,10 @@ class Pool {
     }
     some_.notify_one();
   }
+  base::Histogram task_times() {
+    const std::lock_guard lock(mutex_);
+    return task_times_;
+  }
 
  private:
   void serve() {
@@ -68,10 +72,13 @@ class Pool {
       Work work = std::move(queue_.front());
       queue_.pop_front();
       lock.unlock();
+      const auto began = Clock::now();
       work.task();
+      const auto took = Clock::now() - began;
       work.task = nullptr;  // what it holds is let go here, not on the loop
       if (work.done) post_(std::move(work.done));
       lock.lock();
+      task_times_.add(took);
     }
   }
 
@@ -80,6 +87,7 @@ class Pool {
   std::condition_variable some_;
   std::deque<Work> queue_;
   std::multimap<Clock::time_point, Executor::Fn> later_;
+  base::Histogram task_times_;
   bool stop_ = false;
   std::vector<std::thread> threads_;
 };
@@ -107,6 +115,7 @@ ThreadExecutor::ThreadExecutor(std::function<void(Fn)> post, std::function<void(
     : impl_(std::make_unique<Impl>(post, std::move(defer), read_threads)) {}
 ThreadExecutor::~ThreadExecutor() = default;
 void ThreadExecutor::run(Lane lane, Fn task, Fn done) { impl_->pool(lane).add({std::move(task), std::move(done)}); }
+base::Histogram ThreadExecutor::task_times(Lane lane) const { return impl_->pool(lane).task_times(); }
 void ThreadExecutor::defer(Fn fn) { impl_->defer(std::move(fn)); }
 
 void ThreadExecutor::after(base::Duration delay, Fn fn) { impl_->journal.at(Clock::now() + delay, std::move(fn)); }

@@ -18,6 +18,7 @@
 #include <functional>
 #include <memory>
 
+#include "lib/base/histogram.h"
 #include "lib/base/time.h"
 
 namespace cantle::store {
@@ -36,6 +37,8 @@ class Executor {
   virtual void run(Lane lane, Fn task, Fn done) = 0;
   virtual void defer(Fn fn) = 0;
   virtual void after(base::Duration delay, Fn fn) = 0;
+  // How long the lane's tasks ran, without their wait in the queue. Only real threads measure it.
+  virtual base::Histogram task_times(Lane) const { return {}; }
 };
 
 // Real threads: one each for journal, apply and background, `read_threads` for reading.
@@ -49,6 +52,7 @@ class ThreadExecutor final : public Executor {
   void run(Lane lane, Fn task, Fn done) override;
   void defer(Fn fn) override;
   void after(base::Duration delay, Fn fn) override;  // the journal's thread looks at the clock
+  base::Histogram task_times(Lane lane) const override;
 
  private:
   struct Impl;
