@@ -142,6 +142,11 @@ struct Options {
   // The caller only reads. With file:// the session is then not registered, which saves two disk syncs and an inotify
   // instance per process; its watches are polled, and a change fails with `invalid`.
   bool read_only = false;
+  // ZooKeeper digest credentials, each "user:password". With them, new znodes get the ACL of `acl_root` (zk_acl.h).
+  std::vector<std::string> auth{};
+  std::string acl_root{};
+  // Called before each change. An error cancels the change; otherwise the returned function gets its outcome.
+  std::function<base::Result<Done<base::Nothing>>(const std::vector<Op>&)> audit{};
 };
 // invalid for a URL that is neither zk:// nor file://, or a directory that cannot be used.
 base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& options);

@@ -24,6 +24,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -34,6 +35,10 @@
 
 namespace CLI {
 class App;
+}
+
+namespace cantle::rpc {
+class Guard;
 }
 
 namespace cantle::daemon {
@@ -52,6 +57,7 @@ struct GlobalFlags {
   // Set by run() while its body runs; call it from Life::reload. Re-reads the configuration file, applies log-level,
   // and updates the variables bound to the named options, which the caller applies on success.
   std::function<base::Status(std::set<std::string> options)> reload{};
+  std::string coord_auth_file{}, audit_log{};  // see access/access_control.h
 };
 
 struct DaemonFlags {
@@ -61,6 +67,10 @@ struct DaemonFlags {
   std::string advertise;            // host:port that others use; default: the first that was bound
   std::string socket;               // Unix socket path; default: /run/cantle/<role>-<id>.sock
   uint32_t drain_seconds = 30;
+  std::string roles_file{};
+  // Set by AccessControl.
+  std::shared_ptr<rpc::Guard> guard{};
+  std::vector<std::string> coord_auth{};
 };
 
 void add_global_flags(CLI::App& app, GlobalFlags& flags);

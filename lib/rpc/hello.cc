@@ -24,6 +24,7 @@ Hello hello_of(const Identity& identity) {
   hello.cluster = identity.cluster;
   hello.token = identity.token;
   hello.from.value = identity.id;
+  if (identity.token_only) hello.token_only = true;
   return hello;
 }
 
@@ -36,8 +37,11 @@ base::Result<HelloReply> answer_hello(const Identity& identity, const Hello& hel
   if (!identity.cluster.none() && !hello.cluster.none() && identity.cluster != hello.cluster)
     return base::fail(base::Code::denied,
                       "this is cluster " + to_string(identity.cluster) + ", not " + to_string(hello.cluster));
-  if (!identity.token.empty() && !same_secret(identity.token, hello.token))
-    return base::fail(base::Code::denied, hello.token.empty() ? "a token is required" : "wrong token");
+  if (!identity.token.empty() && !same_secret(identity.token, hello.token)) {
+    base::Error error(base::Code::denied, hello.token.empty() ? "a token is required" : "wrong token");
+    error.detail = kUnauthenticated;
+    return base::fail(std::move(error));
+  }
   HelloReply reply;
   reply.protocol = highest;
   reply.cluster = identity.cluster;

@@ -16,7 +16,8 @@ struct Hello {
   model::ClusterUuid cluster;
   std::string token;
   wire::Text from;
-  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from)
+  std::optional<bool> token_only{};
+  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only)
 };
 struct HelloReply {
   uint32_t protocol = 0;  // the highest that both speak

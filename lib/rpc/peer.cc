@@ -196,7 +196,8 @@ void Peer::Core::rested() {
 }
 
 void Peer::Core::on_connected(io::Conn&) {
-  const bool must_greet = !options.identity.cluster.none() || !options.identity.token.empty();
+  const bool must_greet =
+      !options.identity.cluster.none() || !options.identity.token.empty() || options.identity.token_only;
   if (!must_greet) return set_ready();
   state = State::greeting;
   hello_msgid = draw_msgid();

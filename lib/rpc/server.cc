@@ -122,6 +122,8 @@ void Server::handle_notify(std::string method, NotifyHandler handler) {
 void Server::on_gone(std::function<void(uint64_t)> fn) { core_->gone = std::move(fn); }
 void Server::observe(std::function<void(const Answered&)> fn) { core_->observer = std::move(fn); }
 void Server::set_identity(Identity identity) { core_->identity = std::move(identity); }
+void Server::set_guard(std::shared_ptr<Guard> guard) { core_->guard = std::move(guard); }
+bool Server::enforces_roles() const { return core_->guard != nullptr; }
 
 bool Server::notify(uint64_t connection, std::string_view method, std::string_view params) {
   const auto found = core_->sessions.find(connection);

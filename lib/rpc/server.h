@@ -37,6 +37,7 @@ class Loop;
 
 namespace cantle::rpc {
 
+class Guard;
 struct Session;
 
 struct ServerLimits {
@@ -58,11 +59,12 @@ struct Counters {
 
 // Who sent it.
 struct Caller {
-  uint64_t connection = 0;  // a number that no other connection of this server has had
-  bool local = false;       // over a Unix socket
-  bool greeted = false;     // `hello` succeeded
-  std::string peer;         // for logs
-  std::string from;         // what hello said: "p1"
+  uint64_t connection = 0;    // a number that no other connection of this server has had
+  bool local = false;         // over a Unix socket
+  bool greeted = false;       // `hello` succeeded
+  std::string peer;           // for logs
+  std::string from;           // what hello said: "p1"
+  bool table_scoped = false;  // its roles may not cover tables other than the one that the request names
 };
 
 struct Call {
@@ -121,6 +123,9 @@ class Server {
   // Called for every answered request except hello. One observer; null removes it.
   void observe(std::function<void(const Answered&)> fn);
   void set_identity(Identity identity);
+  // Authorizes and audits every call (access/guard.h). Null: only the cluster token is checked.
+  void set_guard(std::shared_ptr<Guard> guard);
+  bool enforces_roles() const;
 
   // Sends a notification to every connection / to one; false when it is gone.
   bool notify(uint64_t connection, std::string_view method, std::string_view params);

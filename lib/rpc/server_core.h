@@ -33,6 +33,7 @@ struct Server::Core {
   Identity identity;
   ServerLimits limits;
   Counters counters;
+  std::shared_ptr<Guard> guard;
   MethodMap<Handler> handlers;
   MethodMap<NotifyHandler> notify_handlers;
   std::function<void(uint64_t)> gone;
