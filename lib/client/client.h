@@ -134,6 +134,7 @@ class Client {
 
   const ClientCounts& counts() const { return counts_; }
   Servers& servers() { return servers_; }
+  MapSource& maps() { return maps_; }
   io::Loop& loop() { return loop_; }
 
  private:

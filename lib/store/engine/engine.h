@@ -218,6 +218,8 @@ struct QuorumLog {
   bool known = true;
 };
 
+class ChangeLog;
+
 class Engine {
  public:
   static base::Result<std::unique_ptr<Engine>> open(EngineParts parts, const EngineConfig& config,
@@ -505,6 +507,8 @@ class Engine {
   void drain(Done done);
   // The index, for snapshots and samples within this process. Readers only.
   Index& index();
+  // Committed changes by key range, for watches (change_log.h).
+  ChangeLog& changes();
 
   struct Impl;  // engine_impl.h
 
