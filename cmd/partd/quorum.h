@@ -94,6 +94,7 @@ class Quorum {
   std::vector<ReplicaStatus> replicas() const;
   // For the answer to `status`.
   std::optional<model::StatusQuorum> status_of(const model::PartitionId& partition) const;
+  const quorum::Elections& elections() const { return elections_; }
   size_t leading() const { return replicas_.leading(); }
   // Under a lease, now; nothing: no replica of that partition takes part here.
   std::optional<bool> leads(const model::PartitionId& partition) const;

@@ -56,6 +56,9 @@ class Service {
   store::Engine* engine() const { return storage_.has_engine() ? &storage_.engine() : nullptr; }
   proto::PushServer* machine() const;
   Quorum* quorum() const;
+  Serving* serving() const { return serving_.get(); }
+  rpc::Server& server() { return server_; }
+  const store::Executor& executor() const { return storage_.executor(); }
   size_t unanswered() const;  // writes to push tables
 
  private:

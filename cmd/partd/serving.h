@@ -42,6 +42,8 @@ class Serving {
   void drain(std::function<void()> done);
 
   std::string status_line() const { return status_.status_line(); }
+  model::StatusReply status() { return status_.status({}); }
+  const Tables& tables() const { return tables_; }
   proto::PushServer& machine() { return machine_; }
   PushHost& push_host() { return push_; }
   Quorum& quorum() { return quorum_; }

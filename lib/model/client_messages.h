@@ -325,7 +325,9 @@ struct StatusPartition {
   std::optional<StatusQuorum> quorum{};
   // Live records in the index, on request. Until a new partition is counted, `bytes` is estimated and `records` absent.
   std::optional<uint64_t> bytes{}, records{};
-  CANTLE_FIELDS(id, region, assignment, interval, role, state, end, applied, quorum, bytes, records)
+  // Log entries that the slowest other replica has not confirmed. Reported by quorum leaders and by push replicas.
+  std::optional<uint64_t> lag{};
+  CANTLE_FIELDS(id, region, assignment, interval, role, state, end, applied, quorum, bytes, records, lag)
 };
 struct StatusTable {
   std::string name;

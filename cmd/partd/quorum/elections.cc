@@ -109,8 +109,10 @@ void Elections::perform(Replica& r, election::ReadGovernment& e) {
 
 void Elections::perform(Replica& r, election::SwapGovernment& e) {
   CRASH_POINT("partd.before_government");
-  const auto swapped = [this, id = r.assignment, number = e.number](const base::Result<int32_t>& done) {
+  const bool wins = e.to.leader == r.assignment && r.machine->status().role != "leader";
+  const auto swapped = [this, id = r.assignment, number = e.number, wins](const base::Result<int32_t>& done) {
     CRASH_POINT("partd.government");
+    if (done && wins) won_++;
     const election::Swapped in{number, proto::swap_result(done), done.value_or(0)};
     elect(id, in);
   };
@@ -121,6 +123,7 @@ void Elections::perform(Replica& r, election::SwapGovernment& e) {
 }
 
 void Elections::perform(Replica& r, election::Seal& e) {
+  joined_++;
   const auto done = [this, id = r.assignment, promised = e.promised](const base::Status& status) {
     CRASH_POINT("partd.sealed");
     replicas_.run(id, [&](Replica& to, Out& out) {

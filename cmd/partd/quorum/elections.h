@@ -35,6 +35,8 @@ class Elections {
   void listen(const std::string& distribution, const model::TableUuid& table);
   // Withdraws the votes and heartbeat state of a replica that has stopped.
   void forget(const Replica& r);
+  uint64_t joined() const { return joined_; }
+  uint64_t won() const { return won_; }
   void send_beacons();
   void coord_event(coord::Event event);
 
@@ -66,6 +68,7 @@ class Elections {
   coord::DropFence drop_fence_;
   std::map<std::string, model::TableUuid> listening_;  // by distribution
   base::Instant next_news_{};
+  uint64_t joined_ = 0, won_ = 0;
 };
 
 }  // namespace cantle::partd::quorum

@@ -89,14 +89,35 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"tail_bytes", store.tail_bytes},
               {"cut_blocks", store.cut_blocks},
               {"kept_bytes", quorum_.kept_bytes()},
-
+              {"elections", quorum_.elections().joined()},
+              {"elections_won", quorum_.elections().won()},
               {"freeing_extents", store.freeing_extents},
               {"trash_copies", store.trash_tenures},
               {"reader_lag", store.reader_lag},
+              {"journal_written_bytes", store.appended_bytes},
+              {"disk_bytes", store.disk.total},
               {"disk_free_bytes", store.disk.free}};
+  add_lag(r);
   add_problems(r, store);
   for (const auto& source : sources_) source(r);
   return r;
+}
+
+void StatusReport::add_lag(model::StatusReply& r) const {
+  const auto list = machine_.needed();
+  const std::map<model::AssignmentId, model::Lsn> needed(list.begin(), list.end());
+  for (auto& t : r.tables)
+    for (auto& p : t.partitions) {
+      auto first_unconfirmed = p.end.lsn.next();
+      if (p.quorum && p.role == "leader") {
+        for (const auto& other : p.quorum->replicas) first_unconfirmed = std::min(first_unconfirmed, other.acked.next());
+      } else if (const auto it = needed.find(p.assignment); it != needed.end()) {
+        first_unconfirmed = std::min(first_unconfirmed, it->second);
+      } else {
+        continue;
+      }
+      p.lag = p.end.lsn.next().value - first_unconfirmed.value;
+    }
 }
 
 void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus& store) const {

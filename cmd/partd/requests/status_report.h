@@ -28,11 +28,12 @@ class StatusReport {
   void add_handlers(rpc::Server& server);
   void add_source(Source source) { sources_.push_back(std::move(source)); }
   std::string status_line() const;
+  model::StatusReply status(const std::string& table);  // empty: all tables
 
  private:
   void serve_status(const rpc::Call& call, rpc::Responder responder);
   void add_problems(model::StatusReply& r, const store::EngineStatus& store) const;
-  model::StatusReply status(const std::string& table);
+  void add_lag(model::StatusReply& r) const;
 
   io::Loop& loop_;
   const Config& config_;
