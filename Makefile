@@ -22,7 +22,7 @@ BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper
   libcli11-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
-RUN_DEPS := apt-utils procps util-linux jq
+RUN_DEPS := apt-utils procps util-linux jq openssl
 TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-14-dev flake8 mypy git patch zsh
@@ -48,7 +48,7 @@ CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd $(ABSL_LIBS)
+LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
@@ -88,7 +88,7 @@ obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links them too, or they would make partc load libsystemd, or a private name collides with a name in a header.
 UNITY ?= 16
-ALONE := lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
+ALONE := lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
@@ -187,7 +187,7 @@ $(B)/test/unit_client: $(call archive,partc) $(call archive,splitter) $(call arc
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc) $(filter-out %/libio.a,$(ALL_ARCHIVES)) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) $(filter-out %/libio.a,$(ALL_ARCHIVES)) \
   $(foreach a,partd replpush support,$(call archive,$(a)))
 	$(call link,-lgtest)
 $(B)/test/models: $(call objects,test/models)

@@ -32,6 +32,7 @@
 #include "lib/base/result.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/output.h"
+#include "lib/io/tls_settings.h"
 
 namespace CLI {
 class App;
@@ -57,6 +58,7 @@ struct GlobalFlags {
   // Set by run() while its body runs; call it from Life::reload. Re-reads the configuration file, applies log-level,
   // and updates the variables bound to the named options, which the caller applies on success.
   std::function<base::Status(std::set<std::string> options)> reload{};
+  io::TlsSettings tls{};                       // run() applies them to every loop, and reload() reads their files again
   std::string coord_auth_file{}, audit_log{};  // see access/access_control.h
 };
 
@@ -67,6 +69,7 @@ struct DaemonFlags {
   std::string advertise;            // host:port that others use; default: the first that was bound
   std::string socket;               // Unix socket path; default: /run/cantle/<role>-<id>.sock
   uint32_t drain_seconds = 30;
+  bool tcp_only = false;  // do not advertise the Unix socket
   std::string roles_file{};
   // Set by AccessControl.
   std::shared_ptr<rpc::Guard> guard{};

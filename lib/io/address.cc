@@ -3,13 +3,17 @@
 #include <arpa/inet.h>
 
 #include <charconv>
+#include <optional>
 
 namespace cantle::io {
 namespace {
 
-bool numeric_host(const std::string& host) {
-  unsigned char buffer[16];
-  return inet_pton(AF_INET, host.c_str(), buffer) == 1 || inet_pton(AF_INET6, host.c_str(), buffer) == 1;
+// An IPv4 address is returned in its IPv4-mapped form.
+std::optional<in6_addr> parse_ip(const std::string& host) {
+  in6_addr ip{};
+  const auto text = host.find(':') == std::string::npos ? "::ffff:" + host : host;
+  if (host.find_first_of(".:") == std::string::npos || inet_pton(AF_INET6, text.c_str(), &ip) != 1) return std::nullopt;
+  return ip;
 }
 
 base::Result<Address> parse_local(std::string_view path) {
@@ -46,7 +50,7 @@ base::Result<Address> parse_address(std::string_view text) {
     return bad("an IPv6 host must be in brackets");
   Address address;
   address.host = host.empty() ? "0.0.0.0" : std::string(host);
-  if (!numeric_host(address.host)) return bad("the host is not an IP address");
+  if (!is_numeric_host(address.host)) return bad("the host is not an IP address");
   const auto port = text.substr(colon + 1);
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
   if (port.empty() || error != std::errc{} || end != port.data() + port.size())
@@ -58,6 +62,18 @@ std::string to_string(const Address& address) {
   if (address.kind == Address::Kind::local) return "unix:" + address.path;
   const bool v6 = address.host.find(':') != std::string::npos;
   return (v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
+}
+
+bool is_numeric_host(const std::string& host) { return parse_ip(host).has_value(); }
+
+bool is_wildcard(const Address& address) {
+  const auto ip = parse_ip(address.host);
+  return ip && (IN6_IS_ADDR_UNSPECIFIED(&*ip) || (IN6_IS_ADDR_V4MAPPED(&*ip) && ip->s6_addr32[3] == 0));
+}
+
+bool is_loopback(const Address& address) {
+  const auto ip = parse_ip(address.host);
+  return ip && (IN6_IS_ADDR_LOOPBACK(&*ip) || (IN6_IS_ADDR_V4MAPPED(&*ip) && ip->s6_addr[12] == IN_LOOPBACKNET));
 }
 
 }  // namespace cantle::io

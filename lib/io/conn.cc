@@ -63,6 +63,13 @@ std::string name_of_peer(int fd) {
   return "unix:pid=" + std::to_string(who.pid) + ",uid=" + std::to_string(who.uid);
 }
 
+Credentials unix_credentials(int fd) {
+  ucred who{};
+  socklen_t size = sizeof who;
+  if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) != 0) return {};
+  return {.uid = who.uid, .gid = who.gid};
+}
+
 // A message that is sent from where it lies, and what was written before it.
 struct Large {
   std::string before;
@@ -89,6 +96,7 @@ struct Conn::Core final : Flushable {
   Conn* owner = nullptr;
   ConnHandler* handler = nullptr;
   std::string peer;
+  Credentials credentials;
 
   std::string out;                          // goes out at the next flush, behind `large`
   std::string sending;                      // held by the one uv_write under way
@@ -141,6 +149,7 @@ void Conn::Core::init() {
 void Conn::Core::opened(int fd) {
   if (kind == Address::Kind::tcp) tune_tcp(fd);
   peer = name_of_peer(fd);
+  if (kind == Address::Kind::local) credentials = unix_credentials(fd);
 }
 
 void Conn::Core::update_reading() {
@@ -427,6 +436,7 @@ void Conn::finish() {
 bool Conn::finishing() const { return core_->finishing; }
 Address::Kind Conn::kind() const { return core_->kind; }
 const std::string& Conn::peer() const { return core_->peer; }
+const Credentials& Conn::credentials() const { return core_->credentials; }
 uint64_t Conn::bytes_in() const { return core_->bytes_in; }
 uint64_t Conn::bytes_out() const { return core_->bytes_out; }
 

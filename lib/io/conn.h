@@ -7,6 +7,9 @@
 //   * Bytes are sent in the order of write() and write_shared(); what waits goes with one system call, one at a time.
 //   * on_closed is called exactly once, unless the owner destroys the Conn first; nothing is called after it.
 //   * A connection that keeps sending gets kBytesPerTurn a turn, so that others get theirs.
+//   * TCP follows the loop's TLS settings (tls.h). The handler and the byte counts see only plaintext, and only after
+//     the handshake. on_closed(denied): the peer refused our certificate and has read nothing.
+//   * A host name is resolved for every connection, off the loop's thread.
 // Ownership: the owner may destroy the Conn in any callback, that Conn's own included. The handler outlives it.
 // Threads: the loop's.
 #pragma once
@@ -19,11 +22,13 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/io/address.h"
+#include "lib/io/credentials.h"
 
 namespace cantle::io {
 
 class Conn;
 class Loop;
+class Tls;
 
 class ConnHandler {
  public:
@@ -37,6 +42,9 @@ class ConnHandler {
  protected:
   ~ConnHandler() = default;
 };
+
+// The first byte of the reply that a listener which requires TLS sends to a plaintext client.
+constexpr char kTlsAlertRecord = 0x15;
 
 constexpr size_t kOutputHigh = size_t{1} << 20;  // bytes waiting: time to stop reading
 constexpr size_t kOutputLow = size_t{256} << 10;
@@ -53,6 +61,7 @@ class Conn {
   static std::unique_ptr<Conn> connect(Loop& loop, const Address& address, ConnHandler& handler);
   // Takes over an accepted socket. Reading starts with start().
   Conn(Loop& loop, Address::Kind kind, int fd);
+  Conn(Loop& loop, Address::Kind kind, int fd, std::shared_ptr<Tls> tls);  // in place of the loop's settings
   ~Conn();
   Conn(const Conn&) = delete;
   Conn& operator=(const Conn&) = delete;
@@ -83,6 +92,8 @@ class Conn {
 
   Address::Kind kind() const;
   const std::string& peer() const;  // "127.0.0.1:4711", "unix:pid=12,uid=0"
+  // Final from on_connected or, on an accepted connection, from the first on_bytes.
+  const Credentials& credentials() const;
   uint64_t bytes_in() const;
   uint64_t bytes_out() const;
 

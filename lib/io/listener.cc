@@ -136,6 +136,7 @@ struct Listener::Core {
   Loop& loop;
   Accept accept;
   std::function<bool()> room;
+  std::shared_ptr<Tls> tls = loop.tls();
   Timer pause;
   Fd fd, reserve, lock;
   Poll* poll = nullptr;
@@ -313,6 +314,7 @@ base::Status Listener::listen_fd(int fd) {
 }
 
 void Listener::close() { core_->close(); }
+void Listener::set_tls(std::shared_ptr<Tls> tls) { core_->tls = std::move(tls); }
 void Listener::set_room(std::function<bool()> room) { core_->room = std::move(room); }
 Address Listener::address() const { return core_->address; }
 uint64_t Listener::accepted() const { return core_->accepted; }

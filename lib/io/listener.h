@@ -48,6 +48,8 @@ class Listener {
   base::Status listen_fd(int fd);
   void close();  // stops accepting
 
+  // Replaces the loop's TLS settings for this listener; null: plaintext. Call it before listen().
+  void set_tls(std::shared_ptr<Tls> tls);
   // Asked before each connection is handed out; false: it is closed.
   void set_room(std::function<bool()> room);
   Address address() const;  // with the port that the kernel chose for port 0

@@ -13,6 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/io/timer.h"
+#include "lib/io/tls.h"
 
 namespace cantle::io {
 namespace {
@@ -52,6 +53,7 @@ struct Loop::Impl {
   Functions deferred, next;
   std::vector<Flushable*> unflushed;
   char read_buffer[kReadBuffer];
+  std::vector<char> decrypt_buffer;
 
   std::optional<Timer> heartbeat;
   base::Duration gap_threshold{0}, longest_gap{0};
@@ -133,7 +135,7 @@ void Loop::Impl::turn(uv_run_mode mode) {
   turning = false;
 }
 
-Loop::Loop() : impl_(std::make_unique<Impl>()) {
+Loop::Loop() : impl_(std::make_unique<Impl>()), tls_(default_tls()) {
   auto& m = *impl_;
   ignore_broken_pipes();
   CHECK(uv_loop_init(&m.loop) == 0);
@@ -251,6 +253,11 @@ uint64_t Loop::turns() const { return impl_->turns; }
 bool Loop::in_thread() const { return impl_->thread == std::this_thread::get_id(); }
 uv_loop_s* Loop::raw() { return &impl_->loop; }
 char* Loop::read_buffer() { return impl_->read_buffer; }
+
+char* Loop::decrypt_buffer() {
+  impl_->decrypt_buffer.resize(kDecryptBuffer);
+  return impl_->decrypt_buffer.data();
+}
 
 void Loop::flush_soon(Flushable& what) {
   if (what.flush_index_ != SIZE_MAX) return;

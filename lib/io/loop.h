@@ -28,6 +28,8 @@ struct uv_loop_s;
 
 namespace cantle::io {
 
+class Tls;
+
 // Something with output waiting (a Conn). The loop calls flush() once before it waits.
 class Flushable {
  public:
@@ -75,17 +77,24 @@ class Loop final : public base::Clock {
   bool in_thread() const;
   uv_loop_s* raw();
 
+  // For the TCP connections made or accepted from now on; null: plaintext. Initially default_tls().
+  void set_tls(std::shared_ptr<Tls> tls) { tls_ = std::move(tls); }
+  const std::shared_ptr<Tls>& tls() const { return tls_; }
+
   // For Conn: asks for one flush() before the loop waits; forget() before the object dies.
   void flush_soon(Flushable& what);
   void forget(Flushable& what);
   // A buffer of kReadBuffer bytes for the read callback that runs now.
   char* read_buffer();
+  char* decrypt_buffer();  // likewise, of kDecryptBuffer bytes
 
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
+  std::shared_ptr<Tls> tls_;
 };
 
 constexpr size_t kReadBuffer = size_t{64} << 10;
+constexpr size_t kDecryptBuffer = kReadBuffer + (size_t{17} << 10);  // one read, plus a TLS record begun before it
 
 }  // namespace cantle::io

@@ -5,6 +5,7 @@ namespace cantle::io {
 
 struct Conn::Core {
   std::shared_ptr<sim::Socket> socket;
+  Credentials credentials = {};
 };
 
 void ConnHandler::on_eof(Conn& conn) { conn.finish(); }
@@ -36,6 +37,7 @@ void Conn::finish() { core_->socket->finish(); }
 bool Conn::finishing() const { return core_->socket->finishing(); }
 Address::Kind Conn::kind() const { return core_->socket->local() ? Address::Kind::local : Address::Kind::tcp; }
 const std::string& Conn::peer() const { return core_->socket->peer(); }
+const Credentials& Conn::credentials() const { return core_->credentials; }
 uint64_t Conn::bytes_in() const { return core_->socket->bytes_in(); }
 uint64_t Conn::bytes_out() const { return core_->socket->bytes_out(); }
 size_t Conn::unsent() const { return 0; }
@@ -64,6 +66,7 @@ base::Status Listener::listen(const Address& address) {
 
 base::Status Listener::listen_fd(int) { return base::fail(base::Code::invalid, "the simulator has no descriptors"); }
 void Listener::close() { core_->acceptor->stop(); }
+void Listener::set_tls(std::shared_ptr<Tls>) {}
 void Listener::set_room(std::function<bool()>) {}
 Address Listener::address() const { return core_->address; }
 uint64_t Listener::refused() const { return 0; }
