@@ -19,7 +19,7 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 
 # --- what it needs (Debian 12) ---------------------------------------------------------------
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
-  libcli11-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
+  libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl
@@ -27,7 +27,7 @@ TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strac
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-14-dev flake8 mypy git patch zsh
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
-PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev
+PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev wrk
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -67,6 +67,7 @@ NEEDS_base :=
 NEEDS_model := base
 NEEDS_wire := model base
 NEEDS_io := base
+NEEDS_http := io base
 NEEDS_proto := model base
 NEEDS_route := model base
 NEEDS_coord := io model base
@@ -82,7 +83,7 @@ NEEDS_zkctl := client meta $(NEEDS_meta) $(NEEDS_client)
 NEEDS_support := base
 archive = $(B)/lib$(1).a
 archives = $(foreach r,$(1) $(NEEDS_$(1)),$(call archive,$(r)))
-ALL_ARCHIVES := $(foreach r,client meta host daemon store coord rpc wire io route proto model base,$(call archive,$(r)))
+ALL_ARCHIVES := $(foreach r,client meta host daemon store coord http rpc wire io route proto model base,$(call archive,$(r)))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program

@@ -10,6 +10,7 @@ allowed() {
     model) echo "model base" ;;
     wire) echo "wire model base" ;;
     io) echo "io base" ;;
+    http) echo "http io base" ;;
     rpc) echo "rpc io wire model base" ;;
     coord) echo "coord io model base" ;;
     store) echo "store wire model base" ;;

@@ -1,0 +1,187 @@
+#include "lib/http/connection.h"
+
+#include <array>
+#include <charconv>
+
+#include "lib/io/loop.h"
+
+namespace cantle::http {
+
+namespace {
+
+// Bodies up to this size are always accepted, so that large uploads cannot lock out small requests.
+constexpr size_t kSmallBodyBytes = size_t{16} << 10;
+
+base::Code code_of(const Rejection& why) {
+  if (why.status == 503) return base::Code::overloaded;
+  return why.status == 413 || why.status == 431 ? base::Code::too_large : base::Code::malformed;
+}
+
+}  // namespace
+
+Connection::Connection(Context& context, std::unique_ptr<io::Conn> conn, std::function<void()> closed)
+    : context_(context),
+      conn_(std::move(conn)),
+      closed_(std::move(closed)),
+      parser_(context.options.body_bytes_max),
+      active_(context.loop.now()) {
+  conn_->start(*this);
+}
+
+Connection::~Connection() {
+  if (exchange_) exchange_->on_closed_ = nullptr;  // the server is being destroyed
+  detach();
+}
+
+void Connection::on_bytes(io::Conn&, std::string_view bytes) {
+  input_ += bytes;
+  process();
+}
+
+void Connection::on_eof(io::Conn&) {
+  eof_ = true;
+  if (exchange_ && exchange_->streaming()) return close();
+  process();
+}
+
+void Connection::on_drained(io::Conn&) {
+  if (!exchange_) return process();
+  if (const auto resume = std::exchange(exchange_->resume_, nullptr)) resume();
+}
+
+void Connection::process() {
+  const auto ready = [this] { return !exchange_ && !congested() && !conn_->finishing(); };
+  processing_ = true;
+  while (ready() && read_request()) {
+    receiving_ = continued_ = false;
+    const auto exchange = std::make_shared<Exchange>(*this, parser_.take());
+    exchange_ = exchange;
+    context_.handler(exchange);
+  }
+  processing_ = false;
+  if (eof_ && ready()) return conn_->finish();
+  const bool full = input_.size() >= kHeaderBytesMax;
+  if (std::exchange(paused_, full) != full) full ? conn_->pause() : conn_->resume();
+}
+
+bool Connection::read_request() {
+  if (input_.empty()) return false;
+  if (!std::exchange(receiving_, true)) request_start_ = context_.loop.now();
+  input_.erase(0, parser_.feed(input_));
+  const auto& request = parser_.partial();
+  if (refusal_) {
+    reject(*refusal_);
+  } else if (parser_.state() == Parser::State::rejected) {
+    reject(parser_.rejection());
+  } else if (!reserve(request.body.size())) {
+    reject({503, "too many large requests in progress (limit " + std::to_string(context_.options.buffered_bytes_max) +
+                     " bytes); retry later"});
+  } else if (parser_.state() == Parser::State::body && !std::exchange(continued_, true)) {
+    if (!request.http_1_0 && equals_ignoring_case(request.header("expect").value_or(""), "100-continue"))
+      conn_->write("HTTP/1.1 100 Continue\r\n\r\n");
+  }
+  return parser_.state() == Parser::State::complete;
+}
+
+bool Connection::reserve(size_t body_bytes) {
+  context_.buffered_bytes -= std::exchange(reserved_, 0);
+  if (body_bytes <= kSmallBodyBytes) return true;
+  if (context_.buffered_bytes + body_bytes > context_.options.buffered_bytes_max) return false;
+  reserved_ = body_bytes;
+  context_.buffered_bytes += body_bytes;
+  return true;
+}
+
+void Connection::reject(const Rejection& why) {
+  Response response{.status = why.status};
+  response.body = R"({"code":")" + std::string(base::code_name(code_of(why))) + R"(","error":")" + why.text + "\"}\n";
+  if (why.status == 503) response.add_header("Retry-After", "1");
+  write_response(response, false);
+  parser_.take();
+  input_.clear();
+  end_exchange(false);
+}
+
+void Connection::write_response(const Response& response, bool stream) {
+  static const Request rejected{.method = {}, .target = {}, .body = {}, .headers = {}, .keep_alive = false};
+  const Request& request = exchange_ ? exchange_->request() : rejected;
+  const bool has_body = response.status != 304;
+  last_request_ = last_request_ || !request.keep_alive || (stream && request.http_1_0);
+
+  auto& out = conn_->output();
+  out.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ").append(reason_phrase(response.status));
+  out.append("\r\nDate: ").append(context_.date);
+  // No response may be cached, or rendered or embedded by a browser as anything but its declared type.
+  out.append(
+      "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
+      "Cross-Origin-Resource-Policy: same-origin\r\n");
+  if (has_body) out.append("Content-Type: ").append(response.content_type).append("\r\n");
+  if (has_body && !stream) out.append("Content-Length: ").append(std::to_string(response.body.size())).append("\r\n");
+  if (stream && !request.http_1_0) out.append("Transfer-Encoding: chunked\r\n");
+  if (last_request_)
+    out.append("Connection: close\r\n");
+  else if (request.http_1_0)
+    out.append("Connection: keep-alive\r\n");
+  out.append(response.headers).append("\r\n");
+  if (has_body && !stream && request.method != "HEAD") out.append(response.body);
+  conn_->wrote();
+
+  active_ = context_.loop.now();
+  if (context_.options.observe) context_.options.observe(request.method, response.status, active_ - request_start_);
+}
+
+void Connection::write_chunk(std::string_view bytes) {
+  if (conn_->unsent() == 0) active_ = context_.loop.now();
+  if (exchange_->request().http_1_0) return conn_->write(bytes);
+  std::array<char, 16> size{};
+  char* end = std::to_chars(size.begin(), size.end(), bytes.size(), 16).ptr;
+  auto& out = conn_->output();
+  out.reserve(out.size() + size.size() + bytes.size() + 4);
+  out.append(size.data(), end).append("\r\n").append(bytes).append("\r\n");
+  conn_->wrote();
+}
+
+void Connection::end_exchange(bool complete) {
+  detach();
+  if (!complete || last_request_) return conn_->finish();
+  if (processing_ || (input_.empty() && !eof_)) return;
+  context_.loop.defer([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->process();
+  });
+}
+
+void Connection::detach() {
+  reserve(0);
+  const auto exchange = std::exchange(exchange_, nullptr);
+  if (!exchange) return;
+  exchange->connection_ = nullptr;
+  exchange->resume_ = nullptr;
+  if (auto closed = std::exchange(exchange->on_closed_, nullptr)) context_.loop.defer(std::move(closed));
+}
+
+void Connection::close() {
+  detach();
+  std::exchange(closed_, nullptr)();
+}
+
+void Connection::check_deadlines() {
+  if (conn_->finishing()) return;  // which has its own deadline
+  const auto now = context_.loop.now();
+  const auto& options = context_.options;
+  if (std::exchange(sent_, conn_->bytes_out()) != conn_->bytes_out()) active_ = now;
+  if (conn_->held() > kSmallBodyBytes) conn_->trim();
+  if (input_.capacity() > kSmallBodyBytes) input_.shrink_to_fit();
+  if (receiving_) {
+    if (now - request_start_ > options.read_timeout)
+      reject({408, "the request was not received within " + std::to_string(base::to_ms(options.read_timeout)) + " ms"});
+  } else if (!exchange_ || conn_->unsent() > 0) {
+    if (now - active_ > (refusal_ ? options.read_timeout : options.idle_timeout)) close();
+  }
+}
+
+void Connection::drain() {
+  last_request_ = true;
+  if (exchange_ ? exchange_->streaming() : !receiving_) end_exchange(false);
+}
+
+}  // namespace cantle::http

@@ -1,0 +1,42 @@
+#include "lib/http/exchange.h"
+
+#include "lib/http/connection.h"
+
+namespace cantle::http {
+
+void Exchange::respond(const Response& response) {
+  if (closed()) return;
+  connection_->write_response(response, false);
+  connection_->end_exchange(true);
+}
+
+void Exchange::start_stream(const Response& head) {
+  if (closed()) return;
+  streaming_ = true;
+  connection_->write_response(head, true);
+  if (request_.method == "HEAD") connection_->end_exchange(true);
+}
+
+void Exchange::write(std::string_view bytes) {
+  if (!closed() && !bytes.empty()) connection_->write_chunk(bytes);
+}
+
+void Exchange::end_stream() {
+  if (closed()) return;
+  connection_->write_chunk("");
+  connection_->end_exchange(true);
+}
+
+void Exchange::abort_stream() {
+  if (!closed()) connection_->end_exchange(false);
+}
+
+void Exchange::when_writable(std::function<void()> resume) {
+  if (closed()) return;
+  if (connection_->congested())
+    resume_ = std::move(resume);
+  else
+    resume();
+}
+
+}  // namespace cantle::http

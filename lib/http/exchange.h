@@ -1,0 +1,47 @@
+// Exchange: one request and its response. Call respond(), or start_stream(), write() and end_stream(), now or later.
+//
+// Ownership: may outlive its connection and its server. Once it is closed(), its methods do nothing.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "lib/http/message.h"
+
+namespace cantle::http {
+
+class Connection;
+
+class Exchange {
+ public:
+  Exchange(Connection& connection, Request request) : connection_(&connection), request_(std::move(request)) {}
+
+  Request& request() { return request_; }
+  // The response is complete, or the client has gone.
+  bool closed() const { return connection_ == nullptr; }
+
+  void respond(const Response& response);
+
+  void start_stream(const Response& head);
+  bool streaming() const { return streaming_; }
+  void write(std::string_view bytes);
+  void end_stream();
+  // Closes the connection without the final chunk, so that the client sees a truncated response.
+  void abort_stream();
+  // Calls `resume` as soon as there is room for more output, which may be at once. Drops it if the exchange closes.
+  void when_writable(std::function<void()> resume);
+  // Called from the loop after the exchange has closed.
+  void on_closed(std::function<void()> closed) { on_closed_ = std::move(closed); }
+
+ private:
+  friend class Connection;
+  Connection* connection_;
+  Request request_;
+  bool streaming_ = false;
+  std::function<void()> resume_, on_closed_;
+};
+
+using ExchangePtr = std::shared_ptr<Exchange>;
+using Handler = std::function<void(const ExchangePtr&)>;
+
+}  // namespace cantle::http
