@@ -176,7 +176,9 @@ class ScanFlow final : public Flow {
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
-    const auto start = model::scan_start(model::key_mapping(map), request_);
+    auto start = model::scan_start(model::key_mapping(map), request_);
+    if (start)
+      if (const auto box = model::enter_box(map, request_, *start); !box) start = base::fail(box.error());
     if (!start) {
       give_up(start.error());
       return nullptr;

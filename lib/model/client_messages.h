@@ -206,8 +206,9 @@ struct ScanRequest {
   bool consistent = false;
   // With `consistent`: kScanKeptMost does not apply, and a push table returns one replica's snapshot with tombstones.
   std::optional<bool> backup{};
+  std::optional<std::string> box{};  // spatial tables: only records inside it, as "5:15,47:55" (space/box.h)
   CANTLE_FIELDS(table, begin, end, reverse, limit, bytes, cursor, level, keys_only, txnseq, hop, deadline_ms, session,
-                consistent, backup)
+                consistent, backup, box)
 };
 struct ScanRecord {
   std::string key, value;
@@ -220,8 +221,9 @@ struct ScanReply {
   std::string cursor;  // empty: nothing is left
   Lsn lsn;             // the answer shows the partition as of this LSN of the answering server
   TxnSeq txnseq;
-  std::optional<uint64_t> lag_ms{};  // as in GetReply
-  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms)
+  std::optional<uint64_t> lag_ms{};    // as in GetReply
+  std::optional<uint64_t> examined{};  // with a box: the records that all replicas read for this page
+  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined)
 };
 
 // What a cursor says. Forward: go on at `bound`, inclusive. Reverse: go on below `bound` (empty: from the
@@ -280,7 +282,8 @@ struct RouteReply {
   std::vector<RoutePartition> partitions;  // one with `key`; none with `full`
   std::string map;                         // full: the METADATA as lib/wire/metadata_codec.h encodes a whole map
   std::optional<std::string> hash{};       // hash tables: the name of the hash function
-  CANTLE_FIELDS(table, table_uuid, txnseq, partitions, map, hash)
+  std::optional<uint32_t> dimensions{};    // spatial tables
+  CANTLE_FIELDS(table, table_uuid, txnseq, partitions, map, hash, dimensions)
 };
 
 // --- status ---------------------------------------------------------------------------------------

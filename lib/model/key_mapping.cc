@@ -6,13 +6,14 @@
 #include "lib/base/bytes.h"
 #include "lib/model/buckets.h"
 #include "lib/model/record.h"
+#include "lib/model/space/point.h"
 
 namespace cantle::model {
 namespace {
 
 static_assert(kKeyMax + kKeyHashBytes <= kRoutingKeyMax);
 
-class RangeMapping final : public KeyMapping {
+class RangeMapping : public KeyMapping {
  public:
   bool is_identity() const override { return true; }
   std::string routing_key(std::string_view key) const override { return std::string(key); }
@@ -20,6 +21,13 @@ class RangeMapping final : public KeyMapping {
   Interval scan_interval(const Interval& keys) const override { return keys; }
   std::string boundary(std::string_view key) const override { return std::string(key); }
   std::string describe(const Interval& interval) const override { return to_string(interval); }
+};
+
+class SpaceMapping final : public RangeMapping {
+ public:
+  std::string describe(const Interval& interval) const override {
+    return "[" + describe_point_key(interval.begin) + ", " + describe_point_key(interval.end) + ")";
+  }
 };
 
 class HashMapping final : public KeyMapping {
@@ -63,6 +71,8 @@ const KeyMapping& identity_mapping() {
 
 const KeyMapping& key_mapping(const Metadata& map) {
   if (map.keyspace == Keyspace::range) return identity_mapping();
+  static const SpaceMapping space;
+  if (dimensions(map.keyspace) != 0) return space;
   static const HashMapping murmur3(murmur3_of), xxhash(xxhash_of);
   const auto name = map.options.find(std::string(kHashOption));
   return name != map.options.end() && name->second == "xxhash" ? xxhash : murmur3;

@@ -3,6 +3,7 @@
 // Requests and replies carry user keys. Partition intervals, scan cursors, the journal and the index hold routing keys.
 //   range   the key itself
 //   hash    a 32-bit hash of the key, big-endian, followed by the key
+//   space   the key itself, which the client has already prefixed with its point (space/point.h)
 //
 // Invariants
 //   * user_key(routing_key(k)) == k, and a routing key is at most kRoutingKeyMax bytes.

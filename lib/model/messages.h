@@ -83,9 +83,10 @@ struct PushScan {
   Envelope envelope;
   Interval range;
   bool reverse = false;
-  uint32_t limit = 0;  // entries
-  uint32_t bytes = 0;  // of keys and values; one entry always fits
-  CANTLE_FIELDS(envelope, range, reverse, limit, bytes)
+  uint32_t limit = 0;                // entries
+  uint32_t bytes = 0;                // of keys and values; one entry always fits
+  std::optional<std::string> box{};  // as in ScanRequest
+  CANTLE_FIELDS(envelope, range, reverse, limit, bytes, box)
 };
 struct PushScanEntry {
   std::string key, value;
@@ -98,7 +99,8 @@ struct PushScanReply {
   bool more = false;                   // a limit ended it: it has everything of the range up to `resume` only
   std::string resume;                  // forward: the next key to look at; reverse: everything at or above it is in
   Lsn lsn;
-  CANTLE_FIELDS(entries, more, resume, lsn)
+  std::optional<uint64_t> examined{};  // with a box
+  CANTLE_FIELDS(entries, more, resume, lsn, examined)
 };
 
 // What a mover says of its own server's stamps to a target that it pushes to: every record that this server stamped in

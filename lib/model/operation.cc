@@ -42,9 +42,9 @@ static base::Status check_option_applies(Replication replication, std::string_vi
 
 base::Status apply(Draft& draft, const ops::CreateTable& op) {
   auto& file = draft.file;
-  if (op.keyspace != Keyspace::range && op.keyspace != Keyspace::hash) return refused("supported", "unknown keyspace");
+  if (op.keyspace < Keyspace::range || op.keyspace > Keyspace::space8) return refused("supported", "unknown keyspace");
   if ((op.keyspace == Keyspace::hash) != op.options.contains(std::string(kHashOption)))
-    return refused("supported", "option hash is required for a hash table and not allowed for a range table");
+    return refused("supported", "option hash is required for a hash table and not allowed for other tables");
   if (op.partitions.empty() || op.partitions.size() > kPartitionsAtCreation)
     return refused("limits", "a new table must have 1 to " + std::to_string(kPartitionsAtCreation) + " partitions");
   file.table = op.table;
@@ -138,6 +138,7 @@ uint32_t format_needed(const Operation& operation) {
   if (const auto* set = std::get_if<ops::SetOption>(&operation)) return option_format(set->name);
   if (const auto* create = std::get_if<ops::CreateTable>(&operation)) {
     uint32_t format = create->keyspace == Keyspace::range ? 1 : 2;
+    if (dimensions(create->keyspace) != 0) format = 4;
     for (const auto& entry : create->options) format = std::max(format, option_format(entry.first));
     return format;
   }

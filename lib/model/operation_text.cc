@@ -3,6 +3,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/operation.h"
+#include "lib/model/table_config.h"
 
 namespace cantle::model {
 namespace {
@@ -41,7 +42,7 @@ class Printer {
   void print(bool b) { *out_ += b ? "yes" : "no"; }
   void print(uint32_t n) { *out_ += std::to_string(n); }
   void print(int32_t n) { *out_ += std::to_string(n); }
-  void print(Keyspace k) { *out_ += k == Keyspace::hash ? "hash" : "range"; }
+  void print(Keyspace k) { *out_ += to_string(k); }
   void print(Replication r) { *out_ += r == Replication::quorum ? "quorum" : "push"; }
   void print(const Interval& i) { *out_ += to_string(i); }
   template <class T>

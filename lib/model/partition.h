@@ -16,7 +16,22 @@
 
 namespace cantle::model {
 
-enum class Keyspace : uint8_t { range = 1, hash = 2 };
+enum class Keyspace : uint8_t {
+  range = 1,
+  hash = 2,
+  space1 = 3,
+  space2 = 4,
+  space3 = 5,
+  space4 = 6,
+  space5 = 7,
+  space6 = 8,
+  space7 = 9,
+  space8 = 10
+};
+// The number of coordinates in the points of a spatial table (space/point.h); 0 for other tables.
+constexpr size_t dimensions(Keyspace k) {
+  return k >= Keyspace::space1 && k <= Keyspace::space8 ? static_cast<size_t>(k) - 2 : 0;
+}
 enum class Replication : uint8_t { push = 1, quorum = 2 };
 
 enum class PartitionState : uint8_t { creating = 1, active = 2, splitting = 3, merging = 4 };

@@ -32,6 +32,14 @@ base::Result<ScanStart> scan_start(const KeyMapping& mapping, ScanRequest reques
   return scan_start(request);
 }
 
+base::Result<std::shared_ptr<const Box>> enter_box(const Metadata& map, const ScanRequest& request, ScanStart& start) {
+  if (!request.box) return nullptr;
+  TRY_ASSIGN(auto box, Box::parse(dimensions(map.keyspace), *request.box));
+  auto rest = start.below ? Interval{"", start.bound} : Interval{start.bound, ""};
+  if (box.skip_gap(rest, start.below)) start.bound = start.below ? rest.end : rest.begin;
+  return std::make_shared<const Box>(std::move(box));
+}
+
 std::string cursor_after(const KeyMapping& mapping, const ScanRequest& request, std::string_view key) {
   const auto read = mapping.scan_interval({request.begin, request.end});
   auto bound = mapping.routing_key(key);

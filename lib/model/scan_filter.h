@@ -8,12 +8,14 @@
 // On a range table it changes and rejects nothing.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "lib/model/client_messages.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/space/box.h"
 
 namespace cantle::model {
 
@@ -41,6 +43,10 @@ class ScanFilter {
 
 // scan_start() for a request whose bounds are user keys.
 base::Result<ScanStart> scan_start(const KeyMapping& mapping, ScanRequest request);
+
+// The request's box, or null if it has none. Moves `start` to the next key in the box, if there is one, so that
+// clients and servers choose a partition that intersects the box.
+base::Result<std::shared_ptr<const Box>> enter_box(const Metadata& map, const ScanRequest& request, ScanStart& start);
 
 // The cursor that continues `request` after the user key `key`.
 std::string cursor_after(const KeyMapping& mapping, const ScanRequest& request, std::string_view key);

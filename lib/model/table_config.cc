@@ -13,6 +13,8 @@ namespace {
 constexpr std::string_view kOptionPrefix = "option.";
 constexpr size_t kConfigMax = 100000;  // bytes
 constexpr size_t kMembersMax = 99;
+constexpr std::array<std::string_view, 10> kKeyspaceNames = {"range",   "hash",    "space:1", "space:2", "space:3",
+                                                             "space:4", "space:5", "space:6", "space:7", "space:8"};
 
 base::Result<uint64_t> parse_number(std::string_view text) {
   uint64_t n = 0;
@@ -44,8 +46,7 @@ base::Status set_field(TableConfig& c, std::string_view key, std::string_view va
   if (key == "table_uuid") {
     TRY_ASSIGN(c.table_uuid, parse_id<TableUuid>(value));
   } else if (key == "keyspace") {
-    if (value != "range" && value != "hash") return base::fail(base::Code::invalid, "must be range or hash");
-    c.keyspace = value == "hash" ? Keyspace::hash : Keyspace::range;
+    TRY_ASSIGN(c.keyspace, parse_keyspace(value));
   } else if (key == "replication") {
     if (value != "push" && value != "quorum") return base::fail(base::Code::invalid, "must be push or quorum");
     c.replication = value == "quorum" ? Replication::quorum : Replication::push;
@@ -235,7 +236,17 @@ uint32_t option_format(std::string_view name) {
   return kFormatMin;
 }
 
-std::string_view to_string(Keyspace keyspace) { return keyspace == Keyspace::hash ? "hash" : "range"; }
+std::string_view to_string(Keyspace keyspace) {
+  const size_t index = static_cast<size_t>(keyspace) - 1;
+  return index < kKeyspaceNames.size() ? kKeyspaceNames[index] : kKeyspaceNames.front();
+}
+
+base::Result<Keyspace> parse_keyspace(std::string_view name) {
+  for (size_t i = 0; i < kKeyspaceNames.size(); i++)
+    if (kKeyspaceNames[i] == name) return static_cast<Keyspace>(i + 1);
+  return base::fail(base::Code::invalid, "must be range, hash, or space:N with 1 to 8 dimensions");
+}
+
 std::string_view to_string(Replication replication) { return replication == Replication::quorum ? "quorum" : "push"; }
 
 }  // namespace cantle::model

@@ -65,6 +65,7 @@ uint64_t number_option(const Metadata& metadata, std::string_view name);
 uint32_t option_format(std::string_view name);
 
 std::string_view to_string(Keyspace keyspace);
+base::Result<Keyspace> parse_keyspace(std::string_view name);
 std::string_view to_string(Replication replication);
 
 }  // namespace cantle::model

@@ -432,7 +432,7 @@ base::Result<Root> decode_root(std::string_view bytes) {
   in.need(m.format >= model::kFormatMin);
   in.id(&m.table);
   m.name = in.text(63);
-  in.enumeration(&m.keyspace, model::Keyspace::hash);
+  in.enumeration(&m.keyspace, model::Keyspace::space8);
   in.enumeration(&m.replication, model::Replication::quorum);
   in.number(&m.replicas);
   in.id(&m.txnid);

@@ -83,6 +83,7 @@ void Admin::serve_route(const rpc::Call& call, rpc::Responder responder) {
   if (request->txnseq > map->txnseq) maps_.hint(request->table, request->txnseq);
   model::RouteReply reply{request->table, map->table, map->txnseq, {}, {}};
   if (map->keyspace == model::Keyspace::hash) reply.hash = model::option(*map, model::kHashOption);
+  if (const auto n = model::dimensions(map->keyspace); n != 0) reply.dimensions = static_cast<uint32_t>(n);
   if (request->full) {
     reply.map = wire::encode_whole_map(*map);
   } else if (request->key) {

@@ -3,6 +3,7 @@
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/space/point.h"
 #include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
 
@@ -41,6 +42,9 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
   if (!request) return responder.fail(request.error());
   count_++;
   const auto map = tables_.installed(request->table);
+  if (map && !map->dropped && model::dimensions(map->keyspace) != 0)
+    if (const auto s = model::check_point_key(model::dimensions(map->keyspace), request->key); !s)
+      return responder.fail(s.error());
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
     if (parked || request->txnseq <= map->txnseq) return quorum_.get(*request, params, std::move(responder));
     auto kept = std::make_shared<std::string>(params);

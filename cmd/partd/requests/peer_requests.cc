@@ -1,5 +1,6 @@
 #include "cmd/partd/requests/peer_requests.h"
 
+#include "lib/model/space/box.h"
 #include "lib/proto/push/hlc.h"
 #include "lib/store/engine/digest_ranges.h"
 #include "lib/wire/block.h"
@@ -284,6 +285,12 @@ void PeerRequests::push_scan(const std::shared_ptr<model::PushScan>& message, co
     range.reverse = message->reverse;
     range.records_max = std::min(message->limit == 0 ? model::kScanRecordsMax : message->limit, model::kScanRecordsMax);
     range.bytes_max = std::min(message->bytes == 0 ? model::kScanBytesMax : message->bytes, model::kScanBytesMax);
+    if (const auto& text = message->box) {
+      // The server that took the client's request has checked the number of dimensions.
+      auto box = model::Box::parse(std::min<size_t>(std::ranges::count(*text, ',') + 1, model::kDimensionsMax), *text);
+      if (!box) return responder.fail(box.error());
+      range.box = std::make_shared<const model::Box>(std::move(*box));
+    }
     scans_.read_page(log, range, [this, log, message, responder](base::Result<model::PushScanReply> page) {
       if (!page && store::is_record_damage(page.error()))
         return repair_.retry(log, message->range, responder,

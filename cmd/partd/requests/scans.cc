@@ -15,6 +15,7 @@ struct Scans::ScanPlan {
   std::string params;  // as received, to run the request again after a repair
   model::ScanStart start;
   model::ScanFilter filter;
+  std::shared_ptr<const model::Box> box;
   model::PartitionId log;
   model::Interval serve;  // the partition's, cut to nothing else
   model::TxnSeq txnseq;
@@ -39,6 +40,11 @@ struct Scans::ScanPlan {
     else if (request.reverse && request.begin < serve.begin)
       bound = serve.begin;
     if (bound.empty()) return "";
+    if (box && !more) {
+      auto rest = request.reverse ? model::Interval{request.begin, bound} : model::Interval{bound, request.end};
+      if (!box->skip_gap(rest, request.reverse)) return "";
+      bound = request.reverse ? rest.end : rest.begin;
+    }
     return more ? model::encode_cursor({request.reverse, bound, lsn, kept, kept != 0 ? server : model::ServerId{}})
                 : model::encode_cursor({request.reverse, bound, lsn});
   }
@@ -73,6 +79,7 @@ class ScanAnswer {
   explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {})
       : keys_only_(keys_only), filter_(std::move(filter)) {}
   const model::ScanFilter& filter() const { return filter_; }
+  void report_examined(uint64_t records) { examined_ = records; }
   void add(std::string_view routing_key, std::string_view value, const model::Version& version, bool deleted = false) {
     const auto key = filter_.accept(routing_key);
     if (!key) return;
@@ -97,7 +104,11 @@ class ScanAnswer {
     std::string out;
     out.reserve(records_.size() + cursor.size() + 64);
     wire::Writer w(out);
-    w.map(lag_ms ? 5 : 4);
+    w.map(4U + (lag_ms ? 1U : 0U) + (examined_ ? 1U : 0U));
+    if (examined_) {
+      w.str("examined");
+      w.uint(*examined_);
+    }
     if (lag_ms) {
       w.str("lag_ms");
       w.uint(*lag_ms);
@@ -119,6 +130,7 @@ class ScanAnswer {
   model::ScanFilter filter_;
   std::string records_;
   size_t count_ = 0;
+  std::optional<uint64_t> examined_;
 };
 
 }  // namespace
@@ -142,6 +154,11 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked)
   if (map) plan.filter = model::ScanFilter(model::key_mapping(*map), *request);
   auto start = model::scan_start(*request);
   if (!start) return responder.fail(start.error());
+  if (map && !map->dropped) {
+    auto box = model::enter_box(*map, *request, *start);
+    if (!box) return responder.fail(box.error());
+    plan.box = std::move(*box);
+  }
   count_++;
   const auto& r = plan.request = std::move(*request);
   plan.params = params;
@@ -202,6 +219,7 @@ void Scans::fit(ScanPlan& plan, const model::Interval& interval) {
                 .tombstones = plan.tombstones,
                 .records_max = limited(r.limit, model::kScanRecordsMax),
                 .bytes_max = limited(r.bytes, model::kScanBytesMax)};
+  plan.range.box = plan.box;
 }
 
 void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map) {
@@ -299,6 +317,7 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
         ScanAnswer answer(plan.request.keys_only, plan.filter);
         for (const auto& row : rows->rows)
           answer.add(row.key, row.record.value, row.record.version, row.record.deleted);
+        if (plan.box) answer.report_examined(rows->end.examined);
         if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
         responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
                                    rows->end.at, plan.txnseq, plan.lag_ms));
@@ -307,7 +326,7 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
   responder.set_partition(plan.log);
-  if (plan.range.records_max <= kLoopScanMax && budget_.scan_on_loop()) {
+  if (plan.range.records_max <= kLoopScanMax && !plan.box && budget_.scan_on_loop()) {
     ScanAnswer answer(plan.request.keys_only, plan.filter);
     const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
       answer.add(key, found.value, found.version);
@@ -326,6 +345,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
         if (plan.may_answer)
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
         ScanAnswer answer(plan.request.keys_only, plan.filter);
+        if (plan.box) answer.report_examined(rows->end.examined);
         for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
         responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
                                    rows->end.at, plan.txnseq, plan.lag_ms));
@@ -361,8 +381,11 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
   auto state =
       std::make_shared<State>(proto::QuorumScan(reads.needed, plan.range.reverse, plan.range.records_max, bytes),
                               std::move(responder), reads.asks.size() + (reads.here ? 1 : 0));
-  const auto take = [this, state, plan, reads, window](uint32_t slot, base::Result<model::PushScanReply> page) {
+  const auto examined = plan.box ? std::make_shared<uint64_t>(0) : nullptr;
+  const auto take = [this, state, plan, reads, window, examined](uint32_t slot,
+                                                                 base::Result<model::PushScanReply> page) {
     state->left--;
+    if (page && examined) *examined += page->examined.value_or(0);
     if (!page && store::is_record_damage(page.error()))
       state->repair = [this, plan, to = state->responder] { repair_and_retry(plan, to); };
     if (!page)
@@ -380,6 +403,7 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
       return scan_replicas(plan, reads, larger, state->responder);
     }
     ScanAnswer answer(plan.request.keys_only, plan.filter);
+    if (examined) answer.report_examined(*examined);
     for (const auto& r : result.records) answer.add(r.key, r.value, r.version);
     state->responder.ok(answer.finish(plan.cursor(answer.filter(), result.more, result.resume, {}), {}, plan.txnseq));
   };
@@ -389,6 +413,7 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
   model::PushScan ask;
   ask.range = {plan.range.from, plan.range.to};
   ask.reverse = plan.range.reverse;
+  ask.box = plan.request.box;
   ask.limit = window.records_max;
   ask.bytes = static_cast<uint32_t>(window.bytes_max);
   for (const auto& a : reads.asks) {
@@ -406,13 +431,15 @@ void Scans::read_page(const model::PartitionId& log, store::ScanRange range,
                       std::function<void(base::Result<model::PushScanReply>)> done) {
   range.tombstones = true;
   engine_.scan_async(log, range,
-                     [alive = alive_.flag(), done = std::move(done)](base::Result<store::Engine::ScanRows> rows) {
+                     [alive = alive_.flag(), boxed = range.box != nullptr,
+                      done = std::move(done)](base::Result<store::Engine::ScanRows> rows) {
                        if (!*alive) return;
                        if (!rows) return done(base::fail(rows.error()));
                        model::PushScanReply page;
                        page.more = rows->end.more;
                        page.resume = std::move(rows->end.resume);
                        page.lsn = rows->end.at;
+                       if (boxed) page.examined = rows->end.examined;
                        for (auto& row : rows->rows)
                          page.entries.push_back(
                              {std::move(row.key), std::move(row.record.value), row.record.version, row.record.deleted});

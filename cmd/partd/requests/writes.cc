@@ -1,6 +1,7 @@
 #include "cmd/partd/requests/writes.h"
 
 #include "lib/model/default_levels.h"
+#include "lib/model/space/point.h"
 
 namespace cantle::partd {
 
@@ -40,6 +41,9 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
     });
   }
   count_++;
+  if (const auto dimensions = map ? model::dimensions(map->keyspace) : 0; dimensions != 0)
+    for (const auto& op : request.ops)
+      if (const auto s = model::check_point_key(dimensions, op.key); !s) return responder.fail(s.error());
   if (map && map->replication == model::Replication::quorum)
     return quorum_.write(request, method, std::move(responder));
   if (request.kind != model::WriteKind::write)

@@ -1,14 +1,26 @@
 #include "lib/store/index/scan.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "lib/model/space/box.h"
 
 namespace cantle::store {
 namespace {
 
 using base::ok;
 
+// A page of a box scan ends after this many seeks, so that a box that matches little cannot occupy a thread for long.
+constexpr uint32_t kGapsMax = 1024;
+
 // Is `a` before `b` in the order of the scan?
 bool before(std::string_view a, std::string_view b, bool reverse) { return reverse ? a > b : a < b; }
+
+// Shortens `rest` to what follows the gap in the box that `key` is in. False if nothing does.
+bool skip_gap_at(std::string_view key, const ScanRange& range, model::Interval& rest) {
+  (range.reverse ? rest.end : rest.begin) = key;
+  return range.box->skip_gap(rest, range.reverse);
+}
 
 // The newer half's and the older half's entries of one part, merged.
 OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& range) {
@@ -17,8 +29,11 @@ OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& rang
   walks.emplace_back(*overlay.active(), part.extent);
   if (overlay.sealed()) walks.emplace_back(*overlay.sealed(), part.extent);
   const Entry* at[2] = {};
-  for (size_t i = 0; i < walks.size(); i++)
-    at[i] = range.reverse ? walks[i].seek_before(part.interval.end) : walks[i].seek(part.interval.begin);
+  const auto seek = [&](const model::Interval& keys) {
+    for (size_t i = 0; i < walks.size(); i++)
+      at[i] = range.reverse ? walks[i].seek_before(keys.end) : walks[i].seek(keys.begin);
+  };
+  seek(part.interval);
   uint32_t live = 0;
   size_t bytes = 0;
   for (;;) {
@@ -28,6 +43,13 @@ OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& rang
     // Of an equal key the active half's is the newer.
     const bool second = at[0] == nullptr || (at[1] != nullptr && before(at[1]->key(), at[0]->key(), range.reverse));
     const Entry* entry = at[second ? 1 : 0];
+    if (range.box && !range.box->contains(entry->key())) {
+      auto rest = part.interval;
+      if (++out.gaps == kGapsMax) out.bound = std::string(entry->key());
+      if (out.bound || !skip_gap_at(entry->key(), range, rest)) return out;
+      seek(rest);
+      continue;
+    }
     if (live >= range.records_max || bytes >= range.bytes_max) {
       out.bound = std::string(out.entries.back()->key());
       return out;
@@ -57,10 +79,17 @@ class Merge {
   base::Status one(const Part& part, const OverlayRows& overlay) {
     RecordKey keys(part.extent);
     size_t next = 0;
+    std::optional<Part> after_gap;
+    end_.examined += overlay.entries.size() + overlay.gaps;
     const auto each = [&](const RowAt& row) -> base::Result<bool> {
+      end_.examined++;
       while (next < overlay.entries.size() && before(overlay.entries[next]->key(), row.key, range_.reverse))
         if (!give(*overlay.entries[next++])) return false;
       if (overlay.bound && before(*overlay.bound, row.key, range_.reverse)) return false;
+      if (outside_box(row.key)) {
+        after_gap = skip_gap(part, row.key);
+        return false;
+      }
       const Entry* same =
           next < overlay.entries.size() && overlay.entries[next]->key() == row.key ? overlay.entries[next++] : nullptr;
       if (same != nullptr && same->version >= row.row.version) return give(*same);
@@ -68,13 +97,26 @@ class Merge {
       return give(keys, row);
     };
     TRY(each_row(source_, part, range_.reverse, each, range_.skip_damaged));
+    while (const auto rest = std::exchange(after_gap, std::nullopt))
+      TRY(each_row(source_, *rest, range_.reverse, each, range_.skip_damaged));
     while (next < overlay.entries.size() && !end_.more)
       if (!give(*overlay.entries[next++])) break;
     if (overlay.bound && !end_.more) stop_behind(*overlay.bound);
     return failed_ ? base::Status(base::fail(std::move(*failed_))) : ok();
   }
 
+  bool outside_box(std::string_view key) const { return range_.box && !range_.box->contains(key); }
+
+  // What this page still has to read of `part`.
+  std::optional<Part> skip_gap(Part part, std::string_view key) {
+    if (!skip_gap_at(key, range_, part.interval)) return std::nullopt;
+    if (++gaps_ < kGapsMax) return part;
+    stop_behind(key);
+    return std::nullopt;
+  }
+
   bool give(const Entry& e) {
+    if (outside_box(e.key())) return true;  // a snapshot's entries were collected without the box
     return emit(e.key(), e.deleted, e.value_size, [&] {
       auto value = e.value(buffer_);
       if (value) return Found{e.deleted, e.version, *value, e.flags};
@@ -121,7 +163,7 @@ class Merge {
   const ScanRange& range_;
   const EachFound& each_;
   ScanEnd end_;
-  uint32_t given_ = 0;
+  uint32_t given_ = 0, gaps_ = 0;
   size_t bytes_ = 0;
   std::string last_, buffer_;
   std::optional<base::Error> failed_;

@@ -24,6 +24,7 @@ struct OverlayRows {
   std::vector<const Entry*> entries;  // in the order of the scan, one a key
   // Where taking stopped, because the scan will not get further: nothing is known of the overlay behind this key.
   std::optional<std::string> bound;
+  uint32_t gaps = 0;  // entries that were read and found outside the box
 };
 
 // What a scan goes over.

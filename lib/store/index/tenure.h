@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +15,10 @@
 #include "lib/model/ids.h"
 #include "lib/model/interval.h"
 #include "lib/model/record.h"
+
+namespace cantle::model {
+class Box;
+}
 
 namespace cantle::store {
 
@@ -81,13 +86,15 @@ struct ScanRange {
   bool reverse = false;
   bool tombstones = false;
   uint32_t records_max = 1000;
-  size_t bytes_max = size_t{1} << 20;  // of keys and values; the first record is given whatever its size
-  bool skip_damaged = false;           // leave out damaged records instead of failing
+  size_t bytes_max = size_t{1} << 20;          // of keys and values; the first record is given whatever its size
+  bool skip_damaged = false;                   // leave out damaged records instead of failing
+  std::shared_ptr<const model::Box> box = {};  // only keys inside it; a page can then be empty and still have more
 };
 struct ScanEnd {
-  bool more = false;   // stopped by a limit
-  std::string resume;  // then: forward: the next `from`; reverse: the next `to`
-  model::Lsn at;       // everything up to here in the log was seen, nothing later
+  bool more = false;      // stopped by a limit
+  std::string resume;     // then: forward: the next `from`; reverse: the next `to`
+  model::Lsn at;          // everything up to here in the log was seen, nothing later
+  uint64_t examined = 0;  // index rows and memtable entries read, returned or not
 };
 
 }  // namespace cantle::store
