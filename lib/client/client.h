@@ -75,10 +75,12 @@ struct WriteOptions {
   base::Duration timeout{0};  // 0: ClientOptions::retry.deadline
   bool may_divide = false;    // batch: a batch that spans partitions goes in parts, each atomic by itself
   std::optional<Sequence> sequence{};
+  std::optional<uint64_t> ttl_ms{};  // of puts. Absent: the table's default; 0: never expires
 };
 struct UpdateOptions {
   base::Duration timeout{0};
   std::optional<Sequence> sequence{};
+  std::optional<uint64_t> ttl_ms{};  // as above; append and incr use it only when they create the record
 };
 struct ReadOptions {
   model::Level level = model::Level::unspecified;

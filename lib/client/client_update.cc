@@ -2,6 +2,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/write_flow.h"
+#include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::client {
@@ -16,8 +17,10 @@ class UpdateFlow final : public WriteFlow {
   UpdateFlow(Client& client, const std::string& table, std::string_view method, Request request,
              const UpdateOptions& options, Done<model::WriteReply> done)
       : WriteFlow(client, table, options.timeout, std::move(done), options.sequence),
-        method_(method),
-        request_(std::move(request)) {}
+        method_(std::string(method).append(options.ttl_ms.value_or(0) != 0 ? model::kTtlMethodSuffix : "")),
+        request_(std::move(request)) {
+    request_.ttl_ms = options.ttl_ms;
+  }
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
@@ -35,8 +38,8 @@ class UpdateFlow final : public WriteFlow {
     return complete(request_, txnseq, deadline_ms);
   }
 
-  const std::string_view method_;  // a literal
-  const Request request_;
+  const std::string method_;
+  Request request_;
 };
 
 }  // namespace
@@ -48,8 +51,7 @@ void Client::cas(const std::string& table, std::string key, model::Expect expect
   request.expect = std::move(expect);
   request.op = value ? model::Op::put : model::Op::del;
   request.value = std::move(value).value_or("");
-  std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, "cas", std::move(request), options,
-                                                  std::move(done))
+  std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, "cas", std::move(request), options, std::move(done))
       ->begin();
 }
 
@@ -68,8 +70,7 @@ void Client::incr(const std::string& table, std::string key, int64_t by, const U
   model::IncrRequest request;
   request.key = std::move(key);
   request.by = by;
-  std::make_shared<UpdateFlow<model::IncrRequest>>(*this, table, "incr", std::move(request), options,
-                                                   std::move(done))
+  std::make_shared<UpdateFlow<model::IncrRequest>>(*this, table, "incr", std::move(request), options, std::move(done))
       ->begin();
 }
 

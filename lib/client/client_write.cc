@@ -95,9 +95,16 @@ class BatchFlow final : public WriteFlow {
   }
 
   uint64_t spread() const override { return base::hash128(ops_.front().key).low; }
+  bool needs_batch() const { return ops_.size() > 1 || ops_.front().expires_ms; }
+  // See model::kTtlMethodSuffix.
+  bool sets_expiry() const {
+    return options_.ttl_ms.value_or(0) != 0 ||
+           std::any_of(ops_.begin(), ops_.end(), [](const auto& op) { return op.expires_ms.value_or(0) != 0; });
+  }
   std::string_view method() const override {
-    if (ops_.size() > 1) return "batch";
-    return ops_.front().op == model::Op::put ? "put" : "delete";
+    if (needs_batch()) return sets_expiry() ? "batch.ttl" : "batch";
+    if (ops_.front().op != model::Op::put) return "delete";
+    return sets_expiry() ? "put.ttl" : "put";
   }
 
   template <class Request>
@@ -109,15 +116,17 @@ class BatchFlow final : public WriteFlow {
   }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     auto& first = ops_.front();
-    if (ops_.size() > 1) {
+    if (needs_batch()) {
       model::BatchRequest request;
       request.ops = ops_;
+      request.ttl_ms = options_.ttl_ms;
       return fill(std::move(request), txnseq, deadline_ms);
     }
     if (first.op == model::Op::put) {
       model::PutRequest request;
       request.key = first.key;
       request.value = first.value;
+      request.ttl_ms = options_.ttl_ms;
       return fill(std::move(request), txnseq, deadline_ms);
     }
     model::DeleteRequest request;

@@ -71,9 +71,10 @@ struct GetRequest {
 struct GetReply {
   std::string value;
   Version version;
-  std::optional<uint64_t> lsn{};     // quorum tables: what was read is the partition as of here, or later
-  std::optional<uint64_t> lag_ms{};  // levels session and any: since the leader last said how far it is
-  CANTLE_FIELDS(value, version, lsn, lag_ms)
+  std::optional<uint64_t> lsn{};         // quorum tables: what was read is the partition as of here, or later
+  std::optional<uint64_t> lag_ms{};      // levels session and any: since the leader last said how far it is
+  std::optional<uint64_t> expires_ms{};  // Unix time; absent: never
+  CANTLE_FIELDS(value, version, lsn, lag_ms, expires_ms)
 };
 
 // --- put, delete, batch ---------------------------------------------------------------------------
@@ -88,7 +89,9 @@ struct PutRequest {
   uint32_t deadline_ms = 0;
   std::optional<Version> version, after;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
-  CANTLE_FIELDS(table, key, value, txnseq, level, hop, deadline_ms, version, after, client, series, series_low, age_ms)
+  std::optional<uint64_t> ttl_ms{};  // absent: the table's default; 0: never expires
+  CANTLE_FIELDS(table, key, value, txnseq, level, hop, deadline_ms, version, after, client, series, series_low, age_ms,
+                ttl_ms)
 };
 struct DeleteRequest {
   std::string table, key;
@@ -103,7 +106,8 @@ struct DeleteRequest {
 struct BatchOp {
   Op op = Op::put;
   std::string key, value;
-  CANTLE_FIELDS(op, key, value)
+  std::optional<uint64_t> expires_ms{};  // Unix time; overrides the TTL. 0: never expires
+  CANTLE_FIELDS(op, key, value, expires_ms)
 };
 // All of it or nothing, with one version, in one partition. A key named twice: INVALID.
 struct BatchRequest {
@@ -115,7 +119,8 @@ struct BatchRequest {
   uint32_t deadline_ms = 0;
   std::optional<Version> version, after;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
-  CANTLE_FIELDS(table, ops, txnseq, level, hop, deadline_ms, version, after, client, series, series_low, age_ms)
+  std::optional<uint64_t> ttl_ms{};  // absent: the table's default; 0: never expires
+  CANTLE_FIELDS(table, ops, txnseq, level, hop, deadline_ms, version, after, client, series, series_low, age_ms, ttl_ms)
 };
 struct WriteReply {
   Version version;
@@ -145,7 +150,8 @@ struct CasRequest {
   bool hop = true;
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
-  CANTLE_FIELDS(table, key, value, op, expect, txnseq, hop, deadline_ms, client, series, series_low, age_ms)
+  std::optional<uint64_t> ttl_ms{};  // absent: the table's default; 0: never expires
+  CANTLE_FIELDS(table, key, value, op, expect, txnseq, hop, deadline_ms, client, series, series_low, age_ms, ttl_ms)
 };
 // Adds bytes at the end of the value; a key that is not there has an empty one. TOO_LARGE: it would be over kValueMax.
 struct AppendRequest {
@@ -154,7 +160,8 @@ struct AppendRequest {
   bool hop = true;
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
-  CANTLE_FIELDS(table, key, value, txnseq, hop, deadline_ms, client, series, series_low, age_ms)
+  std::optional<uint64_t> ttl_ms{};  // as in PutRequest, but only if this creates the record
+  CANTLE_FIELDS(table, key, value, txnseq, hop, deadline_ms, client, series, series_low, age_ms, ttl_ms)
 };
 // Adds to the value, a signed 64-bit number in decimal; a key that is not there has 0. INVALID: it is no such number,
 // or would be none.
@@ -165,14 +172,18 @@ struct IncrRequest {
   bool hop = true;
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
-  CANTLE_FIELDS(table, key, by, txnseq, hop, deadline_ms, client, series, series_low, age_ms)
+  std::optional<uint64_t> ttl_ms{};  // as in PutRequest, but only if this creates the record
+  CANTLE_FIELDS(table, key, by, txnseq, hop, deadline_ms, client, series, series_low, age_ms, ttl_ms)
 };
 
 // The writes of a request, as views into what came: put, delete and batch are `write`.
-enum class WriteKind : uint8_t { write, cas, append, incr };
+// `expire` is internal to partd: it deletes records that are still at the given versions.
+enum class WriteKind : uint8_t { write, cas, append, incr, expire };
 struct WriteOp {
   Op op = Op::put;
-  std::string_view key, value;  // append: what is added
+  std::string_view key, value;           // append: what is added
+  std::optional<uint64_t> expires_ms{};  // as in BatchOp
+  Version version{};                     // expire: of the expired record
 };
 struct ExpectView {
   std::optional<Version> version;
@@ -213,8 +224,9 @@ struct ScanRequest {
 struct ScanRecord {
   std::string key, value;
   Version version;
-  std::optional<bool> deleted{};  // a tombstone; only in backup scans
-  CANTLE_FIELDS(key, value, version, deleted)
+  std::optional<bool> deleted{};         // a tombstone; only in backup scans
+  std::optional<uint64_t> expires_ms{};  // Unix time; absent: never
+  CANTLE_FIELDS(key, value, version, deleted, expires_ms)
 };
 struct ScanReply {
   std::vector<ScanRecord> records;

@@ -80,7 +80,8 @@ struct RowVersion {
   std::string key;
   Version version;
   bool deleted = false;
-  CANTLE_FIELDS(key, version, deleted)
+  std::optional<uint64_t> expires_ms{};
+  CANTLE_FIELDS(key, version, deleted, expires_ms)
 };
 
 // horizon.sync: asks another replica for its progress, and whether it has `rows`.

@@ -74,7 +74,8 @@ struct PushReadReply {
   bool deleted = false;
   Version version;
   std::string value;
-  CANTLE_FIELDS(found, deleted, version, value)
+  std::optional<uint64_t> expires_ms{};
+  CANTLE_FIELDS(found, deleted, version, value, expires_ms)
 };
 
 // push.scan: what push.read is for one key, for the next keys of [from, to), tombstones among them: a scan at more
@@ -92,7 +93,8 @@ struct PushScanEntry {
   std::string key, value;
   Version version;
   bool deleted = false;
-  CANTLE_FIELDS(key, value, version, deleted)
+  std::optional<uint64_t> expires_ms{};
+  CANTLE_FIELDS(key, value, version, deleted, expires_ms)
 };
 struct PushScanReply {
   std::vector<PushScanEntry> entries;  // in the order of the scan

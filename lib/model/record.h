@@ -1,7 +1,7 @@
 // Record: one change of one key as it stands in a block's payload, and the limits on it.
 //
-// In a payload it is the MessagePack array [op, routing key, value, version, client, series, flags];
-// lib/wire/block.h has the codec, lib/model/series.h says what the last three are for.
+// In a payload it is the MessagePack array [op, routing key, value, version, client, series, flags], followed by
+// expires_ms if that is set. lib/wire/block.h has the codec; see also lib/model/series.h and lib/model/expiry.h.
 #pragma once
 
 #include <cstddef>
@@ -30,6 +30,7 @@ struct Record {
   Version version;
   uint64_t client = 0, series = 0;  // 0: none; push tables keep none
   uint8_t flags = 0;
+  base::WallMs expires_ms = 0;  // 0: never. On a delete: it removed a record that expired at this time
 
   friend bool operator==(const Record&, const Record&) = default;
 };
@@ -41,6 +42,7 @@ struct RecordView {
   Version version;
   uint64_t client = 0, series = 0;
   uint8_t flags = 0;
+  base::WallMs expires_ms = 0;
 };
 
 }  // namespace cantle::model

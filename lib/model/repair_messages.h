@@ -19,7 +19,8 @@ struct RepairRow {
   Version version;
   bool deleted = false;
   uint8_t flags = 0;
-  CANTLE_FIELDS(key, value, version, deleted, flags)
+  std::optional<uint64_t> expires_ms{};
+  CANTLE_FIELDS(key, value, version, deleted, flags, expires_ms)
   bool operator==(const RepairRow&) const = default;
 };
 

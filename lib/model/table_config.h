@@ -54,6 +54,7 @@ struct OptionRule {
   std::span<const std::string_view> values;  // empty: a number, optionally with a binary suffix (64M, 1GiB)
   uint32_t format = 1;                       // the METADATA format that introduced it
   uint64_t min = 0, max = UINT64_MAX;        // of a number
+  bool duration = false;                     // the number is milliseconds, written with a unit (30s, 7d)
 };
 std::span<const OptionRule> option_rules();
 // invalid for an option that does not exist or a value that it cannot have.

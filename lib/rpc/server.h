@@ -86,6 +86,8 @@ struct Answered {
 class Responder {
  public:
   Responder() = default;  // answers nobody
+  // For a request that the process makes to itself. `done` runs inside ok() or fail(), and never without them.
+  static Responder local(std::function<void(base::Status)> done);
   // `result` is an encoded map; empty stands for an empty one.
   void ok(std::string_view result = {}) const;
   void fail(const base::Error& error) const;

@@ -30,19 +30,29 @@ void Responder::set_partition(const model::PartitionId& partition) const {
   if (pending_) pending_->partition = partition;
 }
 
+Responder Responder::local(std::function<void(base::Status)> done) {
+  auto pending = std::make_shared<Pending>(nullptr, 0U);
+  pending->local = std::move(done);
+  return Responder(std::move(pending));
+}
+
 void Responder::ok(std::string_view result) const {
+  if (pending_ && pending_->local) return std::exchange(pending_->local, nullptr)(base::ok());
   if (!pending_ || !pending_->session) return;
   pending_->report(result.size(), nullptr);
   std::exchange(pending_->session, nullptr)->answer(pending_->msgid, result);
 }
 
 void Responder::fail(const base::Error& error) const {
+  if (pending_ && pending_->local) return std::exchange(pending_->local, nullptr)(base::fail(error));
   if (!pending_ || !pending_->session) return;
   pending_->report(0, &error);
   std::exchange(pending_->session, nullptr)->answer_error(pending_->msgid, error);
 }
 
-bool Responder::alive() const { return pending_ && pending_->session && pending_->session->connected(); }
+bool Responder::alive() const {
+  return pending_ && (pending_->local || (pending_->session && pending_->session->connected()));
+}
 
 Session::Session(Server::Core& server, uint64_t number, std::unique_ptr<io::Conn> connection)
     : core(&server), conn_(std::move(connection)) {

@@ -23,12 +23,13 @@ struct Responder::Pending {
   Pending& operator=(const Pending&) = delete;
   ~Pending();
   void report(size_t bytes_out, const base::Error* error) const;  // to the server's observer
-  std::shared_ptr<Session> session;  // null once answered
+  std::shared_ptr<Session> session;                               // null once answered
   uint32_t msgid;
   std::string_view method;  // a key of the server's handlers
   base::Instant arrived;
   model::PartitionId partition;
   size_t bytes_in = 0;
+  std::function<void(base::Status)> local;  // instead of a session
 };
 
 struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {

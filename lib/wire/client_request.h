@@ -54,6 +54,7 @@ struct WriteRequest : RequestCommon {
   uint64_t client = 0, series = 0, series_low = 0, age_ms = 0;  // client 0: none
   size_t bytes = 0;                                             // encoded, at most
   std::string_view params;                                      // the whole, for passing on
+  std::optional<uint64_t> ttl_ms;                               // absent: the table's default; 0: never expires
 };
 base::Result<WriteRequest> decode_put(std::string_view params);
 base::Result<WriteRequest> decode_delete(std::string_view params);
@@ -61,6 +62,10 @@ base::Result<WriteRequest> decode_batch(std::string_view params);
 base::Result<WriteRequest> decode_cas(std::string_view params);
 base::Result<WriteRequest> decode_append(std::string_view params);
 base::Result<WriteRequest> decode_incr(std::string_view params);
+// The deletion of expired records, which partd submits to itself. `records` is a block payload with their routing keys,
+// versions and expiry times.
+std::string encode_expire(std::string_view table, model::Level level, std::string_view records);
+base::Result<WriteRequest> decode_expire(std::string_view params);
 
 // Replaces the user keys of a decoded request with routing keys; a second call does nothing. The encoded parameters
 // keep the user keys, so a request that is decoded again must be mapped again.

@@ -184,6 +184,7 @@ void QuorumWorld::note_begin(Client& client) {
     op.outcome = linear::Outcome::unknown;
     op.input = o.value;
     switch (w.write.kind) {
+      case model::WriteKind::expire:
       case model::WriteKind::write: op.op = o.op == model::Op::del ? linear::Kind::del : linear::Kind::put; break;
       case model::WriteKind::append: op.op = linear::Kind::append; break;
       case model::WriteKind::incr:

@@ -49,6 +49,7 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
     case WriteKind::append: return judge_append(write, *key, epoch, first);
     case WriteKind::incr: return judge_incr(write, *key, epoch, first);
     case WriteKind::cas:
+    case WriteKind::expire:
     case WriteKind::write: break;
   }
   return judge_cas(write, *key, epoch, first);

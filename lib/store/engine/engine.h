@@ -51,6 +51,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -391,6 +392,7 @@ class Engine {
     model::Version version;
     std::string value;
     uint8_t flags = 0;
+    base::WallMs expires_ms = 0;
   };
   void get_async(const model::PartitionId& partition, std::string_view key,
                  std::function<void(base::Result<std::optional<Fetched>>)> done);
@@ -488,6 +490,8 @@ class Engine {
   void sweep(const model::PartitionId& partition, Sweep step, Swept done);
   // Live replicas whose index may hold tombstones, sorted.
   std::vector<model::PartitionId> with_tombstones() const;
+  // Live replicas whose index holds records with a TTL. After a split, they appear as their records are recounted.
+  std::map<model::PartitionId, Expiring> expiring() const;
   // Valid until the loop's next turn. Empty for an unknown partition.
   const model::TombstoneState& tombstone_state(const model::PartitionId& partition) const;
   // Durable and visible when called back. `change` runs on another thread, possibly more than once.

@@ -24,6 +24,7 @@ class Sweeper {
 
   void sweep(const model::PartitionId& partition, Engine::Sweep step, Engine::Swept done);
   std::vector<model::PartitionId> with_tombstones() const;
+  std::map<model::PartitionId, Expiring> expiring() const;
   void change_state(const model::PartitionId& partition, Engine::TombstoneChange change, Done done);
 
  private:

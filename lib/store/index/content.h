@@ -48,6 +48,7 @@ struct StoredRow {
   model::Version version;
   bool deleted = false;
   uint8_t flags = 0;
+  base::WallMs expires_ms = 0;
   uint32_t length = 0;  // of the whole value
   bool in_pieces = false;
   base::Hash128 value_hash;  // valid if has_hash

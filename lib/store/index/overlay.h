@@ -55,13 +55,15 @@ struct Entry {
   bool deleted = false;
   bool newest = false;
   uint8_t flags = 0;
-  bool left = false;  // the value is in the journal
+  bool left = false;     // the value is in the journal
+  bool expires = false;  // the expiry time follows the value
   model::Version version;
 
   const char* bytes() const { return reinterpret_cast<const char*>(this + 1); }
   std::string_view key() const { return {bytes(), key_size}; }
   // `buffer` is filled only where the value is read from the journal. corrupt, io_error: it cannot be had.
   base::Result<std::string_view> value(std::string& buffer) const;
+  base::WallMs expires_ms() const;
 };
 
 // Memory that only grows, from the system in large pieces.

@@ -137,7 +137,8 @@ struct Counts {
   uint64_t record_count = 0, tombstone_count = 0, bytes = 0;
   bool all = true;
   std::string counted_to;
-  CANTLE_FIELDS(records, tombstones, record_count, tombstone_count, bytes, all, counted_to)
+  std::optional<Expiring> expiring{};  // format 4; absent if no record has a TTL
+  CANTLE_FIELDS(records, tombstones, record_count, tombstone_count, bytes, all, counted_to, expiring)
   bool covers(std::string_view key) const { return all || key <= counted_to; }
   friend bool operator==(const Counts&, const Counts&) = default;
 };

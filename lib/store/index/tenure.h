@@ -3,6 +3,7 @@
 // tools (through DirectReader).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -70,6 +71,21 @@ struct Found {
   model::Version version;
   std::string_view value;
   uint8_t flags = 0;
+  base::WallMs expires_ms = 0;  // as in model::Record; the store also returns records that have expired
+};
+
+// A summary of the records that have a TTL.
+struct Expiring {
+  uint64_t count = 0;
+  uint64_t fingerprint = 0;               // the sum of their hashes
+  base::WallMs earliest_ms = UINT64_MAX;  // a lower bound: removing a record does not raise it
+  CANTLE_FIELDS(count, fingerprint, earliest_ms)
+  bool operator==(const Expiring&) const = default;
+  void add(const Expiring& other) {
+    count += other.count;
+    fingerprint += other.fingerprint;
+    earliest_ms = std::min(earliest_ms, other.earliest_ms);
+  }
 };
 
 struct ContentHash {
