@@ -4,6 +4,7 @@
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/verbs.h"
+#include "lib/daemon/config.h"
 
 namespace {
 
@@ -246,9 +247,11 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
       "or 75 if a server is down or catching up.\n"
       "example: partc verify packages --against packages.deb822 --format deb822");
 
-  auto* repair = verbs.add("repair", "Repair damaged, missing and stale records from other replicas", f.repair, partc::repair);
+  auto* repair =
+      verbs.add("repair", "Repair damaged, missing and stale records from other replicas", f.repair, partc::repair);
   add_table(repair, f.repair);
-  repair->add_flag("--accept-loss", f.repair.accept_loss, "Discard damaged records that no reachable replica can restore");
+  repair->add_flag("--accept-loss", f.repair.accept_loss,
+                   "Discard damaged records that no reachable replica can restore");
   repair->add_flag("--progress", f.repair.progress, "Show progress even if stderr is not a terminal");
   add_timeout(repair, f.repair, "30s");
   repair->footer(
@@ -289,17 +292,21 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   save->add_option("dir", f.backup.directory, "Backup directory; later backups in it are incremental");
   save->add_flag("--full", f.backup.full, "Store all records, independently of earlier backups");
   save->add_flag("--verify", f.backup.verify, "Read the backup back; with only DIR, list and check its backups");
-  save->add_option("--level", f.backup.level, "Push replicas that must be read (default: majority, or all if write_level is one)")
+  save->add_option("--level", f.backup.level,
+                   "Push replicas that must be read (default: majority, or all if write_level is one)")
       ->type_name("TEXT:{one,majority,all}");
   save->add_flag("--progress", f.backup.progress, "Show progress even if stderr is not a terminal");
   add_timeout(save, f.backup, "60s");
-  save->footer("--timeout applies to the retries of each partition.\nexample: partc backup orders /backup/orders --verify");
+  save->footer(
+      "--timeout applies to the retries of each partition.\nexample: partc backup orders /backup/orders --verify");
 
   auto* restore = verbs.add("restore", "Restore a backup into a new or empty table", f.restore, backup::run_restore);
   restore->add_option("dir", f.restore.directory, "Backup directory")->required();
   restore->add_option("--as", f.restore.table, "Table name (default: as in the backup)");
-  restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")->check(CLI::Range(1, INT32_MAX));
-  restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")->check(CLI::Range(1, 9));
+  restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")
+      ->check(CLI::Range(1, INT32_MAX));
+  restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")
+      ->check(CLI::Range(1, 9));
   restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
       ->check(CLI::IsMember({"push", "quorum"}));
   restore->add_flag("--verify", f.restore.verify, "Compare the restored table with the backup");
@@ -344,6 +351,9 @@ int main(int argc, char** argv) {
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
+  std::vector<std::string> endpoints;
+  app.add_option("--endpoints", endpoints, "Comma-separated partd addresses to use instead of the coordination service")
+      ->allow_extra_args(false);
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
@@ -354,5 +364,12 @@ int main(int argc, char** argv) {
   add_backup_verbs(verbs, flags);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);
-  return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
+  return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+    const auto source = [&](const char* name) {
+      return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
+    };
+    if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
+      TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
+    return verbs.run();
+  });
 }

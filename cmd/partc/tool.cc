@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
+#include "lib/client/endpoints/endpoints.h"
 #include "lib/client/md_maps.h"
 #include "lib/client/route_maps.h"
 #include "lib/client/servers.h"
@@ -28,6 +29,9 @@ struct Tool::Parts {
   std::unique_ptr<client::MdMaps> md_maps;
   client::RouteMaps route_maps;
   std::unique_ptr<client::FallbackMaps> maps;
+  std::vector<io::Address> addresses;
+  std::string expected_cluster;
+  std::unique_ptr<client::Endpoints> endpoints;
   std::unique_ptr<client::Client> client;
 };
 
@@ -38,10 +42,43 @@ io::Loop& Tool::loop() { return parts_->loop; }
 coord::SyncSession& Tool::coordination() { return *parts_->coord; }
 client::MdClient& Tool::metadata() { return *parts_->md; }
 
+base::Status Tool::use_endpoints(const std::vector<std::string>& endpoints, const std::string& cluster) {
+  TRY_ASSIGN(parts_->addresses, client::parse_endpoints(endpoints));
+  parts_->expected_cluster = cluster;
+  return base::ok();
+}
+
+base::Status Tool::require_coordination(const std::string& subcommand) {
+  if (!parts_->addresses.empty() && flags_.coord.empty())
+    return base::fail(Code::usage, subcommand + " needs the coordination service, not only endpoints; set --coord URL");
+  TRY(connect());
+  TRY(connect_coordination());
+  if (parts_->endpoints && parts_->endpoints->cluster() != parts_->identity.cluster)
+    return base::fail(Code::identity, "--endpoints and --coord name different clusters; correct or remove one");
+  return base::ok();
+}
+
 base::Status Tool::connect() {
+  if (parts_->coord || parts_->endpoints) return base::ok();
+  TRY_ASSIGN(parts_->identity.token, daemon::read_token(flags_));
+  parts_->identity.role = "client";
+  return parts_->addresses.empty() ? connect_coordination() : connect_endpoints();
+}
+
+base::Status Tool::connect_endpoints() {
+  auto endpoints = std::make_unique<client::Endpoints>(parts_->loop, parts_->addresses, parts_->identity);
+  TRY(client::await<base::Nothing>(parts_->loop, client::kMapTimeout + kSlack,
+                                   [&](auto done) { endpoints->discover(std::move(done)); }));
+  if (!parts_->expected_cluster.empty() && endpoints->cluster_name() != parts_->expected_cluster)
+    return base::fail(Code::identity, "the endpoints belong to cluster " + endpoints->cluster_name() + ", not " +
+                                          parts_->expected_cluster + "; check --endpoints and --cluster");
+  parts_->endpoints = std::move(endpoints);
+  return base::ok();
+}
+
+base::Status Tool::connect_coordination() {
   if (parts_->coord) return base::ok();
   TRY_ASSIGN(const auto url, daemon::need_coord(flags_));
-  TRY_ASSIGN(parts_->identity.token, daemon::read_token(flags_));
   TRY_ASSIGN(auto session, coord::SyncSession::open(parts_->loop, {.url = url, .must_exist = true, .read_only = true}));
   const coord::Layout layout(flags_.cluster);
   auto node = session->get(layout.format());
@@ -50,7 +87,6 @@ base::Status Tool::connect() {
   if (!node) return base::fail(node.error());
   TRY_ASSIGN(const auto format, coord::parse_format(node->value));
   parts_->identity.cluster = format.cluster;
-  parts_->identity.role = "client";
   parts_->coord = std::move(session);
   parts_->servers = std::make_unique<client::CoordServers>(parts_->loop, parts_->coord->session(), layout);
   parts_->md = std::make_unique<client::MdClient>(parts_->loop, parts_->coord->session(), layout, *parts_->servers,
@@ -63,6 +99,7 @@ base::Status Tool::connect() {
 base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
   if (!parts_->client) {
     TRY_ASSIGN(parts_->client, another_client(retry));
+    if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);
     bool known = false;
     parts_->servers->refresh([&] { known = true; });
@@ -77,11 +114,16 @@ base::Result<std::unique_ptr<client::Client>> Tool::another_client(const client:
   client::ClientOptions options;
   options.identity = parts_->identity;
   options.retry = retry;
+  if (!parts_->coord)
+    return std::make_unique<client::Client>(parts_->loop, *parts_->endpoints, *parts_->endpoints, std::move(options));
   return std::make_unique<client::Client>(parts_->loop, *parts_->servers, *parts_->maps, std::move(options));
 }
 
 base::Result<std::vector<model::ServerId>> Tool::partition_servers() {
   TRY(connect());
+  if (!parts_->coord)
+    return client::await<std::vector<model::ServerId>>(parts_->loop, client::kMapTimeout + kSlack,
+                                                       [&](auto done) { parts_->endpoints->members(std::move(done)); });
   const coord::Layout layout(flags_.cluster);
   TRY_ASSIGN(const auto names, parts_->coord->children_or_none(layout.infos()));
   std::vector<model::ServerId> servers;

@@ -51,13 +51,19 @@ class Tool {
   // The partition servers that ever arrived and were not declared dead, whether they live or not.
   base::Result<std::vector<model::ServerId>> partition_servers();
   base::Result<client::MapPtr> map(const std::string& table, base::Duration timeout);
-  // Available once client() has succeeded.
+  // Makes client() start from these partd addresses. A `cluster` name that is not empty must match theirs.
+  base::Status use_endpoints(const std::vector<std::string>& endpoints, const std::string& cluster);
+  // For subcommands that need more than endpoints can give.
+  base::Status require_coordination(const std::string& subcommand);
+  // Available once require_coordination() has succeeded or, without endpoints, client().
   coord::SyncSession& coordination();
   client::MdClient& metadata();
 
  private:
   struct Parts;
   base::Status connect();
+  base::Status connect_endpoints();
+  base::Status connect_coordination();
   const daemon::GlobalFlags& flags_;
   std::unique_ptr<Parts> parts_;
 };

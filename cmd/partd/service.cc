@@ -16,10 +16,11 @@ namespace {
 constexpr std::string_view kRole = "partd";
 // These answer "starting" until their parts exist.
 constexpr std::array kMethods = {
-    "get",           "put",        "delete",     "batch",         "cas",           "append",         "incr",
-    "scan",          "route",      "status",     "hash",          "sample",        "drop",           "drain",
-    "quorum.report", "mover.view", "push.write", "push.read",     "push.scan",     "bulk.begin",     "bulk.block",
-    "bulk.end",      "digest",     "epochs",     "storage.usage", "storage.purge", "storage.compact"};
+    "get",           "put",           "delete",          "batch",      "cas",        "append",
+    "incr",          "scan",          "route",           "status",     "hash",       "sample",
+    "drop",          "drain",         "quorum.report",   "mover.view", "push.write", "push.read",
+    "push.scan",     "bulk.begin",    "bulk.block",      "bulk.end",   "digest",     "epochs",
+    "storage.usage", "storage.purge", "storage.compact", "servers"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

@@ -80,6 +80,7 @@ base::Result<rpc::Peer*> Client::peer(const model::ServerId& server) {
   auto& peer = peers_[server];
   if (peer && peer->connected()) return peer.get();
   TRY_ASSIGN(const auto address, entry->address());  // looks whether its socket is there
+  if (options_.identity.cluster.none()) options_.identity.cluster = servers_.cluster();
   if (!peer)
     peer = std::make_unique<rpc::Peer>(loop_, address, rpc::PeerOptions{.identity = options_.identity});
   else if (!(peer->address() == address))

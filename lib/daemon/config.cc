@@ -13,9 +13,9 @@ namespace {
 constexpr std::array<std::string_view, 8> kPrograms = {"mdserver", "partd", "replpush", "splitter",
                                                        "routegen", "zkctl", "partc",    "cantle-local"};
 // May stand at the top of the file although not every program has them.
-constexpr std::array<std::string_view, 12> kSharedKeys = {"coord",  "cluster",    "log-level", "output",
-                                                          "json",   "token-file", "id",        "data-dir",
-                                                          "listen", "socket",     "advertise", "drain-seconds"};
+constexpr auto kSharedKeys =
+    std::to_array<std::string_view>({"coord", "cluster", "log-level", "output", "json", "token-file", "id", "data-dir",
+                                     "listen", "socket", "advertise", "drain-seconds", "endpoints"});
 
 template <size_t N>
 bool among(const std::array<std::string_view, N>& words, std::string_view word) {
@@ -125,6 +125,11 @@ const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
 
 bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments) {
   return on_command_line(option, arguments) || set_in_environment(option.get_envname());
+}
+
+Source source_of(const CLI::Option& option, const std::vector<std::string>& arguments) {
+  if (on_command_line(option, arguments)) return Source::command_line;
+  return set_in_environment(option.get_envname()) ? Source::environment : Source::file_or_default;
 }
 
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,

@@ -45,4 +45,8 @@ bool overrides_file(const CLI::Option& option, const std::vector<std::string>& a
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format);
 
+// Where an option's value comes from, in ascending order of precedence.
+enum class Source { file_or_default, environment, command_line };
+Source source_of(const CLI::Option& option, const std::vector<std::string>& arguments);
+
 }  // namespace cantle::daemon

@@ -145,6 +145,7 @@ base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags) {
     return base::fail(base::Code::usage, "use partc backup TABLE DIR, or partc backup --verify DIR");
   }
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY(tool.require_coordination("backup"));
   TRY_ASSIGN(auto* client, tool.client());
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   TRY_ASSIGN(const auto map, cluster.map(flags.table));

@@ -115,6 +115,7 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   TRY_ASSIGN(const auto expected, check_backup(directory, manifest, flags));
   tool.loop().refresh_now();  // the check may have taken long
   TRY(prepare_target(tool, table, manifest, flags, timeout));
+  TRY(tool.require_coordination("restore"));
   TRY_ASSIGN(auto* client, tool.client());
   if (const auto written = write_records(directory, manifest, {*client, table, timeout}, flags.progress); !written)
     return base::fail(written.error().code,

@@ -1,11 +1,38 @@
 #include "cmd/partd/requests/status_report.h"
 
+#include "lib/model/server_list.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
 
 void StatusReport::add_handlers(rpc::Server& server) {
   server.handle("status", std::bind_front(&StatusReport::serve_status, this));
+  server.handle("servers", std::bind_front(&StatusReport::serve_servers, this));
+}
+
+void StatusReport::serve_servers(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::ServersRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  std::set<model::ServerId> ids;
+  for (const auto& entry : peers_.servers().all())
+    if (entry.active.role == coord::Role::partd && (entry.live || !request->members)) ids.insert(entry.id);
+  const auto add_holders = [&](const auto& tables) {
+    for (const auto& table : tables)
+      if (const auto map = tables_.installed(table); map && !map->dropped)
+        for (const auto& partition : map->partitions)
+          for (const auto& assignment : partition.assignments) ids.insert(assignment.server);
+  };
+  if (request->members) {
+    add_holders(machine_.tables());
+    add_holders(quorum_.tables().tables());
+  }
+  model::ServersReply reply{config_.cluster, storage_.identity().cluster, session_.connected(), {}};
+  for (const auto& id : ids) {
+    const auto* entry = peers_.servers().find(id);
+    const auto active = entry != nullptr ? entry->active : coord::Active{};
+    reply.servers.push_back({id, active.tcp, active.unix_socket, active.incarnation, peers_.live(id)});
+  }
+  responder.ok(wire::encode(reply));
 }
 
 void StatusReport::serve_status(const rpc::Call& call, rpc::Responder responder) {
@@ -110,7 +137,8 @@ void StatusReport::add_lag(model::StatusReply& r) const {
     for (auto& p : t.partitions) {
       auto first_unconfirmed = p.end.lsn.next();
       if (p.quorum && p.role == "leader") {
-        for (const auto& other : p.quorum->replicas) first_unconfirmed = std::min(first_unconfirmed, other.acked.next());
+        for (const auto& other : p.quorum->replicas)
+          first_unconfirmed = std::min(first_unconfirmed, other.acked.next());
       } else if (const auto it = needed.find(p.assignment); it != needed.end()) {
         first_unconfirmed = std::min(first_unconfirmed, it->second);
       } else {

@@ -1,0 +1,103 @@
+#include "lib/client/endpoints/address_pool.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "lib/io/loop.h"
+
+namespace cantle::client {
+
+using base::Code;
+
+namespace {
+
+// One server may be wrong about a table or a token, but asking all of a large cluster would be slow.
+constexpr size_t kRefusalsMax = 3;
+constexpr size_t kFailuresShown = 3;
+
+bool is_transient(Code code) {
+  return code == Code::unavailable || code == Code::outcome_unknown || code == Code::overloaded;
+}
+
+}  // namespace
+
+struct AddressPool::Search {
+  Request request;
+  base::Instant deadline;
+  std::vector<io::Address> addresses;
+  size_t asked = 0, failed = 0, refusals = 0;
+  std::optional<base::Error> refusal;
+  std::string failures;
+
+  bool finished() const { return !request.done; }
+  void finish(base::Status status) { std::exchange(request, {}).done(std::move(status)); }
+  void give_up() {
+    finish(base::fail(refusal.value_or(base::Error(Code::unavailable, "no endpoint is available" + failures))));
+  }
+};
+
+void AddressPool::assign(const std::vector<io::Address>& addresses) {
+  const auto has = [](const auto& list, const io::Address& a) { return std::count(list.begin(), list.end(), a) > 0; };
+  std::erase_if(order_, [&](const auto& a) { return !has(addresses, a); });
+  for (const auto& address : addresses)
+    if (!has(order_, address)) order_.push_back(address);
+  std::erase_if(links_, [&](const auto& link) {
+    return link.second.peer->inflight() == 0 && !has(order_, link.second.peer->address());
+  });
+}
+
+void AddressPool::rotate() {
+  if (!order_.empty()) std::rotate(order_.begin(), order_.begin() + 1, order_.end());
+}
+
+void AddressPool::ask(Request request) {
+  auto search = std::make_shared<Search>();
+  search->deadline = loop_.now() + request.timeout;
+  search->request = std::move(request);
+  search->addresses = order_;
+  timers_.after({}, [this, search] { advance(search); });
+}
+
+rpc::Peer& AddressPool::peer(const io::Address& address) {
+  auto& link = links_[to_string(address)];
+  if (!link.peer || (link.cluster != cluster() && link.peer->inflight() == 0))
+    link = {std::make_unique<rpc::Peer>(loop_, address, rpc::PeerOptions{.identity = identity_}), cluster()};
+  return *link.peer;
+}
+
+void AddressPool::advance(const std::shared_ptr<Search>& search) {
+  const auto time_left = search->deadline - loop_.now();
+  if (search->asked == search->addresses.size() || time_left.count() <= 0) {
+    if (search->failed == search->asked) search->give_up();
+    return;
+  }
+  const auto address = search->addresses[search->asked++];
+  peer(address).call(search->request.method, search->request.params, time_left,
+                     [this, search, address](const base::Result<std::string_view>& reply) {
+                       if (!search->finished()) answered(search, address, reply.and_then(search->request.accept));
+                     });
+  timers_.after(kHedgeDelay, [this, search, asked = search->asked] {
+    if (!search->finished() && search->asked == asked) advance(search);
+  });
+}
+
+void AddressPool::answered(const std::shared_ptr<Search>& search, const io::Address& address,
+                           const base::Status& status) {
+  if (status) {
+    std::stable_partition(order_.begin(), order_.end(), [&](const auto& a) { return a == address; });
+    return search->finish(base::ok());
+  }
+  const auto& error = status.error();
+  if (search->failed++ < kFailuresShown) {
+    const auto name = to_string(address);
+    search->failures += "; " + (error.text.find(name) == std::string::npos ? name + ": " : "") + error.text;
+  }
+  if (!is_transient(error.code)) {
+    if (!search->refusal) search->refusal = error;
+    if (++search->refusals == kRefusalsMax) return search->give_up();
+  }
+  advance(search);
+}
+
+}  // namespace cantle::client

@@ -1,0 +1,58 @@
+// Endpoints: gives a Client its servers and partition maps from partd addresses alone, with no coordination session.
+//
+//   TRY_ASSIGN(auto addresses, parse_endpoints({"db1:7410,db2:7410"}));
+//   Endpoints endpoints(loop, addresses, identity);   // does not block; connects on first use
+//   Client client(loop, endpoints, endpoints, {.identity = identity});
+//
+// Invariants
+//   * Discovered servers become endpoints too, so a running client outlives all of its initial endpoints.
+//   * The first answer fixes the cluster. Servers of another cluster are refused from then on.
+// Threads: the loop's. Ownership: destroy it together with its clients, and not inside a callback. No callback runs
+// after that.
+#pragma once
+
+#include "lib/client/client.h"
+#include "lib/client/endpoints/address_pool.h"
+#include "lib/model/server_list.h"
+
+namespace cantle::client {
+
+constexpr size_t kEndpointsMax = 256;
+constexpr base::Duration kDiscoverEvery = std::chrono::seconds(30);
+
+// Each item is an address or a comma-separated list of them. usage: none, too many, or a malformed one.
+base::Result<std::vector<io::Address>> parse_endpoints(const std::vector<std::string>& items);
+
+class Endpoints final : public Servers, public MapSource {
+ public:
+  Endpoints(io::Loop& loop, std::vector<io::Address> addresses, rpc::Identity identity);
+
+  const ServerEntry* find(const model::ServerId& id) const override;
+  std::vector<ServerEntry> all() const override;
+  void refresh(std::function<void()> done) override;
+  model::ClusterUuid cluster() const override { return pool_.cluster(); }
+  void fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
+             Done<MapPtr> done) override;
+
+  // As refresh(), but reports a failure.
+  void discover(Done<base::Nothing> done);
+  // The servers that are live or hold a replica.
+  void members(Done<std::vector<model::ServerId>> done);
+  const std::string& cluster_name() const { return cluster_name_; }
+
+ private:
+  void list(const model::ServersRequest& request, Done<model::ServersReply> done);
+  void learn(const model::ServersReply& reply);
+
+  io::Loop& loop_;
+  std::vector<io::Address> seeds_;
+  AddressPool pool_;
+  std::string cluster_name_;
+  std::map<model::ServerId, ServerEntry> known_;
+  std::vector<Done<base::Nothing>> waiting_;
+  base::Instant next_discovery_;
+  coord::LoopTimers timers_{loop_};
+  io::Timer periodic_{loop_, [this] { refresh([] {}); }};
+};
+
+}  // namespace cantle::client
