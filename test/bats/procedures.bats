@@ -31,6 +31,7 @@ apply_fix() {
   run -2 partc verify orders --deep
   apply_fix diverged
   verified orders
+  push_logs_delivered
 
   for file in c/p?/index/data.mdb; do
     for at in $(head -c 4M "$file" | grep -aob balance=1 | cut -d: -f1); do

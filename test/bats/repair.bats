@@ -113,6 +113,7 @@ END
 
 @test "with no good copy, reads fail until the operator accepts the loss" {
   up_without_scrubber
+  push_logs_delivered
   local name table
   for name in p1 p2 p3; do corrupt "$name"; done
   for table in q t; do

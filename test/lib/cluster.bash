@@ -168,6 +168,16 @@ quorum_up() {
   wait_for 20 leads
 }
 
+# Waits until r1 to r3 have nothing left to send. Before that, replpush can restore a record from the journal.
+push_logs_delivered() {
+  local n
+  for n in 1 2 3; do wait_for 30 streams_caught_up "r$n"; done
+}
+streams_caught_up() {
+  replpush list --socket "$CLUSTER_DIR/run/$1.sock" --json | jq -es 'length > 0' >/dev/null &&
+    replpush once --socket "$CLUSTER_DIR/run/$1.sock" --id "p${1#r}" --data-dir "$CLUSTER_DIR/p${1#r}"
+}
+
 # leader: the server that leads q's only partition, as its government says; fails when none does.
 leader() {
   zkctl cat distribution/1_q/regions/1/government | awk '
