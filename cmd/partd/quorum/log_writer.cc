@@ -11,13 +11,13 @@ using base::Code;
 base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, const proto::quorum::Build& e,
                                                              std::string payload) {
   if (engine_.log_end(r.partition)->lsn.next() != e.first)
-    return base::fail(Code::unavailable, "the log does not end at the expected position");
+    return base::fail(Code::unavailable, "the write was queued after one that the server could not store; retry");
   CRASH_POINT("partd.before_build");
   const auto done = [this, id = r.assignment](const base::Result<model::LogPoint>& point) {
     CRASH_POINT("partd.built_durable");
     if (point) durable(id, *point);
   };
-  TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit}, payload, done));
+  TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit, true}, payload, done));
   const proto::quorum::Leader::Placed placed{header.first, point_of(header), payload.size()};
   const auto& block = kept_[r.assignment][header.last()] = {header, std::move(payload)};
   if (on_built_) on_built_(r, block);

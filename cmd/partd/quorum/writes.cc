@@ -63,6 +63,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   kept.params = request.params;
   replicas_.run(*r, [&](Out& out) {
     const auto now = loop_.now();
+    update_throttle(*r);
     if (const auto slot = r->machine->admit_write(now, id, request.bytes, now + call.timeout, out))
       r->machine->place(now, *slot, gather(*r, request, *slot), out);
   });
@@ -84,13 +85,23 @@ void Writes::repair_and_retry(const Replica& r, const Request& request) {
   });
 }
 
+// Overload is handled before a write gets its log position: refusing a block would invalidate all later positions.
+void Writes::update_throttle(Replica& r) {
+  uint64_t unbuilt = 0;
+  if (const auto it = batching_.find(r.assignment); it != batching_.end())
+    for (const auto& [id, payload] : it->second.batches) unbuilt += payload.size();
+  r.machine->throttle(engine_.overloaded(r.partition, unbuilt));
+}
+
 void Writes::admit_waiting(Replica& r, Out& out) {
+  update_throttle(r);
   while (const auto slot = r.machine->admit_waiting(loop_.now(), out)) {
     const auto& request = requests_.at(slot->request);
     auto decoded = method_of(request.method).decode(request.params);
     CHECK(decoded.has_value());  // it was when it came
     wire::map_keys(*request.mapping, *decoded);
     r.machine->place(loop_.now(), *slot, gather(r, *decoded, *slot), out);
+    update_throttle(r);
   }
 }
 

@@ -61,6 +61,7 @@ class Writes {
 
   Batching& batching(const Replica& r);
   void repair_and_retry(const Replica& r, const Request& request);
+  void update_throttle(Replica& r);
   proto::quorum::Judged gather(const Replica& r, const wire::WriteRequest& write, const proto::quorum::WriteSlot& slot);
   void flush_soon(Replica& r);
 

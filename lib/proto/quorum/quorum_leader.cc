@@ -68,7 +68,12 @@ Lsn Leader::next_lsn() const {
   return Lsn{last.first.value + last.records};
 }
 
+void Leader::throttle(bool on) {
+  if (std::exchange(throttled_, on) && !on) take_waiting_ = !waiting_.empty();
+}
+
 bool Leader::takes_writes() const {
+  if (throttled_) return false;
   return serving_ && !stopped_ && !parked() && log_.commit() >= uncut_ && has_majority() &&
          uncommitted_bytes_ < kUncommittedMax && uncommitted_.size() < kUncommittedBlocksMax;
 }
@@ -306,9 +311,13 @@ void Leader::commit(Instant now, Effects& out) {
 void Leader::expire(Instant now, Effects& out) {
   if (now < expire_at_) return;
   expire_at_ = now + kExpireEvery;
-  const auto none = no_quorum(!has_majority() ? "a majority of the replicas is unreachable"
-                              : parked()      ? "the partition is being split or merged"
-                                              : "the leader is not serving yet");
+  auto none = no_quorum(!has_majority() ? "a majority of the replicas is unreachable"
+                        : parked()      ? "the partition is being split or merged"
+                                        : "the leader is not serving yet");
+  if (throttled_ && has_majority()) {
+    none.code = Code::overloaded;
+    none.text = "timed out waiting for the server's disk to catch up; lower the write rate or raise the timeout";
+  }
   for (auto it = waiting_.begin(); it != waiting_.end();) {
     if (now < it->deadline) {
       ++it;

@@ -120,6 +120,8 @@ class Leader {
   // Returns the slot of the oldest queued write, if the log has room. Call it until it returns nothing.
   std::optional<WriteSlot> admit_waiting(base::Instant now, Effects& out);
   void place(const WriteSlot& slot, const Judged& judged, Effects& out);
+  // While on, writes wait outside the log because the store is overloaded. Update it before admitting writes.
+  void throttle(bool on);
   // admit() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, RequestId request, size_t bytes, base::Instant deadline, Effects& out);
   // Closes the open block, unless it may yet gather. With a Gatherer, admits queued writes first.
@@ -272,7 +274,7 @@ class Leader {
   std::vector<size_t> order_;  // joined ones, in the order of the chain
   uint64_t generation_ = 0;
   std::optional<model::Lsn> start_;  // LSN of the epoch start
-  bool serving_ = false, stopped_ = false;
+  bool serving_ = false, stopped_ = false, throttled_ = false;
   model::Lsn uncut_;           // its last one: what waits is judged by a store that shows all before it
   bool take_waiting_ = false;  // there may be room for what waits outside the log
   bool took_waiting_ = false;  // the previous admit_waiting() returned a slot

@@ -161,6 +161,9 @@ class QuorumReplica {
                                                base::Instant deadline, Out& out);
   std::optional<quorum::WriteSlot> admit_waiting(base::Instant now, Out& out);
   void place(base::Instant now, const quorum::WriteSlot& slot, const quorum::Judged& judged, Out& out);
+  void throttle(bool on) {
+    if (auto* leader = leading()) leader->throttle(on);
+  }
   // admit_write() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, quorum::RequestId request, size_t bytes, base::Instant deadline, Out& out);
   void flush(base::Instant now, Out& out);

@@ -118,6 +118,10 @@ base::Status Engine::ingest(const TenureId& id, Chunk chunk, Done done) {
   return impl_->tenures.ingest(id, std::move(chunk), std::move(done));
 }
 
+bool Engine::overloaded(const model::PartitionId& partition, uint64_t unbuilt_bytes) const {
+  return impl_->quorum.overloaded(partition, unbuilt_bytes);
+}
+
 base::Result<model::BlockHeader> Engine::build(const model::PartitionId& partition, const BuildSpec& spec,
                                                std::string payload, Taken done) {
   return impl_->quorum.build(partition, spec, std::move(payload), std::move(done));

@@ -200,6 +200,8 @@ struct BuildSpec {
   model::BlockKind kind = model::BlockKind::data;
   model::Epoch epoch;
   model::Lsn commit;  // known now
+  // The caller limits its writes with Engine::overloaded(), so this block is not refused with OVERLOADED.
+  bool throttled = false;
 };
 
 // Where the log of a quorum table stands.
@@ -306,6 +308,8 @@ class Engine {
   // --- quorum tables ------------------------------------------------------------------------------
   // The block's last point. cancelled: it was cut meanwhile.
   using Taken = std::function<void(base::Result<model::LogPoint>)>;
+  // True if a leader should delay new writes. `unbuilt_bytes`: writes that it has admitted but not passed to build().
+  bool overloaded(const model::PartitionId& partition, uint64_t unbuilt_bytes) const;
   // The next block of the log, by its leader: region, LSNs, chain, times and checksums are filled in. The versions of
   // records are quorum_version() of their LSNs (wire::stamp_records). Errors as of append().
   base::Result<model::BlockHeader> build(const model::PartitionId& partition, const BuildSpec& spec,

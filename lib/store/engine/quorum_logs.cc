@@ -71,9 +71,30 @@ base::Status QuorumLogs::can_add(const Log& log, BlockKind kind, uint64_t payloa
   } else if (!journal_.has_room(payload_bytes)) {
     return base::fail(Code::read_only, "no room for another journal segment");
   }
+  return ok();
+}
+
+base::Status QuorumLogs::check_queue(uint64_t payload_bytes) const {
   if (journal_.queued_bytes() + payload_bytes > env_.config.queue_bytes_max)
     return base::fail(later(Code::overloaded, "the journal queue is full; retry later"));
   return ok();
+}
+
+// What is built must find room when it is committed: an answer waits for it.
+base::Status QuorumLogs::check_memtable(const QuorumState& q, uint64_t payload_bytes) const {
+  if (memtable_.overlay_bytes() + journal_.queued_bytes() + q.bytes + payload_bytes > env_.config.overlay_bytes)
+    return base::fail(later(Code::overloaded, "the memtable is full; retry later"));
+  if (memtable_.backlog() + journal_.queued_bytes() + payload_bytes > memtable_.backlog_max())
+    return base::fail(later(Code::overloaded, "the index is too far behind the journal; retry later"));
+  return ok();
+}
+
+bool QuorumLogs::overloaded(const model::PartitionId& partition, uint64_t unbuilt_bytes) const {
+  const Log* log = catalog_.find_log(partition);
+  if (log == nullptr || !log->quorum || health_.read_only()) return false;  // build() reports these at once
+  // Leave room for the next write, and for blocks from the leaders of other partitions.
+  const uint64_t bytes = unbuilt_bytes + std::min(env_.config.overlay_bytes, env_.config.queue_bytes_max) / 8;
+  return !check_queue(bytes) || !check_memtable(*log->quorum, bytes);
 }
 
 base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition, const BuildSpec& spec,
@@ -85,12 +106,9 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   if (spec.epoch < log->end.epoch || spec.epoch.value == 0)
     return base::fail(Code::invalid, "epoch is zero or older than the last epoch in the log");
   if (spec.commit > log->end.lsn) return base::fail(Code::invalid, "commit LSN is past the end of the log");
-  if (spec.kind == BlockKind::data) {
-    // What is built must find room when it is committed: an answer waits for it.
-    if (memtable_.overlay_bytes() + journal_.queued_bytes() + q.bytes + payload.size() > env_.config.overlay_bytes)
-      return base::fail(later(Code::overloaded, "the memtable is full; retry later"));
-    if (memtable_.backlog() + journal_.queued_bytes() + payload.size() > memtable_.backlog_max())
-      return base::fail(later(Code::overloaded, "the index is too far behind the journal; retry later"));
+  if (!spec.throttled) {
+    TRY(check_queue(payload.size()));
+    if (spec.kind == BlockKind::data) TRY(check_memtable(q, payload.size()));
   }
   const auto now = env_.clock.now();
   BlockHeader h;
@@ -141,6 +159,7 @@ base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, con
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(check_block(*log, h, payload));
   TRY(can_add(*log, h.kind, payload.size()));
+  TRY(check_queue(payload.size()));
   if (h.last() <= log->end.lsn) return take_again(*log, h, std::move(done));
   if (h.prev_lsn > log->end.lsn) return base::fail(Code::catching_up, "earlier blocks are missing");
   if (before_of(h) != log->end)

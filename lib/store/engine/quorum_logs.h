@@ -38,6 +38,7 @@ class QuorumLogs {
         tails_(tails),
         applier_(applier) {}
 
+  bool overloaded(const model::PartitionId& partition, uint64_t unbuilt_bytes) const;
   base::Result<model::BlockHeader> build(const model::PartitionId& partition, const BuildSpec& spec,
                                          std::string payload, Engine::Taken done);
   base::Result<model::LogPoint> take(const model::PartitionId& partition, const model::BlockHeader& h,
@@ -53,6 +54,8 @@ class QuorumLogs {
   uint64_t mended_blocks() const { return mended_blocks_; }
 
  private:
+  base::Status check_queue(uint64_t payload_bytes) const;
+  base::Status check_memtable(const QuorumState& q, uint64_t payload_bytes) const;
   base::Status can_add(const Log& log, model::BlockKind kind, uint64_t payload_bytes) const;
   base::Status check_block(const Log& log, const model::BlockHeader& h, std::string_view payload) const;
   base::Result<model::LogPoint> take_again(Log& log, const model::BlockHeader& h, Engine::Taken done);
