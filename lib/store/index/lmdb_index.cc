@@ -20,6 +20,7 @@
 #include "lib/base/testing.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/lmdb_audit.h"
+#include "lib/store/index/prefetcher.h"
 #include "lib/store/index/suspect.h"
 
 namespace cantle::store {
@@ -50,6 +51,7 @@ struct Env {
   bool rebuildable = false;  // a partition server's index
   std::array<MDB_dbi, kDbs> dbi;
   uint64_t size = 0, page = 4096;
+  std::optional<Prefetcher> prefetcher;  // only in the process that writes
 
   Env() { dbi.fill(kNoDbi); }
   Env(const Env&) = delete;
@@ -188,6 +190,7 @@ class LmdbReader final : public Reader {
   }
   base::Status renew() override {
     reset();
+    if (env_->prefetcher) env_->prefetcher->check_faults();
     int rc = start();
     if (rc == MDB_READERS_FULL) {  // R10: slots of the dead come first
       int dead = 0;
@@ -263,6 +266,7 @@ class LmdbIndex final : public Index {
   base::Result<std::unique_ptr<WriteTxn>> begin() override {
     CHECK(env_->write);
     TRY(env_->keep_size());
+    if (env_->prefetcher) env_->prefetcher->check_faults();
     MDB_txn* txn = nullptr;
     const int rc = mdb_txn_begin(env_->env, nullptr, 0, &txn);
     if (rc != 0) return fail(env_->error("begin writing", rc));
@@ -517,6 +521,7 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
     const auto identity = file_identity(dir + "/data.mdb");
     opened->identity = identity;
     opened->rebuildable = dbs.empty();
+    if (options.write && dbs.empty()) opened->prefetcher.emplace(dir + "/data.mdb");
     env = std::shared_ptr<Env>(opened.release(), [identity](Env* e) {
       delete e;
       const std::lock_guard closing(registry().mutex);
