@@ -206,6 +206,7 @@ void Leader::built(Instant now, BatchId id, const base::Result<Placed>& placed, 
   set_kept_bytes(kept_bytes_ + block.bytes);
   uncommitted_.push_back({batch.first, placed->end, batch.bytes});
   for (auto& r : batch.requests) requests_.push_back(r);
+  if (batch.bytes != 0) pacer_.wrote(now, batch.bytes);
   send_new(now, block, out);
   forget(out);
 }
@@ -379,6 +380,7 @@ Instant Leader::next_tick() const {
   for (const auto& peer : peers_) {
     if (peer.state == PeerState::waiting || peer.state == PeerState::outside || peer.state == PeerState::faulted)
       next = std::min(next, peer.again);
+    if (peer.state == PeerState::trailing && peer.paced_until > now_) next = std::min(next, peer.paced_until);
     if (!peer.flight.empty()) next = std::min(next, peer.flight.front().sent + deadline_of(peer));
     if (lacks_notice(peer)) next = std::min(next, std::max(peer.notice, told_at_ + kNoticeAfter));
   }

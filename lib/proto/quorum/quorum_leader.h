@@ -40,6 +40,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/proto/quorum/catch_up_pacer.h"
 #include "lib/proto/quorum/quorum_log.h"
 #include "lib/proto/quorum/quorum_types.h"
 
@@ -202,6 +203,7 @@ class Leader {
     PeerState state = PeerState::waiting;
     uint64_t generation = 0;
     base::Instant again{};  // to open it, or to read for it
+    base::Instant paced_until{};
     base::Duration backoff = kReopenFirst;
     model::LogPoint end;      // as its open said
     model::LogPoint matched;  // sent from behind here
@@ -245,6 +247,7 @@ class Leader {
   void outside(base::Instant now, Peer& peer, const std::string& why, Effects& out);
   void start_sending(base::Instant now, Peer& peer, const model::LogPoint& from, Effects& out);
   void go_on(base::Instant now, Peer& peer, Effects& out);
+  bool is_spare_voter(const Peer& peer) const;
   bool kept_from(const model::Lsn& first) const;
   void send_kept(base::Instant now, Peer& peer, const model::Lsn& from, Effects& out);
   void send_new(base::Instant now, const Kept& block, Effects& out);
@@ -270,6 +273,7 @@ class Leader {
   Gatherer* gatherer_;
   Pipeline pipeline_;
   KeptRoom* room_;
+  CatchUpPacer pacer_;
   std::vector<Peer> peers_;    // the other voters, and who is fed
   std::vector<size_t> order_;  // joined ones, in the order of the chain
   uint64_t generation_ = 0;

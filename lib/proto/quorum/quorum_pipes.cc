@@ -233,6 +233,12 @@ bool Leader::kept_from(const Lsn& first) const {
   return first >= kept_.front().first;
 }
 
+// Writes commit without this voter. New replicas do not vote yet, and are limited by the table's move_rate instead.
+bool Leader::is_spare_voter(const Peer& peer) const {
+  if (next_voters_ || model::find_voter(voters_, peer.hop.assignment) == nullptr) return false;
+  return model::majority_of(voters_, [&](const model::Voter& v) { return has_joined(v.server); });
+}
+
 void Leader::go_on(Instant now, Peer& peer, Effects& out) {
   if (peer.state != PeerState::trailing || peer.reading) return;
   const Lsn next = peer.matched.lsn.next();
@@ -242,8 +248,12 @@ void Leader::go_on(Instant now, Peer& peer, Effects& out) {
     return send_kept(now, peer, next, out);
   }
   if (peer.parts.size() >= kOldParts || next > log_.durable().lsn || now < peer.again) return;
+  const bool paced = is_spare_voter(peer) && !pacer_.exempt(now, kOldBytes);
+  if (paced && now < peer.paced_until) return;
+  if (paced) peer.paced_until = now + CatchUpPacer::kInterval;
   peer.reading = true;
-  out.emplace_back(SendOld{peer.hop, epoch_, peer.generation, log_.commit(), next, kOldBytes});
+  out.emplace_back(
+      SendOld{peer.hop, epoch_, peer.generation, log_.commit(), next, paced ? CatchUpPacer::kPartBytes : kOldBytes});
 }
 
 void Leader::old_sent(Instant now, const model::Hop& hop, uint64_t generation,
