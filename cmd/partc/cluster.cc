@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "cmd/partc/msgpack_json.h"
+#include "cmd/partc/points.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
@@ -80,8 +81,10 @@ base::Result<int> route(Tool& tool, const RouteFlags& flags) {
   TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
   TRY_ASSIGN(auto* c, tool.client());
   daemon::Printer out(tool.flags().format, {"region", "partition", "state", "min_txnseq", "servers"});
-  if (!flags.key.empty()) {
-    TRY_ASSIGN(const auto key, parse_key(flags.key, flags));
+  if (!flags.key.empty() || flags.point) {
+    TRY_ASSIGN(auto key, parse_key(flags.key, flags));
+    TRY(add_point(tool, flags, {&key, 1}));
+    TRY(model::check_point_key(model::dimensions(map->keyspace), key));
     const auto* partition = model::find_by_key(*map, key);
     if (!partition) return base::fail(Code::corrupt, "the map has no partition for the key");
     print_partition(out, tool.flags().format, *map, *partition, c->servers());

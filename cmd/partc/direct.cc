@@ -15,6 +15,7 @@ Direct::~Direct() = default;
 base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string& table, const std::string& data_dir) {
   TRY_ASSIGN(const auto map, tool.map(table, std::chrono::seconds(10)));
   std::unique_ptr<Direct> direct(new Direct());
+  direct->map_ = map;
   direct->table_ = map->table;
   direct->mapping_ = &model::key_mapping(*map);
   TRY_ASSIGN(direct->reader_, store::DirectReader::open(data_dir));
@@ -33,6 +34,7 @@ tl::unexpected<base::Error> not_here(const std::string& what) {
 }  // namespace
 
 base::Result<model::GetReply> Direct::get(const std::string& key) {
+  TRY(model::check_point_key(model::dimensions(map_->keyspace), key));
   const auto routing_key = mapping_->routing_key(key);
   TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
@@ -55,7 +57,10 @@ base::Result<bool> Direct::peek(const std::string& key) {
 base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
   model::ScanFilter filter(*mapping_, request);
   TRY(reader_->refresh());
-  TRY_ASSIGN(const auto start, model::scan_start(request));
+  TRY_ASSIGN(auto start, model::scan_start(request));
+  TRY_ASSIGN(const auto box, model::enter_box(*map_, request, start));
+  auto rest = start.below ? model::Interval{request.begin, start.bound} : model::Interval{start.bound, request.end};
+  if (box && !box->skip_gap(rest, start.below)) return model::ScanReply{};
   TRY_ASSIGN(const auto tenures, reader_->tenures());
   const store::Tenure* here = nullptr;
   for (const auto& t : tenures) {
@@ -67,6 +72,7 @@ base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
   if (!here) return not_here("the partition at key " + base::escape(start.bound));
 
   store::ScanRange range;
+  range.box = box;
   range.reverse = request.reverse;
   range.from = request.reverse ? request.begin : start.bound;
   range.to = request.reverse ? start.bound : request.end;
@@ -82,6 +88,7 @@ base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
     return true;
   }));
   reply.lsn = end.at;
+  reply.examined = end.examined;
   model::ScanCursor next{.reverse = request.reverse, .bound = {}, .lsn = end.at};
   if (end.more || filter.resume()) {
     next.bound = filter.resume().value_or(end.resume);

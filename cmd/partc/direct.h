@@ -31,6 +31,7 @@ class Direct {
  private:
   Direct();
   std::unique_ptr<store::DirectReader> reader_;
+  client::MapPtr map_;
   model::TableUuid table_;
   const model::KeyMapping* mapping_ = nullptr;
 };

@@ -18,6 +18,8 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
                                 .encoding = flags.encoding,
                                 .check_format = true,
                                 .check_only = flags.check_only};
+  options.dimensions = flags.dimensions;
+  options.point_fields = flags.point_fields;
   const std::string delimiter = flags.delimiter == "tab" || flags.delimiter == "\\t" ? "\t" : flags.delimiter;
   if (delimiter.size() > 1 || delimiter.find_first_of("\"\r\n") != std::string::npos)
     return base::fail(base::Code::usage,

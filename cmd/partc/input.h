@@ -14,6 +14,8 @@ struct InputFlags {
   bool header = false, no_header = false;
   uint64_t skip_lines = 0;
   bool check_only = false;  // see client::ParserOptions
+  std::vector<std::string> point_fields{};
+  size_t dimensions = 0;  // of the table; not a flag
 };
 
 base::Result<client::ParserOptions> parser_options(const InputFlags& flags);

@@ -10,6 +10,7 @@
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/duplicates.h"
 #include "cmd/partc/gap_log.h"
+#include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/daemon/duration.h"
@@ -61,7 +62,8 @@ void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& 
 
 // Parses a regular file once without storing it, so that an ambiguous or truncated file stores nothing. A pipe cannot
 // be read twice. If the input starts with invalid records only, the loader will refuse it and say why.
-base::Status check_file(LoadFlags flags) {
+base::Status check_file(LoadFlags flags, size_t dimensions) {
+  flags.dimensions = dimensions;
   flags.check_only = true;
   struct stat file {};
   const bool from_stdin = flags.file == "-";
@@ -91,7 +93,9 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
   TRY_ASSIGN(auto input_options, parser_options(flags));
   input_options.check_format = !flags.keep_going;
-  TRY(check_file(flags));
+  TRY_ASSIGN(input_options.dimensions, table_dimensions(tool, flags));
+  TRY(check_file(flags, input_options.dimensions));
+  tool.loop().refresh_now();  // the check may have taken long
   TRY_ASSIGN(auto gap_log, GapLog::open(flags.gap_log, tool.loop()));
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   auto& loop = tool.loop();
@@ -99,7 +103,7 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   std::unique_ptr<client::InputFeed> feed;
   std::optional<base::Status> result;
   uint64_t shown = 0, parsed = 0;
-  Duplicates duplicates;
+  Duplicates duplicates(input_options.dimensions);
   Progress progress(flags.progress);
   client::LoadHooks hooks;
   hooks.hungry = [&] { feed->more(); };

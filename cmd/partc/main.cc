@@ -51,6 +51,16 @@ void add_hex(CLI::App* sub, CommonFlags& f) {
   auto* hex = sub->add_flag("--hex", f.hex, "Read keys as hexadecimal");
   sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
 }
+void add_key_options(CLI::App* sub, CommonFlags& f) {
+  add_hex(sub, f);
+  sub->add_option_function<std::string>(
+      "--point", [&f](const std::string& text) { f.point = text; },
+      "Coordinates of the key in a spatial table (13.4,52.52)");
+}
+CLI::Option* add_box(CLI::App* sub, std::optional<std::string>& box, const char* says) {
+  return sub->add_option_function<std::string>(
+      "--box", [&box](const std::string& text) { box = text; }, says);
+}
 void add_input(CLI::App* sub, InputFlags& f) {
   sub->add_option("--format", f.format, "Input format")
       ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822}")
@@ -58,6 +68,9 @@ void add_input(CLI::App* sub, InputFlags& f) {
   sub->add_option("--key-field", f.key_field,
                   "Field or column that holds the key; the whole object or row is the value");
   sub->add_option("--value-field", f.value_field, "With --key-field: store only this field or column");
+  sub->add_option("--point-fields", f.point_fields, "With --key-field: fields or columns that hold the point (lon,lat)")
+      ->delimiter(',')
+      ->allow_extra_args(false);
   sub->add_option("--delimiter", f.delimiter, "CSV delimiter: one character, or tab (default: detect)");
   auto* header = sub->add_flag("--header", f.header, "Treat the first row as column headings");
   sub->add_flag("--no-header", f.no_header, "Treat the first row as data; columns are named 1, 2, ...")
@@ -97,7 +110,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   get->add_option("--direct", f.get.direct, "Read this local data directory instead of asking a server");
   add_read_level(get, f.get);
   add_timeout(get, f.get, "10s");
-  add_hex(get, f.get);
+  add_key_options(get, f.get);
   get->footer("example: partc get packages bash");
 
   auto* put = verbs.add("put", "Write a record", f.put, partc::put);
@@ -106,7 +119,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   put->add_option("value", f.put.value, "Value; - for stdin")->required();
   add_level(put, f.put);
   add_timeout(put, f.put, "10s");
-  add_hex(put, f.put);
+  add_key_options(put, f.put);
   put->footer("example: partc put orders 2024-001 '3 apples'");
 
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
@@ -116,7 +129,8 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
       ->excludes(keys);
   add_level(remove, f.remove);
   add_timeout(remove, f.remove, "10s");
-  add_hex(remove, f.remove);
+  add_key_options(remove, f.remove);
+  add_box(remove, f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
   remove->footer("example: partc delete orders --prefix 2023-");
 
   auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
@@ -142,7 +156,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   expect->require_option(1);
   cas->add_flag("--delete", f.cas.remove, "Delete the key instead of writing a value")->excludes(value);
   add_timeout(cas, f.cas, "10s");
-  add_hex(cas, f.cas);
+  add_key_options(cas, f.cas);
   cas->callback([&f, value, expected] {
     f.cas.has_value = value->count() > 0;
     f.cas.has_expect_value = expected->count() > 0;
@@ -157,7 +171,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   append->add_option("key", f.append.key, "Key; a missing key counts as empty")->required();
   append->add_option("value", f.append.value, "Bytes to append; - for stdin")->required();
   add_timeout(append, f.append, "10s");
-  add_hex(append, f.append);
+  add_key_options(append, f.append);
   append->footer("example: partc append logs 2024-001 'shipped;'");
 
   auto* incr = verbs.add("incr", "Increment a decimal value and print the result (quorum tables)", f.incr, partc::incr);
@@ -165,7 +179,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   incr->add_option("key", f.incr.key, "Key; a missing key counts as 0")->required();
   incr->add_option("--by", f.incr.by, "Amount to add; may be negative")->capture_default_str();
   add_timeout(incr, f.incr, "10s");
-  add_hex(incr, f.incr);
+  add_key_options(incr, f.incr);
   incr->footer("example: partc incr counters visits --by=-2");
 }
 
@@ -178,7 +192,9 @@ void add_range(CLI::App* sub, ScanFlags& f) {
   sub->add_option("--direct", f.direct, "Read this local data directory instead of asking a server");
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
-  add_hex(sub, f);
+  add_key_options(sub, f);
+  auto* box = add_box(sub, f.box, "Select only points within these inclusive bounds (5:15,47:55)");
+  sub->add_flag("--stats", f.stats, "Report the requests made and the records examined on stderr")->needs(box);
 }
 
 void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
@@ -269,7 +285,7 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   add_table(route, f.route);
   route->add_option("key", f.route.key, "Key");
   add_timeout(route, f.route, "10s");
-  add_hex(route, f.route);
+  add_key_options(route, f.route);
   route->footer("example: partc route packages bash");
 
   auto* status = verbs.add("status", "Print the status of the partition servers", f.status, partc::status);

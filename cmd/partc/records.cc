@@ -1,6 +1,7 @@
 // get, put, delete, batch.
 #include "cmd/partc/direct.h"
 #include "cmd/partc/pipeline.h"
+#include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
@@ -44,7 +45,8 @@ base::Status get_each(Tool& tool, const GetFlags& flags, const Common& common, c
 base::Error key_not_found(base::Error error, const GetFlags& flags, const std::string& key) {
   if (!flags.literal && flags.keys.front().find('%') != std::string::npos)
     error.text += "; %XX was read as an escape, use --literal if it is part of the key";
-  return std::move(error).wrap("table " + flags.table + ", key " + base::escape(key));
+  return std::move(error).wrap("table " + flags.table + ", key " +
+                               (flags.point ? model::describe_point_key(key) : base::escape(key)));
 }
 
 // One value as it is, for people and scripts: `partc get t k >file`.
@@ -55,16 +57,17 @@ base::Status print_value(const model::GetReply& reply, bool raw) {
   return out.flush();
 }
 
-void say_version(Tool& tool, const std::string& key, const model::WriteReply& reply) {
+void say_version(Tool& tool, size_t dimensions, const std::string& key, const model::WriteReply& reply) {
   if (tool.flags().format == daemon::Format::table) return;
-  daemon::print_object(tool.flags().format, {{"key", daemon::Bytes{key}},
-                                             {"version", to_string(reply.version)},
-                                             {"lsn", reply.lsn.value},
-                                             {"txnseq", reply.txnseq.value}});
+  const KeyColumns columns{dimensions, tool.flags().format};
+  daemon::print_object(columns.format, columns.object(key, {{"version", to_string(reply.version)},
+                                                            {"lsn", reply.lsn.value},
+                                                            {"txnseq", reply.txnseq.value}}));
 }
 
 // All or nothing: one invalid record fails the batch.
-base::Result<std::vector<model::BatchOp>> read_batch(const BatchFlags& flags) {
+base::Result<std::vector<model::BatchOp>> read_batch(BatchFlags flags, size_t dimensions) {
+  flags.dimensions = dimensions;
   std::vector<model::BatchOp> ops;
   size_t bytes = 0;
   base::Status status = base::ok();
@@ -92,7 +95,8 @@ base::Result<std::vector<model::BatchOp>> read_batch(const BatchFlags& flags) {
 
 base::Result<int> get(Tool& tool, const GetFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(const auto keys, read_keys(flags.keys, flags));
+  TRY_ASSIGN(auto keys, read_keys(flags.keys, flags));
+  TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
   if (keys.size() == 1 && (flags.raw || tool.flags().format == daemon::Format::table)) {
     const auto print = [&](size_t, const base::Result<model::GetReply>& reply) -> base::Status {
       if (reply) return print_value(*reply, flags.raw);
@@ -105,20 +109,21 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
   int status = daemon::kExitDone;
   // Not the leader's answer, perhaps: it says how old it may be.
   const bool aged = common.level == model::Level::session || common.level == model::Level::any;
-  std::vector<std::string> columns{"key", "value", "version"};
+  std::vector<std::string> columns{"value", "version"};
   if (aged) columns.insert(columns.end(), {"lsn", "lag_ms"});
-  daemon::Printer out(tool.flags().format, columns);
+  const KeyColumns key_columns{dimensions, tool.flags().format};
+  daemon::Printer out(tool.flags().format, key_columns.header(columns));
   const auto add_row = [&](size_t i, const base::Result<model::GetReply>& reply) -> base::Status {
     const auto& key = keys[i];
     if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
     if (!reply) {
-      tool.report(Code::not_found, base::escape(key) + ": " + to_string(reply.error()));
+      tool.report(Code::not_found, key_columns.describe(key) + ": " + to_string(reply.error()));
       status = daemon::kExitNotThere;
       return base::ok();
     }
-    std::vector<daemon::Cell> row{daemon::Bytes{key}, daemon::Bytes{reply->value}, to_string(reply->version)};
+    std::vector<daemon::Cell> row{daemon::Bytes{reply->value}, to_string(reply->version)};
     if (aged) row.insert(row.end(), {reply->lsn.value_or(0), reply->lag_ms.value_or(0)});
-    out.row(std::move(row));
+    out.row(key_columns.row(key, std::move(row)));
     return base::ok();
   };
   TRY(get_each(tool, flags, common, keys, add_row));
@@ -129,30 +134,33 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
   TRY_ASSIGN(auto key, parse_key(flags.key, flags));
   TRY_ASSIGN(auto value, parse_value(flags.value));
+  TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   TRY_ASSIGN(
       const auto reply,
       client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
         c->put(flags.table, key, value, {.level = common.level, .timeout = common.timeout}, std::move(done));
       }));
-  say_version(tool, key, reply);
+  say_version(tool, dimensions, key, reply);
   return daemon::kExitDone;
 }
 
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
   // An empty prefix is usually an unset shell variable, and would delete the whole table.
-  if (flags.keys.empty() && flags.prefix.empty())
+  if (flags.keys.empty() && flags.prefix.empty() && !flags.box)
     return base::fail(Code::usage, "delete requires keys or a non-empty --prefix");
   if (flags.keys.empty()) return remove_prefix(tool, flags);
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(const auto keys, read_keys(flags.keys, flags));
+  TRY_ASSIGN(auto keys, read_keys(flags.keys, flags));
+  TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   const auto send = [&](size_t i, client::Done<model::WriteReply> done) {
     c->remove(flags.table, keys[i], {.level = common.level, .timeout = common.timeout}, std::move(done));
   };
   const auto take = [&](size_t i, const base::Result<model::WriteReply>& reply) -> base::Status {
-    if (!reply) return base::fail(base::Error(reply.error()).wrap("deleting " + base::escape(keys[i])));
-    say_version(tool, keys[i], *reply);
+    if (!reply)
+      return base::fail(base::Error(reply.error()).wrap("deleting " + KeyColumns{dimensions}.describe(keys[i])));
+    say_version(tool, dimensions, keys[i], *reply);
     return base::ok();
   };
   TRY(pipeline<model::WriteReply>(tool.loop(), common.timeout, keys.size(), send, take));
@@ -161,7 +169,9 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
 
 base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(auto ops, read_batch(flags));
+  TRY_ASSIGN(const size_t dimensions, table_dimensions(tool, flags));
+  TRY_ASSIGN(auto ops, read_batch(flags, dimensions));
+  tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   const size_t count = ops.size();
   TRY_ASSIGN(

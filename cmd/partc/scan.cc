@@ -4,6 +4,7 @@
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/direct.h"
 #include "cmd/partc/formats/format.h"
+#include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
@@ -24,6 +25,7 @@ base::Result<model::ScanRequest> request_of(const ScanFlags& flags) {
   request.table = flags.table;
   request.reverse = flags.reverse;
   request.keys_only = flags.keys_only;
+  request.box = flags.box;
   request.consistent = flags.consistent;
   TRY_ASSIGN(request.level, parse_level(flags.level));
   TRY_ASSIGN(request.begin, parse_key(flags.begin, flags));
@@ -34,6 +36,39 @@ base::Result<model::ScanRequest> request_of(const ScanFlags& flags) {
   TRY_ASSIGN(request.begin, parse_key(flags.prefix, flags));
   request.end = client::after_prefix(request.begin);
   return request;
+}
+
+// Checks the selection against the table's keyspace.
+base::Result<KeyColumns> key_columns(Tool& tool, const ScanFlags& flags) {
+  TRY_ASSIGN(const auto request, request_of(flags));
+  if (flags.point && flags.after.empty())
+    return base::fail(base::Code::usage, "--point needs a key; select all records at a point with --box X:X,Y:Y");
+  TRY_ASSIGN(const size_t dimensions, table_dimensions(tool, flags));
+  if (dimensions != 0 && !(request.begin.empty() && request.end.empty()))
+    return base::fail(base::Code::usage,
+                      "a spatial table is not ordered by key; use --box instead of a prefix or range");
+  if (dimensions != 0 && !flags.after.empty() && !flags.point)
+    return base::fail(base::Code::usage, "--after needs --point in a spatial table");
+  if (flags.box)
+    if (const auto box = model::Box::parse(dimensions, *flags.box); !box)
+      return base::fail(base::Code::usage, "--box: " + box.error().text);
+  return KeyColumns{dimensions, tool.flags().format};
+}
+
+base::Status walk_with_stats(const client::PageSource& pages, const model::ScanRequest& first, uint64_t limit,
+                             const client::EachRecord& each) {
+  uint64_t requests = 0, examined = 0, returned = 0;
+  const auto counting = [&](const model::ScanRequest& request) {
+    auto page = pages(request);
+    ++requests;
+    examined += page ? page->examined.value_or(0) : 0;
+    returned += page ? page->records.size() : 0;
+    return page;
+  };
+  TRY(client::walk(counting, first, limit, each));
+  warn("requests=" + std::to_string(requests) + " examined=" + std::to_string(examined) +
+       " returned=" + std::to_string(returned));
+  return base::ok();
 }
 
 // Says, for each partition of a consistent scan, which state of it is read.
@@ -71,11 +106,13 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
     if (flags.consistent) pages = naming(std::move(pages));
   }
   if (!flags.after.empty()) {
-    TRY_ASSIGN(const auto key, parse_key(flags.after, flags));
+    TRY_ASSIGN(auto key, parse_key(flags.after, flags));
+    TRY(add_point(tool, flags, {&key, 1}));
     TRY(wire::check_key(key));
     TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
     request.cursor = model::cursor_after(model::key_mapping(*map), request, key);
   }
+  if (flags.stats) return walk_with_stats(pages, request, flags.limit, each);
   return client::walk(pages, std::move(request), flags.limit, each);
 }
 
@@ -104,23 +141,25 @@ void print_count(Tool& tool, const char* name, uint64_t count) {
 }  // namespace
 
 base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
+  TRY_ASSIGN(const auto columns, key_columns(tool, flags));
   if (flags.keys_only) {
-    daemon::Printer out(tool.flags().format, {"key", "version"});
+    daemon::Printer out(tool.flags().format, columns.header({"version"}));
     TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
-      out.row({daemon::Bytes{r.key}, to_string(r.version)});
+      out.row(columns.row(r.key, {to_string(r.version)}));
       return base::Result<bool>(true);
     }));
     return daemon::kExitDone;
   }
-  daemon::Printer out(tool.flags().format, {"key", "value", "version"});
+  daemon::Printer out(tool.flags().format, columns.header({"value", "version"}));
   TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
-    out.row({daemon::Bytes{r.key}, daemon::Bytes{r.value}, to_string(r.version)});
+    out.row(columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}));
     return base::Result<bool>(true);
   }));
   return daemon::kExitDone;
 }
 
 base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
+  TRY(key_columns(tool, flags));
   auto keys = flags;
   keys.keys_only = true;
   uint64_t records = 0;
@@ -151,7 +190,9 @@ base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
   static_cast<CommonFlags&>(keys) = flags;
   if (keys.level.empty()) keys.level = "majority";  // a table's weaker read level could miss keys
   keys.prefix = flags.prefix;
+  keys.box = flags.box;
   keys.keys_only = true;
+  TRY(key_columns(tool, keys));
   auto status = walk(tool, keys, [&](const model::ScanRecord& r) -> base::Result<bool> {
     ops.push_back({.op = model::Op::del, .key = r.key, .value = {}});
     if (ops.size() == kKeysPerBatch) TRY(send());
@@ -170,6 +211,9 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     return base::fail(base::Code::usage, "--format must be jsonl, tsv or deb822 for a dump");
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
   TRY_ASSIGN(auto out, Stream::open(flags.file));
+  TRY_ASSIGN(const auto columns, key_columns(tool, flags));
+  if (columns.dimensions != 0 && format == client::Format::deb822)
+    return base::fail(base::Code::usage, "deb822 cannot hold the points of a spatial table; use --format jsonl");
   Progress progress(flags.progress);
   const auto begun = tool.loop().refresh_now();
   uint64_t records = 0;
@@ -182,7 +226,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   const auto each = [&](const model::ScanRecord& r) -> base::Result<bool> {
     if (format == client::Format::deb822) TRY(check_stanza(r));
     text.clear();
-    client::write_entry(format, r.key, r.value, &text);
+    client::write_entry(format, r.key, r.value, &text, columns.dimensions);
     TRY(out.write(text));
     ++records;
     if (const auto now = tool.loop().now(); !out.terminal() && progress.due(now)) progress.show(line(now));

@@ -29,8 +29,9 @@ struct CommonFlags {
   std::string table;
   std::string level;  // empty: the table's default
   std::string timeout = "10s";
-  bool hex = false;      // keys on the command line are hexadecimal
-  bool literal = false;  // keys on the command line have no %XX escapes
+  bool hex = false;                    // keys on the command line are hexadecimal
+  bool literal = false;                // keys on the command line have no %XX escapes
+  std::optional<std::string> point{};  // of the keys on the command line, in a spatial table
 };
 
 class Tool {

@@ -1,4 +1,5 @@
 // cas, append, incr: writes that depend on what is there, once each.
+#include "cmd/partc/points.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
@@ -19,12 +20,14 @@ struct Update {
   client::Client& client;
   std::string key;
   client::UpdateOptions options;
+  size_t dimensions = 0;
 
   static base::Result<Update> of(Tool& tool, const CommonFlags& flags, const std::string& key) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
     TRY_ASSIGN(auto bytes, parse_key(key, flags));
+    TRY_ASSIGN(const size_t coordinates, add_point(tool, flags, {&bytes, 1}));
     TRY_ASSIGN(auto* client, tool.client({.deadline = timeout}));
-    return Update{tool, *client, std::move(bytes), {.timeout = timeout}};
+    return Update{tool, *client, std::move(bytes), {.timeout = timeout}, coordinates};
   }
   base::Result<model::WriteReply> await(const std::function<void(client::Done<model::WriteReply>)>& begin) const {
     return client::await<model::WriteReply>(tool.loop(), options.timeout + kSlack, begin);
@@ -38,13 +41,11 @@ void print(const Update& u, const model::WriteReply& reply) {
     if (reply.result) daemon::print_line(std::to_string(*reply.result));
     return;
   }
-  std::vector<std::pair<std::string, daemon::Cell>> members{{"key", daemon::Bytes{u.key}},
-                                                            {"version", to_string(reply.version)},
-                                                            {"lsn", reply.lsn.value},
-                                                            {"txnseq", reply.txnseq.value}};
+  std::vector<std::pair<std::string, daemon::Cell>> members{
+      {"version", to_string(reply.version)}, {"lsn", reply.lsn.value}, {"txnseq", reply.txnseq.value}};
   if (reply.result) members.emplace_back("result", *reply.result);
   members.emplace_back("repeat", reply.repeat.value_or(false));
-  daemon::print_object(format, members);
+  daemon::print_object(format, KeyColumns{u.dimensions, format}.object(u.key, std::move(members)));
 }
 
 base::Result<model::Expect> parse_expect(const CasFlags& flags) {

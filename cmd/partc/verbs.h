@@ -26,6 +26,7 @@ base::Result<int> put(Tool& tool, const PutFlags& flags);
 struct DeleteFlags : CommonFlags {
   std::vector<std::string> keys;
   std::string prefix;
+  std::optional<std::string> box{};
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
@@ -58,6 +59,8 @@ struct ScanFlags : CommonFlags {
   std::string begin, end, prefix, after, direct;
   bool reverse = false, keys_only = false, consistent = false;
   uint64_t limit = 0;
+  std::optional<std::string> box{};
+  bool stats = false;
 };
 base::Result<int> scan(Tool& tool, const ScanFlags& flags);
 base::Result<int> count_records(Tool& tool, const ScanFlags& flags);

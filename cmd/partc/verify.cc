@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "cmd/partc/bulk/pages.h"
+#include "cmd/partc/points.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
@@ -108,7 +109,8 @@ base::Status check_replicas(Tool& tool, client::Client& client, const VerifyFlag
 
 base::Status check_records(client::Client& client, const VerifyFlags& flags, base::Duration limit, Findings* findings) {
   const auto say = [&](const std::string& text) { findings->say(text); };
-  TRY_ASSIGN(const auto totals, check_table(client, {flags.table, model::RepairMode::verify, limit, flags.progress, say}));
+  TRY_ASSIGN(const auto totals,
+             check_table(client, {flags.table, model::RepairMode::verify, limit, flags.progress, say}));
   findings->partitions = totals.partitions;
   findings->disagreeing = totals.differing;
   findings->not_compared = totals.not_compared;
@@ -129,8 +131,8 @@ base::Status read_expected(const VerifyFlags& flags, client::Expected* expected,
   return base::ok();
 }
 
-void count(const Difference& d, Findings* findings) {
-  const std::string key = base::escape(d.key);
+void count(const Difference& d, size_t dimensions, Findings* findings) {
+  const std::string key = KeyColumns{dimensions}.describe(d.key);
   const std::string line = " (line " + std::to_string(d.line) + ")";
   switch (d.kind) {
     case Difference::Kind::missing: ++findings->missing; return findings->say("missing: " + key + line);
@@ -152,11 +154,11 @@ base::Status check_values(client::Client& client, const VerifyFlags& flags, base
   uint64_t records = 0;
   const auto each = [&](const model::ScanRecord& r) -> base::Result<bool> {
     ++records;
-    if (const auto difference = expected.check(r.key, r.value)) count(*difference, findings);
+    if (const auto difference = expected.check(r.key, r.value)) count(*difference, flags.dimensions, findings);
     return true;
   };
   TRY(client::walk(client::pages_of(client, timeout), request, 0, each));
-  for (const auto& difference : expected.missing()) count(difference, findings);
+  for (const auto& difference : expected.missing()) count(difference, flags.dimensions, findings);
   findings->records = records;
   return base::ok();
 }
@@ -169,7 +171,11 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
   Findings findings;
   findings.show = flags.show_differences;
   TRY(flags.deep ? check_records(*c, flags, timeout, &findings) : check_replicas(tool, *c, flags, timeout, &findings));
-  if (!flags.against.empty()) TRY(check_values(*c, flags, timeout, &findings));
+  if (!flags.against.empty()) {
+    auto input = flags;
+    TRY_ASSIGN(input.dimensions, table_dimensions(tool, flags));
+    TRY(check_values(*c, input, timeout, &findings));
+  }
   if (findings.shown > findings.show)
     std::fprintf(stderr, "partc: … and %llu more\n", static_cast<unsigned long long>(findings.shown - findings.show));
   std::vector<std::pair<std::string, daemon::Cell>> members = {{"table", flags.table},

@@ -23,6 +23,7 @@ void note(const std::string& text) { std::fprintf(stderr, "%s\n", text.c_str());
 daemon::Cell text_cell(const std::string& text) { return text.empty() ? daemon::Cell(daemon::Missing{}) : text; }
 
 daemon::Bytes first_key(const model::Metadata& map, std::string begin) {
+  if (model::dimensions(map.keyspace) != 0) return {model::describe_point_key(begin)};
   if (map.keyspace != model::Keyspace::hash) return {begin};
   begin.resize(std::max(begin.size(), sizeof(uint32_t)));
   return {base::to_hex(begin)};
@@ -146,6 +147,15 @@ std::string elected_leader(Connection& c, const model::Metadata& map, model::Reg
   return "";
 }
 
+base::Result<int> print_svg(const model::Metadata& map, const route::TablePlan& next, const Flags& flags) {
+  const auto view = model::Box::parse(2, flags.box.empty() ? ":,:" : flags.box);
+  if (!flags.box.empty() && model::dimensions(map.keyspace) != 2)
+    return base::fail(Code::usage, "--box needs a table with keyspace space:2");
+  if (!view) return base::fail(Code::usage, "--box: " + view.error().text);
+  daemon::print_line(render_svg(map, next, &*view));
+  return daemon::kExitDone;
+}
+
 }  // namespace
 
 base::Result<int> plan(const daemon::GlobalFlags& global, const Flags& flags) {
@@ -264,14 +274,12 @@ base::Result<int> draw(const daemon::GlobalFlags& global, const Flags& flags) {
   Connection c;
   if (const auto source = table_or_file(flags); !source.file.empty()) {
     TRY_ASSIGN(const auto proposal, open_plan(c, global, source));
-    daemon::print_line(render_svg(*proposal.map, proposal.plan));
-    return daemon::kExitDone;
+    return print_svg(*proposal.map, proposal.plan, flags);
   }
   TRY(c.open(global));
   TRY_ASSIGN(const auto map, c.cluster->map(flags.table));
   TRY_ASSIGN(auto servers, c.cluster->servers());
-  daemon::print_line(render_svg(*map, route::stored_plan(*map, std::move(servers))));
-  return daemon::kExitDone;
+  return print_svg(*map, route::stored_plan(*map, std::move(servers)), flags);
 }
 
 }  // namespace cantle::routegen

@@ -15,6 +15,7 @@ struct Flags {
   std::string rate, copies;  // empty: leave the table option as it is
   std::string timeout = "24h";
   bool dry_run = false, no_wait = false, wait = false, progress = false;
+  std::string box{};  // draw: the part of the plane to show
 };
 
 struct WatchFlags {

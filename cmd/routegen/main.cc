@@ -63,9 +63,9 @@ void add_table_commands(CLI::App& app, Flags& f) {
   add_command(app, "table", "Print the routing table: servers and leader of each partition", "pkgs")
       ->add_option("table", f.table, "Table name")
       ->required();
-  add_command(app, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg")
-      ->add_option("source", f.table, kTableOrPlan)
-      ->required();
+  auto* draw = add_command(app, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg");
+  draw->add_option("--box", f.box, "Area of a two-dimensional table to show (default: around its split points)");
+  draw->add_option("source", f.table, kTableOrPlan)->required();
 }
 
 // Like the settings of the other daemons, these belong to the program, so that the configuration file can set them.

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
+#include <cstdio>
 #include <map>
 #include <sstream>
 
 #include "cmd/routegen/plan_file.h"
+#include "cmd/routegen/regions.h"
 #include "lib/base/bytes.h"
 #include "lib/model/table_config.h"
 
@@ -112,17 +115,60 @@ void draw_row(Canvas& canvas, double y, const route::Server& server, const Grid&
   }
 }
 
+std::string axis_label(const Viewport& view, size_t axis, double share) {
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), "%.7g", std::lerp(view.low[axis], view.high[axis], share));
+  return text.data();
+}
+
+// The plane of a two-dimensional table, with each region's number and servers in its largest rectangle.
+void draw_plane(Canvas& canvas, double top, const model::Metadata& map, const Viewport& view) {
+  constexpr double kCell = kGridWidth / kPlaneCells;
+  constexpr const char* kCentred = R"(text-anchor="middle" font-size="12")";
+  canvas.text(kGridLeft, top - 10, "regions and their current servers: first coordinate across, second up");
+  // Steps of the golden angle give partitions that are close in key order distinct hues.
+  std::map<model::Region, std::string> colours;
+  for (const auto& p : map.partitions)
+    colours.emplace(p.region, "hsl(" + std::to_string((205 + (137 * colours.size())) % 360) + ",55%,78%)");
+  std::map<model::Region, Tile> largest;
+  for (const auto& t : tile_plane(map, view)) {
+    canvas.rect(kGridLeft + (kCell * t.column), top + (kCell * t.row), kCell * t.width, kCell * t.height,
+                colours[t.partition->region].c_str());
+    auto& best = largest[t.partition->region];
+    if (std::min(t.width, 2 * t.height) > std::min(best.width, 2 * best.height)) best = t;
+  }
+  for (const auto& [region, t] : largest) {
+    std::string servers;
+    for (const auto& id : model::settled_servers(*t.partition)) servers += (servers.empty() ? "" : ",") + id.name;
+    const auto fits = [width = kCell * t.width](const std::string& text) {
+      return 7.5 * static_cast<double>(text.size()) <= width;
+    };
+    const double x = kGridLeft + (kCell * (t.column + (t.width / 2.0))), y = top + (kCell * (t.row + (t.height / 2.0)));
+    const bool two_lines = kCell * t.height >= 30 && fits(servers);
+    if (kCell * t.height >= 12 && fits(to_string(region)))
+      canvas.text(x, y + (two_lines ? -3 : 4), to_string(region), kCentred);
+    if (two_lines) canvas.text(x, y + 11, servers, kCentred);
+  }
+  for (const double share : {0.0, 0.25, 0.5, 0.75, 1.0}) {
+    canvas.text(kGridLeft + (share * kGridWidth), top + kGridWidth + 20, axis_label(view, 0, share),
+                R"(text-anchor="middle")");
+    canvas.text(kGridLeft - 8, top + ((1 - share) * kGridWidth) + 5, axis_label(view, 1, share), kRightAligned);
+  }
+}
+
 }  // namespace
 
-std::string render_svg(const model::Metadata& map, const route::TablePlan& plan) {
+std::string render_svg(const model::Metadata& map, const route::TablePlan& plan, const model::Box* view) {
   const bool quorum = map.replication == model::Replication::quorum;
   const Grid grid = count_roles(map, plan);
   auto rows = plan.servers;
   std::stable_sort(rows.begin(), rows.end(),
                    [](const auto& a, const auto& b) { return a.server.rack < b.server.rack; });
 
-  Canvas canvas((quorum ? kLeadersColumn : kReplicasColumn) + kMargin,
-                kGridTop + kRowPitch * static_cast<double>(rows.size() + 1));
+  const bool plane = model::dimensions(map.keyspace) == 2;
+  Canvas canvas(
+      (quorum ? kLeadersColumn : kReplicasColumn) + kMargin,
+      kGridTop + kRowPitch * static_cast<double>(rows.size() + 1) + (plane ? kGridWidth + (2 * kRowPitch) : 0));
   canvas.text(kMargin, 34, map.name, R"(font-size="20" font-weight="bold")");
   std::ostringstream summary;
   summary << to_string(map.keyspace) << " keyspace, " << to_string(map.replication) << " replication, "
@@ -148,6 +194,7 @@ std::string render_svg(const model::Metadata& map, const route::TablePlan& plan)
     canvas.text(x + 20, y + 20, kRoleNames[role], kMuted);
     x += 150;
   }
+  if (plane) draw_plane(canvas, y + (2 * kRowPitch), map, viewport_of(map, view));
   return canvas.finish();
 }
 

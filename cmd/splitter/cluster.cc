@@ -8,6 +8,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/space/point.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::splitter {
@@ -158,6 +159,13 @@ const model::Partition* by_region(const model::Metadata& map, std::string_view w
 }  // namespace
 
 base::Result<const model::Partition*> find_partition(const model::Metadata& map, const std::string& word) {
+  if (word.starts_with("point:")) {
+    const auto code = model::parse_point_code(model::dimensions(map.keyspace), word.substr(6));
+    if (!code) return base::fail(Code::usage, word + ": " + code.error().text);
+    return map.find(*code);
+  }
+  if (word.starts_with("key:") && model::dimensions(map.keyspace) != 0)
+    return base::fail(Code::usage, map.name + " is a spatial table; select a partition with point:X,Y");
   if (word.rfind("key:", 0) == 0) return by_key(map, word.substr(4));
   if (const auto* p = by_region(map, word)) return p;
   if (word.starts_with('#')) return base::fail(Code::not_found, "table " + map.name + " has no region " + word);

@@ -19,7 +19,8 @@ constexpr base::Duration kStalledAfter = std::chrono::minutes(1);
 
 base::Result<uint64_t> target_count(const model::Metadata& map, const DoubleFlags& flags) {
   if (map.keyspace != model::Keyspace::hash)
-    return base::fail(base::Code::usage, map.name + " is a range table; use splitter split");
+    return base::fail(base::Code::usage,
+                      map.name + " is a " + std::string(to_string(map.keyspace)) + " table; use splitter split");
   const uint64_t current = model::bucket_count(map), target = flags.buckets != 0 ? flags.buckets : 2 * current;
   if (!std::has_single_bit(target) || target < current || target > model::kPartitionsAtCreation)
     return base::fail(base::Code::usage, "the bucket count must be a power of two from " + std::to_string(current) +

@@ -12,9 +12,11 @@ using namespace cantle::splitter;
 
 void add_choice(CLI::App* sub, SplitFlags& f) {
   sub->add_option("table", f.table, "Table")->required();
-  sub->add_option("partition", f.partition, "Partition ID (at least four digits), region number (2 or #2), or key:KEY")
+  sub->add_option("partition", f.partition,
+                  "Partition ID (at least four digits), region number (2 or #2), key:KEY or point:X,Y")
       ->required();
-  sub->add_option("--at", f.at, "Key at which the high child begins (%XX for a byte); default: the median by bytes");
+  sub->add_option("--at", f.at,
+                  "Key or point at which the high child begins (%XX for a byte); default: the median by bytes");
   sub->add_option("--low", f.low, "Servers of the low child in slot order; default: the parent's")->delimiter(',');
   sub->add_option("--high", f.high, "Servers of the high child in slot order; default: the parent's")->delimiter(',');
   sub->add_option("--data-dir", f.data_dir, "Sample this local data directory instead of asking a server");
@@ -66,7 +68,8 @@ int main(int argc, char** argv) {
   apply->footer("example: splitter apply FILE");
   auto* merge = app.add_subcommand("merge", "Merge two adjacent partitions, and wait until it is done");
   merge->add_option("table", m.table, "Table")->required();
-  merge->add_option("low", m.low, "First partition: ID (at least four digits), region number, or key:KEY")->required();
+  merge->add_option("low", m.low, "First partition: ID (at least four digits), region number, key:KEY or point:X,Y")
+      ->required();
   merge->add_option("high", m.high, "Second partition; moved to the servers of the first if necessary")->required();
   add_following(merge, m);
   merge->footer("Ctrl-C detaches; the merge continues.\nexample: splitter merge packages key:libc6 key:libm");

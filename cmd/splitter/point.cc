@@ -10,6 +10,7 @@
 #include "lib/model/buckets.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/record.h"
+#include "lib/model/space/point.h"
 #include "lib/model/validate.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/wire/codec.h"
@@ -127,7 +128,8 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
     if (!sample) return base::fail(std::move(sample).error());
     return median(p, *sample);
   }
-  auto key = base::unescape(flags.at);
+  const size_t dimensions = model::dimensions(map.keyspace);
+  auto key = dimensions != 0 ? model::parse_point_code(dimensions, flags.at) : base::unescape(flags.at);
   if (!key) return base::fail(Code::usage, "--at " + flags.at + ": " + key.error().text);
   if (key->size() > model::kKeyMax)
     return base::fail(Code::too_large,
@@ -135,8 +137,9 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
   const auto& mapping = model::key_mapping(map);
   auto point = mapping.boundary(*key);
   if (point <= p.interval.begin || !p.interval.contains(point))
-    return base::fail(Code::invalid, "split key " + base::escape(*key) + " is not inside " +
-                                         mapping.describe(p.interval) + ", the key range of " + name_of(p));
+    return base::fail(Code::invalid, "split key " + (dimensions != 0 ? flags.at : base::escape(*key)) +
+                                         " is not inside " + mapping.describe(p.interval) + ", the key range of " +
+                                         name_of(p));
   return point;
 }
 

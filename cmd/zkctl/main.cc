@@ -102,7 +102,9 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   table->require_subcommand(1);
   auto* create = verbs.add(table, "create", "Create a table", f.create, zkctl::table_create);
   create->add_option("name", f.create.name, "[a-z][a-z0-9_-]{0,62}")->required();
-  create->add_option("--keyspace", f.create.keyspace, "range (keys in order) or hash (keys spread evenly)")
+  create
+      ->add_option("--keyspace", f.create.keyspace,
+                   "range (keys in order), hash (keys spread evenly) or space:N (points in 1 to 8 dimensions)")
       ->capture_default_str();
   create->add_option("--buckets", f.create.buckets, "Partitions of a hash table, a power of two (default: 16)")
       ->check(CLI::Range(size_t{1}, model::kPartitionsAtCreation));
@@ -116,7 +118,8 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
       ->check(CLI::Range(1, 9));
   create->add_option("--servers", f.create.servers,
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");
-  create->add_option("--points", f.create.points, "File of initial split keys, one per line in ascending order");
+  create->add_option("--points", f.create.points,
+                     "File of initial split keys in ascending order, or of points, one per line");
   create->add_option("--metadata-servers", f.create.metadata_servers,
                      "Servers for the partition map, such as m1,m2,m3; default: all live metadata servers");
   create->add_option("--option", f.create.options, "Table option as NAME=VALUE; repeatable");

@@ -12,6 +12,7 @@
 #include "lib/model/buckets.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/operation.h"
+#include "lib/model/space/point.h"
 #include "lib/route/goals.h"
 
 namespace cantle::zkctl {
@@ -25,9 +26,9 @@ namespace {
 constexpr uint32_t kBucketsDefault = 16;
 
 base::Result<model::Keyspace> parse_keyspace(const std::string& word) {
-  if (word == "range") return model::Keyspace::range;
-  if (word == "hash") return model::Keyspace::hash;
-  return fail(Code::usage, "keyspace '" + word + "' is neither range nor hash");
+  const auto keyspace = model::parse_keyspace(word);
+  if (!keyspace) return fail(Code::usage, "keyspace '" + word + "' " + keyspace.error().text);
+  return *keyspace;
 }
 
 base::Result<model::Replication> parse_replication(const std::string& word) {
@@ -88,28 +89,30 @@ base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreate
 }
 
 // The keys between the partitions, in order.
-base::Result<std::vector<std::string>> read_points(const std::string& path) {
+base::Result<std::vector<std::string>> read_points(const std::string& path, size_t dimensions) {
   std::vector<std::string> points;
   if (path.empty()) return points;
   const auto status = daemon::read_lines(path, model::kKeyMax, [&](std::string_view key) -> base::Status {
-    if (!points.empty() && key <= points.back())
+    if (dimensions == 0 && !points.empty() && key <= points.back())
       return fail(Code::usage, "the key must sort after the previous one; use LC_ALL=C sort -u");
     if (points.size() + 1 == model::kPartitionsAtCreation)
       return fail(Code::usage,
                   "too many partitions for a new table (limit " + std::to_string(model::kPartitionsAtCreation) + ")");
-    points.emplace_back(key);
+    TRY_ASSIGN(points.emplace_back(), dimensions != 0 ? model::parse_point_code(dimensions, key) : std::string(key));
     return base::ok();
   });
   if (!status) return fail(Code::usage, "--points: " + status.error().text);
+  std::sort(points.begin(), points.end());  // users cannot be expected to list points in Z order
+  points.erase(std::unique(points.begin(), points.end()), points.end());
   return points;
 }
 
 // Returns the partition boundaries, and adds the options that the keyspace needs.
 base::Result<std::vector<std::string>> lay_out_keyspace(const TableCreateFlags& flags, model::ops::CreateTable& op) {
-  if (op.keyspace == model::Keyspace::range) {
+  if (op.keyspace != model::Keyspace::hash) {
     if (flags.buckets != 0 || !flags.hash.empty())
       return fail(Code::usage, "--buckets and --hash need --keyspace hash");
-    return read_points(flags.points);
+    return read_points(flags.points, model::dimensions(op.keyspace));
   }
   if (!flags.points.empty()) return fail(Code::usage, "--points is for range tables; use --buckets for a hash table");
   const uint32_t buckets = flags.buckets != 0 ? flags.buckets : kBucketsDefault;

@@ -10,6 +10,7 @@
 #include "lib/coord/path.h"
 #include "lib/daemon/json.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/space/point.h"
 
 namespace cantle::zkctl {
 
@@ -70,7 +71,9 @@ class RegionTree {
     std::string line = indent + "region " + to_string(region) + "  " +
                        std::string(coord::region_state_name(node.state)) +
                        (shown ? "  " + mapping.describe(*shown) : "");
-    if (node.has_children) line += "  split at \"" + base::escape(node.split) + "\"";
+    const bool spatial = map_ && model::dimensions(map_->keyspace) != 0;
+    if (node.has_children)
+      line += "  split at \"" + (spatial ? model::describe_point_key(node.split) : base::escape(node.split)) + "\"";
     if (node.has_target)
       line += (node.state == coord::RegionState::merged ? "  merged into region " : "  into region ") +
               to_string(node.into);

@@ -4,6 +4,7 @@
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
 #include "lib/daemon/json.h"
+#include "lib/model/space/point.h"
 
 namespace cantle::client {
 
@@ -47,6 +48,20 @@ void Parser::take_line(std::string_view text, bool ended) {
   part_.clear();
 }
 
+base::Status set_point(Entry& entry, std::string_view point, size_t dimensions) {
+  if (point.empty())
+    return base::fail(base::Code::invalid, "the record has no point; check --key-field and --point-fields");
+  TRY_ASSIGN(const auto coordinates, model::parse_point(point));
+  TRY_ASSIGN(entry.key, model::join_point_key(dimensions, coordinates, entry.key));
+  return base::ok();
+}
+
+void Parser::emit_at(std::string_view point, Entry&& entry) {
+  if (options_.dimensions != 0)
+    if (const auto s = set_point(entry, point, options_.dimensions); !s) return reject(entry.line, s.error().text);
+  emit(std::move(entry));
+}
+
 void Parser::emit(Entry&& entry) {
   if (entry.key.empty()) return reject(entry.line, "the key is empty");
   if (entry.key.size() > model::kKeyMax)
@@ -76,12 +91,26 @@ void Parser::stop(uint64_t at, const std::string& why, base::Code code) {
   if (!error_) error_.emplace(code, "line " + std::to_string(at) + ": " + why);
 }
 
+static base::Status check_point_fields(Format format, const ParserOptions& options) {
+  const size_t fields = options.point_fields.size();
+  if (options.dimensions == 0)
+    return fields == 0 ? base::ok() : base::fail(base::Code::usage, "--point-fields needs a spatial table");
+  if (format == Format::deb822) return base::fail(base::Code::usage, "deb822 cannot be loaded into a spatial table");
+  if (options.key_field.empty() != (fields == 0))
+    return base::fail(base::Code::usage, "a spatial table needs --key-field and --point-fields together");
+  if (fields > 1 && fields != options.dimensions)
+    return base::fail(base::Code::usage, "--point-fields needs one field per dimension: " +
+                                             std::to_string(options.dimensions) + ", not " + std::to_string(fields));
+  return base::ok();
+}
+
 base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink) {
   const bool rows = format == Format::csv || format == Format::tsv || format == Format::automatic;
   if (!rows && (options.delimiter != 0 || options.header || options.escapes))
     return base::fail(base::Code::usage, "--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
   if (!options.value_field.empty() && (options.key_field.empty() || format == Format::deb822))
     return base::fail(base::Code::usage, "--value-field requires --key-field and does not apply to deb822");
+  TRY(check_point_fields(format, options));
   switch (format) {
     case Format::jsonl: return detail::jsonl_parser(options, std::move(sink));
     case Format::json: return detail::json_array_parser(options, std::move(sink));
@@ -118,7 +147,7 @@ void write_tsv(std::string_view text, std::string* out) {
   }
 }
 
-void write_json(std::string_view key, std::string_view value, std::string* out) {
+void write_json(std::string_view key, const model::Point& point, std::string_view value, std::string* out) {
   daemon::Json j;
   j.object();
   const auto member = [&](const std::string& name, std::string_view bytes) {
@@ -128,6 +157,7 @@ void write_json(std::string_view key, std::string_view value, std::string* out) 
       j.member(name + "_b64", daemon::to_base64(bytes));
   };
   member("key", key);
+  if (!point.empty()) j.key("point").array().raw(model::format_point(point)).end();
   member("value", value);
   j.end();
   *out += j.str();
@@ -136,11 +166,13 @@ void write_json(std::string_view key, std::string_view value, std::string* out) 
 
 }  // namespace
 
-void write_entry(Format format, std::string_view key, std::string_view value, std::string* out) {
+void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions) {
+  const auto [point, name] = model::split_point_key(dimensions, key);
   switch (format) {
-    case Format::jsonl: write_json(key, value, out); return;
+    case Format::jsonl: write_json(name, point, value, out); return;
     case Format::tsv:
-      write_tsv(key, out);
+      write_tsv(name, out);
+      if (!point.empty()) out->append("\t").append(model::format_point(point));
       *out += '\t';
       write_tsv(value, out);
       *out += '\n';

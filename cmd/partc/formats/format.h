@@ -9,6 +9,7 @@
 //   csv     a header and rows; key = the key field's column, value = the row as a JSON object (input only)
 //   deb822  stanzas, parted by empty lines; key = the field Package (or the key field), value = the bytes of the
 //           stanza, each line with its newline
+// A record of a spatial table also has "point": [x, y] in JSON, and x,y between key and value in tsv.
 //
 // Use
 //   auto parser = make_parser(Format::deb822, {}, {.entry = …, .rejected = …});
@@ -28,6 +29,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "lib/base/result.h"
 #include "lib/model/record.h"
@@ -69,7 +71,12 @@ struct ParserOptions {
   bool check_format = false;  // a first line in another format is an error, not only a rejected record
   bool inferred = false;      // the user did not name the format, so its defaults cannot settle an ambiguity
   bool check_only = false;    // only error() matters: records after the first valid one may be skipped
+  size_t dimensions = 0;      // of a spatial table, whose entries have the point joined to the key
+  std::vector<std::string> point_fields{};  // with key_field: one per coordinate, or one for the whole point
 };
+
+// Joins `point`, such as "13.4,52.52", to the key of `entry`.
+base::Status set_point(Entry& entry, std::string_view point, size_t dimensions);
 
 constexpr const char* kNotUtf8 = "not valid UTF-8; name the encoding, for example --encoding windows-1252";
 
@@ -93,6 +100,7 @@ class Parser {
   uint64_t line_number() const { return line_; }
   // Hands the entry on, or rejects it for its sizes.
   void emit(Entry&& entry);
+  void emit_at(std::string_view point, Entry&& entry);  // `point` is ignored unless the table is spatial
   void reject(uint64_t at, std::string why);
   // Rejects the current line because it belongs to another format; see ParserOptions::check_format.
   void reject_format(std::string why);
@@ -115,7 +123,7 @@ class Parser {
 base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink);
 
 // Only for jsonl, tsv and deb822.
-void write_entry(Format format, std::string_view key, std::string_view value, std::string* out);
+void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions = 0);
 
 // Shorthands for make_parser.
 std::unique_ptr<Parser> make_jsonl_parser(std::string key_field, Sink sink);

@@ -165,6 +165,12 @@ class CsvParser final : public Parser {
     value_ = find_column(names_, options().value_field);
     if (!value_ && !options().value_field.empty())
       return refuse("no column " + base::excerpt(options().value_field) + "; check --value-field");
+    for (const auto& field : options().point_fields) {
+      const auto column = find_column(names_, field);
+      if (!column) return refuse("no column " + base::excerpt(field) + "; check --point-fields");
+      point_.push_back(*column);
+      columns_min_ = std::max(columns_min_, *column + 1);
+    }
     return base::ok();
   }
 
@@ -176,11 +182,20 @@ class CsvParser final : public Parser {
       return reject(begins_, "expected " + std::to_string(names_.size()) + " columns but found " +
                                  std::to_string(row.size()) + "; check the quoting and --delimiter");
     if (value_ && options().delimiter == '\t')  // TSV may hold binary data
-      return emit({.key = std::string(row[key_]), .value = std::string(row[*value_]), .line = begins_});
+      return emit_at(point_of(row),
+                     {.key = std::string(row[key_]), .value = std::string(row[*value_]), .line = begins_});
     for (size_t i = 0; i < filled; ++i)
       if (!base::is_utf8(row[i])) return stop(begins_, kNotUtf8);
     if (skips_records()) return;
-    emit({.key = std::string(row[key_]), .value = value_ ? std::string(row[*value_]) : to_json(row), .line = begins_});
+    emit_at(
+        point_of(row),
+        {.key = std::string(row[key_]), .value = value_ ? std::string(row[*value_]) : to_json(row), .line = begins_});
+  }
+
+  std::string point_of(const RowSplitter& row) const {
+    std::string text;
+    for (size_t i = 0; i < point_.size(); ++i) text.append(i == 0 ? "" : ",").append(row[point_[i]]);
+    return text;
   }
 
   // Concatenated exports repeat the header, each time with its byte order mark.
@@ -216,6 +231,7 @@ class CsvParser final : public Parser {
   Cells header_, names_;               // a column without a heading is named by its number
   size_t key_ = 0, columns_min_ = 0;
   std::optional<size_t> value_;
+  std::vector<size_t> point_;
   uint64_t begins_ = 0;  // line of the current row
   rapidjson::StringBuffer json_;
   rapidjson::Writer<rapidjson::StringBuffer> writer_{json_};

@@ -53,12 +53,26 @@ base::Result<std::optional<std::string>> bytes_of(JsonMembers& members, const st
   return std::optional(std::move(*bytes));
 }
 
+// The coordinates in the point fields, separated by commas. A field holds a number, an array or a string.
+base::Result<std::string> json_point(JsonMembers& members, const ParserOptions& options) {
+  static const std::vector<std::string> kDumped{"point"};
+  std::string text;
+  for (const auto& name : options.point_fields.empty() ? kDumped : options.point_fields) {
+    TRY_ASSIGN(const auto* field, find_field(members, name));
+    if (!field) return bad_field(name, "is missing; a spatial table needs a point, see --point-fields");
+    text.append(field->json.starts_with('[') ? field->json.substr(1, field->json.size() - 2) : field->text).append(",");
+  }
+  text.pop_back();
+  return text;
+}
+
 // {"key": …, "value": …}, as dump writes it.
-base::Result<Entry> json_record(JsonMembers& members) {
+base::Result<Entry> json_record(JsonMembers& members, bool spatial) {
   Entry entry;
   for (const auto& m : members) {
     const std::string_view name = m.name;
     if (name == "key" || name == "value" || name == "key_b64" || name == "value_b64") continue;
+    if (name == "point" && spatial) continue;
     if (name == "version") continue;  // --json prints it; loading stamps a new one
     if (name != "deleted")
       return base::fail(base::Code::invalid,
@@ -76,11 +90,8 @@ base::Result<Entry> json_record(JsonMembers& members) {
   return entry;
 }
 
-base::Result<Entry> json_entry(std::string_view text, const ParserOptions& options) {
-  auto members = parse_json_object(text);
-  if (!members)
-    return base::fail(base::Code::invalid, base::is_utf8(text) ? members.error().text : std::string(kNotUtf8));
-  if (options.key_field.empty()) return json_record(*members);
+base::Result<Entry> json_key_and_value(JsonMembers* members, std::string_view text, const ParserOptions& options) {
+  if (options.key_field.empty()) return json_record(*members, options.dimensions != 0);
   Entry entry;
   TRY_ASSIGN(auto* key, find_field(*members, options.key_field));
   if (!key) {
@@ -96,6 +107,17 @@ base::Result<Entry> json_entry(std::string_view text, const ParserOptions& optio
   TRY_ASSIGN(auto* value, find_field(*members, options.value_field));
   if (!value) return bad_field(options.value_field, "is missing; check --value-field");
   TRY_ASSIGN(entry.value, value == key ? base::Result<std::string>(entry.key) : take_field(*value, false));
+  return entry;
+}
+
+base::Result<Entry> json_entry(std::string_view text, const ParserOptions& options) {
+  auto members = parse_json_object(text);
+  if (!members)
+    return base::fail(base::Code::invalid, base::is_utf8(text) ? members.error().text : std::string(kNotUtf8));
+  if (options.dimensions == 0) return json_key_and_value(&*members, text, options);
+  TRY_ASSIGN(const auto point, json_point(*members, options));
+  TRY_ASSIGN(auto entry, json_key_and_value(&*members, text, options));
+  TRY(set_point(entry, point, options.dimensions));
   return entry;
 }
 

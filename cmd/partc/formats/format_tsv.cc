@@ -48,7 +48,12 @@ class TsvParser final : public Parser {
         return stop(line_number(), "no tab between key and value; use --skip-lines to skip a title");
       return reject(line_number(), "no tab between key and value; check --format");
     }
-    const auto key = text.substr(0, tab), value = text.substr(tab + 1);
+    const size_t last_tab = options().dimensions == 0 ? tab : text.find('\t', tab + 1);
+    if (options().dimensions != 0 && last_tab != text.rfind('\t'))
+      return reject_format(
+          "expected the columns key, point and value; name others with --key-field and --point-fields");
+    const auto key = text.substr(0, tab), value = text.substr(last_tab + 1);
+    const auto point = last_tab == tab ? std::string_view() : text.substr(tab + 1, last_tab - tab - 1);
     if (value.find('\t') != std::string_view::npos) {
       const std::string why = std::string(value.find('\t') + 1 == value.size() ? "a trailing tab makes " : "") +
                               "more than two columns; choose the key with --key-field NAME or --no-header --key-field "
@@ -59,11 +64,11 @@ class TsvParser final : public Parser {
     if (options().inferred) check_unambiguous(text, key, value, first);
     if (error()) return;
     if (options().escapes == Escapes::none || text.find('\\') == std::string_view::npos)
-      return emit({.key = std::string(key), .value = std::string(value), .line = line_number()});
+      return emit_at(point, {.key = std::string(key), .value = std::string(value), .line = line_number()});
     Entry entry;
     entry.line = line_number();
     if (!unescape_tsv(key, &entry.key) || !unescape_tsv(value, &entry.value)) return reject(line_number(), kBadEscape);
-    emit(std::move(entry));
+    emit_at(point, std::move(entry));
   }
 
   void check_unambiguous(std::string_view text, std::string_view key, std::string_view value, bool first) {

@@ -18,6 +18,8 @@ class Box {
   // Parses "5:15,47:55", one range per dimension of the table. A bound may be omitted or infinite.
   static base::Result<Box> parse(size_t dimensions, std::string_view text);
 
+  Point low() const { return decode_point(dimensions_, low_code_); }
+  Point high() const { return decode_point(dimensions_, high_code_); }
   bool contains(std::string_view key) const;
   // Moves the start of `keys` (in reverse: its end) to the nearest key in the box. False if `keys` holds none.
   bool skip_gap(Interval& keys, bool reverse) const;

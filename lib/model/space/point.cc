@@ -122,6 +122,12 @@ base::Result<std::string> join_point_key(size_t dimensions, std::span<const doub
   return point_code(point).append(name);
 }
 
+base::Result<std::string> parse_point_code(size_t dimensions, std::string_view text) {
+  TRY_ASSIGN(const auto point, parse_point(text));
+  TRY(join_point_key(dimensions, point, "any name"));
+  return point_code(point);
+}
+
 PointKey split_point_key(size_t dimensions, std::string_view key) {
   if (!has_point_code(dimensions, key)) return {{}, key};
   return {decode_point(dimensions, key), key.substr(point_code_size(dimensions))};
@@ -139,7 +145,7 @@ base::Status check_point_key(size_t dimensions, std::string_view key) {
   if (!has_point_code(dimensions, key) || key.size() == point_code_size(dimensions))
     return base::fail(base::Code::invalid, "the table is spatial: a key is an encoded point with " +
                                                coordinates_text(dimensions) +
-                                               ", followed by a name; see cantle-protocol(7)");
+                                               ", followed by a name; use partc --point, or see cantle-protocol(7)");
   const auto point = deinterleave(dimensions, key);
   for (const double x : point)
     if (x == 0 && std::signbit(x)) return base::fail(base::Code::invalid, "a coordinate is -0; encode it as 0");

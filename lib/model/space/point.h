@@ -49,6 +49,8 @@ base::Status check_point_key(size_t dimensions, std::string_view key);
 constexpr size_t point_code_size(size_t dimensions) { return 1 + (8 * dimensions); }
 // The prefix of all keys at `point`, which has 1 to kDimensionsMax coordinates.
 std::string point_code(std::span<const double> point);
+// The same from text, for a partition boundary.
+base::Result<std::string> parse_point_code(size_t dimensions, std::string_view text);
 // `code` has at least point_code_size(dimensions) bytes.
 Point decode_point(size_t dimensions, std::string_view code);
 
