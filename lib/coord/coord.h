@@ -130,6 +130,8 @@ class Session {
   virtual base::Duration timeout() const = 0;  // as granted by the service
   // Watches that are set and have not fired; 0 if the backend does not count them.
   virtual size_t watch_count() const { return 0; }
+  // The bytes that an ephemeral znode adds to the transaction that ends the session; 0 if that has no size limit.
+  virtual size_t ephemeral_bytes(const std::string& /*path*/) const { return 0; }
 };
 
 struct Options {

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include "lib/base/log.h"
+
 namespace cantle::coord {
 
 using base::Code;
@@ -158,6 +160,12 @@ void Governments::put_vote(const std::string& d, model::Region region, const mod
     };
     return;
   }
+  if (auto reserved = reserve_vote(path); !reserved) {
+    // A cheap read makes the callback come from the loop, like every other.
+    return session_.exists(path, nullptr, [alive = alive_, done = std::move(done), reserved](const Result<Stat>&) {
+      if (*alive) done(reserved);
+    });
+  }
   const Op make = OpCreate{path, vote_text(vote), CreateMode::ephemeral};
   const auto look = [this, path, make](Done<Multis::Ops> seen) {
     session_.exists(path, nullptr, [path, make, seen = std::move(seen)](Result<Stat> there) {
@@ -167,9 +175,26 @@ void Governments::put_vote(const std::string& d, model::Region region, const mod
     });
   };
   changes(d).votes.add(
-      {{make}, ring_line(region, vote), look, [done = std::move(done)](Result<std::vector<OpResult>> r) {
+      {{make}, ring_line(region, vote), look, [this, path, done = std::move(done)](Result<std::vector<OpResult>> r) {
+         // A removal may have overtaken the vote and released its share.
+         budget_.add(path, session_.ephemeral_bytes(path), session_.last_confirmed());
          done(r ? ok() : base::fail(std::move(r).error()));
        }});
+}
+
+base::Status Governments::reserve_vote(const std::string& path) {
+  const auto bytes = session_.ephemeral_bytes(path);
+  const auto now = session_.last_confirmed();
+  if (budget_.fits(path, bytes)) {
+    budget_.add(path, bytes, now);
+    return ok();
+  }
+  if (budget_gate_.open(now)) base::log(base::Level::warn, "votes-delayed", {{"limit_bytes", VoteBudget::kBytesMax}});
+  if (const auto old = budget_.evict(now)) {
+    forgotten_.insert(*old);
+    forget(*old);
+  }
+  return base::fail(Code::overloaded, "too many votes in one ZooKeeper session; retry later");
 }
 
 void Governments::remove_vote(const std::string& d, model::Region region, const model::LogToken& token,
@@ -186,6 +211,7 @@ void Governments::remove_vote(const std::string& d, model::Region region, const 
   ++removing_[path].left;
   changes(d).removals.add(
       {{OpRemove{path}}, "", look, [this, path, done = std::move(done)](Result<std::vector<OpResult>> r) {
+         if (r) budget_.remove(path);
          removed(path);
          done(r ? ok() : base::fail(std::move(r).error()));
        }});
@@ -218,7 +244,7 @@ void Governments::forget_vote(const std::string& d, model::Region region, const 
 // At once, and by itself: it is before whatever vote is cast there later.
 void Governments::forget(const std::string& path) {
   session_.remove(path, kAnyVersion, [this, alive = alive_, path](const Result<base::Nothing>& gone) {
-    if (*alive && (gone || gone.error().code == Code::not_found)) forgotten_.erase(path);
+    if (*alive && (gone || gone.error().code == Code::not_found) && forgotten_.erase(path) != 0) budget_.remove(path);
   });
 }
 

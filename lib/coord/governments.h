@@ -32,6 +32,8 @@
 #include "lib/coord/layout.h"
 #include "lib/coord/multis.h"
 #include "lib/coord/ring.h"
+#include "lib/coord/vote_budget.h"
+#include "lib/io/log_gate.h"
 #include "lib/model/quorum.h"
 
 namespace cantle::coord {
@@ -56,7 +58,7 @@ class Governments {
   // It stands there with exactly this afterwards, as of this session: an own one of another session, or with another
   // text, is made anew (S34).
   // After the removals of that path that were asked for before; cancelled: it waited for one, and another vote or
-  // removal was asked for there.
+  // removal was asked for there. overloaded: the session has too many votes (vote_budget.h); try again.
   void put_vote(const std::string& d, model::Region region, const model::Vote& vote, Done<base::Nothing> done);
   // It does not stand there afterwards.
   void remove_vote(const std::string& d, model::Region region, const model::LogToken& token,
@@ -116,6 +118,7 @@ class Governments {
   void start(const std::string& path, Done<std::vector<model::Vote>> done);
   void sync_reads();
   void forget(const std::string& path);
+  base::Status reserve_vote(const std::string& path);
   void give_up_waiting(const std::string& path);
   void removed(const std::string& path);
 
@@ -135,6 +138,8 @@ class Governments {
     Done<base::Nothing> put_done;  // null: none waits
   };
   std::map<std::string, Removing> removing_;  // by the path of the vote
+  VoteBudget budget_;
+  io::LogGate budget_gate_{std::chrono::seconds(10)};
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
