@@ -49,6 +49,17 @@ class Cantle final : public Protocol {
     wire::append_request(*out, tag, op == Op::put ? "put" : "get", params_);
   }
 
+  bool scan(uint64_t key, uint32_t length, uint32_t tag, std::string* out) override {
+    model::ScanRequest request;
+    request.table = table_;
+    append_key(request.begin, key);
+    append_key(request.end, key + length);
+    request.limit = length;
+    request.level = model::Level::linearizable;
+    wire::append_request(*out, tag, "scan", wire::encode(request));
+    return true;
+  }
+
   base::Status take(std::string_view bytes, std::vector<uint32_t>* done, std::string*) override {
     in_.append(bytes);
     std::string_view rest = in_;

@@ -87,6 +87,8 @@ void CatchUp::measure(const std::string& store, const Way& way, Figure& figure, 
   const auto meanwhile = beside.finish(store);
   const double bytes = static_cast<double>(records() * (options_.value + kKeySize));
   figure.rate.add(bytes / kMiB / (level - begun));
+  figure.p50_before.add(before.latency_us.median());
+  figure.p50_meanwhile.add(meanwhile.latency_us.median());
   figure.before.add(before.latency_us.quantile(0.99));
   figure.meanwhile.add(meanwhile.latency_us.quantile(0.99));
   std::printf("%s: %.2f s, %.0f MiB/s; p50 %.0f and p99 %.0f us before, %.0f and %.0f meanwhile\n", store.c_str(),
@@ -193,6 +195,8 @@ void CatchUp::report(bench::Bench& bench) const {
     bench.report(
         {"catch-up", "MiB/s", own.rate.median(), "redis psync", redis_figure_.rate.median(), 1.0, Bar::at_least});
   bench.report({"catch-up", "MiB/s", own.rate.median(), "copy and sync", copy_rate_.median(), 0.5, Bar::at_least});
+  bench.report({"p50 of puts during the catch-up", "us", own.p50_meanwhile.median(), "before it",
+                own.p50_before.median(), 2, Bar::at_most});
   bench.report({"p99 of puts during the catch-up", "us", own.meanwhile.median(), "before it", own.before.median(), 2,
                 Bar::at_most});
   if (!redis_figure_.rate.empty())

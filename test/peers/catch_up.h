@@ -33,6 +33,7 @@ class CatchUp {
  private:
   struct Figure {
     bench::Samples rate, before, meanwhile;  // MiB/s; p99 in us
+    bench::Samples p50_before, p50_meanwhile;
   };
   // One store's.
   struct Way {

@@ -134,16 +134,27 @@ class Etcd final : public Protocol {
  public:
   void begin(std::string* out) override { grpc_.write(out); }
 
-  void request(Op op, uint64_t key, uint32_t tag, std::string*) override {
+  void request(Op op, uint64_t key, uint32_t tag, std::string*) override { begin_call({op, key}, tag); }
+  bool scan(uint64_t key, uint32_t length, uint32_t tag, std::string*) override {
+    begin_call({Op::scan, key, length}, tag);
+    return true;
+  }
+  void begin_call(const Step& step, uint32_t tag) {
     while (calls_.size() <= tag) calls_.push_back(std::make_unique<Call>());
     auto& call = *calls_[tag];
     call.tag = tag;
     key_.clear();
-    append_key(key_, key);
+    append_key(key_, step.key);
     message_.clear();
     append_bytes_field(message_, 1, key_);
-    if (op == Op::put) append_bytes_field(message_, 2, value_);
-    get_ = op == Op::get;
+    if (step.op == Op::put) append_bytes_field(message_, 2, value_);
+    // An end key rather than a limit: etcd visits every key in the range to count them.
+    if (step.op == Op::scan) {
+      key_.clear();
+      append_key(key_, step.key + step.scan_length);
+      append_bytes_field(message_, 2, key_);
+    }
+    get_ = step.op != Op::put;
     grpc_.begin(call, get_ ? kRange : kPut, message_);
   }
   void sent(std::string* out) override { grpc_.write(out); }

@@ -26,8 +26,8 @@ struct Connection {
   std::unique_ptr<Protocol> protocol;
   std::string out;
   bool waits_to_write = false;
-  std::vector<double> begun;   // by tag
-  std::vector<uint64_t> keys;  // the same
+  std::vector<double> begun;  // by tag
+  std::vector<Step> steps;    // the same
 };
 
 class Load {
@@ -47,7 +47,7 @@ class Load {
     began_ = heard_ = bench::now_s();
     for (auto& c : connections_) {
       c.begun.resize(static_cast<size_t>(plan_.in_flight));
-      c.keys.resize(c.begun.size());
+      c.steps.resize(c.begun.size());
       c.protocol->begin(&c.out);
       for (uint32_t tag = 0; tag < c.begun.size(); tag++) ask(c, tag);
       c.protocol->sent(&c.out);
@@ -91,8 +91,14 @@ class Load {
     if (plan_.count != 0 && next_ >= plan_.count) return;
     const uint64_t key = plan_.count != 0 ? next_++ : random_.below(kKeys);
     c.begun[tag] = bench::now_s();
-    c.keys[tag] = key;
-    c.protocol->request(plan_.op, key, tag, &c.out);
+    c.steps[tag] = plan_.next ? plan_.next() : Step{plan_.op, key};
+    send_step(c, tag);
+  }
+
+  void send_step(Connection& c, uint32_t tag) {
+    const auto& step = c.steps[tag];
+    if (step.op != Op::scan) return c.protocol->request(step.op, step.key, tag, &c.out);
+    if (!c.protocol->scan(step.key, step.scan_length, tag, &c.out)) fail("this store has no ordered scan");
   }
 
   void write(Connection& c) {
@@ -131,7 +137,7 @@ class Load {
     for (; !again_.empty() && again_.begin()->first <= now_; again_.erase(again_.begin())) {
       const auto [i, tag] = again_.begin()->second;
       auto& c = connections_[i];
-      c.protocol->request(plan_.op, c.keys[tag], tag, &c.out);
+      send_step(c, tag);
       c.protocol->sent(&c.out);
       write(c);
     }
@@ -164,8 +170,14 @@ class Load {
     c.protocol->refused.clear();
     if (!done_.empty()) {
       heard_ = now_ = bench::now_s();
-      outcome_.operations += done_.size();
       for (const uint32_t tag : done_) {
+        if (c.steps[tag].then_put) {
+          c.steps[tag] = {Op::put, c.steps[tag].key};
+          send_step(c, tag);
+          continue;
+        }
+        if (plan_.finished) plan_.finished(c.steps[tag]);
+        outcome_.operations++;
         outcome_.latency_us.add((now_ - c.begun[tag]) * 1e6);
         if (plan_.each_second > 0)
           idle_.emplace_back(static_cast<size_t>(&c - connections_.data()), tag);

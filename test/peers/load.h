@@ -17,7 +17,13 @@
 
 namespace cantle::peers {
 
-enum class Op : uint8_t { put, get };
+enum class Op : uint8_t { put, get, scan };
+struct Step {
+  Op op = Op::put;
+  uint64_t key = 0;
+  uint32_t scan_length = 0;
+  bool then_put = false;  // a read-modify-write, counted as one operation
+};
 
 constexpr uint64_t kKeys = 100000;
 constexpr size_t kKeySize = 16, kValueSize = 100;
@@ -30,6 +36,8 @@ class Protocol {
   virtual ~Protocol() = default;
   virtual void begin(std::string*) {}  // connected
   virtual void request(Op op, uint64_t key, uint32_t tag, std::string* out) = 0;
+  // Reads `length` records from `key` on. False if the store cannot.
+  virtual bool scan(uint64_t /*key*/, uint32_t /*length*/, uint32_t /*tag*/, std::string*) { return false; }
   // Behind the requests that are sent at once.
   virtual void sent(std::string*) {}
   // Bytes that came; tags whose answer is whole and good. An error ends the run.
@@ -55,6 +63,8 @@ struct Plan {
   std::function<bool()> until;  // set: it ends when that says so
   uint64_t seed = 1;            // of the keys
   double each_second = 0;       // of all connections together; 0: as fast as it goes
+  std::function<Step()> next;   // if set, chooses each operation and key
+  std::function<void(const Step&)> finished;
 };
 struct Outcome {
   double per_second = 0;

@@ -14,6 +14,7 @@
 #include "test/peers/catch_up.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"
+#include "test/peers/ycsb.h"
 
 namespace cantle::peers {
 namespace {
@@ -26,6 +27,7 @@ struct Options {
   double seconds = 1.0;
   std::string only;
   CatchUpOptions catch_up;
+  YcsbOptions ycsb;
   std::string dir = std::filesystem::current_path().string() + "/build/peers";
 };
 
@@ -169,7 +171,7 @@ class Peers {
       std::printf("%-32s %12.0f %10.0f %10.0f\n", name.c_str(), f.rate.median(), f.p50.median(), f.p99.median());
     std::printf("\n");
     rate("cantle put 64x1", "etcd put 64x1", 4);
-    rate("cantle put 64x1", "redis put 64x1", 1.5);
+    rate("cantle put 64x1", "redis put 64x1", 2);
     rate("cantle put 64x16", "redis put 64x16", 0.7);
     rate("cantle put 64x16", "redis put 64x16 WAIT each", 0.7);
     const std::string one = "cantle put 1x1";
@@ -198,16 +200,23 @@ class Peers {
 int usage() {
   std::fprintf(stderr,
                "usage: peers [--rounds N] [--seconds S] [--dir DIR] [--only WORDS] [--missed MIB]\n"
-               "             [--missed-value BYTES] [--missed-rate N]\n");
+               "             [--missed-value BYTES] [--missed-rate N] [--ycsb-records N] [--ycsb-seconds S]\n");
   return 64;
 }
 
 int run(const Options& options) {
   const Janitor janitor(options.dir);
-  Peers peers(options);
-  peers.run();
-  std::printf("bench-peers: %d bars missed\n", peers.missed());
-  return peers.missed() != 0 ? 2 : 0;
+  int missed = 0;
+  if (options.only != "ycsb") {
+    Peers peers(options);
+    peers.run();
+    missed += peers.missed();
+  }
+  bench::Bench report(0, "");
+  if (options.only.empty() || options.only == "ycsb") run_ycsb(options.ycsb, options.dir, report);
+  missed += report.missed();
+  std::printf("bench-peers: %d bars missed\n", missed);
+  return missed != 0 ? 2 : 0;
 }
 
 }  // namespace
@@ -230,6 +239,10 @@ int main(int argc, char** argv) {
       options.catch_up.value = std::max<size_t>(1, std::strtoull(argv[++i], nullptr, 10));
     else if (arg == "--missed-rate")
       options.catch_up.each_second = std::atof(argv[++i]);
+    else if (arg == "--ycsb-records")
+      options.ycsb.records = std::max<uint64_t>(1, std::strtoull(argv[++i], nullptr, 10));
+    else if (arg == "--ycsb-seconds")
+      options.ycsb.seconds = std::atof(argv[++i]);
     else if (arg == "--dir")
       options.dir = std::filesystem::absolute(argv[++i]).string();
     else

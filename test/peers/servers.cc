@@ -48,6 +48,13 @@ std::vector<uint16_t> free_ports(size_t count) {
 
 std::string url(uint16_t port) { return "http://127.0.0.1:" + std::to_string(port); }
 
+std::string redis_program() {
+  if (const char* chosen = std::getenv("REDIS_SERVER")) return chosen;
+  for (const std::string name : {"redis-server", "valkey-server", "redict-server", "keydb-server"})
+    if (bench::run("command -v " + name).status == 0) return name;
+  give_up("no Redis-compatible server on PATH; install one or set REDIS_SERVER");
+}
+
 void clean_up(const std::string& dir) {
   const auto cluster = dir + "/cantle";
   if (std::filesystem::exists(cluster + "/run/conf")) bench::stop_cluster(cluster);
@@ -143,10 +150,12 @@ bool Child::runs() {
 
 // Every write on the disk before its answer, and no rewriting of the log while we measure.
 Redis::Redis(const std::string& dir) : ports_(free_ports(3)) {
+  const auto program = redis_program();
+  std::printf("redis: using %s\n", program.c_str());
   for (size_t i = 0; i < ports_.size(); i++) {
     const auto own = dir + "/redis" + std::to_string(i + 1);
     std::filesystem::create_directories(own);
-    std::vector<std::string> command = {"redis-server",
+    std::vector<std::string> command = {program,
                                         "--port",
                                         std::to_string(ports_[i]),
                                         "--bind",
@@ -201,6 +210,7 @@ int64_t Redis::info(uint16_t port, const std::string& name) const {
 // --- etcd ------------------------------------------------------------------------------------------
 
 Etcd::Etcd(const std::string& dir) : ports_(free_ports(6)) {
+  std::filesystem::create_directories(dir);
   std::string members;
   for (size_t i = 0; i < 3; i++)
     members += (i > 0 ? "," : "") + ("e" + std::to_string(i + 1)) + "=" + url(ports_[3 + i]);
