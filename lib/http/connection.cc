@@ -54,7 +54,7 @@ void Connection::process() {
   processing_ = true;
   while (ready() && read_request()) {
     receiving_ = continued_ = false;
-    const auto exchange = std::make_shared<Exchange>(*this, parser_.take());
+    const auto exchange = std::make_shared<Exchange>(*this, parser_.take(), std::move(reservation_));
     exchange_ = exchange;
     context_.handler(exchange);
   }
@@ -74,8 +74,7 @@ bool Connection::read_request() {
   } else if (parser_.state() == Parser::State::rejected) {
     reject(parser_.rejection());
   } else if (!reserve(request.body.size())) {
-    reject({503, "too many large requests in progress (limit " + std::to_string(context_.options.buffered_bytes_max) +
-                     " bytes); retry later"});
+    reject({503, "too many requests or request bytes in progress; retry later"});
   } else if (parser_.state() == Parser::State::body && !std::exchange(continued_, true)) {
     if (!request.http_1_0 && equals_ignoring_case(request.header("expect").value_or(""), "100-continue"))
       conn_->write("HTTP/1.1 100 Continue\r\n\r\n");
@@ -84,12 +83,11 @@ bool Connection::read_request() {
 }
 
 bool Connection::reserve(size_t body_bytes) {
-  context_.buffered_bytes -= std::exchange(reserved_, 0);
-  if (body_bytes <= kSmallBodyBytes) return true;
-  if (context_.buffered_bytes + body_bytes > context_.options.buffered_bytes_max) return false;
-  reserved_ = body_bytes;
-  context_.buffered_bytes += body_bytes;
-  return true;
+  reservation_.reset();
+  reservation_ = std::make_unique<Reservation>(context_.usage, body_bytes > kSmallBodyBytes ? body_bytes : 0);
+  // There can be more requests than connections, because clients may disconnect without waiting.
+  return context_.usage->bytes <= context_.options.buffered_bytes_max &&
+         context_.usage->requests <= 4 * context_.options.connections_max;
 }
 
 void Connection::reject(const Rejection& why) {
@@ -97,7 +95,9 @@ void Connection::reject(const Rejection& why) {
   response.body = R"({"code":")" + std::string(base::code_name(code_of(why))) + R"(","error":")" + why.text + "\"}\n";
   if (why.status == 503) response.add_header("Retry-After", "1");
   write_response(response, false);
+  if (context_.options.on_rejected) context_.options.on_rejected(why.status, context_.loop.now() - request_start_);
   parser_.take();
+  reservation_.reset();
   input_.clear();
   end_exchange(false);
 }
@@ -127,7 +127,6 @@ void Connection::write_response(const Response& response, bool stream) {
   conn_->wrote();
 
   active_ = context_.loop.now();
-  if (context_.options.observe) context_.options.observe(request.method, response.status, active_ - request_start_);
 }
 
 void Connection::write_chunk(std::string_view bytes) {
@@ -151,7 +150,6 @@ void Connection::end_exchange(bool complete) {
 }
 
 void Connection::detach() {
-  reserve(0);
   const auto exchange = std::exchange(exchange_, nullptr);
   if (!exchange) return;
   exchange->connection_ = nullptr;

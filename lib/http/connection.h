@@ -18,7 +18,7 @@ struct Context {
   io::Loop& loop;
   Options options;
   Handler handler;
-  size_t buffered_bytes = 0;
+  std::shared_ptr<Usage> usage = std::make_shared<Usage>();
   std::string date{};  // for the Date header
 };
 
@@ -59,8 +59,8 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   std::string input_;
   ExchangePtr exchange_;
   std::optional<Rejection> refusal_;
-  size_t reserved_ = 0;  // this connection's part of Context::buffered_bytes
-  uint64_t sent_ = 0;    // bytes_out() at the last deadline check
+  std::unique_ptr<Reservation> reservation_;  // of the request being received
+  uint64_t sent_ = 0;                         // bytes_out() at the last deadline check
   base::Instant request_start_, active_;
   bool receiving_ = false, continued_ = false, processing_ = false, paused_ = false;
   bool eof_ = false, last_request_ = false;

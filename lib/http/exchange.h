@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "lib/http/message.h"
+#include "lib/http/reservation.h"
 
 namespace cantle::http {
 
@@ -14,7 +15,8 @@ class Connection;
 
 class Exchange {
  public:
-  Exchange(Connection& connection, Request request) : connection_(&connection), request_(std::move(request)) {}
+  Exchange(Connection& connection, Request request, std::unique_ptr<Reservation> reservation)
+      : connection_(&connection), request_(std::move(request)), reservation_(std::move(reservation)) {}
 
   Request& request() { return request_; }
   // The response is complete, or the client has gone.
@@ -37,6 +39,7 @@ class Exchange {
   friend class Connection;
   Connection* connection_;
   Request request_;
+  std::unique_ptr<Reservation> reservation_;
   bool streaming_ = false;
   std::function<void()> resume_, on_closed_;
 };

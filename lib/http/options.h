@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <functional>
-#include <string_view>
 
 #include "lib/base/time.h"
 
@@ -15,8 +14,8 @@ struct Options {
   size_t buffered_bytes_max = size_t{16} << 20;            // of all large request bodies in progress: 503
   base::Duration read_timeout = std::chrono::seconds(10);  // from the first to the last byte of a request: 408
   base::Duration idle_timeout = std::chrono::seconds(60);  // between requests, or while the client reads nothing
-  // Called with the head of each response. The method is empty for a request that never reached the handler.
-  std::function<void(std::string_view method, int status, base::Duration elapsed)> observe{};
+  // Called for each error response to a request that never reached the handler.
+  std::function<void(int status, base::Duration elapsed)> on_rejected{};
 };
 
 }  // namespace cantle::http
