@@ -32,9 +32,9 @@ void Client::with_map(const std::string& table, model::TxnSeq at_least, Done<Map
   if (!t.fetching) fetch_map(table, at_least);
 }
 
-void Client::refresh_in_background(const std::string& table) {
+void Client::refresh_in_background(const std::string& table, base::Duration max_age) {
   auto& t = tables_[table];
-  if (!t.fetching && loop_.now() >= t.fetched + kMapRefreshMin) fetch_map(table, {});
+  if (!t.fetching && loop_.now() >= t.fetched + max_age) fetch_map(table, {});
 }
 
 void Client::fetch_map(const std::string& table, model::TxnSeq at_least) {

@@ -125,6 +125,8 @@ class Client {
   // The map in hand if it is at or past `at_least`, else a new one.
   void with_map(const std::string& table, model::TxnSeq at_least, Done<MapPtr> done);
   MapPtr map_in_hand(const std::string& table) const;  // may be null
+  // Fetches the map again, unless it was fetched within `max_age`.
+  void refresh_in_background(const std::string& table, base::Duration max_age = kMapRefreshMin);
   // One call to one server, no retries.
   void call(const model::ServerId& server, std::string method, std::string params, base::Duration timeout,
             Done<std::string_view> done);
@@ -154,7 +156,6 @@ class Client {
   };
   void fetch_map(const std::string& table, model::TxnSeq at_least);
   void got_map(const std::string& table, base::Result<MapPtr> map);
-  void refresh_in_background(const std::string& table);
   base::Result<rpc::Peer*> peer(const model::ServerId& server);
   void after(base::Duration delay, std::function<void()> fn);
 

@@ -50,7 +50,7 @@ void RouteMaps::ask_next(const std::shared_ptr<Search>& search) {
   client_->call(server, "route", wire::encode(request), limit, [this, search](base::Result<std::string_view> result) {
     if (!result) {
       // What a server that answered said counts for more than that another did not.
-      if (search->last.code != Code::no_such_table) search->last = result.error();
+      if (search->last.code != Code::no_such_table && search->last.code != Code::denied) search->last = result.error();
       return ask_next(search);
     }
     const auto reply = wire::decode<model::RouteReply>(*result);
