@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "cmd/partc/formats/json.h"
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
+#include "lib/client/json/json.h"
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/text_input.h"
 

@@ -32,8 +32,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/partc/formats/json.h"
 #include "lib/base/result.h"
+#include "lib/client/json/json.h"
 #include "test/support/linear.h"
 
 namespace {

@@ -1,10 +1,10 @@
 #include <optional>
 
 #include "cmd/partc/formats/format.h"
-#include "cmd/partc/formats/json.h"
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
+#include "lib/client/json/json.h"
 #include "lib/daemon/text_input.h"
 
 namespace cantle::client {

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "cmd/partc/bulk/input_feed.h"
-#include "cmd/partc/formats/json.h"
 #include "lib/base/random.h"
+#include "lib/client/json/json.h"
 
 namespace cantle::client::input_test {
 

@@ -8,7 +8,7 @@
 #include <cstdlib>
 
 #include "cmd/partc/bulk/input_feed.h"
-#include "cmd/partc/formats/json.h"
+#include "lib/client/json/json.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 

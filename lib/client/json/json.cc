@@ -1,4 +1,4 @@
-#include "cmd/partc/formats/json.h"
+#include "lib/client/json/json.h"
 
 #include <openssl/evp.h>
 #include <rapidjson/error/en.h>
@@ -27,6 +27,7 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
     return check_utf8({at, size}) && value(JsonMember::Kind::string, {at, size});
   }
   bool Key(const char* at, rapidjson::SizeType size, bool) {
+    if (depth_ == 1 && members.size() == members_max) return refuse("too many fields");
     if (depth_ == 1) members.emplace_back().name.assign(at, size);
     return check_utf8({at, size});
   }
@@ -43,6 +44,7 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
   bool EndArray(rapidjson::SizeType count) { return EndObject(count); }
 
   std::vector<JsonMember> members;
+  size_t members_max = 0;
   const char* problem = nullptr;
 
  private:
@@ -96,12 +98,17 @@ tl::unexpected<base::Error> not_json(std::string what, size_t offset) {
 }  // namespace
 
 base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text) {
+  return parse_json_object(text, SIZE_MAX);
+}
+
+base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max) {
   const size_t first = std::min(text.find_first_not_of(" \t\r\n"), text.size());
   if (!text.substr(first).starts_with('{')) return not_json("'{' is missing", first);
   std::string copy(text);
   shrink_numbers(copy);
   rapidjson::InsituStringStream stream(copy.data());
   MemberCollector collector(text, stream);
+  collector.members_max = members_max;
   collector.members.reserve(8);
   const auto result =
       rapidjson::Reader().Parse<rapidjson::kParseInsituFlag | rapidjson::kParseNumbersAsStringsFlag>(stream, collector);
