@@ -28,8 +28,11 @@ Server::Server(io::Loop& loop, Options options, Handler handler)
       timer_(loop, [this] { tick(); }) {}
 Server::~Server() = default;
 
-base::Status Server::listen(const io::Address& address) {
+base::Status Server::listen(const io::Address& address) { return listen(address, context_->loop.tls()); }
+
+base::Status Server::listen(const io::Address& address, std::shared_ptr<io::Tls> tls) {
   auto listener = std::make_unique<io::Listener>(context_->loop, [this](auto conn) { accept(std::move(conn)); });
+  listener->set_tls(std::move(tls));
   listener->set_room([this] { return connections_.size() < context_->options.connections_max + kRefusedMax; });
   TRY(listener->listen(address));
   listeners_.push_back(std::move(listener));

@@ -23,7 +23,8 @@ class Server {
   Server(io::Loop& loop, Options options, Handler handler);
   ~Server();
 
-  base::Status listen(const io::Address& address);
+  base::Status listen(const io::Address& address);                                // with the loop's TLS settings
+  base::Status listen(const io::Address& address, std::shared_ptr<io::Tls> tls);  // null: plaintext
   io::Address address() const { return listeners_.back()->address(); }  // of the last listen(), with its actual port
   size_t connections() const { return connections_.size(); }
   // Stops accepting, answers the requests in progress, cuts streams short and calls `done` when no connection is left.
