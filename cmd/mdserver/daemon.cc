@@ -5,6 +5,7 @@
 
 #include "cmd/mdserver/methods.h"
 #include "lib/base/log.h"
+#include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb_index.h"
 
 namespace cantle::mdserver {
@@ -85,6 +86,9 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
   if (!session && session.error().code == Code::not_found) session.error().code = Code::identity;
   TRY_ASSIGN(session_, std::move(session));
   session_->on_event([this](coord::Event event) { on_event(event); });
+  const auto healthy = [this, threads = store::LaneMonitor{{store::Lane::apply, "store"}}]() mutable {
+    return !executor_ || threads.check(*executor_);
+  };
   life_ = std::make_unique<daemon::Supervisor>(
       loop_, daemon::Life{.name = "mdserver " + config_.own.id,
                           .drain =
@@ -94,7 +98,7 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
                               },
                           .reload = std::move(reload),
                           .status = [this] { return status_line(); },
-                          .healthy = nullptr,
+                          .healthy = healthy,
                           .drain_limit = std::chrono::seconds(config_.own.drain_seconds)});
   const auto known = store::DataDir::read(disk_);
   if (known) {

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/mdserver/daemon.h"
+#include "lib/base/ownership.h"
 #include "lib/model/ids.h"
 
 namespace {
@@ -44,6 +45,7 @@ int main(int argc, char** argv) {
   auto* run = app.add_subcommand("run", "Run the daemon");
   app.require_subcommand(1);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
+    const base::OwnershipScope data_files(config.own.data_dir);
     if (run->parsed()) return serve(flags, config);
     return base::fail(base::Code::usage, "a subcommand is required; see mdserver --help");
   });

@@ -6,8 +6,10 @@
 
 #include "cmd/partd/offline.h"
 #include "cmd/partd/service.h"
+#include "lib/base/ownership.h"
 #include "lib/coord/layout.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/store/disk/lane_monitor.h"
 
 namespace {
 
@@ -41,11 +43,12 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config)
     TRY(flags.reload({"rack", "weight"}));
     return service.set_placement(config.rack, config.weight);
   };
+  store::LaneMonitor threads{{store::Lane::journal, "journal"}, {store::Lane::apply, "index"}};
   daemon::Supervisor life(loop, {.name = "partd " + config.own.id,
                                  .drain = [&](auto done) { service.drain(std::move(done)); },
                                  .reload = reload,
                                  .status = [&] { return service.status_line(); },
-                                 .healthy = [&] { return service.healthy(); },
+                                 .healthy = [&] { return service.healthy() && threads.check(service.executor()); },
                                  .drain_limit = std::chrono::seconds(config.own.drain_seconds)});
   service.start([&] { life.ready(); }, [&](base::Error error) { life.fail(std::move(error)); });
   TRY(life.run());
@@ -127,6 +130,7 @@ int main(int argc, char** argv) {
                     "Also restore records whose tombstones may have been collected");
   snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
+    const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
     if (run->parsed()) return serve(flags, config);
     if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
     offline.data_dir = config.own.data_dir;

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/replpush/verbs.h"
+#include "lib/base/ownership.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/host/system_host.h"
@@ -59,6 +60,7 @@ base::Result<int> serve(const Flags& flags) {
   };
   about.reload = [&] { return flags.global.reload({}); };
   about.status = [&] { return service.status_line(); };
+  about.healthy = [&] { return service.check_threads(); };
   about.drain_limit = std::chrono::seconds(flags.own.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
   service.start([&] { life.ready(); }, [&](base::Error e) { life.fail(std::move(e)); });
@@ -112,6 +114,7 @@ int main(int argc, char** argv) {
   return daemon::run(app, argc, argv, f.global, [&]() -> base::Result<int> {
     f.tool.socket = socket_of(f);
     if (f.tool.which == "all") f.tool.which.clear();
+    const base::OwnershipScope data_files(f.own.data_dir);
     if (run->parsed()) return serve(f);
     if (f.own.socket.empty() && f.own.id.empty())
       return base::fail(base::Code::usage, "--socket or --id is required to find the running replpush");

@@ -44,6 +44,7 @@ class Service {
   void stop(std::function<void()> done);  // positions are durable then
 
   std::string status_line() const;
+  bool check_threads() { return source_.check_threads(); }
   bool all_done() const { return attached_ && mover_.all_done(); }
   const mv::Mover& mover() const { return mover_; }
   std::string trouble() const;  // why nothing moves at all; empty: it does

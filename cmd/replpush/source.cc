@@ -9,6 +9,7 @@
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/store/disk/executor.h"
+#include "lib/store/disk/lane_monitor.h"
 #include "lib/store/disk/live_page.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/position_store.h"
@@ -71,6 +72,7 @@ struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
   bool writing = false;
   io::Timer pause{loop, [this] { write_marks(); }};
   std::vector<store::PositionKey> forgotten;
+  store::LaneMonitor monitor{{kLog, "journal"}, {kIndex, "index"}, {kPositions, "positions"}};
   std::unique_ptr<store::Executor> lanes;  // last: its threads end first
 };
 
@@ -96,6 +98,7 @@ base::Result<std::string> Source::read_holds() {
   return text;
 }
 Status Source::write_holds(const std::string& text) { return impl_->disk.write_whole(kHolds, text); }
+bool Source::check_threads() { return impl_->monitor.check(*impl_->lanes); }
 void Source::on_fatal(std::function<void(base::Error)> fn) { impl_->fatal = std::move(fn); }
 
 // --- The partd's life --------------------------------------------------------------------------------

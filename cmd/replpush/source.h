@@ -76,6 +76,7 @@ class Source {
   void flush(std::function<void()> done);  // all positions recorded so far are durable
   // A write to the positions failed for good (S61): the caller ends the process.
   void on_fatal(std::function<void(base::Error)> fn);
+  bool check_threads();  // false: one has made no progress since the previous call
 
  private:
   struct Impl;

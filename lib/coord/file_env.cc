@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "lib/base/log.h"
+#include "lib/base/ownership.h"
 #include "lib/coord/file_tree.h"
 #include "lib/coord/file_writer.h"
 
@@ -55,6 +56,7 @@ base::Status refuse_network(const std::string& dir) {
 base::Result<int> open_fd(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode);
   if (fd < 0) return fail(base::errno_error(path, errno));
+  base::inherit_owner(path);
   return fd;
 }
 
@@ -86,8 +88,7 @@ base::Error lmdb_error(std::string_view what, int rc) {
 }
 
 base::Result<std::shared_ptr<Env>> Env::open(const std::string& dir) {
-  std::error_code ignored;  // stat says it better
-  std::filesystem::create_directories(dir + "/sessions", ignored);
+  base::create_inheriting_directories(dir + "/sessions");  // stat reports a failure
   struct stat st {};
   if (::stat((dir + "/sessions").c_str(), &st) != 0 || ::stat(dir.c_str(), &st) != 0)
     return fail(base::errno_error("coordination directory " + dir, errno));
@@ -135,6 +136,7 @@ base::Status Env::open_files(const std::string& dir) {
   mdb_env_set_mapsize(env_, kMapBytes);
   mdb_env_set_maxreaders(env_, kReadersMax);
   if (const int rc = mdb_env_open(env_, dir.c_str(), MDB_NOTLS, kFileMode)) return fail(lmdb_error("open", rc));
+  for (const char* name : {"/data.mdb", "/lock.mdb"}) base::inherit_owner(dir + name);
   int fd = -1;
   if (mdb_env_get_fd(env_, &fd) == 0) ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // LMDB forgets this one
   int dead = 0;

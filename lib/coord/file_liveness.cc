@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "lib/base/ownership.h"
+
 namespace cantle::coord::file {
 
 namespace {
@@ -31,6 +33,7 @@ base::Result<std::unique_ptr<SessionFile>> SessionFile::create(const std::string
   const auto fresh = path + ".new";  // renamed when it is whole: nobody sees it without its lock
   const int fd = ::open(fresh.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
   if (fd < 0) return base::fail(base::errno_error(fresh, errno));
+  base::inherit_owner(fresh);  // the servers must be able to see that a session of root has died
   std::unique_ptr<SessionFile> file(new SessionFile(path, id, fd));
   auto lock = whole_file(F_WRLCK);
   if (::fcntl(fd, F_OFD_SETLK, &lock) != 0) return base::fail(base::errno_error("lock " + fresh, errno));

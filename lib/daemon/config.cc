@@ -87,15 +87,23 @@ std::string variable_of(std::string_view option) {
 }
 
 std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const {
-  std::map<const CLI::Option*, ConfigLine> own, shared;
+  std::map<const CLI::Option*, ConfigLine> own, of_partd, shared;
   for (auto& setting : read_settings(input)) {
     const std::string section = setting.sections.empty() ? "" : setting.sections.front();
+    // These two run next to a server, which already uses the host's address.
+    if (section.empty() && setting.name == "listen" && (program_ == "replpush" || program_ == "httpgate")) continue;
+    if (program_ == "replpush" && section == "partd" && setting.name == "index-dir") {
+      setting.sections.clear();
+      if (const auto* option = option_of(setting)) add_setting(of_partd, *option, setting);
+      continue;
+    }
     if (section == program_)
       setting.sections.erase(setting.sections.begin());
     else if (among(kPrograms, section))
       continue;
     if (const auto* option = option_of(setting)) add_setting(section == program_ ? own : shared, *option, setting);
   }
+  own.merge(of_partd);
   own.merge(shared);  // the program's section overrides the top of the file
   std::vector<CLI::ConfigItem> result;
   for (const auto& [option, setting] : own) {

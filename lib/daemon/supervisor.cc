@@ -22,7 +22,8 @@ constexpr base::Duration kStatusEvery = std::chrono::seconds(1);
 base::Duration watchdog_interval() {
   uint64_t usec = 0;
   if (sd_watchdog_enabled(0, &usec) <= 0) return base::Duration::zero();
-  return std::chrono::microseconds(usec) / 2;
+  // Not a half: one failed health check would then use up the whole timeout.
+  return std::chrono::microseconds(usec) / 4;
 }
 
 // A STATUS is one line.

@@ -10,7 +10,7 @@
 //   TRY(life.run());                         // until SIGTERM, SIGINT or fail()
 //
 // SIGTERM and SIGINT drain: STOPPING, drain(done), at most drain_limit; a second one ends at once.
-// SIGHUP: RELOADING, reload(), READY again. WATCHDOG every WATCHDOG_USEC/2, only while the loop turns and
+// SIGHUP: RELOADING, reload(), READY again. WATCHDOG every WATCHDOG_USEC/4, only while the loop turns and
 // healthy() says so. STATUS once a second where it changed.
 // Threads: the loop's.
 #pragma once

@@ -49,6 +49,10 @@ class Pool {
     const std::lock_guard lock(mutex_);
     return task_times_;
   }
+  uint64_t running_task() {
+    const std::lock_guard lock(mutex_);
+    return running_;
+  }
 
  private:
   void serve() {
@@ -71,6 +75,7 @@ class Pool {
       }
       Work work = std::move(queue_.front());
       queue_.pop_front();
+      running_ = ++started_;
       lock.unlock();
       const auto began = Clock::now();
       work.task();
@@ -79,6 +84,7 @@ class Pool {
       if (work.done) post_(std::move(work.done));
       lock.lock();
       task_times_.add(took);
+      running_ = 0;
     }
   }
 
@@ -88,6 +94,7 @@ class Pool {
   std::deque<Work> queue_;
   std::multimap<Clock::time_point, Executor::Fn> later_;
   base::Histogram task_times_;
+  uint64_t started_ = 0, running_ = 0;
   bool stop_ = false;
   std::vector<std::thread> threads_;
 };
@@ -116,6 +123,7 @@ ThreadExecutor::ThreadExecutor(std::function<void(Fn)> post, std::function<void(
 ThreadExecutor::~ThreadExecutor() = default;
 void ThreadExecutor::run(Lane lane, Fn task, Fn done) { impl_->pool(lane).add({std::move(task), std::move(done)}); }
 base::Histogram ThreadExecutor::task_times(Lane lane) const { return impl_->pool(lane).task_times(); }
+uint64_t ThreadExecutor::running_task(Lane lane) const { return impl_->pool(lane).running_task(); }
 void ThreadExecutor::defer(Fn fn) { impl_->defer(std::move(fn)); }
 
 void ThreadExecutor::after(base::Duration delay, Fn fn) { impl_->journal.at(Clock::now() + delay, std::move(fn)); }

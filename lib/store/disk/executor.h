@@ -39,6 +39,8 @@ class Executor {
   virtual void after(base::Duration delay, Fn fn) = 0;
   // How long the lane's tasks ran, without their wait in the queue. Only real threads measure it.
   virtual base::Histogram task_times(Lane) const { return {}; }
+  // A number that identifies the task running on a single-threaded lane; 0: none. Only real threads report it.
+  virtual uint64_t running_task(Lane) const { return 0; }
 };
 
 // Real threads: one each for journal, apply and background, `read_threads` for reading.
@@ -53,6 +55,7 @@ class ThreadExecutor final : public Executor {
   void defer(Fn fn) override;
   void after(base::Duration delay, Fn fn) override;  // the journal's thread looks at the clock
   base::Histogram task_times(Lane lane) const override;
+  uint64_t running_task(Lane lane) const override;
 
  private:
   struct Impl;
