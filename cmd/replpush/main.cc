@@ -88,6 +88,7 @@ int main(int argc, char** argv) {
   Flags f;
   daemon::add_global_flags(app, f.global);
   daemon::add_daemon_flags(app, f.own);
+  app.remove_option(app.get_option("--tcp-only"));
   app.get_option("--advertise")->group("");  // accepted as a setting shared with partd; replpush registers no address
   app.add_option("--partd", f.config.partd,
                  "Unix socket of the partition server; default: looked up in the coordination service");

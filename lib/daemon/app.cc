@@ -15,6 +15,7 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/reload.h"
+#include "lib/io/tls.h"
 
 namespace cantle::daemon {
 namespace {
@@ -210,14 +211,20 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     print_config(app, *file, arguments, flags.format);
     return kExitDone;
   }
+  const auto tls = io::Tls::load(flags.tls);
+  if (!tls) return refuse(tls.error());
+  io::set_default_tls(*tls);
   Reloader reloader(app, flags.config, arguments);
   flags.reload = [&](std::set<std::string> options) -> base::Status {
     options.insert("log-level");
+    if (*tls) options.insert({"tls-ca", "tls-cert", "tls-key"});
     TRY(reloader.reload(options));
+    if (*tls) TRY((*tls)->reload(flags.tls));
     return apply(flags);
   };
   const auto result = body();
   flags.reload = nullptr;
+  io::set_default_tls(nullptr);
   return result ? *result : refuse(result.error());
 }
 

@@ -29,6 +29,14 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
   app.add_option("--coord", flags.coord, "Coordination service: zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
   app.add_option("--cluster", flags.cluster, "Name of the cluster")->capture_default_str();
   app.add_option("--token-file", flags.token_file, "File with the cluster's shared secret");
+  app.add_option("--tls-ca", flags.tls.ca, "PEM file of trusted CA certificates; enables TLS");
+  app.add_option("--tls-cert", flags.tls.cert, "PEM file with this program's certificate chain");
+  app.add_option("--tls-key", flags.tls.key, "PEM file with the private key of --tls-cert");
+  app.add_option("--tls-mode", flags.tls.mode, "Use of TLS (default: require if a TLS file is set); see cantle-security(7)")
+      ->check(CLI::IsMember({"off", "allow", "prefer", "require"}));
+  app.add_option("--tls-client-auth", flags.tls.client_auth, "Whether clients of this program need a certificate")
+      ->check(CLI::IsMember({"require", "optional"}))
+      ->capture_default_str();
   app.add_option("--log-level", flags.log_level, "Log level")
       ->type_name("TEXT:{panic,fatal,error,warn,notice,info,debug}")
       ->capture_default_str();
@@ -41,10 +49,11 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
 void add_daemon_flags(CLI::App& app, DaemonFlags& flags) {
   app.add_option("--id", flags.id, "Name of this server: [a-z0-9][a-z0-9_.-]*");
   app.add_option("--data-dir", flags.data_dir, "Data directory");
-  app.add_option("--listen", flags.listen, "Numeric host:port to listen on; separate several with commas")
+  app.add_option("--listen", flags.listen, "Address (host:port) to listen on; separate several with commas")
       ->delimiter(',');
-  app.add_option("--advertise", flags.advertise, "Numeric host:port that clients and other servers connect to");
+  app.add_option("--advertise", flags.advertise, "Address (host:port) that clients and other servers connect to");
   app.add_option("--socket", flags.socket, "Path of the Unix socket");
+  app.add_flag("--tcp-only", flags.tcp_only, "Do not advertise the Unix socket, so that local clients also use TCP");
   app.add_option("--drain-seconds", flags.drain_seconds, "Maximum time to wait for requests in progress on shutdown")
       ->capture_default_str();
 }

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "lib/base/log.h"
+#include "lib/daemon/advertise.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::daemon {
@@ -65,9 +66,15 @@ base::Result<Listening> listen_all(rpc::Server& server, const DaemonFlags& flags
     TRY(listen_passed(server, passed));
   Listening result;
   for (const auto& address : server.addresses()) note(result, address);
-  if (!flags.advertise.empty()) result.tcp = flags.advertise;
-  if (const auto address = io::parse_address(flags.advertise); !flags.advertise.empty() && !address)
-    base::log(base::Level::error, "advertise", {{"error", "other hosts cannot connect: " + address.error().text}});
+  if (flags.tcp_only && !result.tcp.empty()) result.local.clear();
+  if (default_port == 0 && result.tcp.empty()) return result;  // replpush shares --advertise with partd
+  if (!flags.advertise.empty())
+    result.tcp = flags.advertise;
+  else if (passed.empty())
+    result.tcp = with_listen_name(result.tcp, flags.listen);
+  if (!result.tcp.empty()) {
+    TRY_ASSIGN(result.tcp, check_advertised(result.tcp));
+  }
   return result;
 }
 

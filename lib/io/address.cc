@@ -16,6 +16,21 @@ std::optional<in6_addr> parse_ip(const std::string& host) {
   return ip;
 }
 
+// The last label must not be a number, so that a mistyped IP address is never looked up.
+bool is_host_name(std::string_view host) {
+  constexpr size_t kNameMax = 253, kLabelMax = 63;
+  constexpr std::string_view kAllowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+  if (host.ends_with('.')) host.remove_suffix(1);
+  if (host.size() > kNameMax || host.find_first_not_of(kAllowed) != std::string_view::npos) return false;
+  if (in_addr ip{}; inet_aton(std::string(host).c_str(), &ip) != 0) return false;  // such as 0x0
+  for (;;) {
+    const auto label = host.substr(0, host.find('.'));
+    if (label.empty() || label.size() > kLabelMax || label.front() == '-' || label.back() == '-') return false;
+    if (label.size() == host.size()) return label.find_first_not_of("0123456789") != std::string_view::npos;
+    host.remove_prefix(label.size() + 1);
+  }
+}
+
 base::Result<Address> parse_local(std::string_view path) {
   if (path.empty() || path[0] != '/')
     return base::fail(base::Code::invalid, "a Unix socket needs an absolute path, not '" + std::string(path) + "'");
@@ -38,7 +53,7 @@ base::Result<Address> parse_address(std::string_view text) {
 
   const auto bad = [&](std::string_view why) {
     return base::fail(base::Code::invalid, "address '" + std::string(text) + "': " + std::string(why) +
-                                               "; expected a numeric host:port or unix:/path");
+                                               "; expected host:port or unix:/path");
   };
   if (text.find('/') != std::string_view::npos) return bad("a Unix socket needs an absolute path");
   const auto colon = text.rfind(':');
@@ -50,7 +65,8 @@ base::Result<Address> parse_address(std::string_view text) {
     return bad("an IPv6 host must be in brackets");
   Address address;
   address.host = host.empty() ? "0.0.0.0" : std::string(host);
-  if (!is_numeric_host(address.host)) return bad("the host is not an IP address");
+  if (!is_numeric_host(address.host) && !is_host_name(text.substr(0, colon)))
+    return bad("the host is neither an IP address nor a valid host name");
   const auto port = text.substr(colon + 1);
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
   if (port.empty() || error != std::errc{} || end != port.data() + port.size())

@@ -13,8 +13,12 @@
 #include <vector>
 
 #include "lib/base/check.h"
+#include "lib/base/log.h"
+#include "lib/io/dialer.h"
+#include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
+#include "lib/io/tls_stream.h"
 
 namespace cantle::io {
 namespace {
@@ -107,11 +111,19 @@ struct Conn::Core final : Flushable {
   uv_connect_t connect_request{};
   uv_shutdown_t shutdown_request{};
   std::optional<Timer> linger;
+  std::unique_ptr<Dialer> dialer;  // while connecting to a host name
+
+  std::shared_ptr<Tls> tls_policy;
+  std::unique_ptr<TlsStream> tls;  // null: plaintext, or accepted and waiting for the first byte
+  std::string host;                // empty on an accepted connection
+  std::optional<Timer> handshake_timer;
+  std::optional<base::Error> tls_error;  // reported when the alert has been sent
+  bool negotiating = false;              // the owner's output is held back
 
   bool connecting = false, closed = false, eof = false;
   bool wants_bytes = false, paused = false, throttled = false, reading = false;
   bool writing = false, above_high = false;
-  bool finishing = false, shut = false;
+  bool finishing = false, shut = false, close_notified = false;
   uint64_t bytes_in = 0, bytes_out = 0;
   uint64_t turn = 0;
   size_t turn_bytes = 0, discarded = 0;
@@ -120,6 +132,15 @@ struct Conn::Core final : Flushable {
   void opened(int fd);
   void update_reading();
   void received(ssize_t n, const char* bytes);
+  void received_eof();
+  void deliver(std::string_view bytes);
+  void connected();
+  void start_handshake_timer();
+  void detect_tls(std::string_view first);
+  void decrypt(std::string_view bytes);
+  bool encrypt_output();
+  void fail_tls(base::Error why);
+  void clear_output();
   void throttle(size_t n);
   void cut(const std::vector<Large>& before, std::string_view last, size_t done);
   void flush() override;
@@ -129,7 +150,9 @@ struct Conn::Core final : Flushable {
   void end(const base::Error& why);
   void end_later(const base::Error& why);
   void release();
-  bool has_output() const { return !out.empty() || !large.empty(); }
+  bool has_output() const {
+    return (!negotiating && (!out.empty() || !large.empty())) || (tls && !tls->output().empty());
+  }
   size_t unsent() const {
     return out.size() + large_bytes + (writing ? uv_stream_get_write_queue_size(&uv.stream) : 0);
   }
@@ -165,26 +188,135 @@ void Conn::Core::update_reading() {
   };
   const auto got = [](uv_stream_t* s, ssize_t n, const uv_buf_t* buf) { of(s).received(n, buf->base); };
   if (const int rc = uv_read_start(&uv.stream, lend, got); rc != 0) end_later(broken("read", rc));
+  if (!tls || !tls->peer_closed()) return;
+  // The peer's close_notify came with the data that made the owner pause.
+  loop.defer([weak = std::weak_ptr(self)] {
+    if (const auto core = weak.lock(); core && core->reading) core->received_eof();
+  });
 }
 
 void Conn::Core::received(ssize_t n, const char* bytes) {
   if (n == 0) return;  // EAGAIN
-  if (n == UV_EOF) {
-    eof = true;
-    update_reading();
-    if (finishing)
-      finish_if_sent();
-    else
-      handler->on_eof(*owner);
-    return;
-  }
+  if (n == UV_EOF) return received_eof();
   if (n < 0) return end(broken("read", static_cast<int>(n)));
   const auto size = static_cast<size_t>(n);
-  bytes_in += size;
   throttle(size);
-  if (!finishing) return handler->on_bytes(*owner, {bytes, size});
-  discarded += size;
-  if (discarded > kLingerBytes) end({base::Code::cancelled, "closed locally"});
+  if (finishing) {
+    bytes_in += size;
+    discarded += size;
+    if (discarded > kLingerBytes) end({base::Code::cancelled, "closed locally"});
+    return;
+  }
+  if (tls) return decrypt({bytes, size});
+  if (negotiating) return detect_tls({bytes, size});
+  deliver({bytes, size});
+}
+
+void Conn::Core::received_eof() {
+  eof = true;
+  update_reading();
+  if (finishing) return finish_if_sent();
+  if (negotiating) return end({base::Code::unavailable, peer + " closed the connection during the TLS handshake"});
+  handler->on_eof(*owner);
+}
+
+void Conn::Core::deliver(std::string_view bytes) {
+  bytes_in += bytes.size();
+  handler->on_bytes(*owner, bytes);
+}
+
+void Conn::Core::connected() {
+  connecting = false;
+  const auto name = peer;
+  if (uv_os_fd_t fd = -1; uv_fileno(&uv.handle, &fd) == 0) opened(fd);
+  peer = name;
+  wants_bytes = true;
+  update_reading();
+  if (negotiating) {
+    tls = std::make_unique<TlsStream>(*tls_policy, host);
+    start_handshake_timer();
+    return decrypt({});
+  }
+  if (has_output()) loop.flush_soon(*this);
+  handler->on_connected(*owner);
+}
+
+void Conn::Core::start_handshake_timer() {
+  if (handshake_timer) return;
+  handshake_timer.emplace(loop, [this] {
+    const auto limit = std::to_string(base::to_ms(tls_policy->handshake_timeout()));
+    fail_tls({base::Code::unavailable, "the handshake timed out after " + limit + " ms"});
+  });
+  handshake_timer->start(tls_policy->handshake_timeout());
+}
+
+// Neither an RPC frame nor an HTTP request starts like a TLS handshake, so one port can serve both.
+void Conn::Core::detect_tls(std::string_view first) {
+  const bool plaintext = first[0] != kTlsHandshakeRecord;
+  if (plaintext && tls_policy->mode() != Tls::Mode::require) {
+    negotiating = false;
+    if (has_output()) loop.flush_soon(*this);
+    return deliver(first);
+  }
+  tls = std::make_unique<TlsStream>(*tls_policy, host);
+  if (plaintext) {
+    tls->output() = plaintext_refusal(first);
+    return fail_tls({base::Code::denied, "the peer sent plaintext, but --tls-mode is require"});
+  }
+  start_handshake_timer();
+  decrypt(first);
+}
+
+void Conn::Core::decrypt(std::string_view bytes) {
+  const auto plaintext = tls->decrypt(bytes, {loop.decrypt_buffer(), kDecryptBuffer});
+  if (!plaintext) return fail_tls(plaintext.error());
+  if (negotiating && tls->established()) {
+    negotiating = false;
+    handshake_timer.reset();
+    credentials = {.tls = true, .name = tls->peer_name()};
+    if (!host.empty()) handler->on_connected(*owner);
+  }
+  if (closed) return;
+  if (has_output()) loop.flush_soon(*this);
+  if (!plaintext->empty() && !finishing) deliver(*plaintext);
+  if (reading && tls->peer_closed()) received_eof();
+}
+
+// Encrypting at the flush puts all small messages of a loop iteration into one record.
+bool Conn::Core::encrypt_output() {
+  if (negotiating) return true;
+  cut(large, out, 0);
+  for (const auto& piece : pieces) {
+    bytes_out += piece.len;
+    if (const auto status = tls->encrypt({piece.base, piece.len}); !status) {
+      end(base::Error(status.error()).wrap("TLS with " + peer));
+      return false;
+    }
+  }
+  clear_output();
+  return true;
+}
+
+void Conn::Core::fail_tls(base::Error why) {
+  thread_local LogGate gate;
+  const bool accepted = host.empty();
+  if ((accepted || tls_policy->is_server()) && gate.open(loop.now()))
+    base::log(base::Level::warn, "tls-failed", {{"peer", peer}, {"error", why.text}, {"missed", gate.take_missed()}});
+  tls_error = std::move(why).wrap("TLS with " + peer);
+  negotiating = true;
+  handshake_timer.reset();
+  flush();
+  if (closed) return;
+  // A server lingers: closing with unread requests would reset the connection before the client reads the alert.
+  if (accepted) return owner->finish();
+  end(*tls_error);
+}
+
+void Conn::Core::clear_output() {
+  out.clear();
+  large.clear();
+  large_bytes = 0;
+  if (out.capacity() > kKeepBuffer) out.shrink_to_fit();
 }
 
 // Whoever sends without pause waits for the others once he had his share of a turn.
@@ -224,27 +356,32 @@ void Conn::Core::cut(const std::vector<Large>& before, std::string_view last, si
 
 void Conn::Core::flush() {
   if (closed || connecting || writing || !has_output()) return;
-  cut(large, out, 0);
-  const size_t whole = out.size() + large_bytes;
+  if (tls && !encrypt_output()) return;
+  std::vector<Large> none;
+  auto& head = tls ? none : large;
+  auto& tail = tls ? tls->output() : out;
+  cut(head, tail, 0);
+  const size_t whole = tail.size() + (tls ? 0 : large_bytes);
+  if (whole == 0) return clear_output();
   int n = uv_try_write(&uv.stream, pieces.data(), static_cast<unsigned>(pieces.size()));
   if (n == UV_EAGAIN) n = 0;
   if (n < 0) return end(broken("write", n));
   const auto done = static_cast<size_t>(n);
-  bytes_out += done;
-  if (done == whole) {
-    out.clear();
-    large.clear();
+  if (!tls) {
+    bytes_out += whole;
     large_bytes = 0;
-    if (out.capacity() > kKeepBuffer) out.shrink_to_fit();
+  }
+  if (done == whole) {
+    tail.clear();
+    head.clear();
+    if (tail.capacity() > kKeepBuffer) tail.shrink_to_fit();
     check_drained();
     finish_if_sent();
     return;
   }
-  out.swap(sending);
-  large.swap(sending_large);
-  large_bytes = 0;
+  tail.swap(sending);
+  head.swap(sending_large);
   cut(sending_large, sending, done);
-  bytes_out += whole - done;
   writing = true;
   write_request.data = this;
   const auto written = [](uv_write_t* r, int status) { static_cast<Core*>(r->data)->sent(status); };
@@ -264,6 +401,7 @@ void Conn::Core::sent(int status) {
   if (status != 0) return end(broken("write", status));
   flush();
   check_drained();
+  finish_if_sent();
 }
 
 void Conn::Core::check_drained() {
@@ -274,6 +412,10 @@ void Conn::Core::check_drained() {
 
 void Conn::Core::finish_if_sent() {
   if (!finishing || closed || connecting || writing || has_output()) return;
+  if (tls && !negotiating && !std::exchange(close_notified, true)) {
+    tls->shutdown();
+    if (has_output()) return loop.flush_soon(*this);
+  }
   if (eof) return end_later({base::Code::cancelled, "closed locally"});
   if (shut) return;
   shut = true;
@@ -286,7 +428,7 @@ void Conn::Core::end(const base::Error& why) {
   if (closed) return;
   const auto keep = self;
   release();
-  if (owner) handler->on_closed(*owner, why);
+  if (owner) handler->on_closed(*owner, tls_error.value_or(why));
 }
 
 void Conn::Core::end_later(const base::Error& why) {
@@ -301,6 +443,8 @@ void Conn::Core::release() {
   reading = false;
   loop.forget(*this);
   linger.reset();
+  handshake_timer.reset();
+  dialer.reset();
   uv_close(&uv.handle, [](uv_handle_t* h) {
     auto keep = std::move(of(h).self);
     keep.reset();
@@ -315,31 +459,30 @@ std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHand
   core->handler = &handler;
   core->peer = to_string(address);
   core->connecting = true;
+  core->host = address.host;
+  core->tls_policy = loop.tls();
+  core->negotiating = address.kind == Address::Kind::tcp && loop.tls() && loop.tls()->mode() != Tls::Mode::allow;
   core->connect_request.data = core.get();
   const auto done = [](uv_connect_t* r, int status) {
     auto& self = *static_cast<Core*>(r->data);
     if (self.closed || !self.owner) return;
-    self.connecting = false;
     if (status != 0) return self.end(broken("connect to " + self.peer, status));
-    uv_os_fd_t fd = -1;
-    const auto name = self.peer;
-    if (uv_fileno(&self.uv.handle, &fd) == 0) self.opened(fd);
-    self.peer = name;
-    self.wants_bytes = true;
-    self.update_reading();
-    if (self.has_output()) self.loop.flush_soon(self);
-    self.handler->on_connected(*self.owner);
+    self.connected();
   };
   int rc = 0;
   if (address.kind == Address::Kind::local) {
     CHECK(address.path.size() <= kSocketPathMax);  // parse_address() refused it
     uv_pipe_connect(&core->connect_request, &core->uv.pipe, address.path.c_str(), done);
+  } else if (is_numeric_host(address.host)) {
+    const auto to = ip_socket_address(address.host, address.port);
+    rc = uv_tcp_connect(&core->connect_request, &core->uv.tcp, reinterpret_cast<const sockaddr*>(&to), done);
   } else {
-    sockaddr_storage to{};
-    rc = address.host.find(':') == std::string::npos
-             ? uv_ip4_addr(address.host.c_str(), address.port, reinterpret_cast<sockaddr_in*>(&to))
-             : uv_ip6_addr(address.host.c_str(), address.port, reinterpret_cast<sockaddr_in6*>(&to));
-    if (rc == 0) rc = uv_tcp_connect(&core->connect_request, &core->uv.tcp, reinterpret_cast<sockaddr*>(&to), done);
+    core->dialer = std::make_unique<Dialer>(loop, address, [&self = *core](const base::Result<int>& fd) {
+      self.dialer.reset();
+      if (!fd) return self.end(fd.error());
+      CHECK(uv_tcp_open(&self.uv.tcp, *fd) == 0);
+      self.connected();
+    });
   }
   if (rc != 0) core->end_later(broken("connect to " + core->peer, rc));
   return conn;
@@ -347,13 +490,19 @@ std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHand
 
 Conn::Conn(std::shared_ptr<Core> core) : core_(std::move(core)) { core_->owner = this; }
 
-Conn::Conn(Loop& loop, Address::Kind kind, int fd) : core_(std::make_shared<Core>(loop, kind)) {
+Conn::Conn(Loop& loop, Address::Kind kind, int fd) : Conn(loop, kind, fd, loop.tls()) {}
+
+Conn::Conn(Loop& loop, Address::Kind kind, int fd, std::shared_ptr<Tls> tls)
+    : core_(std::make_shared<Core>(loop, kind)) {
   core_->self = core_;
   core_->init();
   core_->owner = this;
   const int rc = kind == Address::Kind::tcp ? uv_tcp_open(&core_->uv.tcp, fd) : uv_pipe_open(&core_->uv.pipe, fd);
   CHECK(rc == 0);
   core_->opened(fd);
+  if (kind != Address::Kind::tcp || !tls) return;
+  core_->tls_policy = std::move(tls);
+  core_->negotiating = true;
 }
 
 Conn::~Conn() {
@@ -365,6 +514,7 @@ Conn::~Conn() {
 void Conn::start(ConnHandler& handler) {
   core_->handler = &handler;
   core_->wants_bytes = true;
+  if (core_->negotiating && core_->tls_policy->mode() == Tls::Mode::require) core_->start_handshake_timer();
   core_->update_reading();
 }
 
@@ -384,12 +534,7 @@ void Conn::write_shared(std::shared_ptr<const std::string> bytes) {
 std::string& Conn::output() { return core_->out; }
 
 void Conn::wrote() {
-  if (core_->closed) {
-    core_->out.clear();
-    core_->large.clear();
-    core_->large_bytes = 0;
-    return;
-  }
+  if (core_->closed || core_->tls_error) return core_->clear_output();
   if (!core_->connecting && !core_->writing) core_->loop.flush_soon(*core_);
   if (!core_->above_high && core_->unsent() >= kOutputHigh) core_->above_high = true;
 }
@@ -406,9 +551,12 @@ size_t Conn::unsent() const { return core_->unsent(); }
 void Conn::trim() {
   if (core_->out.empty()) core_->out.shrink_to_fit();
   if (core_->sending.empty()) core_->sending.shrink_to_fit();
+  if (core_->tls && core_->tls->output().empty()) core_->tls->output().shrink_to_fit();
 }
 
-size_t Conn::held() const { return core_->out.capacity() + core_->sending.capacity(); }
+size_t Conn::held() const {
+  return core_->out.capacity() + core_->sending.capacity() + (core_->tls ? core_->tls->output().capacity() : 0);
+}
 
 void Conn::pause() {
   core_->paused = true;
@@ -428,7 +576,8 @@ void Conn::finish() {
   core.finishing = true;
   core.linger.emplace(core.loop, [&core] { core.end({base::Code::cancelled, "closed locally"}); });
   core.linger->start(kUserTimeout);  // for a peer that does not read what is still to be sent
-  if (core.connecting) return core.end_later({base::Code::cancelled, "closed locally"});
+  if (core.connecting || (core.negotiating && !core.tls_error))
+    return core.end_later({base::Code::cancelled, "closed locally"});
   core.update_reading();
   core.finish_if_sent();
 }

@@ -20,7 +20,9 @@
 #include "lib/base/log.h"
 #include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
+#include "lib/io/resolver.h"
 #include "lib/io/timer.h"
+#include "lib/io/tls.h"
 
 namespace cantle::io {
 namespace {
@@ -54,12 +56,9 @@ SocketAddress socket_address(const Address& address) {
     local->sun_family = AF_UNIX;
     std::memcpy(local->sun_path, address.path.data(), address.path.size());
     result.size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address.path.size() + 1);
-  } else if (address.host.find(':') == std::string::npos) {
-    CHECK(uv_ip4_addr(address.host.c_str(), address.port, reinterpret_cast<sockaddr_in*>(&result.storage)) == 0);
-    result.size = sizeof(sockaddr_in);
   } else {
-    CHECK(uv_ip6_addr(address.host.c_str(), address.port, reinterpret_cast<sockaddr_in6*>(&result.storage)) == 0);
-    result.size = sizeof(sockaddr_in6);
+    result.storage = ip_socket_address(address.host, address.port);
+    result.size = sizeof result.storage;
   }
   return result;
 }
@@ -148,6 +147,8 @@ struct Listener::Core {
 
   base::Status bind_local(const Address& to);
   base::Status bind_tcp(const Address& to);
+  base::Status bind_host(const Address& to);
+  base::Status check_tls();
   base::Status begin();
   void want(bool on);
   void ready();
@@ -186,9 +187,36 @@ base::Status Listener::Core::bind_tcp(const Address& to) {
   return base::ok();
 }
 
+// Binds the first of the host's addresses that belongs to this machine.
+base::Status Listener::Core::bind_host(const Address& to) {
+  const auto ips = resolve_host(to.host);
+  if (!ips) return base::fail(base::Error(ips.error()).wrap("cannot listen on " + to_string(to)));
+  base::Status status;
+  auto numeric = to;
+  for (const auto& ip : *ips) {
+    numeric.host = ip;
+    status = bind_tcp(numeric);
+    if (status || status.error().code != base::Code::invalid) break;
+  }
+  if (status || numeric == to) return status;
+  return base::fail(std::move(status).error().wrap("host " + to.host));
+}
+
+base::Status Listener::Core::check_tls() {
+  if (address.kind == Address::Kind::local) return base::ok();
+  const bool required = tls && tls->mode() == Tls::Mode::require;
+  if (required && !tls->has_certificate())
+    return base::fail(base::Code::usage, "listening on " + to_string(address) + " needs --tls-cert and --tls-key");
+  if (!required && !is_loopback(address))
+    base::log(base::Level::warn, "plaintext-listener",
+              {{"at", to_string(address)}, {"problem", "other hosts can connect without TLS; see cantle-security(7)"}});
+  return base::ok();
+}
+
 base::Status Listener::Core::begin() {
   if (::listen(fd.get(), kBacklog) != 0) return base::fail(listen_error(address, "listen", errno));
   address = bound_address(fd.get());
+  TRY(check_tls());
   reserve.reset(open("/dev/null", O_RDONLY | O_CLOEXEC));
   poll = new Poll;
   poll->ready = [this] { ready(); };
@@ -247,7 +275,7 @@ void Listener::Core::take(int connection) {
     return;
   }
   ++accepted;
-  accept(std::make_unique<Conn>(loop, address.kind, connection));
+  accept(std::make_unique<Conn>(loop, address.kind, connection, tls));
 }
 
 void Listener::Core::starve(int err) {
@@ -291,7 +319,7 @@ base::Status Listener::listen(const Address& address) {
   auto& core = *core_;
   CHECK(!core.poll);
   core.address = address;
-  auto status = address.kind == Address::Kind::local ? core.bind_local(address) : core.bind_tcp(address);
+  auto status = address.kind == Address::Kind::local ? core.bind_local(address) : core.bind_host(address);
   if (status) status = core.begin();
   if (!status) core.close();
   return status;

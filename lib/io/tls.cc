@@ -141,6 +141,11 @@ bool Tls::is_server() const {
   return !host_.empty();
 }
 
+bool Tls::requires_client_certificate() const {
+  const std::lock_guard lock(mutex_);
+  return mode_ == Mode::require && settings_.client_auth == "require";
+}
+
 bool Tls::has_certificate() const { return SSL_CTX_get0_certificate(context().get()) != nullptr; }
 
 std::optional<int64_t> Tls::expiry() const { return expiry_of(SSL_CTX_get0_certificate(context().get())); }

@@ -37,6 +37,7 @@ class Tls {
   base::Duration handshake_timeout() const { return handshake_timeout_; }
   bool is_server() const;  // serve_as() succeeded
   bool has_certificate() const;
+  bool requires_client_certificate() const;  // of every TCP client
   std::optional<int64_t> expiry() const;     // of the certificate, in seconds since the Unix epoch
   std::optional<int64_t> ca_expiry() const;  // likewise, the earliest of the trusted CAs
   std::shared_ptr<ssl_ctx_st> context() const;

@@ -89,6 +89,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   std::function<void(bool)> on_state;
   bool told_connected = false;
   base::Duration backoff{};
+  std::string last_failure;
   io::Timer connect_timer, backoff_timer, expiry, trimmer;
   uint64_t bytes_trimmed = 0;  // in and out when the trimmer was started
   base::Instant expiry_at{};
@@ -118,7 +119,7 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   if (size + method.size() + 32 > wire::kFrameMax)
     return refuse({base::Code::too_large, "request has " + std::to_string(size) + " bytes; the frame limit is " +
                                               std::to_string(wire::kFrameMax)});
-  if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(address)));
+  if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(address) + ": " + last_failure));
   if (state == State::idle) begin();
 
   const auto msgid = draw_msgid();
@@ -198,7 +199,8 @@ void Peer::Core::rested() {
 void Peer::Core::on_connected(io::Conn&) {
   const bool must_greet =
       !options.identity.cluster.none() || !options.identity.token.empty() || options.identity.token_only;
-  if (!must_greet) return set_ready();
+  // With TLS, only a reply shows that the server has accepted our certificate.
+  if (!must_greet && !conn->credentials().tls) return set_ready();
   state = State::greeting;
   hello_msgid = draw_msgid();
   auto& out = conn->output();
@@ -250,6 +252,10 @@ void Peer::Core::trim() {
 
 void Peer::Core::on_bytes(io::Conn&, std::string_view bytes) {
   const auto alive = shared_from_this();
+  if (bytes.starts_with(io::kTlsAlertRecord) && conn->bytes_in() == bytes.size() && !conn->credentials().tls) {
+    state = State::greeting;  // the server has executed nothing
+    return lost({base::Code::denied, to_string(address) + " requires TLS; set --tls-ca, --tls-cert and --tls-key"});
+  }
   trim_later();
   if (pending.empty()) {
     const auto ours = connection;
@@ -316,6 +322,7 @@ void Peer::Core::lost(const base::Error& why) {
   conn.reset();
   drop_queue();
   state = State::backoff;
+  last_failure = why.text;
   // Half of the wait is drawn, so that clients of one server do not come back all at once.
   const auto half = backoff / 2;
   backoff_timer.start(half +

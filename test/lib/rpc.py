@@ -4,9 +4,12 @@
 ADDRESS is host:port or the path of a Unix socket; PARAMS a JSON object. Prints the result as JSON, bytes as
 text (latin-1); an error goes to stderr as "CODE: text" and the exit status is 1. `--raw HEX` sends bytes
 as they are and prints the answers until the server closes.
+TCP uses TLS if CANTLE_TLS_CA is set, with the client certificate in CANTLE_TLS_CERT and CANTLE_TLS_KEY.
 """
 import json
+import os
 import socket
+import ssl
 import sys
 
 import msgpack
@@ -21,6 +24,11 @@ def connect(address):
     else:
         host, port = address.rsplit(":", 1)
         s = socket.create_connection((host, int(port)))
+        if os.environ.get("CANTLE_TLS_CA"):
+            context = ssl.create_default_context(cafile=os.environ["CANTLE_TLS_CA"])
+            if os.environ.get("CANTLE_TLS_CERT"):
+                context.load_cert_chain(os.environ["CANTLE_TLS_CERT"], os.environ["CANTLE_TLS_KEY"])
+            s = context.wrap_socket(s, server_hostname=host)
     s.settimeout(TIMEOUT)
     return s
 

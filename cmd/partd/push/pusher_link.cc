@@ -96,7 +96,7 @@ void PusherLink::serve_view(const rpc::Call& call, rpc::Responder responder) {
   if (request->format_max < storage_.identity().format)
     return responder.fail(
         {Code::denied, "this server uses format " + std::to_string(storage_.identity().format) + "; upgrade replpush"});
-  if (call.caller.local) pusher_connections_.insert(call.caller.connection);
+  if (call.caller.local || config_.own.tcp_only) pusher_connections_.insert(call.caller.connection);
   pusher_asked_ = loop_.now();
   model::MoverView view;
   view.self = peers_.self();

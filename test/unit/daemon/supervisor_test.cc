@@ -152,7 +152,7 @@ TEST_F(Lives, sockets_are_those_of_the_flags) {
   flags.advertise = "10.0.0.1:7410";
   flags.socket = dir + "/t";
   EXPECT_EQ(listen_all(other, flags, "partd", 0)->tcp, "10.0.0.1:7410");
-  flags.listen = {"localhost:1"};
+  flags.listen = {"not a host:1"};
   rpc::Server bad(loop);
   EXPECT_EQ(listen_all(bad, flags, "partd", 0).error().code, base::Code::invalid);
 }

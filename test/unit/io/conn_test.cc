@@ -18,6 +18,7 @@
 #include "lib/io/listener.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
+#include "test/unit/io/test_ca.h"
 
 namespace cantle::io {
 namespace {
@@ -53,6 +54,7 @@ class Io : public testing::TestWithParam<const char*> {
   Io() {
     std::string text = "/tmp/cantle-io-XXXXXX";
     dir = mkdtemp(text.data());
+    if (std::string_view(GetParam()) == "tls") loop.set_tls(Tls::load(TestCa(dir, "ca").issue("p1")).value());
   }
   ~Io() override { std::filesystem::remove_all(dir); }
 
@@ -62,7 +64,7 @@ class Io : public testing::TestWithParam<const char*> {
   std::unique_ptr<Conn> server, client;
   std::optional<Listener> listener;
 
-  Address where() { return *parse_address(std::string_view(GetParam()) == "tcp" ? "127.0.0.1:0" : dir + "/s"); }
+  Address where() { return *parse_address(std::string_view(GetParam()) != "unix" ? "127.0.0.1:0" : dir + "/s"); }
   void listen() {
     listener.emplace(loop, [this](std::unique_ptr<Conn> c) {
       server = std::move(c);
@@ -75,6 +77,7 @@ class Io : public testing::TestWithParam<const char*> {
     listen();
     client = Conn::connect(loop, listener->address(), here);
     ASSERT_TRUE(wait([&] { return here.connected && server; }));
+    ASSERT_TRUE(wait([&] { return !loop.tls() || server->credentials().tls; }));
   }
   bool wait(const std::function<bool()>& done, base::Duration limit = 60s) { return loop.run_for(limit, done); }
 };
@@ -263,7 +266,7 @@ TEST_P(Io, out_of_descriptors_it_pauses_and_comes_back) {
   rlimit before{};
   ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
   std::vector<int> hogs;
-  const int connecting = socket(GetParam() == std::string_view("tcp") ? AF_INET : AF_UNIX, SOCK_STREAM, 0);
+  const int connecting = socket(GetParam() != std::string_view("unix") ? AF_INET : AF_UNIX, SOCK_STREAM, 0);
   while (true) {
     const int fd = dup(0);
     if (fd < 0 || hogs.size() > 5000) break;
@@ -333,7 +336,8 @@ TEST_P(Io, connections_leave_descriptors_for_files) {
   ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &before), 0);
 }
 
-INSTANTIATE_TEST_SUITE_P(Kinds, Io, testing::Values("tcp", "unix"), [](const auto& i) { return std::string(i.param); });
+INSTANTIATE_TEST_SUITE_P(Kinds, Io, testing::Values("tcp", "unix", "tls"),
+                         [](const auto& i) { return std::string(i.param); });
 
 class Unix : public Io {};
 INSTANTIATE_TEST_SUITE_P(Kinds, Unix, testing::Values("unix"), [](const auto& i) { return std::string(i.param); });
@@ -421,7 +425,7 @@ TEST(Address, forms_and_what_is_none) {
   EXPECT_EQ(to_string(*parse_address(":80")), "0.0.0.0:80");
   EXPECT_EQ(to_string(*parse_address("/run/x.sock")), "unix:/run/x.sock");
   EXPECT_EQ(to_string(*parse_address("unix:/run/x.sock")), "unix:/run/x.sock");
-  for (const char* bad : {"", "x", "localhost:80", "1.2.3.4", "1.2.3.4:", "1.2.3.4:65536", "1.2.3.4:-1", "1.2.3.4:8 ",
+  for (const char* bad : {"", "x", "local host:80", "1.2.3.4", "1.2.3.4:", "1.2.3.4:65536", "1.2.3.4:-1", "1.2.3.4:8 ",
                           "::1:80", "unix:", "unix:relative", "1.2.3:4"})
     EXPECT_FALSE(parse_address(bad)) << bad;
   EXPECT_TRUE(parse_address("/" + std::string(106, 'a')));

@@ -1,0 +1,104 @@
+#include "lib/io/resolver.h"
+
+#include <netdb.h>
+#include <uv.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <map>
+#include <mutex>
+#include <set>
+#include <system_error>
+#include <thread>
+
+#include "lib/base/check.h"
+#include "lib/io/loop.h"
+
+namespace cantle::io {
+namespace {
+
+Resolved unresolved(const std::string& host, const std::string& why) {
+  return base::fail(base::Code::unavailable, "cannot resolve host name " + host + ": " + why);
+}
+
+bool is_ipv4(const std::string& ip) { return ip.find(':') == std::string::npos; }
+
+}  // namespace
+
+Resolved resolve_host(const std::string& host) {
+  if (is_numeric_host(host)) return std::vector{host};
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* list = nullptr;
+  if (const int rc = getaddrinfo(host.c_str(), nullptr, &hints, &list); rc != 0)
+    return unresolved(host, rc == EAI_SYSTEM ? std::strerror(errno) : gai_strerror(rc));
+  std::vector<std::string> ips;
+  for (const auto* entry = list; entry != nullptr; entry = entry->ai_next) {
+    char ip[INET6_ADDRSTRLEN] = "";
+    if (uv_ip_name(entry->ai_addr, ip, sizeof ip) == 0 && std::count(ips.begin(), ips.end(), ip) == 0)
+      ips.emplace_back(ip);
+  }
+  freeaddrinfo(list);
+  if (ips.empty()) return unresolved(host, "it has no IP address");
+  std::stable_partition(ips.begin(), ips.end(), is_ipv4);
+  return ips;
+}
+
+sockaddr_storage ip_socket_address(const std::string& ip, uint16_t port) {
+  sockaddr_storage result{};
+  const int rc = is_ipv4(ip) ? uv_ip4_addr(ip.c_str(), port, reinterpret_cast<sockaddr_in*>(&result))
+                             : uv_ip6_addr(ip.c_str(), port, reinterpret_cast<sockaddr_in6*>(&result));
+  CHECK(rc == 0);
+  return result;
+}
+
+// The lookups of this process. Threads share ownership, because they may outlive main().
+struct Lookup::Pending {
+  std::mutex mutex;
+  std::map<std::string, std::set<const Lookup*>> waiting;  // one entry for each running thread
+
+  static std::shared_ptr<Pending> instance() {
+    static const auto pending = std::make_shared<Pending>();
+    return pending;
+  }
+
+  void resolve(const std::string& host) {
+    const auto result = resolve_host(host);
+    const std::lock_guard lock(mutex);
+    for (const auto* lookup : waiting[host]) lookup->post(result);
+    waiting.erase(host);
+  }
+};
+
+Lookup::Lookup(Loop& loop, std::string host, std::function<void(const Resolved&)> done)
+    : loop_(loop),
+      host_(std::move(host)),
+      done_(std::make_shared<std::function<void(const Resolved&)>>(std::move(done))),
+      pending_(Pending::instance()) {
+  const std::lock_guard lock(pending_->mutex);
+  const bool running = pending_->waiting.contains(host_);
+  if (!running && pending_->waiting.size() >= kLookupsMax) {
+    post(unresolved(host_, "too many lookups in progress (limit " + std::to_string(kLookupsMax) + ")"));
+    return;
+  }
+  try {
+    if (!running) std::thread(&Pending::resolve, pending_, host_).detach();
+    pending_->waiting[host_].insert(this);
+  } catch (const std::system_error& error) {
+    post(unresolved(host_, error.what()));
+  }
+}
+
+Lookup::~Lookup() {
+  const std::lock_guard lock(pending_->mutex);
+  if (const auto found = pending_->waiting.find(host_); found != pending_->waiting.end()) found->second.erase(this);
+}
+
+void Lookup::post(const Resolved& result) const {
+  loop_.post([weak = std::weak_ptr(done_), result] {
+    if (const auto done = weak.lock()) (*done)(result);
+  });
+}
+
+}  // namespace cantle::io
