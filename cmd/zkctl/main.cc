@@ -327,6 +327,7 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
 
   auto* status = verbs.add(&app, "status", "Show a cluster summary", f.status, zkctl::status);
   status->add_flag("-x", f.status.problems_only, "Show only problems; exit with status 2 if there are any");
+  status->add_flag("--html", f.status.html, "Print a self-contained HTML page instead of text or JSON");
   add_timeout(status, f.status.timeout);
   status->footer("example: zkctl status -x || mail -s cantle operator");
 

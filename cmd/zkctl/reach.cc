@@ -91,7 +91,7 @@ bool is_partd(const NodeEntry& n) {
   return role == coord::Role::partd;
 }
 
-Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout) {
+Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout, bool sizes) {
   // All servers are asked at once, so that any number of hung servers costs one timeout.
   Partds partds;
   size_t pending = 0;
@@ -109,7 +109,7 @@ Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout) {
     }
     ++pending;
     peers.emplace_back(tool.loop(), *address, options)
-        .call("status", wire::encode(model::StatusRequest{}), timeout,
+        .call("status", wire::encode(model::StatusRequest{"", sizes}), timeout,
               [&](const base::Result<std::string_view>& reply) {
                 status = reply ? wire::decode<model::StatusReply>(*reply) : base::fail(reply.error());
                 --pending;

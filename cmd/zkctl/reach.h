@@ -18,7 +18,7 @@ using Nodes = std::map<model::ServerId, NodeEntry>;
 using Partds = std::map<model::ServerId, base::Result<model::StatusReply>>;  // of those registered
 
 bool is_partd(const NodeEntry& node);
-Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout);
+Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout, bool sizes = false);
 
 struct Reach {
   size_t slots = 0, live = 0;                 // replicas that there should be; those that can answer a read

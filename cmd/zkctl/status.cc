@@ -1,8 +1,7 @@
 // status: the cluster at a glance, and what is wrong with it.
 #include <algorithm>
 
-#include "cmd/zkctl/reach.h"
-#include "cmd/zkctl/stale.h"
+#include "cmd/zkctl/page/status_page.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/printable.h"
@@ -13,34 +12,6 @@ namespace cantle::zkctl {
 
 namespace {
 
-struct TableSummary {
-  TableEntry entry;
-  MapPtr map;
-  std::string error;
-  size_t short_of_replica = 0;   // partitions with a replica that is down or not filled
-  size_t short_of_majority = 0;  // that cannot be read, or not written, at majority
-  size_t unavailable = 0;        // of these, those that can at no level
-  bool unhealthy = false;        // a server reports a problem with one of its replicas
-  std::vector<std::string> why;  // what is missing for the first of these
-};
-
-// A problem with stored data. Unlike the others, it sets the exit status without -x too.
-struct Condition {
-  model::ServerId server;
-  model::StatusProblem problem;
-};
-
-struct Overview {
-  coord::Format format;
-  Nodes nodes;
-  Partds partds;
-  std::vector<TableSummary> tables;
-  std::vector<OpEntry> operations;
-  StaleNodes stale;
-  std::vector<Condition> conditions;
-  std::vector<std::string> problems;
-};
-
 void look_at_partitions(TableSummary& t, const Nodes& nodes, const Partds& partds) {
   for (const auto& p : t.map->partitions) {
     bool all = true;
@@ -50,23 +21,12 @@ void look_at_partitions(TableSummary& t, const Nodes& nodes, const Partds& partd
       if (!works && a.state != model::AssignmentState::proposed) all = false;
     }
     if (!all) t.short_of_replica++;
-    const auto reach = reach_of(*t.map, p, nodes, partds);
+    const auto& reach = t.reach.emplace_back(reach_of(*t.map, p, nodes, partds));
     if (!reach.below_majority()) continue;
     if (t.why.empty()) t.why = reach.why;
     t.short_of_majority++;
     t.unavailable += reach.none();
   }
-}
-
-// In one word, or two.
-const char* state_of(const TableSummary& t) {
-  if (t.entry.config->dropped) return "dropped";
-  if (!t.map) return "no map";
-  const auto n = t.map->partitions.size();
-  if (t.unavailable == n) return "unavailable";
-  if (t.unavailable > 0) return "unavailable in part";
-  if (t.short_of_majority > 0) return t.short_of_majority == n ? "no majority" : "no majority in part";
-  return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : "healthy";
 }
 
 std::string count_text(size_t n, const char* what) { return std::to_string(n) + " " + what + (n == 1 ? "" : "s"); }
@@ -83,7 +43,7 @@ void add_faulted_followers(Overview& o, const model::StatusTable& table) {
   for (const auto& p : table.partitions) {
     if (!p.quorum) continue;
     for (const auto& follower : p.quorum->replicas) {
-      const auto same = [&](const Condition& c) { return c.server == follower.server && c.problem.partition == p.id; };
+      const auto same = [&](const DataCondition& c) { return c.server == follower.server && c.problem.partition == p.id; };
       if (follower.state != "faulted" || std::any_of(o.conditions.begin(), o.conditions.end(), same)) continue;
       o.conditions.push_back(
           {follower.server,
@@ -104,7 +64,7 @@ void find_conditions(Overview& o) {
     if (status)
       for (const auto& table : status->tables) add_faulted_followers(o, table);
   // One line for all replicas of a table that have the same kind of problem on one server.
-  std::map<std::tuple<model::ServerId, std::string, std::string>, std::vector<const Condition*>> groups;
+  std::map<std::tuple<model::ServerId, std::string, std::string>, std::vector<const DataCondition*>> groups;
   for (const auto& c : o.conditions) groups[{c.server, c.problem.table, c.problem.kind}].push_back(&c);
   for (const auto& [key, group] : groups) {
     const auto& p = group.front()->problem;
@@ -187,13 +147,13 @@ base::Result<std::shared_ptr<MapRequests>> request_maps(Tool& tool, const Nodes&
   return requests;
 }
 
-base::Result<Overview> look(Tool& tool, base::Duration timeout) {
+base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   Overview o;
   TRY(tool.coord(true, timeout));
   TRY_ASSIGN(o.format, tool.cluster());
   TRY_ASSIGN(o.nodes, tool.nodes());
   TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
-  o.partds = ask_partds(tool, o.nodes, timeout);
+  o.partds = ask_partds(tool, o.nodes, timeout, sizes);
   tool.loop().run_for(timeout, [&] { return requests->pending == 0; });
   o.tables = requests->tables;
   std::vector<MapPtr> maps;
@@ -219,7 +179,7 @@ void print_tables(const Overview& o) {
     }
     const auto& c = *t.entry.config;
     out.row({"  " + t.entry.name, c.replicas, t.map ? std::to_string(t.map->partitions.size()) : "",
-             c.metadata_txnseq.value, state_of(t)});
+             c.metadata_txnseq.value, table_state(t)});
   }
 }
 
@@ -227,20 +187,14 @@ void print_nodes(const Overview& o) {
   daemon::print_line("nodes");
   daemon::Printer out(daemon::Format::table, {"  id", "role", "state", "rack", "partitions", "serving", "replpush"});
   for (const auto& [id, n] : o.nodes) {
-    std::string state = n.live()                 ? (n.active->readonly ? "read-only" : "live")
-                        : n.info && n.info->dead ? "dead"
-                                                 : "down";
-    if (state == "down" && o.stale.contains(id)) state = "stale";
     size_t held = 0, serving = 0;
     const auto it = o.partds.find(id);
     const bool answered = it != o.partds.end() && it->second;
-    if (it != o.partds.end() && !it->second) state = "not answering";
-    if (answered && !it->second->ready) state = "catching up";
     if (answered)
       for (const auto& t : it->second->tables)
         for (const auto& p : t.partitions) held++, serving += p.state == "serving";
     const auto role = n.active ? n.active->role : n.info ? n.info->role : coord::Role::partd;
-    out.row({"  " + id.name, coord::role_name(role), state, n.info ? n.info->rack : "",
+    out.row({"  " + id.name, coord::role_name(role), server_state(o, n), n.info ? n.info->rack : "",
              answered ? std::to_string(held) : "", answered ? std::to_string(serving) : "",
              answered ? it->second->pusher : ""});
   }
@@ -304,11 +258,31 @@ void print_json(const Overview& o, const std::string& cluster) {
 
 }  // namespace
 
+const char* table_state(const TableSummary& t) {
+  if (!t.entry.config) return "damaged";
+  if (t.entry.config->dropped) return "dropped";
+  if (!t.map) return "no map";
+  const auto n = t.map->partitions.size();
+  if (t.unavailable == n) return "unavailable";
+  if (t.unavailable > 0) return "unavailable in part";
+  if (t.short_of_majority > 0) return t.short_of_majority == n ? "no majority" : "no majority in part";
+  return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : "healthy";
+}
+
+const char* server_state(const Overview& o, const NodeEntry& node) {
+  if (!node.live()) return node.info && node.info->dead ? "dead" : o.stale.contains(node.id) ? "stale" : "down";
+  const auto status = o.partds.find(node.id);
+  if (status != o.partds.end() && !status->second) return "not answering";
+  if (status != o.partds.end() && !status->second->ready) return "catching up";
+  return node.active->readonly ? "read-only" : "live";
+}
+
 base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto o, look(tool, timeout));
+  TRY_ASSIGN(const auto o, look(tool, timeout, flags.html));
   const bool findings = flags.problems_only ? !o.problems.empty() : !o.conditions.empty();
   const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;
+  if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, tool.loop().wall_ms())), exit;
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
   if (flags.problems_only) {
     for (const auto& p : o.problems) daemon::print_line(p);

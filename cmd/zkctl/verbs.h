@@ -35,6 +35,7 @@ struct WaitFlags {
 struct StatusFlags {
   bool problems_only = false;
   std::string timeout = "3s";
+  bool html = false;
 };
 struct FsckFlags {
   std::string table, timeout = "5s";
