@@ -20,12 +20,12 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 # --- what it needs (Debian 12) ---------------------------------------------------------------
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
-  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev
+  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl
 TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-14-dev flake8 mypy git patch zsh
+  libclang-rt-14-dev flake8 mypy git patch zsh curl prometheus
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev wrk
 
@@ -49,7 +49,7 @@ CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd $(ABSL_LIBS)
+LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -lprometheus-cpp-core $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
@@ -75,16 +75,17 @@ NEEDS_coord := io model base
 NEEDS_store := wire model base
 NEEDS_rpc := io wire model base
 NEEDS_daemon := coord rpc wire io model base
+NEEDS_metrics := http daemon $(NEEDS_daemon)
 NEEDS_meta := store coord wire io proto model base
 NEEDS_host := store coord wire io model base
 NEEDS_client := daemon coord rpc wire io route proto model base
-NEEDS_partd := client host store $(NEEDS_client)
+NEEDS_partd := metrics http client host store $(NEEDS_client)
 NEEDS_zkctl := client meta $(NEEDS_meta) $(NEEDS_client)
 # What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
 NEEDS_support := base
 archive = $(B)/lib$(1).a
 archives = $(foreach r,$(1) $(NEEDS_$(1)),$(call archive,$(r)))
-ALL_ARCHIVES := $(foreach r,client meta host daemon store coord http rpc wire io route proto model base,$(call archive,$(r)))
+ALL_ARCHIVES := $(foreach r,client meta metrics host daemon store coord http rpc wire io route proto model base,$(call archive,$(r)))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
@@ -135,8 +136,8 @@ define install
 	fi
 endef
 deps: ## install what is needed to build, run and test (apt, as root or through sudo)
-	$(call install,$(ALL_DEPS))
-# Their packages start a server of their own when they are installed, unless a policy forbids it; one that is there is
+	$(call install,$(ALL_DEPS),$(forbid_start))
+# Some packages start a server of their own when they are installed, unless a policy forbids it; one that is there is
 # left as it is.
 policy := /usr/sbin/policy-rc.d
 forbid_start = if [ ! -e $(policy) ]; then trap "$$sudo rm -f $(policy)" EXIT; printf '\043!/bin/sh\nexit 101\n' | $$sudo tee $(policy) >/dev/null; $$sudo chmod 755 $(policy); fi;
@@ -185,7 +186,7 @@ $(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(call archives,$(1))
 	$$(call link,-lgtest_main -lgtest)
 endef
 $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
-$(B)/test/unit_client: $(call archive,partc) $(call archive,splitter) $(call archive,store)
+$(B)/test/unit_client: $(call archives,metrics) $(call archive,partc) $(call archive,splitter) $(call archive,store)
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io.
@@ -329,6 +330,7 @@ install: all ## install to PREFIX and SYSCONFDIR, below DESTDIR
 	for u in systemd/*.service systemd/*.target; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(PREFIX)/lib/systemd/system/$${u##*/}; done
 	install -D -m 644 systemd/cantle.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/cantle.conf
 	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/prometheus etc/prometheus/*.yml
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 

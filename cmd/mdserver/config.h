@@ -5,6 +5,7 @@
 #include <string>
 
 #include "lib/daemon/app.h"
+#include "lib/metrics/flags.h"
 
 namespace cantle::mdserver {
 
@@ -15,6 +16,7 @@ struct Config {
   std::string token;    // the cluster's shared secret; empty: none
   std::string rack;
   uint32_t session_ms = 4000;  // of the coordination service
+  metrics::Flags monitoring{};
 };
 
 }  // namespace cantle::mdserver

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cmd/mdserver/methods.h"
+#include "cmd/mdserver/table_metrics.h"
 #include "lib/base/log.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb_index.h"
@@ -39,6 +40,7 @@ Daemon::~Daemon() {
   *alive_ = false;
   timer_.stop();
   registration_.reset();
+  monitor_.reset();
   server_.reset();
   service_.reset();
   world_.reset();
@@ -80,6 +82,8 @@ base::Status Daemon::open_identity(const model::ClusterUuid& cluster) {
 
 base::Status Daemon::run(std::function<base::Status()> reload) {
   TRY(open_disk());
+  metrics::Endpoint endpoint(loop_, "mdserver", std::bind_front(&Daemon::collect, this));
+  TRY(endpoint.listen(config_.monitoring));
   auto session = coord::open(
       loop_,
       {.url = config_.coord, .session_timeout = std::chrono::milliseconds(config_.session_ms), .must_exist = true});
@@ -172,6 +176,9 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
       std::make_unique<World>(loop_, *session_, layout_, *files_, World::Self{id.server, id.incarnation, identity});
   service_ = std::make_unique<meta::Service>(*world_);
   server_ = std::make_unique<rpc::Server>(loop_, identity);
+  const std::set<std::string_view> slow_methods{"md.change", "md.store", "md.get", "md.find"};
+  monitor_ = std::make_unique<metrics::RpcMonitor>(*server_, slow_methods);
+  monitor_->set_slow_ms(config_.monitoring.slow_request_ms);
   serve_methods(*server_, *service_, [this] { return status(); });
   TRY_ASSIGN(listening_, daemon::listen_all(*server_, config_.own, "mdserver", daemon::kPortMdserver));
   base::log(Level::notice, "started",
@@ -247,12 +254,30 @@ void Daemon::on_event(coord::Event event) {
   if (service_) service_->on_event(event);
 }
 
-void Daemon::check_ready() {
-  if (service_ && format_checked_ && registration_ && registration_->registered() && service_->ready()) life_->ready();
+bool Daemon::ready() const {
+  return service_ && format_checked_ && registration_ && registration_->registered() && service_->ready();
+}
+
+void Daemon::set_slow_ms(uint32_t ms) {
+  config_.monitoring.slow_request_ms = ms;
+  if (monitor_) monitor_->set_slow_ms(ms);
+}
+
+void Daemon::collect(metrics::Scrape& scrape) {
+  scrape.add("cantle_ready", ready());
+  scrape.add("cantle_coordination_connected", session_ && session_->connected());
+  if (const auto space = disk_.space()) {
+    scrape.add("cantle_disk_size_bytes", space->total);
+    scrape.add("cantle_disk_free_bytes", space->free);
+  }
+  if (!monitor_) return;
+  monitor_->collect(scrape);
+  scrape.add("cantle_index_write_duration_seconds", executor_->task_times(store::Lane::apply));
+  collect_tables(scrape, *service_);
 }
 
 void Daemon::chores() {
-  check_ready();
+  if (ready()) life_->ready();
   if (!files_) return;
   // A whole file is the worst that a put can be; what is shared with others takes no room.
   reserve_.want(kReserveFiles * files_->largest_put());

@@ -17,6 +17,8 @@
 #include "lib/daemon/supervisor.h"
 #include "lib/io/timer.h"
 #include "lib/meta/service.h"
+#include "lib/metrics/endpoint.h"
+#include "lib/metrics/rpc_monitor.h"
 #include "lib/rpc/server.h"
 #include "lib/store/disk/data_dir.h"
 
@@ -29,6 +31,7 @@ class Daemon {
   // Serves until told to stop.
   base::Status run(std::function<base::Status()> reload = nullptr);
   void set_rack(std::string rack);
+  void set_slow_ms(uint32_t ms);
 
  private:
   base::Status open_disk();
@@ -40,7 +43,8 @@ class Daemon {
   void register_self();
   void write_info();
   void on_event(coord::Event event);
-  void check_ready();
+  bool ready() const;
+  void collect(metrics::Scrape& scrape);
   void chores();
   std::string status_line() const;
   model::MdStatusReply status() const;
@@ -63,6 +67,7 @@ class Daemon {
   std::unique_ptr<World> world_;
   std::unique_ptr<meta::Service> service_;
   std::unique_ptr<rpc::Server> server_;
+  std::unique_ptr<metrics::RpcMonitor> monitor_;
   daemon::Listening listening_;
   base::SystemRandom random_;
   coord::LoopTimers timers_;

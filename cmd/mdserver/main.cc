@@ -20,7 +20,8 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& conf
   if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
   mdserver::Daemon daemon(config);
   const auto reload = [&]() -> base::Status {
-    TRY(flags.reload({"rack"}));
+    TRY(flags.reload({"rack", "slow-request-ms"}));
+    daemon.set_slow_ms(config.monitoring.slow_request_ms);
     daemon.set_rack(config.rack);
     return base::ok();
   };
@@ -42,6 +43,8 @@ int main(int argc, char** argv) {
   app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
       ->check(CLI::Range(500, 60000))
       ->capture_default_str();
+  metrics::add_flags(app, config.monitoring, "mdserver");
+  metrics::add_slow_request_flag(app, config.monitoring);
   auto* run = app.add_subcommand("run", "Run the daemon");
   app.require_subcommand(1);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {

@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <cerrno>
 
+#include "cmd/partd/monitoring/monitor.h"
 #include "cmd/partd/offline.h"
 #include "cmd/partd/service.h"
 #include "lib/base/ownership.h"
@@ -34,13 +35,16 @@ base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
   return base::ok();
 }
 
-base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config) {
+base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config, const metrics::Flags& monitoring) {
   TRY(check(config, flags));
   io::Loop loop;
   partd::Service service(loop, config);
   TRY(service.open());
+  partd::Monitor monitor(loop, service);
+  TRY(monitor.start(monitoring));
   const auto reload = [&]() -> base::Status {
-    TRY(flags.reload({"rack", "weight"}));
+    TRY(flags.reload({"rack", "weight", "slow-request-ms"}));
+    monitor.set_slow_ms(monitoring.slow_request_ms);
     return service.set_placement(config.rack, config.weight);
   };
   store::LaneMonitor threads{{store::Lane::journal, "journal"}, {store::Lane::apply, "index"}};
@@ -101,6 +105,9 @@ int main(int argc, char** argv) {
   daemon::add_global_flags(app, flags);
   daemon::add_daemon_flags(app, config.own);
   add_run_flags(app, config);
+  metrics::Flags monitoring;
+  metrics::add_flags(app, monitoring, "partd");
+  metrics::add_slow_request_flag(app, monitoring);
   app.require_subcommand(1);
   auto* run = app.add_subcommand("run", "Run the daemon");
   run->footer("example: partd run --id p1 --data-dir /var/lib/cantle/p1 --coord file:///var/lib/cantle/coord");
@@ -131,7 +138,7 @@ int main(int argc, char** argv) {
   snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
-    if (run->parsed()) return serve(flags, config);
+    if (run->parsed()) return serve(flags, config, monitoring);
     if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
     offline.data_dir = config.own.data_dir;
     offline.index_dir = config.index_dir;

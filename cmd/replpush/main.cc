@@ -1,12 +1,15 @@
 // replpush: moves data in bulk from one server to others, and proves what may be dropped.
 #include <CLI/CLI.hpp>
 
+#include "cmd/replpush/push_metrics.h"
 #include "cmd/replpush/verbs.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/host/system_host.h"
 #include "lib/io/loop.h"
+#include "lib/metrics/endpoint.h"
+#include "lib/metrics/rpc_monitor.h"
 #include "lib/rpc/server.h"
 
 namespace {
@@ -19,6 +22,7 @@ struct Flags {
   daemon::DaemonFlags own;
   Config config;
   ToolFlags tool;
+  metrics::Flags monitoring;
 };
 
 base::Result<Config> config_of(const Flags& flags) {
@@ -52,6 +56,12 @@ base::Result<int> serve(const Flags& flags) {
   rpc::Server server(loop, identity);
   service.add_methods(server);
   TRY(daemon::listen_all(server, flags.own, "replpush", 0));
+  metrics::RpcMonitor monitor(server);
+  metrics::Endpoint endpoint(loop, "replpush", [&](metrics::Scrape& scrape) {
+    monitor.collect(scrape);
+    collect_metrics(scrape, service, loop.now());
+  });
+  TRY(endpoint.listen(flags.monitoring));
   daemon::Life about;
   about.name = "replpush " + config.id.name;
   about.drain = [&](std::function<void()> done) {
@@ -94,6 +104,7 @@ int main(int argc, char** argv) {
                  "Unix socket of the partition server; default: looked up in the coordination service");
   app.add_option("--index-dir", f.config.index_dir,
                  "The partition server's index directory, if not in the data directory");
+  metrics::add_flags(app, f.monitoring, "replpush");
   app.require_subcommand(1);
   auto* run = app.add_subcommand("run", "Run the daemon");
   run->footer("example: replpush run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://z1:2181,z2:2181,z3:2181");

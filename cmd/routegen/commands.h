@@ -5,6 +5,7 @@
 #include <string>
 
 #include "lib/daemon/app.h"
+#include "lib/metrics/flags.h"
 
 namespace cantle::routegen {
 
@@ -20,6 +21,7 @@ struct Flags {
 
 struct WatchFlags {
   std::string level = "steady", dead_timeout = "5m", hold_down = "5m", settle = "10s", interval = "1s";
+  metrics::Flags monitoring{};
 };
 
 struct SimulateFlags {

@@ -79,6 +79,7 @@ void add_watch(CLI::App& app, routegen::WatchFlags& f) {
   setting("--hold-down", f.hold_down, "use a replaced server again once it has been up this long");
   setting("--settle", f.settle, "balance a table once it and the servers have been unchanged this long");
   setting("--interval", f.interval, "time between checks (10ms to 30s)");
+  metrics::add_flags(app, f.monitoring, "routegen");
 }
 
 void add_simulate(CLI::App& app, routegen::SimulateFlags& f) {

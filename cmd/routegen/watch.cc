@@ -7,6 +7,7 @@
 #include "lib/client/op_driver.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/metrics/endpoint.h"
 
 namespace cantle::routegen {
 namespace {
@@ -42,7 +43,18 @@ class Watcher {
 
   const std::string& role() const { return role_; }
 
+  void collect(metrics::Scrape& scrape) const {
+    scrape.add("cantle_coordination_connected", c_.session->session().connected());
+    scrape.add("cantle_controller_active", role_ == "active");
+    scrape.add("cantle_controller_rounds_total", rounds_);
+    scrape.add("cantle_controller_failures_total", failures_);
+    scrape.add("cantle_planned_moves_total", repair_moves_, {"repair"});
+    scrape.add("cantle_planned_moves_total", rebalance_moves_, {"rebalance"});
+    scrape.add("cantle_servers_marked_dead_total", marked_dead_);
+  }
+
   void poll() {
+    rounds_++;
     if (const auto done = run_once(); !done) {
       machine_.reset();  // servers may have been up while we could not see them
       warn(done.error().text);
@@ -100,9 +112,11 @@ class Watcher {
     return base::ok();
   }
   base::Status perform(const Watch::MarkDead& e) {
-    return edit("marked-dead", e.server, [](coord::NodeInfo& info) {
+    TRY(edit("marked-dead", e.server, [](coord::NodeInfo& info) {
       if (!info.dead) info.dead = info.timed_out = true;
-    });
+    }));
+    marked_dead_++;
+    return base::ok();
   }
   base::Status perform(const Watch::Revive& e) {
     return edit("rejoined", e.server, [](coord::NodeInfo& info) {
@@ -115,6 +129,7 @@ class Watcher {
   base::Status perform(const Watch::Commit& e) {
     auto txnseq = c_.cluster->commit(e.table, {e.goals});
     if (!txnseq) return base::fail(std::move(txnseq).error().wrap("table " + e.table));
+    (e.repair ? repair_moves_ : rebalance_moves_) += e.moves;
     base::log(base::Level::notice, e.repair ? "repair" : "rebalance",
               {{"table", e.table}, {"moves", e.moves}, {"txnseq", txnseq->value}});
     return base::ok();
@@ -125,6 +140,7 @@ class Watcher {
   }
 
   void warn(const std::string& text) {
+    failures_++;
     const auto now = c_.loop.now();
     std::erase_if(warned_, [&](const auto& entry) { return now - entry.second >= kRepeatWarning; });
     if (warned_.try_emplace(text, now).second) base::log(base::Level::warn, "watch", {{"problem", text}});
@@ -135,6 +151,7 @@ class Watcher {
   std::string role_ = "starting";
   std::optional<Watch> machine_;
   std::map<std::string, base::Instant> warned_;
+  uint64_t rounds_ = 0, failures_ = 0, repair_moves_ = 0, rebalance_moves_ = 0, marked_dead_ = 0;
 };
 
 }  // namespace
@@ -149,6 +166,8 @@ base::Result<int> watch(const daemon::GlobalFlags& global, const WatchFlags& fla
   Connection c;
   TRY(c.open(global));
   Watcher watcher(c, settings);
+  metrics::Endpoint endpoint(c.loop, "routegen", std::bind_front(&Watcher::collect, &watcher));
+  TRY(endpoint.listen(flags.monitoring));
   std::function<void()> stopped;
   daemon::Supervisor life(c.loop, {.name = "routegen watch",
                                    .drain = [&](auto done) { stopped = std::move(done); },

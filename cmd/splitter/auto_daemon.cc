@@ -9,6 +9,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/signal.h"
+#include "lib/metrics/endpoint.h"
 #include "lib/proto/reshape/auto_split.h"
 #include "lib/wire/codec.h"
 
@@ -23,11 +24,15 @@ constexpr base::Duration kMeasureTimeout = std::chrono::seconds(3);
 constexpr base::Duration kAutoWaveLimit = std::chrono::seconds(30);
 constexpr const char* kMergeMoveLimit = "2m";
 
+struct AutoCounters {
+  uint64_t rounds = 0, failures = 0, splits = 0, merges = 0;
+};
+
 // One round for one table.
 class TableRound {
  public:
-  TableRound(Cluster& cluster, proto::AutoSplit& machine, std::string table)
-      : cluster_(cluster), machine_(machine), table_(std::move(table)) {}
+  TableRound(Cluster& cluster, proto::AutoSplit& machine, AutoCounters& counters, std::string table)
+      : cluster_(cluster), machine_(machine), counters_(counters), table_(std::move(table)) {}
 
   void run(const auto_split::Measured& measured) {
     feed(measured);
@@ -44,10 +49,12 @@ class TableRound {
   }
 
   void failed(const model::PartitionId& partition, const base::Error& error) {
+    if (error.code != base::Code::cancelled) counters_.failures++;  // cancelled: the metadata servers finish it
     feed(auto_split::Failed{cluster_.loop().now(), partition, error.text});
   }
 
   void perform(const auto_split::Split& e) {
+    counters_.splits++;
     SplitFlags flags;
     flags.table = table_;
     flags.partition = to_string(e.partition);
@@ -60,6 +67,7 @@ class TableRound {
   }
 
   void perform(const auto_split::Merge& e) {
+    counters_.merges++;
     const auto made = prepare(e);
     if (!made) return failed(e.low, made.error());
     base::log(base::Level::notice, "auto-merge",
@@ -96,6 +104,7 @@ class TableRound {
 
   Cluster& cluster_;
   proto::AutoSplit& machine_;
+  AutoCounters& counters_;
   std::string table_;
   std::vector<model::Operation> wave_;
   std::vector<model::PartitionId> subjects_;  // one for each operation
@@ -106,14 +115,26 @@ class AutoDaemon {
   explicit AutoDaemon(Cluster& cluster) : cluster_(cluster) {}
 
   void round() {
+    counters_.rounds++;
     const auto active = hold_task();
+    if (!active) counters_.failures++;
     if (!active || !*active) {
       machines_.clear();
       return active ? report(base::Level::notice, "standby") : report(base::Level::warn, active.error().text);
     }
     if (!state_.starts_with("active")) report(base::Level::notice, "active");
     const auto done = visit_tables();
+    if (!done) counters_.failures++;
     done ? report(base::Level::notice, "active") : report(base::Level::warn, "active; " + done.error().text);
+  }
+
+  void collect(metrics::Scrape& scrape) const {
+    scrape.add("cantle_coordination_connected", cluster_.coord().session().connected());
+    scrape.add("cantle_controller_active", state_.starts_with("active"));
+    scrape.add("cantle_controller_rounds_total", counters_.rounds);
+    scrape.add("cantle_controller_failures_total", counters_.failures);
+    scrape.add("cantle_auto_operations_total", counters_.splits, {"split"});
+    scrape.add("cantle_auto_operations_total", counters_.merges, {"merge"});
   }
 
  private:
@@ -144,7 +165,7 @@ class AutoDaemon {
       if (cluster_.interrupted()) break;
       auto map = cluster_.map(table);
       if (map)
-        TableRound(cluster_, machines_[table], table).run({now, *map, std::move(loads[(*map)->table])});
+        TableRound(cluster_, machines_[table], counters_, table).run({now, *map, std::move(loads[(*map)->table])});
       else if (map.error().code != base::Code::no_such_table)
         status = base::fail(std::move(map).error().wrap("table " + table));
     }
@@ -174,6 +195,7 @@ class AutoDaemon {
   Cluster& cluster_;
   std::map<std::string, proto::AutoSplit> machines_;
   std::string state_;
+  AutoCounters counters_;
 };
 
 }  // namespace
@@ -190,8 +212,10 @@ base::Result<int> run_auto(const daemon::GlobalFlags& global, const AutoFlags& f
   });
   TRY(cluster.connect());
   const bool& stopped = cluster.interrupted();
-  daemon::notify_manager("READY=1");
   AutoDaemon splitter(cluster);
+  metrics::Endpoint endpoint(cluster.loop(), "splitter", std::bind_front(&AutoDaemon::collect, &splitter));
+  TRY(endpoint.listen(flags.monitoring));
+  daemon::notify_manager("READY=1");
   while (!cluster.interrupted()) {
     splitter.round();
     cluster.loop().run_for(interval, [&] { return stopped; });

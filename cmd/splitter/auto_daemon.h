@@ -4,11 +4,13 @@
 #include <string>
 
 #include "lib/daemon/app.h"
+#include "lib/metrics/flags.h"
 
 namespace cantle::splitter {
 
 struct AutoFlags {
   std::string interval = "5s";
+  metrics::Flags monitoring{};
 };
 
 base::Result<int> run_auto(const daemon::GlobalFlags& global, const AutoFlags& flags);

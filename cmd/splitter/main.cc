@@ -83,6 +83,7 @@ int main(int argc, char** argv) {
   doubling->footer("example: splitter double packages");
   auto* watch = app.add_subcommand("auto", "Split and merge partitions by size and write rate until stopped");
   watch->add_option("--interval", automatic.interval, "Time between measurements")->capture_default_str();
+  metrics::add_flags(app, automatic.monitoring, "splitter");
   watch->preparse_callback([&](size_t) {
     global.log_level = "notice";                           // the default; flags are applied later
     app.get_option("--log-level")->capture_default_str();  // a reload falls back to this

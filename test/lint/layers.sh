@@ -19,6 +19,7 @@ allowed() {
     meta) echo "meta store coord wire io proto model base" ;;
     host) echo "host store coord wire io model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
+    metrics) echo "metrics http daemon rpc io model base" ;;
     client) echo "client daemon coord rpc wire io store proto route model base" ;;
     *) echo "" ;;
   esac

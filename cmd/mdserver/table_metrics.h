@@ -1,0 +1,11 @@
+// The metrics of the partition maps that this server stores.
+#pragma once
+
+#include "lib/meta/service.h"
+#include "lib/metrics/scrape.h"
+
+namespace cantle::mdserver {
+
+void collect_tables(metrics::Scrape& scrape, const meta::Service& service);
+
+}  // namespace cantle::mdserver

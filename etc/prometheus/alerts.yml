@@ -1,0 +1,176 @@
+# Alert rules for cantle; see cantle-monitoring(7).
+groups:
+  - name: cantle
+    rules:
+      - alert: CantleDaemonDown
+        expr: up{job=~"cantle.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: "Run zkctl status -x and read the daemon's log."
+
+      - alert: CantleNotReady
+        expr: cantle_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: "Run zkctl explain SERVER to see what it is waiting for."
+
+      - alert: CantleCoordinationUnreachable
+        expr: cantle_coordination_connected == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the coordination service"
+          description: "Elections and map changes need it. Check ZooKeeper and the network."
+
+      - alert: CantleNoLeader
+        expr: cantle_leaderless_replicas > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Replicas of {{ $labels.table }} on {{ $labels.instance }} have no leader"
+          description: "Run zkctl explain TABLE and start the missing servers."
+
+      - alert: CantleFrequentElections
+        expr: changes(cantle_elections_total[15m]) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps holding elections"
+          description: "Unless a rebalance is running, check for slow disks, CPU starvation and packet loss."
+
+      - alert: CantleFollowerBehind
+        expr: cantle_lagging_followers > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Followers of {{ $labels.instance }} in {{ $labels.table }} are down or catching up"
+          description: "Run zkctl explain TABLE to find the replicas."
+
+      - alert: CantleReplicationLag
+        expr: cantle_replication_lag_entries > 500000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica of {{ $labels.table }} lags behind {{ $labels.instance }}"
+          description: "Run zkctl explain TABLE; for a push table, also replpush list --waiting."
+
+      - alert: CantleReplpushMissing
+        expr: cantle_replpush_missing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replpush of {{ $labels.instance }} is not connected"
+          description: "Lagging push replicas cannot catch up from this server. Start replpush."
+
+      - alert: CantleRequestErrors
+        expr: |
+          sum without (method, code) (rate(cantle_request_errors_total{method=~"get|scan|put|delete|batch|cas|append|incr",
+            code=~"UNAVAILABLE|NO_QUORUM|OVERLOADED|READ_ONLY|OUTCOME_UNKNOWN|FAULTED|IO_ERROR|CORRUPT|NO_SPACE|5.."}[5m]))
+          / sum without (method) (rate(cantle_request_duration_seconds_count{method=~"get|scan|put|delete|batch|cas|append|incr"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5% of the requests to {{ $labels.instance }} fail"
+          description: "Check the codes in cantle_request_errors_total and run zkctl status -x."
+
+      - alert: CantleSlowRequests
+        expr: |
+          histogram_quantile(0.99,
+            rate(cantle_request_duration_seconds_bucket{method=~"get|put|delete|batch|cas|append|incr"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 latency of {{ $labels.method }} on {{ $labels.instance }} is above 500 ms"
+          description: "Read the slow-request log and run partc top."
+
+      - alert: CantleSlowJournalSync
+        expr: histogram_quantile(0.99, rate(cantle_journal_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 journal sync time on {{ $labels.instance }} is above 250 ms"
+          description: "Check the disk for faults and for other heavy writers."
+
+      - alert: CantleDiskLow
+        expr: cantle_disk_free_bytes / cantle_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has less than 10% free disk space"
+          description: "Free space or add a server; see cantle-operations(7)."
+
+      - alert: CantleIndexSpaceLow
+        expr: |
+          cantle_index_limit_bytes - cantle_index_bytes + cantle_index_free_bytes < 0.1 * cantle_index_bytes
+          or cantle_index_disk_free_bytes + cantle_index_free_bytes < 0.1 * cantle_index_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The index of {{ $labels.instance }} can grow by less than 10%"
+          description: "Raise --index-map-mib or free space on the index disk."
+
+      - alert: CantleReadOnly
+        expr: cantle_read_only == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes"
+          description: "Run zkctl status -x for the reason."
+
+      - alert: CantleDataCondition
+        expr: cantle_conditions{kind!="rebuilding"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports the condition {{ $labels.kind }}"
+          description: "Run zkctl status -x for the fix."
+
+      - alert: CantleDamageFound
+        expr: increase(cantle_damaged_ranges_total[1h]) > 0 or increase(cantle_repaired_blocks_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damaged data in the last hour"
+          description: "Repair is automatic, but check the server's disk and memory."
+
+      - alert: CantleMapOutdated
+        expr: cantle_map_outdated > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no current partition map for {{ $labels.table }}"
+          description: "Run zkctl fsck and read the mdserver's log."
+
+      - alert: CantleOperationStalled
+        expr: cantle_operations > 0 and ignoring (kind) changes(cantle_map_version[10m]) == 0
+        for: 50m
+        labels: {severity: warning}
+        annotations:
+          summary: "A {{ $labels.kind }} in {{ $labels.table }} has not completed a step for about an hour"
+          description: "Run zkctl status, then zkctl explain with the operation ID."
+
+      - alert: CantleControllerFailing
+        expr: increase(cantle_controller_failures_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Automatic splitting or rebalancing on {{ $labels.instance }} keeps failing"
+          description: "Read the warnings in the daemon's log."
+
+      - alert: CantleClockSkew
+        expr: abs(cantle_clock_offset_seconds) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from its peers by more than 250 ms"
+          description: "Check time synchronization."
+
+      - alert: CantleCertificateExpiring
+        expr: cantle_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate ({{ $labels.certificate }}) of {{ $labels.instance }} expires within 14 days"
+          description: "Replace the file and reload the daemon; see cantle-security(7)."

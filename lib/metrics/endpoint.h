@@ -1,0 +1,40 @@
+// Endpoint: serves GET /metrics with the daemon's samples and those of the process. It uses the loop's TLS settings.
+//
+//   metrics::Endpoint endpoint(loop, "partd", [&](metrics::Scrape& scrape) { scrape.add("cantle_ready", ready); });
+//   TRY(endpoint.listen(flags));
+//
+// Ownership: destroy it before the loop and before anything that the collector reads. Threads: the loop's.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "lib/base/result.h"
+#include "lib/io/loop.h"
+#include "lib/metrics/flags.h"
+#include "lib/metrics/scrape.h"
+
+namespace cantle::http {
+class Server;
+}
+
+namespace cantle::metrics {
+
+class Endpoint {
+ public:
+  Endpoint(io::Loop& loop, std::string program, std::function<void(Scrape&)> collect);
+  ~Endpoint();
+
+  base::Status listen(const Flags& flags);  // does nothing without --metrics-listen
+
+ private:
+  std::string text() const;
+
+  io::Loop& loop_;
+  std::string program_;
+  std::function<void(Scrape&)> collect_;
+  base::WallMs started_ms_ = loop_.wall_ms();
+  std::unique_ptr<http::Server> server_;
+};
+
+}  // namespace cantle::metrics

@@ -1,0 +1,36 @@
+#include "lib/metrics/rpc_monitor.h"
+
+namespace cantle::metrics {
+
+constexpr std::string_view kTtlAlias = ".ttl";  // put.ttl counts as put
+
+RpcMonitor::RpcMonitor(rpc::Server& server, std::set<std::string_view> slow_methods, PartitionHook hook)
+    : server_(server), requests_(std::move(slow_methods)), hook_(std::move(hook)) {
+  server_.observe([this](const rpc::Answered& answered) { record(answered); });
+}
+
+RpcMonitor::~RpcMonitor() { server_.observe(nullptr); }
+
+void RpcMonitor::record(const rpc::Answered& answered) {
+  const auto now = clock_.now();
+  Request request{.method = answered.method.empty() ? "unknown" : answered.method,
+                  .took = now - answered.arrived,
+                  .partition = answered.partition,
+                  .peer = answered.caller.peer};
+  if (request.method.ends_with(kTtlAlias)) request.method.remove_suffix(kTtlAlias.size());
+  if (answered.error != nullptr) request.error = base::code_name(answered.error->code);
+  if (hook_ && !answered.partition.none()) request.table = hook_(answered, request.took);
+  requests_.record(request, now);
+}
+
+void RpcMonitor::collect(Scrape& scrape) const {
+  requests_.collect(scrape);
+  const auto counters = server_.counters();
+  scrape.add("cantle_connections", server_.connections());
+  scrape.add("cantle_connections_refused_total", counters.refused);
+  scrape.add("cantle_requests_in_flight", server_.inflight());
+  scrape.add("cantle_requests_denied_total", counters.denied);
+  scrape.add("cantle_malformed_frames_total", counters.malformed);
+}
+
+}  // namespace cantle::metrics

@@ -1,0 +1,297 @@
+# For promtool test rules. Each alert must fire for the instance "bad" and stay quiet for "good".
+rule_files: [../../etc/prometheus/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="cantle",instance="bad"}', values: 0x90}
+      - {series: 'up{job="cantle",instance="good"}', values: 1x90}
+    alert_rule_test:
+      - alertname: CantleDaemonDown
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {job: cantle, instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad cannot be scraped
+              description: Run zkctl status -x and read the daemon's log.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_ready{instance="bad"}', values: 0x90}
+      - {series: 'cantle_ready{instance="good"}', values: 1x90}
+    alert_rule_test:
+      - alertname: CantleNotReady
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad is not ready
+              description: Run zkctl explain SERVER to see what it is waiting for.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_coordination_connected{instance="bad"}', values: 0x90}
+      - {series: 'cantle_coordination_connected{instance="good"}', values: 1x90}
+    alert_rule_test:
+      - alertname: CantleCoordinationUnreachable
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad cannot reach the coordination service
+              description: Elections and map changes need it. Check ZooKeeper and the network.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_leaderless_replicas{instance="bad",table="t"}', values: 1x90}
+      - {series: 'cantle_leaderless_replicas{instance="good",table="t"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleNoLeader
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {table: t, instance: bad, severity: critical}
+            exp_annotations:
+              summary: Replicas of t on bad have no leader
+              description: Run zkctl explain TABLE and start the missing servers.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_elections_total{instance="bad"}', values: 0+1x90}
+      - {series: 'cantle_elections_total{instance="good"}', values: 0x20 4000x70}
+    alert_rule_test:
+      - alertname: CantleFrequentElections
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad keeps holding elections
+              description: Unless a rebalance is running, check for slow disks, CPU starvation and packet loss.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_lagging_followers{instance="bad",table="t"}', values: 1x90}
+      - {series: 'cantle_lagging_followers{instance="good",table="t"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleFollowerBehind
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {table: t, instance: bad, severity: warning}
+            exp_annotations:
+              summary: Followers of bad in t are down or catching up
+              description: Run zkctl explain TABLE to find the replicas.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_replication_lag_entries{instance="bad",table="t"}', values: 600000x90}
+      - {series: 'cantle_replication_lag_entries{instance="good",table="t"}', values: 1000x90}
+    alert_rule_test:
+      - alertname: CantleReplicationLag
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {table: t, instance: bad, severity: warning}
+            exp_annotations:
+              summary: A replica of t lags behind bad
+              description: Run zkctl explain TABLE; for a push table, also replpush list --waiting.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_replpush_missing{instance="bad"}', values: 1x90}
+      - {series: 'cantle_replpush_missing{instance="good"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleReplpushMissing
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: The replpush of bad is not connected
+              description: Lagging push replicas cannot catch up from this server. Start replpush.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_request_errors_total{instance="bad",method="get",code="NO_QUORUM"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="bad",method="get",code="NOT_FOUND"}', values: 0x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="bad",method="get"}', values: 0+100x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="get",code="NO_QUORUM"}', values: 0+1x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="get",code="NOT_FOUND"}', values: 0+90x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="good",method="get"}', values: 0+100x90}
+    alert_rule_test:
+      - alertname: CantleRequestErrors
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: More than 5% of the requests to bad fail
+              description: Check the codes in cantle_request_errors_total and run zkctl status -x.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="put",le="0.5"}', values: 0+90x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="put",le="+Inf"}', values: 0+100x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="put",le="5"}', values: 0+100x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="put",le="0.5"}', values: 0+100x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="put",le="+Inf"}', values: 0+100x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="put",le="5"}', values: 0+100x90}
+    alert_rule_test:
+      - alertname: CantleSlowRequests
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {method: put, instance: bad, severity: warning}
+            exp_annotations:
+              summary: The p99 latency of put on bad is above 500 ms
+              description: Read the slow-request log and run partc top.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_journal_sync_duration_seconds_bucket{instance="bad",le="0.25"}', values: 0+90x90}
+      - {series: 'cantle_journal_sync_duration_seconds_bucket{instance="bad",le="+Inf"}', values: 0+100x90}
+      - {series: 'cantle_journal_sync_duration_seconds_bucket{instance="bad",le="5"}', values: 0+100x90}
+      - {series: 'cantle_journal_sync_duration_seconds_bucket{instance="good",le="0.25"}', values: 0+100x90}
+      - {series: 'cantle_journal_sync_duration_seconds_bucket{instance="good",le="+Inf"}', values: 0+100x90}
+      - {series: 'cantle_journal_sync_duration_seconds_bucket{instance="good",le="5"}', values: 0+100x90}
+    alert_rule_test:
+      - alertname: CantleSlowJournalSync
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: The p99 journal sync time on bad is above 250 ms
+              description: Check the disk for faults and for other heavy writers.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_disk_free_bytes{instance="bad"}', values: 9x90}
+      - {series: 'cantle_disk_size_bytes{instance="bad"}', values: 100x90}
+      - {series: 'cantle_disk_free_bytes{instance="good"}', values: 11x90}
+      - {series: 'cantle_disk_size_bytes{instance="good"}', values: 100x90}
+    alert_rule_test:
+      - alertname: CantleDiskLow
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad has less than 10% free disk space
+              description: Free space or add a server; see cantle-operations(7).
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_index_limit_bytes{instance="bad"}', values: 100x90}
+      - {series: 'cantle_index_bytes{instance="bad"}', values: 95x90}
+      - {series: 'cantle_index_free_bytes{instance="bad"}', values: 0x90}
+      - {series: 'cantle_index_limit_bytes{instance="good"}', values: 100x90}
+      - {series: 'cantle_index_bytes{instance="good"}', values: 95x90}
+      - {series: 'cantle_index_free_bytes{instance="good"}', values: 50x90}
+    alert_rule_test:
+      - alertname: CantleIndexSpaceLow
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: The index of bad can grow by less than 10%
+              description: Raise --index-map-mib or free space on the index disk.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_read_only{instance="bad"}', values: 1x90}
+      - {series: 'cantle_read_only{instance="good"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleReadOnly
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad refuses writes
+              description: Run zkctl status -x for the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_conditions{instance="bad",kind="damaged"}', values: 1x90}
+      - {series: 'cantle_conditions{instance="bad",kind="rebuilding"}', values: 0x90}
+      - {series: 'cantle_conditions{instance="good",kind="damaged"}', values: 0x90}
+      - {series: 'cantle_conditions{instance="good",kind="rebuilding"}', values: 1x90}
+    alert_rule_test:
+      - alertname: CantleDataCondition
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {kind: damaged, instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad reports the condition damaged
+              description: Run zkctl status -x for the fix.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_damaged_ranges_total{instance="bad"}', values: 0x5 1x85}
+      - {series: 'cantle_damaged_ranges_total{instance="good"}', values: 3x90}
+    alert_rule_test:
+      - alertname: CantleDamageFound
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad found damaged data in the last hour
+              description: Repair is automatic, but check the server's disk and memory.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_map_outdated{instance="bad",table="t"}', values: 1x90}
+      - {series: 'cantle_map_outdated{instance="good",table="t"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleMapOutdated
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {table: t, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad has no current partition map for t
+              description: Run zkctl fsck and read the mdserver's log.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_operations{instance="bad",table="t",kind="move"}', values: 1x90}
+      - {series: 'cantle_map_version{instance="bad",table="t"}', values: 7x90}
+      - {series: 'cantle_operations{instance="good",table="t",kind="move"}', values: 1x90}
+      - {series: 'cantle_map_version{instance="good",table="t"}', values: 7+1x90}
+    alert_rule_test:
+      - alertname: CantleOperationStalled
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {table: t, kind: move, instance: bad, severity: warning}
+            exp_annotations:
+              summary: A move in t has not completed a step for about an hour
+              description: Run zkctl status, then zkctl explain with the operation ID.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_controller_failures_total{instance="bad"}', values: 0+1x90}
+      - {series: 'cantle_controller_failures_total{instance="good"}', values: 0x20 1x70}
+    alert_rule_test:
+      - alertname: CantleControllerFailing
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: Automatic splitting or rebalancing on bad keeps failing
+              description: Read the warnings in the daemon's log.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_clock_offset_seconds{instance="bad"}', values: -1x90}
+      - {series: 'cantle_clock_offset_seconds{instance="good"}', values: 0.01x90}
+    alert_rule_test:
+      - alertname: CantleClockSkew
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: The clock of bad differs from its peers by more than 250 ms
+              description: Check time synchronization.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_certificate_expiry_timestamp_seconds{instance="bad",certificate="own"}', values: 1000000x90}
+      - {series: 'cantle_certificate_expiry_timestamp_seconds{instance="good",certificate="own"}', values: 2000000x90}
+    alert_rule_test:
+      - alertname: CantleCertificateExpiring
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {certificate: own, instance: bad, severity: warning}
+            exp_annotations:
+              summary: The certificate (own) of bad expires within 14 days
+              description: Replace the file and reload the daemon; see cantle-security(7).
