@@ -3,6 +3,7 @@
 
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/repair.h"
+#include "cmd/partc/top/top.h"
 #include "cmd/partc/verbs.h"
 #include "lib/daemon/config.h"
 
@@ -97,6 +98,7 @@ struct AllFlags {
   CommonFlags hash;
   RouteFlags route;
   StatusFlags status;
+  TopFlags top;
   BenchFlags bench;
   backup::BackupFlags backup;
   backup::RestoreFlags restore;
@@ -287,6 +289,17 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(route, f.route, "10s");
   add_key_options(route, f.route);
   route->footer("example: partc route packages bash");
+
+  auto* top = verbs.add("top", "List the busiest partitions", f.top, partc::top);
+  top->add_option("table", f.top.table, "List only this table");
+  top->add_option("--interval", f.top.interval, "Time over which rates are measured")->capture_default_str();
+  top->add_option("--count", f.top.count, "Number of lists; 0: until interrupted; default: 0 on a terminal, else 1");
+  top->add_option("--limit", f.top.limit, "Partitions per list; 0: all")->capture_default_str();
+  top->add_option("--sort", f.top.sort, "Sort order")
+      ->check(CLI::IsMember({"requests", "reads", "writes", "bytes", "latency"}))
+      ->capture_default_str();
+  add_timeout(top, f.top, "3s");
+  top->footer("example: partc top packages --sort writes");
 
   auto* status = verbs.add("status", "Print the status of the partition servers", f.status, partc::status);
   status->add_option("table", f.status.table, "Report only this table");
