@@ -118,7 +118,7 @@ void Enrollment::arrive() {
                   guarded([this](base::Result<std::string> path) {
                     if (!path) return again();  // looked for again: it may be there
                     const auto number = coord::sequence_of(*path);
-                    if (!number) return finish(base::fail(Code::faulted, "arrival event " + *path + " has no number"));
+                    if (!number) return finish(base::fail(Code::faulted, number.error().text));
                     if (*number == 0) return arrive();  // 0 means "none": the cluster's first server arrives twice
                     base::log(base::Level::notice, "arrived", {{"server", spec_.server.name}, {"number", *number}});
                     found_.number = {*number};

@@ -160,12 +160,8 @@ void Governments::put_vote(const std::string& d, model::Region region, const mod
     };
     return;
   }
-  if (auto reserved = reserve_vote(path); !reserved) {
-    // A cheap read makes the callback come from the loop, like every other.
-    return session_.exists(path, nullptr, [alive = alive_, done = std::move(done), reserved](const Result<Stat>&) {
-      if (*alive) done(reserved);
-    });
-  }
+  if (!budget_.fits(path, session_.ephemeral_bytes(path))) return refuse_vote(std::move(done));
+  budget_.add(path, session_.ephemeral_bytes(path), session_.last_confirmed());
   const Op make = OpCreate{path, vote_text(vote), CreateMode::ephemeral};
   const auto look = [this, path, make](Done<Multis::Ops> seen) {
     session_.exists(path, nullptr, [path, make, seen = std::move(seen)](Result<Stat> there) {
@@ -182,19 +178,21 @@ void Governments::put_vote(const std::string& d, model::Region region, const mod
        }});
 }
 
-base::Status Governments::reserve_vote(const std::string& path) {
-  const auto bytes = session_.ephemeral_bytes(path);
+void Governments::refuse_vote(Done<base::Nothing> done) {
   const auto now = session_.last_confirmed();
-  if (budget_.fits(path, bytes)) {
-    budget_.add(path, bytes, now);
-    return ok();
-  }
   if (budget_gate_.open(now)) base::log(base::Level::warn, "votes-delayed", {{"limit_bytes", VoteBudget::kBytesMax}});
   if (const auto old = budget_.evict(now)) {
     forgotten_.insert(*old);
     forget(*old);
   }
-  return base::fail(Code::overloaded, "too many votes in one ZooKeeper session; retry later");
+  refused_.push_back(std::move(done));
+  if (refused_.size() > 1) return;
+  // One read for all refusals, so that their callbacks come from the loop and retries do not flood ZooKeeper.
+  session_.exists(layout_.root(), nullptr, [this, alive = alive_](const Result<Stat>&) {
+    if (!*alive) return;
+    for (const auto& each : std::exchange(refused_, {}))
+      if (*alive) each(base::fail(Code::overloaded, "too many votes in one ZooKeeper session; retry later"));
+  });
 }
 
 void Governments::remove_vote(const std::string& d, model::Region region, const model::LogToken& token,

@@ -118,7 +118,7 @@ class Governments {
   void start(const std::string& path, Done<std::vector<model::Vote>> done);
   void sync_reads();
   void forget(const std::string& path);
-  base::Status reserve_vote(const std::string& path);
+  void refuse_vote(Done<base::Nothing> done);
   void give_up_waiting(const std::string& path);
   void removed(const std::string& path);
 
@@ -139,6 +139,7 @@ class Governments {
   };
   std::map<std::string, Removing> removing_;  // by the path of the vote
   VoteBudget budget_;
+  std::vector<Done<base::Nothing>> refused_;
   io::LogGate budget_gate_{std::chrono::seconds(10)};
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

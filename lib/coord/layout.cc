@@ -58,6 +58,9 @@ base::Result<uint32_t> sequence_of(std::string_view path) {
     if (c < '0' || c > '9') return fail(Code::invalid, "no sequence number: " + std::string(path));
     n = n * 10 + static_cast<uint64_t>(c - '0');
   }
+  // An exhausted counter repeats its maximum or turns negative, so these numbers are not unique.
+  if (n >= INT32_MAX || path.substr(0, path.size() - kDigits).ends_with("--"))
+    return fail(Code::invalid, "ZooKeeper's sequence counter has overflowed at " + std::string(path));
   return static_cast<uint32_t>(n);
 }
 

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 
+#include "lib/coord/audited_session.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/file_session.h"
 #include "lib/coord/zk_session.h"
@@ -24,11 +25,12 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
       return fail(Code::not_found, "no coordination service at " + options.url +
                                        "; create it with zkctl init, or use zkctl rebuild if its data was lost");
     TRY_ASSIGN(auto session, file::FileSession::open(loop, dir, options.session_timeout, patience, options.read_only));
-    return std::unique_ptr<Session>(std::move(session));
+    return with_audit(loop, std::move(session), options);
   }
   if (url.starts_with("zk://")) {
     TRY_ASSIGN(auto session, zk::ZkSession::open(loop, url.substr(5), options.session_timeout, patience));
-    return std::unique_ptr<Session>(std::move(session));
+    session->authenticate(options.auth, options.acl_root);
+    return with_audit(loop, std::move(session), options);
   }
   return fail(Code::invalid,
               "coordination URL must be zk://host:port,…[/chroot] or file:///directory, not \"" + options.url + "\"");

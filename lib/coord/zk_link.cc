@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <mutex>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -20,11 +21,13 @@ namespace {
 
 constexpr base::Duration kRetry = 10ms;  // after the library reported an error; it spaces its own attempts
 
+std::mutex log_mutex;   // sessions may run on different threads
 std::string last_text;  // the log is the program's one global, and so is what the library last said
 
 // With all servers down the library talks tens of times a second; a line a second says as much. What it says is for who
 // asks: the session tells of a lost connection itself.
 void log_line(const char* message) {
+  const std::lock_guard lock(log_mutex);
   static base::Instant last{};  // the log is the program's one global, and so is its patience
   static uint64_t dropped = 0;
   const char* text = std::strstr(message, "@");  // after date, process and level
@@ -48,7 +51,21 @@ int from_uv(int events) {
 
 }  // namespace
 
-std::string library_said() { return last_text; }
+void note_problem(std::string text) {
+  const std::lock_guard lock(log_mutex);
+  last_text = std::move(text);
+}
+
+std::string library_said() {
+  const std::lock_guard lock(log_mutex);
+  // A server at its connection limit accepts and then closes. The library reports end of file as EHOSTDOWN.
+  for (const int error : {EHOSTDOWN, ECONNRESET, EPIPE})
+    if (last_text.find("errno=" + std::to_string(error) + "(") != std::string::npos)
+      return last_text +
+             "; ZooKeeper closed the connection: this host may have reached maxClientCnxns (default 60), "
+             "or the ensemble has no leader";
+  return last_text;
+}
 
 Link::Link(io::Loop& loop, LinkOwner& owner) : loop_(loop), owner_(owner), timer_(loop, [this] { pump(); }) {}
 

@@ -29,6 +29,7 @@ namespace cantle::coord::zk {
 
 // What the library last logged, in this process: why there is no connection. May be empty.
 std::string library_said();
+void note_problem(std::string text);  // replaces that text
 
 class LinkOwner {
  public:

@@ -28,6 +28,7 @@ namespace {
 
 constexpr Duration kResolveAgain = 1s;
 constexpr size_t kSequenceDigits = 10;
+constexpr const char* kNoAuth = "refused by the ZooKeeper ACL; check --coord-auth-file (see cantle-security(7))";
 
 // The reply was lost, or the request was: what happened is open.
 bool is_open(int rc) {
@@ -58,7 +59,7 @@ Error error_of(int rc, const std::string& path, bool change) {
     case ZNODEEXISTS: return {Code::exists, path + " exists"};
     case ZNOTEMPTY: return {Code::not_empty, path + " has children"};
     case ZBADVERSION: return {Code::conflict, path + ": version mismatch"};
-    case ZNOAUTH: return {Code::denied, text};
+    case ZNOAUTH: return {Code::denied, path + ": " + kNoAuth};
     default: return {Code::invalid, text};
   }
 }
@@ -106,6 +107,10 @@ ZkSession::ZkSession(io::Loop& loop, Target target, Duration timeout, Duration o
       tick_timer_(loop, [this] { tick(); }),
       deadline_timer_(loop, [this] { check_deadlines(); }),
       retry_timer_(loop, [this] { resolve_and_start(true); }),
+      acl_timer_(loop,
+                 [this] {
+                   if (online_) adopt_root_acl();
+                 }),
       link_(loop, *this) {}
 
 ZkSession::~ZkSession() {
@@ -120,7 +125,12 @@ void ZkSession::resolve_and_start(bool resume) {
   offline_since_ = loop_.refresh_now();
   resolving_ = resolve(loop_, target_, [this, resume](Result<std::string> list) {
     const bool started = list && link_.start(*list, timeout_, resume && identity_ ? &*identity_ : nullptr);
-    if (started) return;
+    if (started) {
+      // The library sends these first on every connection. A wrong password shows only as ZNOAUTH later.
+      for (const auto& secret : credentials_)
+        zoo_add_auth(link_.handle(), "digest", secret.data(), static_cast<int>(secret.size()), nullptr, nullptr);
+      return;
+    }
     base::log(Level::warn, "coord.zookeeper",
               {{"error", list ? std::string("refused: ") + std::strerror(errno) : list.error().text}});
     retry_timer_.start(kResolveAgain);
@@ -149,8 +159,8 @@ void ZkSession::greet() {
   auto send = [path = full("/")](zhandle_t* zh, Call* call) { return zoo_aexists(zh, path.c_str(), 0, on_stat, call); };
   make_internal(send, [this](const Reply& reply, Instant) {
     // Next time round: this is inside the library.
-    if (reply.rc == ZOK)
-      deliver([this] { go_online(); });
+    if (reply.rc == ZOK || reply.rc == ZNOAUTH)
+      deliver([this] { adopt_root_acl(); });
     else if (reply.rc == ZNONODE)
       deliver([this] { make_chroot(target_.chroot.find('/', 1)); });
   });
@@ -163,13 +173,42 @@ void ZkSession::make_chroot(size_t upto) {
   };
   make_internal(send, [this, upto](const Reply& reply, Instant) {
     if (is_open(reply.rc)) return;  // the next connection begins again
-    if (reply.rc != ZOK && reply.rc != ZNODEEXISTS)
-      base::log(Level::error, "coord.chroot", {{"path", target_.chroot}, {"error", zerror(reply.rc)}});
-    else if (upto == std::string::npos)
-      deliver([this] { go_online(); });
-    else
-      deliver([this, next = target_.chroot.find('/', upto + 1)] { make_chroot(next); });
+    // Below a read-only parent, ZooKeeper answers ZNOAUTH even if the znode exists. Only the last level decides.
+    if (upto != std::string::npos)
+      return deliver([this, next = target_.chroot.find('/', upto + 1)] { make_chroot(next); });
+    if (reply.rc == ZOK || reply.rc == ZNODEEXISTS) return deliver([this] { adopt_root_acl(); });
+    const bool forbidden = reply.rc == ZNOAUTH || reply.rc == ZNONODE;
+    note_problem(
+        "cannot create the chroot " + target_.chroot + ": " +
+        (forbidden ? "its parent is not writable; have the ZooKeeper administrator create it" : zerror(reply.rc)));
+    base::log(Level::error, "coord.chroot", {{"path", target_.chroot}, {"error", library_said()}});
   });
+}
+
+void ZkSession::authenticate(std::vector<std::string> credentials, std::string acl_root) {
+  if (credentials.empty()) return;
+  credentials_ = std::move(credentials);
+  acl_root_ = std::move(acl_root);
+  persistent_acl_ = ephemeral_acl_ = creator_acl();
+  acl_timer_.start(kAclPollEvery, kAclPollEvery);
+}
+
+// Also the last step of connecting, so that no znode is created with an outdated ACL.
+void ZkSession::adopt_root_acl() {
+  if (acl_root_.empty()) return go_online();
+  auto send = [path = full(acl_root_)](zhandle_t* zh, Call* call) {
+    return zoo_aget_acl(zh, path.c_str(), on_acl, call);
+  };
+  make_internal(send, [this](const Reply& reply, Instant) {
+    if (is_open(reply.rc) || is_refused(reply.rc)) return;
+    const auto acl = reply.rc == ZOK ? from_library(*reply.acl) : Acl{};
+    persistent_acl_ = is_world_writable(acl) || lists_own_credentials(acl) ? acl : creator_acl();
+    if (!online_) deliver([this] { go_online(); });
+  });
+}
+
+const Acl& ZkSession::acl_for(CreateMode mode) const {
+  return mode == CreateMode::ephemeral || mode == CreateMode::ephemeral_sequential ? ephemeral_acl_ : persistent_acl_;
 }
 
 void ZkSession::go_online() {
@@ -214,7 +253,8 @@ void ZkSession::tick() {
   if (now - offline_since_ < 2 * timeout_) return;
   // The handle may be going round in circles, or the names have other addresses now. Its watches end
   // with it, so they fire: a watch is a hint.
-  base::log(Level::warn, "coord.reconnect", {{"offline_ms", base::to_ms(now - offline_since_)}});
+  base::log(Level::warn, "coord.reconnect",
+            {{"offline_ms", base::to_ms(now - offline_since_)}, {"error", library_said()}});
   link_.stop();
   fire_all_watches();
   resolve_and_start(true);
@@ -245,6 +285,7 @@ void ZkSession::on_strings(int rc, const String_vector* names, const ::Stat* sta
   on_reply(data, {.rc = rc, .stat = stat, .names = names});
 }
 void ZkSession::on_string(int rc, const char* value, const void* data) { on_reply(data, {.rc = rc, .data = value}); }
+void ZkSession::on_acl(int rc, ACL_vector* acl, ::Stat*, const void* data) { on_reply(data, {.rc = rc, .acl = acl}); }
 
 void ZkSession::completed(Call* call, const Reply& reply) {
   if (!is_open(reply.rc) && !is_refused(reply.rc)) confirm(call->sent);
@@ -255,6 +296,9 @@ void ZkSession::completed(Call* call, const Reply& reply) {
 }
 
 void ZkSession::settle(Request request, const Reply& reply) {
+  // A tool reports the first denial and exits. A daemon keeps retrying, and would otherwise not say why.
+  if (reply.rc == ZNOAUTH && ++denials_ > 1 && denial_gate_.open(loop_.now()))
+    base::log(Level::error, "coord.denied", {{"error", kNoAuth}});
   const bool again = is_open(reply.rc) || is_refused(reply.rc);
   if (again && !request.change && loop_.now() < request.deadline) return requeue(std::move(request));
   if (request.watch && (reply.rc == ZOK || (reply.rc == ZNONODE && request.waits_for_missing))) {
@@ -423,9 +467,9 @@ void ZkSession::change(const std::string& path, Status valid, Send send, Convert
 void ZkSession::create(std::string path, std::string value, CreateMode mode, Done<std::string> done) {
   auto valid = validate_change(path, value);
   if (valid && path == "/") valid = fail(Code::exists, "/ exists");
-  auto send = [p = full(path), value = std::move(value), mode](zhandle_t* zh, Call* call) {
-    return zoo_acreate(zh, p.c_str(), value.data(), static_cast<int>(value.size()), &ZOO_OPEN_ACL_UNSAFE, mode_of(mode),
-                       on_string, call);
+  auto send = [this, p = full(path), value = std::move(value), mode](zhandle_t* zh, Call* call) {
+    return zoo_acreate(zh, p.c_str(), value.data(), static_cast<int>(value.size()), AclView(acl_for(mode)).get(),
+                       mode_of(mode), on_string, call);
   };
   change<std::string>(
       path, std::move(valid), send, [this](const Reply& r) { return stripped(r.data); }, std::move(done));
@@ -450,6 +494,22 @@ void ZkSession::remove(std::string path, int32_t version, Done<Nothing> done) {
       path, std::move(valid), send, [](const Reply&) { return Nothing{}; }, std::move(done));
 }
 
+void ZkSession::get_acl(const std::string& path, Done<Acl> done) {
+  auto send = [](std::string p, void*) -> Send {
+    return [p = std::move(p)](zhandle_t* zh, Call* call) { return zoo_aget_acl(zh, p.c_str(), on_acl, call); };
+  };
+  read<Acl>(
+      path, nullptr, send, [](const Reply& r) { return from_library(*r.acl); }, std::move(done));
+}
+
+void ZkSession::set_acl(const std::string& path, Acl acl, Done<Nothing> done) {
+  auto send = [p = full(path), acl = std::move(acl)](zhandle_t* zh, Call* call) {
+    return zoo_aset_acl(zh, p.c_str(), kAnyVersion, AclView(acl).get(), on_void, call);
+  };
+  change<Nothing>(
+      path, validate_path(path), send, [](const Reply&) { return Nothing{}; }, std::move(done));
+}
+
 // What the library keeps pointers to until it completes.
 struct ZkSession::Multi {
   std::vector<Op> ops;
@@ -464,16 +524,15 @@ struct ZkSession::Multi {
     stats.resize(n), raw.resize(n), results.resize(n);
     for (const auto& op : ops) paths.push_back(full(op.path));
     for (const auto& path : paths) made.emplace_back(path.size() + kSequenceDigits + 2, '\0');
-    for (size_t i = 0; i < n; i++) init(i);
   }
-  void init(size_t i) {
+  void init(size_t i, const ACL_vector* acl) {
     const auto& op = ops[i];
     const auto* path = paths[i].c_str();
     const int bytes = static_cast<int>(op.value.size());
     switch (op.kind) {
       case Op::Kind::create:
-        zoo_create_op_init(&raw[i], path, op.value.data(), bytes, &ZOO_OPEN_ACL_UNSAFE, mode_of(op.mode),
-                           made[i].data(), static_cast<int>(made[i].size()));
+        zoo_create_op_init(&raw[i], path, op.value.data(), bytes, acl, mode_of(op.mode), made[i].data(),
+                           static_cast<int>(made[i].size()));
         break;
       case Op::Kind::set: zoo_set_op_init(&raw[i], path, op.value.data(), bytes, op.version, &stats[i]); break;
       case Op::Kind::remove: zoo_delete_op_init(&raw[i], path, op.version); break;
@@ -493,7 +552,9 @@ void ZkSession::multi(std::vector<Op> ops, Done<std::vector<OpResult>> done) {
     return answer<std::vector<OpResult>>(std::move(done), fail(valid.error()));
   auto state = std::make_shared<Multi>(std::move(ops), [this](const std::string& path) { return full(path); });
   auto request = make<std::vector<OpResult>>(true, "multi", nullptr, done);
-  request.send = [state](zhandle_t* zh, Call* call) {
+  request.send = [this, state](zhandle_t* zh, Call* call) {
+    std::deque<AclView> acls;  // the library copies them when it encodes the request
+    for (size_t i = 0; i < state->ops.size(); i++) state->init(i, acls.emplace_back(acl_for(state->ops[i].mode)).get());
     return zoo_amulti(zh, static_cast<int>(state->raw.size()), state->raw.data(), state->results.data(), on_void, call);
   };
   request.answer = [this, state, done](const Reply& reply) {

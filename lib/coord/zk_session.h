@@ -20,8 +20,10 @@
 #include <vector>
 
 #include "lib/coord/coord.h"
+#include "lib/coord/zk_acl.h"
 #include "lib/coord/zk_hosts.h"
 #include "lib/coord/zk_link.h"
+#include "lib/io/log_gate.h"
 #include "lib/io/timer.h"
 
 namespace cantle::coord::zk {
@@ -32,6 +34,11 @@ class ZkSession final : public Session, private LinkOwner {
   static base::Result<std::unique_ptr<ZkSession>> open(io::Loop& loop, std::string_view target, base::Duration timeout,
                                                        base::Duration operation_timeout);
   ~ZkSession() override;
+
+  // Options::auth and Options::acl_root. Call it before the loop runs again after open().
+  void authenticate(std::vector<std::string> credentials, std::string acl_root);
+  void get_acl(const std::string& path, Done<Acl> done);
+  void set_acl(const std::string& path, Acl acl, Done<base::Nothing> done);
 
   void get(std::string path, Watch watch, Done<Node> done) override;
   void exists(std::string path, Watch watch, Done<Stat> done) override;
@@ -47,6 +54,7 @@ class ZkSession final : public Session, private LinkOwner {
   uint64_t session_id() const override { return last_id_; }
   base::Instant last_confirmed() const override { return last_confirmed_; }
   size_t watch_count() const override { return watches_.size(); }
+  size_t ephemeral_bytes(const std::string& path) const override { return 4 + target_.chroot.size() + path.size(); }
   base::Duration timeout() const override { return granted_; }
 
  private:
@@ -57,6 +65,7 @@ class ZkSession final : public Session, private LinkOwner {
     int length = 0;
     const ::Stat* stat = nullptr;
     const String_vector* names = nullptr;
+    const ACL_vector* acl = nullptr;
   };
   // The library's side of a request; freed by its completion, which comes exactly once.
   struct Call {
@@ -95,6 +104,8 @@ class ZkSession final : public Session, private LinkOwner {
   void go_offline();
   void greet();
   void make_chroot(size_t upto);
+  void adopt_root_acl();
+  const Acl& acl_for(CreateMode mode) const;
   void go_online();
   void tick();
   void ping();
@@ -134,10 +145,16 @@ class ZkSession final : public Session, private LinkOwner {
   static void on_data(int rc, const char* value, int length, const ::Stat* stat, const void* data);
   static void on_strings(int rc, const String_vector* names, const ::Stat* stat, const void* data);
   static void on_string(int rc, const char* value, const void* data);
+  static void on_acl(int rc, ACL_vector* acl, ::Stat* stat, const void* data);
   static void on_reply(const void* data, const Reply& reply);
 
   io::Loop& loop_;
   Target target_;
+  std::vector<std::string> credentials_;
+  std::string acl_root_;
+  Acl persistent_acl_ = open_acl(), ephemeral_acl_ = open_acl();
+  uint64_t denials_ = 0;
+  io::LogGate denial_gate_{std::chrono::seconds(10)};
   base::Duration timeout_, granted_, operation_timeout_;
   std::function<void(Event)> handler_;
   bool online_ = false;
@@ -154,7 +171,7 @@ class ZkSession final : public Session, private LinkOwner {
   uint64_t next_watch_ = 1;
   std::shared_ptr<void> resolving_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  io::Timer tick_timer_, deadline_timer_, retry_timer_;
+  io::Timer tick_timer_, deadline_timer_, retry_timer_, acl_timer_;
   Link link_;  // last: its end answers what is outstanding
 };
 

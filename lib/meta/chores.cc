@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/log.h"
+#include "lib/coord/queue_reset.h"
 #include "lib/meta/config_ops.h"
 
 namespace cantle::meta {
@@ -297,6 +298,11 @@ void Chores::sweep_rings(TableAgent& agent, Table& table) {
         if (t == nullptr) return;
         t->hearing = false;
         if (!rings) return;
+        if (auto reset = coord::queue_reset(bell, rings->names); !reset.empty()) {
+          t->heard.clear();
+          t->next_rings = now() + std::chrono::seconds(1);  // a new entry makes the multi fail
+          return host_.session().multi(std::move(reset), [](const auto&) {});
+        }
         std::vector<coord::Op> old;
         for (const auto& ring : rings->names)
           if (ring <= t->heard && old.size() < kRingsRemovedAtOnce)
