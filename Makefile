@@ -269,6 +269,7 @@ bench-peers: peers-deps ## the figures of quorum tables beside etcd's and Redis'
 FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
 FUZZ_SECONDS ?= 300
 FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/model/*/*.cc lib/wire/*.cc lib/store/*/*.cc lib/io/*.cc lib/rpc/*.cc)
+FUZZ_SOURCES += $(wildcard lib/rpc/access/*.cc) lib/daemon/access/roles_file.cc
 FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib/client/json/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
 FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(addprefix lib/proto/quorum/,quorum_recovery.cc quorum_log.cc)
 FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc)

@@ -84,9 +84,11 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
   TRY(open_disk());
   metrics::Endpoint endpoint(loop_, "mdserver", std::bind_front(&Daemon::collect, this));
   TRY(endpoint.listen(config_.monitoring));
-  auto session = coord::open(
-      loop_,
-      {.url = config_.coord, .session_timeout = std::chrono::milliseconds(config_.session_ms), .must_exist = true});
+  auto session = coord::open(loop_, {.url = config_.coord,
+                                     .session_timeout = std::chrono::milliseconds(config_.session_ms),
+                                     .must_exist = true,
+                                     .auth = config_.own.coord_auth,
+                                     .acl_root = layout_.root()});
   if (!session && session.error().code == Code::not_found) session.error().code = Code::identity;
   TRY_ASSIGN(session_, std::move(session));
   session_->on_event([this](coord::Event event) { on_event(event); });

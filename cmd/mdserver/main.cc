@@ -3,6 +3,7 @@
 
 #include "cmd/mdserver/daemon.h"
 #include "lib/base/ownership.h"
+#include "lib/daemon/access/access_flags.h"
 #include "lib/model/ids.h"
 
 namespace {
@@ -12,15 +13,18 @@ using namespace cantle;
 base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& config) {
   TRY_ASSIGN(config.coord, daemon::need_coord(flags));
   TRY_ASSIGN(config.token, daemon::read_token(flags));
+  TRY_ASSIGN(config.own.coord_auth, daemon::read_coord_auth(flags));
   config.cluster = flags.cluster;
   if (auto valid = coord::validate_cluster_name(config.cluster); !valid)
     return base::fail(base::Code::usage, valid.error().text);
   if (auto valid = model::validate_server_id(config.own.id); !valid)
     return base::fail(base::Code::usage, "--id: " + valid.error().text);
   if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
+  TRY(daemon::load_access(flags, config.own));
   mdserver::Daemon daemon(config);
   const auto reload = [&]() -> base::Status {
-    TRY(flags.reload({"rack", "slow-request-ms"}));
+    TRY(flags.reload({"rack", "slow-request-ms", "roles-file", "audit-log"}));
+    TRY(daemon::load_access(flags, config.own));
     daemon.set_slow_ms(config.monitoring.slow_request_ms);
     daemon.set_rack(config.rack);
     return base::ok();
@@ -39,6 +43,8 @@ int main(int argc, char** argv) {
   mdserver::Config config;
   daemon::add_global_flags(app, flags);
   daemon::add_daemon_flags(app, config.own);
+  daemon::add_roles_flag(app, config.own.roles_file);
+  daemon::add_admin_flags(app, flags);
   app.add_option("--rack", config.rack, "Rack name, shown by zkctl");
   app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
       ->check(CLI::Range(500, 60000))

@@ -36,7 +36,12 @@ void serve_methods(rpc::Server& server, meta::Service& service, std::function<mo
                                     [&](const auto& r, auto done) { service.outcome(r, std::move(done)); });
   handle<MdFind, MdFindReply>(server, "md.find", [&](const auto& r, auto done) { service.find(r, std::move(done)); });
   handle<MdGet, MdGetReply>(server, "md.get", [&](const auto& r, auto done) { service.get(r, std::move(done)); });
-  handle<MdFetch, MdFetchReply>(server, "md.fetch", [&](const auto& r, auto done) { done(service.fetch(r)); });
+  server.handle("md.fetch", [&](const rpc::Call& call, const rpc::Responder& responder) {
+    const auto request = wire::decode<MdFetch>(call.params);
+    if (!request) return responder.fail(request.error());
+    const auto reply = call.caller.table_scoped ? service.fetch_within_table(*request) : service.fetch(*request);
+    reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+  });
   handle<MdDiscover, MdDiscoverReply>(server, "md.discover",
                                       [&](const auto& r, auto done) { service.discover(r, std::move(done)); });
   handle<MdJoin, MdMembersReply>(server, "md.join",

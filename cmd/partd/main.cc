@@ -9,6 +9,7 @@
 #include "cmd/partd/service.h"
 #include "lib/base/ownership.h"
 #include "lib/coord/layout.h"
+#include "lib/daemon/access/access_flags.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/store/disk/lane_monitor.h"
 
@@ -19,6 +20,7 @@ using namespace cantle;
 base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
   TRY_ASSIGN(config.coord, daemon::need_coord(flags));
   TRY_ASSIGN(config.token, daemon::read_token(flags));
+  TRY_ASSIGN(config.own.coord_auth, daemon::read_coord_auth(flags));
   config.cluster = flags.cluster;
   if (auto valid = coord::validate_cluster_name(config.cluster); !valid)
     return base::fail(base::Code::usage, valid.error().text);
@@ -37,13 +39,15 @@ base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
 
 base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config, const metrics::Flags& monitoring) {
   TRY(check(config, flags));
+  TRY(daemon::load_access(flags, config.own));
   io::Loop loop;
   partd::Service service(loop, config);
   TRY(service.open());
   partd::Monitor monitor(loop, service);
   TRY(monitor.start(monitoring));
   const auto reload = [&]() -> base::Status {
-    TRY(flags.reload({"rack", "weight", "slow-request-ms"}));
+    TRY(flags.reload({"rack", "weight", "slow-request-ms", "roles-file", "audit-log"}));
+    TRY(daemon::load_access(flags, config.own));
     monitor.set_slow_ms(monitoring.slow_request_ms);
     return service.set_placement(config.rack, config.weight);
   };
@@ -104,6 +108,8 @@ int main(int argc, char** argv) {
   partd::Offline offline;
   daemon::add_global_flags(app, flags);
   daemon::add_daemon_flags(app, config.own);
+  daemon::add_roles_flag(app, config.own.roles_file);
+  daemon::add_admin_flags(app, flags);
   add_run_flags(app, config);
   metrics::Flags monitoring;
   metrics::add_flags(app, monitoring, "partd");

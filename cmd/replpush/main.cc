@@ -4,6 +4,7 @@
 #include "cmd/replpush/push_metrics.h"
 #include "cmd/replpush/verbs.h"
 #include "lib/base/ownership.h"
+#include "lib/daemon/access/access_flags.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/host/system_host.h"
@@ -43,9 +44,10 @@ base::Result<Config> config_of(const Flags& flags) {
   return config;
 }
 
-base::Result<int> serve(const Flags& flags) {
+base::Result<int> serve(Flags& flags) {
   if (flags.own.id.empty()) return base::fail(base::Code::usage, "--id is required; use the partition server's ID");
   TRY_ASSIGN(const auto config, config_of(flags));
+  TRY(daemon::load_access(flags.global, flags.own));
   io::Loop loop;
   host::SystemHost host(loop, config.data_dir, config.index_dir);
   Service service(host, config);
@@ -68,7 +70,10 @@ base::Result<int> serve(const Flags& flags) {
     server.stop_accepting();
     service.stop(std::move(done));
   };
-  about.reload = [&] { return flags.global.reload({}); };
+  about.reload = [&]() -> base::Status {
+    TRY(flags.global.reload({"roles-file", "audit-log"}));
+    return daemon::load_access(flags.global, flags.own);
+  };
   about.status = [&] { return service.status_line(); };
   about.healthy = [&] { return service.check_threads(); };
   about.drain_limit = std::chrono::seconds(flags.own.drain_seconds);
@@ -98,6 +103,8 @@ int main(int argc, char** argv) {
   Flags f;
   daemon::add_global_flags(app, f.global);
   daemon::add_daemon_flags(app, f.own);
+  daemon::add_roles_flag(app, f.own.roles_file);
+  daemon::add_audit_flag(app, f.global);
   app.remove_option(app.get_option("--tcp-only"));
   app.get_option("--advertise")->group("");  // accepted as a setting shared with partd; replpush registers no address
   app.add_option("--partd", f.config.partd,

@@ -1,5 +1,7 @@
 #include "cmd/routegen/connection.h"
 
+#include "lib/daemon/access/access_control.h"
+
 namespace cantle::routegen {
 
 base::Status Connection::open(const daemon::GlobalFlags& flags) {
@@ -9,12 +11,12 @@ base::Status Connection::open(const daemon::GlobalFlags& flags) {
   rpc::Identity identity;
   identity.role = "routegen";
   TRY_ASSIGN(identity.token, daemon::read_token(flags));
-  TRY_ASSIGN(const auto url, daemon::need_coord(flags));
-  TRY_ASSIGN(session, coord::SyncSession::open(loop, {.url = url, .must_exist = true}));
+  TRY_ASSIGN(const auto options, daemon::tool_coord_options(flags));
+  TRY_ASSIGN(session, coord::SyncSession::open(loop, options));
   const auto node = session->get(layout.format());
   if (!node && node.error().code == base::Code::not_found)
     return base::fail(base::Code::not_found,
-                      "there is no cluster " + flags.cluster + " at " + url + "; create it with zkctl init");
+                      "there is no cluster " + flags.cluster + " at " + options.url + "; create it with zkctl init");
   if (!node) return base::fail(node.error());
   TRY_ASSIGN(const auto format, coord::parse_format(node->value));
   identity.cluster = format.cluster;

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/routegen/commands.h"
+#include "lib/daemon/access/access_flags.h"
 #include "lib/model/operation.h"
 #include "lib/route/topology.h"
 
@@ -104,6 +105,7 @@ int main(int argc, char** argv) {
   daemon::GlobalFlags global;
   global.log_level = "notice";
   daemon::add_global_flags(app, global);
+  daemon::add_admin_flags(app, global);
   app.require_subcommand(1);
   Flags flags;
   routegen::WatchFlags watch;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
+#include "lib/daemon/access/access_control.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/space/point.h"
 #include "lib/rpc/peer.h"
@@ -20,13 +21,14 @@ constexpr base::Duration kMapTimeout = std::chrono::seconds(15);
 }
 
 base::Status Cluster::connect() {
-  TRY_ASSIGN(const auto url, daemon::need_coord(flags_));
+  TRY_ASSIGN(const auto options, daemon::tool_coord_options(flags_));
   TRY_ASSIGN(identity_.token, daemon::read_token(flags_));
-  TRY_ASSIGN(coord_, coord::SyncSession::open(loop_, {.url = url, .must_exist = true}));
+  TRY_ASSIGN(coord_, coord::SyncSession::open(loop_, options));
   const coord::Layout layout(flags_.cluster);
   auto node = coord_->get(layout.format());
   if (!node && node.error().code == Code::not_found)
-    return base::fail(Code::not_found, "no cluster " + flags_.cluster + " at " + url + "; create it with zkctl init");
+    return base::fail(Code::not_found,
+                      "no cluster " + flags_.cluster + " at " + options.url + "; create it with zkctl init");
   if (!node) return base::fail(std::move(node).error());
   TRY_ASSIGN(const auto format, coord::parse_format(node->value));
   identity_.cluster = format.cluster;

@@ -29,6 +29,7 @@ class Cluster {
   // Connects and learns the cluster; before anything else.
   base::Status connect();
   io::Loop& loop() { return loop_; }
+  const rpc::Identity& identity() const { return identity_; }
   coord::SyncSession& coord() { return *coord_; }
   client::MdClient& md() { return *md_; }
   const coord::Layout& layout() const { return md_->layout(); }

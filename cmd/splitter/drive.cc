@@ -62,7 +62,7 @@ class Progress {
     if (entry == nullptr) return;
     auto address = entry->address();
     if (!address) return;
-    peer_ = std::make_unique<rpc::Peer>(cluster_.loop(), *address);
+    peer_ = std::make_unique<rpc::Peer>(cluster_.loop(), *address, rpc::PeerOptions{.identity = cluster_.identity()});
     model::StatusRequest request;
     request.table = map_->name;
     peer_->call("status", wire::encode(request), std::chrono::seconds(1),

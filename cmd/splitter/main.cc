@@ -4,6 +4,7 @@
 #include "cmd/splitter/auto_daemon.h"
 #include "cmd/splitter/double_buckets.h"
 #include "cmd/splitter/verbs.h"
+#include "lib/daemon/access/access_flags.h"
 
 namespace {
 
@@ -45,6 +46,7 @@ int main(int argc, char** argv) {
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
+  daemon::add_admin_flags(app, global);
   app.require_subcommand(1);
   SplitFlags f;
   MergeFlags m;

@@ -3,9 +3,11 @@
 
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
+#include "cmd/zkctl/security/commands.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/verbs.h"
+#include "lib/daemon/access/access_flags.h"
 
 namespace {
 
@@ -58,6 +60,7 @@ struct AllFlags {
   MdFlags join, leave;
   StatusFlags status;
   StorageFlags storage;
+  SecurityFlags security;
   FsckFlags fsck;
   ExplainFlags explain;
   rebuild::InventoryFlags inventory;
@@ -316,6 +319,34 @@ void add_storage_verbs(CLI::App& app, Verbs& verbs, StorageFlags& f) {
   for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
 }
 
+void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
+  daemon::add_roles_flag(app, f.roles_file);
+  auto* token = app.add_subcommand("token", "Access tokens: create")->require_subcommand(1);
+  auto* create = verbs.add(token, "create", "Print a new token and add its hash to the roles file", f, token_create);
+  create->add_option("principal", f.principal, "New or existing principal")->required();
+  create->add_option("--reader", f.reads, "Tables it may read, comma-separated; a trailing * matches any suffix");
+  create->add_option("--writer", f.writes, "Tables it may read and write");
+  create->add_flag("--operator", f.is_operator, "Allow it to manage tables and servers");
+  create->add_flag("--server", f.is_server, "Allow it to act as a server of the cluster");
+  create->footer("Reload the daemons afterwards.\nexample: zkctl token create shop --writer orders >shop.token");
+
+  auto* roles = app.add_subcommand("roles", "The roles file: check, status")->require_subcommand(1);
+  verbs.add(roles, "check", "Validate the roles file", f, roles_check)
+      ->footer("example: zkctl roles check --roles-file roles.conf");
+  auto* status = verbs.add(roles, "status", "Check that all running servers have the same roles", f, roles_status);
+  add_timeout(status, f.timeout);
+  status->footer("example: zkctl roles status");
+
+  auto* acl = app.add_subcommand("acl", "ZooKeeper ACLs: secure, check, open")->require_subcommand(1);
+  auto* secure =
+      verbs.add(acl, "secure", "Allow changes only with the credentials in --coord-auth-file", f, acl_secure);
+  secure->add_flag("--force", f.force, "Proceed even if running processes lack these credentials");
+  secure->footer("example: zkctl acl secure --coord-auth-file /etc/cantle/zk.auth");
+  verbs.add(acl, "check", "List the znodes that are not secured", f, acl_check)->footer("example: zkctl acl check");
+  verbs.add(acl, "open", "Allow anyone to change the znodes again", f, acl_open)
+      ->footer("example: zkctl acl open --coord-auth-file /etc/cantle/zk.auth");
+}
+
 void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below")->required();
@@ -354,6 +385,7 @@ int main(int argc, char** argv) {
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
+  daemon::add_admin_flags(app, global);
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
@@ -365,6 +397,7 @@ int main(int argc, char** argv) {
   add_md_verbs(app, verbs, flags);
   add_storage_verbs(app, verbs, flags.storage);
   add_rebuild_verbs(app, verbs, flags);
+  add_security_verbs(app, verbs, flags.security);
   add_checks(app, verbs, flags);
   return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
 }

@@ -4,6 +4,7 @@
 
 #include <cerrno>
 
+#include "lib/daemon/access/access_control.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -20,8 +21,9 @@ base::Result<coord::SyncSession*> Tool::coord(bool must_exist, base::Duration ti
   if (coord_) return coord_.get();
   if (auto valid = coord::validate_cluster_name(flags_.cluster); !valid) return fail(Code::usage, valid.error().text);
   layout_ = coord::Layout(flags_.cluster);
-  TRY_ASSIGN(const auto url, daemon::need_coord(flags_));
-  TRY_ASSIGN(coord_, coord::SyncSession::open(loop_, {.url = url, .must_exist = must_exist}, timeout));
+  TRY_ASSIGN(auto options, daemon::tool_coord_options(flags_));
+  options.must_exist = must_exist;
+  TRY_ASSIGN(coord_, coord::SyncSession::open(loop_, options, timeout));
   return coord_.get();
 }
 

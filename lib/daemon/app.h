@@ -71,7 +71,7 @@ struct DaemonFlags {
   uint32_t drain_seconds = 30;
   bool tcp_only = false;  // do not advertise the Unix socket
   std::string roles_file{};
-  // Set by AccessControl.
+  // From load_access() and read_coord_auth(). listen_all() installs the guard.
   std::shared_ptr<rpc::Guard> guard{};
   std::vector<std::string> coord_auth{};
 };

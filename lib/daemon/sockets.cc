@@ -59,6 +59,7 @@ std::vector<PassedSocket> take_passed_sockets() {
 
 base::Result<Listening> listen_all(rpc::Server& server, const DaemonFlags& flags, const std::string& role,
                                    uint16_t default_port) {
+  server.set_guard(flags.guard);
   const auto passed = take_passed_sockets();
   if (passed.empty())
     TRY(listen_configured(server, flags, role, default_port));

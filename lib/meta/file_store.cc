@@ -117,6 +117,24 @@ base::Result<std::vector<NodeHash>> FileStore::children(const NodeHash& hash, in
   return wire::children_of_node(*bytes);
 }
 
+std::set<NodeHash> FileStore::nodes_of(const std::string& name) {
+  std::vector<std::pair<NodeHash, int>> pending;
+  for (const auto& [uuid, table] : tables_) {
+    if (table.name != name) continue;
+    for (const auto& [txnid, file] : table.files)
+      if (const auto root = wire::node_hash(file.hash)) pending.emplace_back(*root, 0);
+  }
+  std::set<NodeHash> nodes;
+  while (!pending.empty()) {
+    const auto [hash, depth] = pending.back();
+    pending.pop_back();
+    if (!nodes.insert(hash).second) continue;
+    if (const auto list = children(hash, depth))
+      for (const auto& child : *list) pending.emplace_back(child, depth + 1);
+  }
+  return nodes;
+}
+
 // Everything under `hash` is here. What is referred to already is whole.
 base::Status FileStore::complete(const NodeHash& hash, int depth) {
   if (refs_.contains(hash)) return base::ok();

@@ -21,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,8 @@ class FileStore {
   void flush();
 
   bool has_node(const wire::NodeHash& hash) const { return refs_.contains(hash); }
+  // The nodes of all stored files of the tables with this name.
+  std::set<wire::NodeHash> nodes_of(const std::string& name);
   // Null when it is not here.
   std::shared_ptr<const std::string> node(const wire::NodeHash& hash);
   // A file that is listed, decoded. `base` as in wire::decode_metadata.

@@ -174,6 +174,14 @@ base::Result<model::MdFetchReply> Service::fetch(const model::MdFetch& request) 
   return reply;
 }
 
+base::Result<model::MdFetchReply> Service::fetch_within_table(const model::MdFetch& request) {
+  TRY_ASSIGN(auto reply, fetch(request));
+  const auto own = host_.files().nodes_of(request.table);
+  for (size_t i = 0; i < reply.nodes.size(); ++i)
+    if (!own.contains(*wire::node_hash(request.hashes[i]))) reply.nodes[i].clear();
+  return reply;
+}
+
 void Service::join(const model::MdJoin& request, Done<model::MdMembersReply> done) {
   auto agent = open(request.table);
   if (!agent) return done(base::fail(std::move(agent).error()));

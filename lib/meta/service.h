@@ -50,6 +50,8 @@ class Service {
   void find(const model::MdFind& request, Done<model::MdFindReply> done);
   void get(const model::MdGet& request, Done<model::MdGetReply> done);
   base::Result<model::MdFetchReply> fetch(const model::MdFetch& request);
+  // For callers with per-table roles: nodes of other tables are reported as missing.
+  base::Result<model::MdFetchReply> fetch_within_table(const model::MdFetch& request);
   void discover(const model::MdDiscover& request, Done<model::MdDiscoverReply> done);
   void join(const model::MdJoin& request, Done<model::MdMembersReply> done);
   void leave(const model::MdLeave& request, Done<model::MdMembersReply> done);

@@ -1,6 +1,8 @@
 #include "lib/rpc/server.h"
 
+#include "lib/base/check.h"
 #include "lib/rpc/server_core.h"
+#include "lib/wire/codec.h"
 
 namespace cantle::rpc {
 namespace {
@@ -15,6 +17,7 @@ Server::Core::Core(io::Loop& l, Identity i, ServerLimits limits_given)
       }) {}
 
 Server::Core::~Core() {
+  if (guard) guard->on_policy_change(nullptr);
   listeners.clear();
   for (auto& [number, session] : sessions) {
     session->core = nullptr;
@@ -30,6 +33,10 @@ base::Status Server::Core::add_listener(const std::function<base::Status(io::Lis
     return sessions.size() < limits.connections + (local ? kLocalExtra : 0);
   });
   TRY(open(*listener));
+  const auto address = listener->address();
+  if (guard && !guard->enforcing() && address.kind == io::Address::Kind::tcp && !io::is_loopback(address))
+    base::log(base::Level::warn, "roles-off",
+              {{"listen", to_string(address)}, {"fix", "set roles-file; see cantle-security(7)"}});
   listeners.push_back(std::move(listener));
   if (!sweeper.active()) sweeper.start(kSweepEvery, kSweepEvery);
   return base::ok();
@@ -68,6 +75,19 @@ void Server::Core::sweep() {
   all.reserve(sessions.size());
   for (const auto& [number, session] : sessions) all.push_back(session);
   for (const auto& session : all) session->sweep(loop.now());
+}
+
+void Server::Core::policy_changed() {
+  const auto all = sessions;  // a session that closes removes itself
+  for (const auto& [number, session] : all) session->policy_changed();
+}
+
+std::string Server::Core::access_status() const {
+  auto status = guard->status();
+  status.denied = counters.denied;
+  for (const auto& [method, handler] : handlers) status.methods.push_back(method);
+  for (const auto& [method, handler] : notify_handlers) status.notifications.push_back(method);
+  return wire::encode(status);
 }
 
 void Server::Core::answered() {
@@ -122,8 +142,15 @@ void Server::handle_notify(std::string method, NotifyHandler handler) {
 void Server::on_gone(std::function<void(uint64_t)> fn) { core_->gone = std::move(fn); }
 void Server::observe(std::function<void(const Answered&)> fn) { core_->observer = std::move(fn); }
 void Server::set_identity(Identity identity) { core_->identity = std::move(identity); }
-void Server::set_guard(std::shared_ptr<Guard> guard) { core_->guard = std::move(guard); }
-bool Server::enforces_roles() const { return core_->guard != nullptr; }
+bool Server::enforces_roles() const { return core_->enforces_roles(); }
+
+void Server::set_guard(std::shared_ptr<Guard> guard) {
+  if (!guard) return;
+  CHECK(!core_->guard && core_->sessions.empty());
+  core_->guard = std::move(guard);
+  core_->guard->on_policy_change([this] { core_->policy_changed(); });
+  handle("access.status", [this](const Call&, const Responder& responder) { responder.ok(core_->access_status()); });
+}
 
 bool Server::notify(uint64_t connection, std::string_view method, std::string_view params) {
   const auto found = core_->sessions.find(connection);

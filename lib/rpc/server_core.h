@@ -56,6 +56,9 @@ struct Server::Core {
   // When all have been read of whom something came. A system call between two requests costs the second what the first
   // had brought near: with 64 connections, a third of a get.
   void serve_later(std::shared_ptr<Session> session);
+  bool enforces_roles() const { return guard && guard->enforcing(); }
+  void policy_changed();
+  std::string access_status() const;
   void sweep();
   void begin_drain(base::Duration limit, std::function<void()> done);
   void answered();  // a request has its answer

@@ -1,6 +1,7 @@
 #include "lib/rpc/session.h"
 
 #include "lib/base/log.h"
+#include "lib/io/tls.h"
 #include "lib/rpc/hello.h"
 #include "lib/rpc/server_core.h"
 
@@ -22,6 +23,7 @@ Responder::Pending::~Pending() {
 }
 
 void Responder::Pending::report(size_t bytes_out, const base::Error* error) const {
+  if (auditor) auditor->audit_result(audit_id, error);
   if (session->core && session->core->observer)
     session->core->observer({method, session->caller, arrived, partition, bytes_in, bytes_out, error});
 }
@@ -186,9 +188,40 @@ void Session::dispatch(const wire::Frame& frame) {
   }
   ++core->counters.notifications;
   const auto found = core->notify_handlers.find(frame.method);
-  const bool allowed = core->identity.token.empty() || caller.greeted;
-  if (found != core->notify_handlers.end() && frame.params_ok && allowed)
-    found->second({frame.method, frame.params, caller});
+  if (found == core->notify_handlers.end() || !frame.params_ok) return;
+  const Call call{frame.method, frame.params, caller};
+  if (authorize(call, true)) found->second(call);
+}
+
+base::Status Session::log_in(std::string_view token) {
+  logged_in_ = true;
+  if (!core->guard) return base::ok();
+  model::access::Credentials credentials{.token_hash = model::access::hash_token(token)};
+  if (!token_only_) {
+    credentials.certificate = conn_->credentials().name;
+    credentials.uid = conn_->credentials().uid;
+  }
+  return core->guard->log_in(login_, std::move(credentials), caller, core->loop.now());
+}
+
+base::Status Session::authorize(const Call& call, bool registered) {
+  if (!logged_in_) TRY(log_in(""));
+  auto status = base::ok();
+  if (core->enforces_roles()) {
+    status = core->guard->check(login_, call, registered, core->loop.now());
+    caller.table_scoped = !login_.principal->is_server && !login_.principal->is_operator;
+  } else if (!core->identity.token.empty() && !caller.greeted) {
+    status = base::fail(base::Code::denied, "not authenticated; call hello with the cluster token first");
+    status.error().detail = kUnauthenticated;
+  }
+  if (!status) ++core->counters.denied;
+  return status;
+}
+
+void Session::policy_changed() {
+  if (!connected() || core->guard->refresh(login_)) return;
+  base::log(base::Level::notice, "access-revoked", {{"peer", caller.peer}});
+  finish();
 }
 
 void Session::request(const wire::Frame& frame) {
@@ -199,29 +232,46 @@ void Session::request(const wire::Frame& frame) {
   const Responder responder(std::make_shared<Responder::Pending>(shared_from_this(), frame.msgid));
   responder.pending_->arrived = read_at_;
   responder.pending_->bytes_in = frame.size;
-  if (!core->identity.token.empty() && !caller.greeted) {
-    ++core->counters.denied;
-    return responder.fail({base::Code::denied, "not authenticated; call hello with the cluster token first"});
-  }
-  if (core->draining) return responder.fail({base::Code::unavailable, "shutting down"});
+  const Call call{frame.method, frame.params, caller};
   const auto found = core->handlers.find(frame.method);
-  if (found == core->handlers.end()) {
+  const bool registered = found != core->handlers.end();
+  if (registered) responder.pending_->method = found->first;
+  if (const auto allowed = authorize(call, registered); !allowed) return responder.fail(allowed.error());
+  if (core->draining) return responder.fail({base::Code::unavailable, "shutting down"});
+  if (!registered) {
     ++core->counters.unknown_methods;
     return responder.fail({base::Code::invalid, "unknown method '" + base::escape(frame.method) + "'"});
   }
-  responder.pending_->method = found->first;
   if (!frame.params_ok) return responder.fail({base::Code::invalid, "params must be an array of one map"});
-  found->second({frame.method, frame.params, caller}, responder);
+  if (const auto id = core->guard ? core->guard->audit_request(login_, call) : 0; id != 0) {
+    responder.pending_->auditor = core->guard;
+    responder.pending_->audit_id = id;
+  }
+  found->second(call, responder);
+}
+
+base::Result<std::string> Session::greet(std::string_view params) {
+  TRY_ASSIGN(const auto said, wire::decode<Hello>(params));
+  auto identity = core->identity;
+  if (core->enforces_roles()) identity.token.clear();  // the policy lists the valid tokens
+  TRY_ASSIGN(const auto reply, answer_hello(identity, said));
+  token_only_ = token_only_ || said.token_only.value_or(false);
+  const auto& tls = core->loop.tls();
+  if (token_only_ && !core->enforces_roles() && identity.token.empty() && tls && tls->requires_client_certificate()) {
+    base::Error error(base::Code::denied,
+                      "this cluster admits clients by certificate only; a gateway needs roles or a cluster token");
+    error.detail = kUnauthenticated;
+    return base::fail(std::move(error));
+  }
+  TRY(log_in(said.token));
+  caller.greeted = true;
+  caller.from = said.from.value;
+  return wire::encode(reply);
 }
 
 void Session::hello(const wire::Frame& frame) {
-  const auto said = wire::decode<Hello>(frame.params);
-  const auto reply = said ? answer_hello(core->identity, *said) : base::Result<HelloReply>(base::fail(said.error()));
-  if (reply) {
-    caller.greeted = true;
-    caller.from = said->from.value;
-    return answer(frame.msgid, wire::encode(*reply));
-  }
+  const auto reply = greet(frame.params);
+  if (reply) return answer(frame.msgid, *reply);
   ++core->counters.denied;
   base::log(base::Level::notice, "hello-refused", {{"peer", caller.peer}, {"error", reply.error().text}});
   answer_error(frame.msgid, reply.error());

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "lib/io/conn.h"
+#include "lib/rpc/access/guard.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/frame.h"
 
@@ -29,6 +30,8 @@ struct Responder::Pending {
   base::Instant arrived;
   model::PartitionId partition;
   size_t bytes_in = 0;
+  std::shared_ptr<Guard> auditor;  // null unless the request is in the audit log
+  uint64_t audit_id = 0;
   std::function<void(base::Status)> local;  // instead of a session
 };
 
@@ -45,6 +48,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   void drop();                    // at once
   void shut_if_idle();            // for a drain
 
+  void policy_changed();
   void serve();  // what it has read in this turn
 
   void on_bytes(io::Conn& conn, std::string_view bytes) override;
@@ -67,12 +71,17 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   void dispatch(const wire::Frame& frame);
   void request(const wire::Frame& frame);
   void hello(const wire::Frame& frame);
+  base::Result<std::string> greet(std::string_view params);
+  base::Status log_in(std::string_view token);
+  base::Status authorize(const Call& call, bool registered);
   void reject(std::string_view problem);
   void say_last(const base::Error& error);
   void answered();
   void account();
 
   std::unique_ptr<io::Conn> conn_;
+  Login login_;
+  bool logged_in_ = false, token_only_ = false;
   wire::FrameScanner scanner_;
   std::string pending_;
   uint64_t bytes_swept_ = 0;  // in and out at the last sweep: without change the buffers are given back

@@ -1,0 +1,116 @@
+#include "lib/rpc/access/guard.h"
+
+#include "lib/base/printable.h"
+#include "lib/model/access/rules.h"
+#include "lib/rpc/access/params.h"
+
+namespace cantle::rpc {
+
+namespace access = model::access;
+
+namespace {
+
+tl::unexpected<base::Error> denial(std::string text, const char* detail) {
+  base::Error error(base::Code::denied, std::move(text));
+  error.detail = detail;
+  return base::fail(std::move(error));
+}
+
+// Why the call is not allowed, or an empty string if it is.
+std::string objection(const access::Principal& who, const Call& call, bool registered) {
+  const auto rule = access::rule_for(call.method);
+  if (access::allows_all_tables(who, rule)) return {};
+  // During a rolling upgrade, servers and tools rely on the "unknown method" error.
+  if (!registered && (who.is_server || who.is_operator)) return {};
+  if (rule.roles == 0) return "no role may call " + base::excerpt(call.method);
+  std::string scope;
+  if ((rule.roles & (access::kReader | access::kWriter)) != 0) {
+    const auto table = table_field(call.params);
+    if (!table) return std::string(call.method) + " must have exactly one 'table' field";
+    if (access::allows(who, rule, *table)) return {};
+    scope = " on table " + base::excerpt(*table);
+  }
+  return std::string(call.method) + " requires the " + access::least_role(rule) + " role" + scope;
+}
+
+// Whether everything that the connection was allowed to start is still allowed.
+bool keeps_access(const Login& login, const access::Principal& next) {
+  if (!login.served || next.permissive) return true;
+  return !login.tolerated && next.has_roles_of(*login.principal);
+}
+
+}  // namespace
+
+void Guard::set_policy(access::Policy policy) {
+  policy_ = std::move(policy);
+  logged_.clear();
+  would_deny_ = 0;
+  if (changed_) changed_();
+}
+
+AccessStatus Guard::status() const { return {policy_ ? policy_->checksum : "", 0, would_deny_, {}, {}}; }
+
+base::Status Guard::log_in(Login& login, access::Credentials credentials, const Caller& caller, base::Instant now) {
+  if (policy_) {
+    auto principal = policy_->identify(credentials);
+    if (!principal) {
+      audit_denial("denied", access::kAnonymous, caller, "unknown token", now);
+      return denial("the token is unknown or has been revoked", kUnauthenticated);
+    }
+    if (!keeps_access(login, *principal))
+      return denial("cannot change the principal of a connection that is in use; open a new one", kForbidden);
+    login.principal = std::move(principal);
+  }
+  login.credentials = std::move(credentials);
+  return base::ok();
+}
+
+bool Guard::refresh(Login& login) const {
+  auto principal = policy_->identify(login.credentials);
+  if (!principal || !keeps_access(login, *principal)) return false;
+  login.principal = std::move(principal);
+  return true;
+}
+
+base::Status Guard::check(Login& login, const Call& call, bool registered, base::Instant now) {
+  const auto& who = *login.principal;
+  if (const auto reason = objection(who, call, registered); !reason.empty()) {
+    audit_denial(who.permissive ? "would-deny" : "denied", who.name, call.caller, reason, now);
+    if (!who.permissive && who.anonymous())
+      return denial("not authenticated: " + reason + "; use a token or a client certificate", kUnauthenticated);
+    if (!who.permissive) return denial("permission denied for " + who.name + ": " + reason, kForbidden);
+    ++would_deny_;
+    login.tolerated = true;
+  }
+  login.served = true;
+  return base::ok();
+}
+
+void Guard::audit_denial(std::string_view event, std::string_view principal, const Caller& caller,
+                         const std::string& reason, base::Instant now) {
+  if (now >= window_end_) {
+    window_end_ = now + kDenialWindow;
+    logged_.clear();
+  }
+  auto& reasons = logged_[std::string(principal)];
+  if (audit_ && reasons.size() < kDenialsLogged && reasons.insert(reason).second)
+    audit_(event, {{"principal", principal}, {"peer", caller.peer}, {"reason", reason}});
+}
+
+uint64_t Guard::audit_request(const Login& login, const Call& call) {
+  if (!audit_ || !access::rule_for(call.method).audited) return 0;
+  const auto arguments = describe_change(call.method, call.params);
+  if (!arguments) return 0;
+  audit_("request", {{"id", ++requests_},
+                     {"principal", login.principal ? std::string_view(login.principal->name) : access::kAnonymous},
+                     {"peer", call.caller.peer},
+                     {"method", call.method},
+                     {"arguments", *arguments}});
+  return requests_;
+}
+
+void Guard::audit_result(uint64_t request, const base::Error* error) const {
+  if (audit_) audit_("result", {{"id", request}, {"result", error ? to_string(*error) : "OK"}});
+}
+
+}  // namespace cantle::rpc

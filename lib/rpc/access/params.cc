@@ -1,0 +1,78 @@
+#include "lib/rpc/access/params.h"
+
+#include "lib/model/client_messages.h"
+#include "lib/model/local.h"
+#include "lib/model/md_messages.h"
+#include "lib/model/repair_messages.h"
+#include "lib/model/storage_messages.h"
+#include "lib/wire/codec.h"
+#include "lib/wire/metadata_codec.h"
+
+namespace cantle::rpc {
+namespace {
+
+constexpr size_t kArgumentsMax = 4096;
+
+using Arguments = std::optional<std::string>;
+
+Arguments arguments_of(const model::DrainRequest& r) { return r.on ? "on" : "off"; }
+Arguments arguments_of(const model::PushAsk& r) { return r.which.empty() ? "all" : r.which; }
+Arguments arguments_of(const model::MdJoin& r) { return "table=" + r.table; }
+Arguments arguments_of(const model::MdLeave& r) { return "table=" + r.table + " server=" + r.server.name; }
+Arguments arguments_of(const model::PurgeRequest& r) { return r.table.none() ? "all" : "table=" + to_string(r.table); }
+Arguments arguments_of(const model::DropRequest& r) {
+  return "partition=" + to_string(r.partition) + " table=" + r.table;
+}
+
+Arguments arguments_of(const model::RepairCheck& r) {
+  if (r.mode == model::RepairMode::verify) return std::nullopt;
+  return "partition=" + to_string(r.partition) + (r.mode == model::RepairMode::accept_loss ? " accept_loss" : "");
+}
+
+Arguments arguments_of(const model::MdChange& r) {
+  const auto operations = wire::decode_operations(r.ops);
+  if (!operations) return "(malformed)";
+  auto text = "table=" + r.table + " operations=" + std::to_string(operations->size());
+  for (const auto& operation : *operations)
+    if (text.size() <= kArgumentsMax) text += "; " + model::to_string(operation);
+  return text;
+}
+
+template <class Request>
+Arguments describe(std::string_view params) {
+  const auto request = wire::decode<Request>(params);
+  if (!request) return "(malformed)";
+  auto text = arguments_of(*request);
+  if (text && text->size() > kArgumentsMax) text = text->substr(0, kArgumentsMax) + "...";
+  return text;
+}
+
+}  // namespace
+
+std::optional<std::string_view> table_field(std::string_view params) {
+  wire::Reader in(params);
+  uint32_t fields = 0;
+  if (!in.map(&fields) || fields > wire::kFieldsMax) return std::nullopt;
+  std::optional<std::string_view> table;
+  for (uint32_t i = 0; i < fields; ++i) {
+    std::string_view name;
+    if (!in.text(&name)) return std::nullopt;
+    const bool valid = name == "table" ? !table && in.text(&table.emplace()) : in.skip();
+    if (!valid) return std::nullopt;
+  }
+  return table;
+}
+
+std::optional<std::string> describe_change(std::string_view method, std::string_view params) {
+  if (method == "md.change") return describe<model::MdChange>(params);
+  if (method == "md.join") return describe<model::MdJoin>(params);
+  if (method == "md.leave") return describe<model::MdLeave>(params);
+  if (method == "drain") return describe<model::DrainRequest>(params);
+  if (method == "drop") return describe<model::DropRequest>(params);
+  if (method == "repair.check") return describe<model::RepairCheck>(params);
+  if (method == "storage.purge") return describe<model::PurgeRequest>(params);
+  if (method == "hold" || method == "release" || method == "requeue") return describe<model::PushAsk>(params);
+  return "";
+}
+
+}  // namespace cantle::rpc
