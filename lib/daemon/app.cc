@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <cstring>
 #include <memory>
 
 #include "lib/base/log.h"
@@ -39,7 +40,9 @@ void prepare_process() {
 }
 
 // Errors go to people, or to the journal, which wants a severity in front.
-void say(const std::string& program, const base::Error& error) {
+void say(const std::string& program, base::Error error) {
+  if (std::getenv("NOTIFY_SOCKET") != nullptr && error.text.find(std::strerror(EROFS)) != std::string::npos)
+    error.text += "; if the disk is writable, add the path to the unit's ReadWritePaths; see cantle-install(7)";
   if (std::getenv("JOURNAL_STREAM") != nullptr || std::getenv("NOTIFY_SOCKET") != nullptr)
     return base::log(base::Level::fatal, "exit",
                      {{"program", program}, {"code", base::code_name(error.code)}, {"error", error.text}});

@@ -15,7 +15,7 @@ constexpr std::array<std::string_view, 8> kPrograms = {"mdserver", "partd", "rep
 // May stand at the top of the file although not every program has them.
 constexpr auto kSharedKeys = std::to_array<std::string_view>(
     {"coord", "cluster", "log-level", "output", "json", "token-file", "id", "data-dir", "listen", "socket", "advertise",
-     "drain-seconds", "tcp-only", "endpoints", "roles-file", "audit-log", "coord-auth-file"});
+     "drain-seconds", "tcp-only", "endpoints", "slow-request-ms", "roles-file", "audit-log", "coord-auth-file"});
 
 template <size_t N>
 bool among(const std::array<std::string_view, N>& words, std::string_view word) {
