@@ -150,12 +150,17 @@ three() {
 }
 
 @test "R16: what came from another replica is written: who dies right after that does not lack it again" {
-  quorum_up
   records "$INPUT" 50 100
-  partc load q "$INPUT" --format tsv --batch 1 --window 1 >/dev/null
-  server kill p1 p2 p3 # at once: it is in no index
-  flip_record p1 25
-  run -0 partd report --data-dir "$CLUSTER_DIR/p1"
+  # The kill races with the first index flush. If the flush wins, the damage is harmless: start again.
+  for _ in 1 2 3 4 5; do
+    quorum_up
+    partc load q "$INPUT" --format tsv --batch 1 --window 1 >/dev/null
+    server kill p1 p2 p3 # at once: it is in no index
+    flip_record p1 25
+    run -0 partd report --data-dir "$CLUSTER_DIR/p1"
+    if [[ $output == *"whole: no"* ]]; then break; fi
+    server down --purge
+  done
   assert_line --partial "# damaged: journal "
   assert_line "whole: no"
   server start p1 p2 p3
