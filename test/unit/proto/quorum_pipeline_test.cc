@@ -427,6 +427,65 @@ TEST(Leader, gathers_while_its_disk_is_busy_and_no_longer) {
   EXPECT_EQ(r.built(), 1U);
 }
 
+TEST(Leader, throttled_writes_wait_outside_the_log_until_their_deadline) {
+  AloneRig r;
+  r.begin();
+  r.leader.throttle(true);
+  r.write();
+  EXPECT_TRUE(r.out.empty());
+  r.now = r.now + 5s;
+  r.write();
+  r.leader.tick(r.now, r.out);
+  ASSERT_EQ(r.out.size(), 1U);
+  EXPECT_EQ(std::get<Reply>(r.out[0]).request, 1U);
+  EXPECT_EQ(std::get<Reply>(r.out[0]).result.error().code, base::Code::overloaded);
+  r.leader.throttle(false);
+  EXPECT_EQ(r.leader.next_tick(), r.now);
+  r.leader.tick(r.now, r.out);
+  EXPECT_EQ(r.built(), 1U);
+}
+
+TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
+  ChainRig r(2, Pipeline::star);
+  const auto lagging = r.hops[1];
+  r.leader->link_lost(r.now, lagging.server, r.out);
+  r.now = r.now + 1s;
+  r.write(1, 0ms, 0ms);
+  r.leader->tick(r.now, r.out);
+  uint64_t generation = 0, sent = 1;
+  for (const auto& e : std::exchange(r.out, {}))
+    if (const auto* open = std::get_if<SendOpen>(&e)) generation = open->generation;
+  model::PipeOpenReply reply;
+  reply.end = at(1, sent);
+  reply.epochs = table({{1, 1}});
+  r.leader->opened(r.now, lagging, generation, reply, r.out);
+  r.leader->point_found(r.now, lagging, generation, reply.end, r.out);
+  const auto next_part = [&]() -> size_t {
+    r.leader->tick(r.now, r.out);
+    for (const auto& e : std::exchange(r.out, {}))
+      if (const auto* old = std::get_if<SendOld>(&e)) {
+        r.leader->old_sent(r.now, lagging, generation, std::vector{at(1, ++sent)}, r.out);
+        return old->bytes;
+      }
+    return 0;
+  };
+  EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
+  EXPECT_EQ(next_part(), 0U);
+  r.now = r.now + CatchUpPacer::kInterval;
+  EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
+  r.leader->link_lost(r.now, r.hops[0].server, r.out);
+  EXPECT_EQ(next_part(), kOldBytes);
+}
+
+TEST(CatchUpPacer, allows_a_multiple_of_the_bytes_written_and_anything_when_idle) {
+  CatchUpPacer pacer;
+  const base::Instant now{1s};
+  pacer.wrote(now, kOldBytes);
+  for (size_t i = 0; i < CatchUpPacer::kCreditPerByte; i++) EXPECT_TRUE(pacer.exempt(now, kOldBytes));
+  EXPECT_FALSE(pacer.exempt(now, kOldBytes));
+  EXPECT_TRUE(pacer.exempt(now + CatchUpPacer::kIdleAfter, kOldBytes));
+}
+
 // Of two, the other of which misses most of the log.
 struct TrailingRig final : Gatherer {
   Judged gather(RequestId, BatchId, Epoch, Lsn first) override { return {1, 100, first}; }
