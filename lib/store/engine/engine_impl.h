@@ -12,6 +12,7 @@
 #include "lib/store/engine/appender.h"
 #include "lib/store/engine/applier.h"
 #include "lib/store/engine/catalog.h"
+#include "lib/store/engine/change_log.h"
 #include "lib/store/engine/checkpoints.h"
 #include "lib/store/engine/deduplication.h"
 #include "lib/store/engine/environment.h"
@@ -65,6 +66,7 @@ struct Engine::Impl {
   Pins pins{env, catalog, memtable};
   Deduplication deduplication{env, catalog, memtable, index_writer, readers};
   LogReader log_reader{env, catalog, journal, segments};
+  ChangeLog changes{env, catalog, journal, segments, memtable};
   LogTrash log_trash{env, catalog, journal, health};
   QuorumTails tails{env, catalog, journal, health, segments, superblock, memtable, log_trash};
   Applier applier{env, catalog, journal, health, superblock, queue, memtable, index_writer, readers, tails};

@@ -46,6 +46,7 @@ void Memtable::take_durable(const Frame& frame, std::string_view payload, Log* l
   const PayloadPlace place{file, frame.at.offset + kFrameAndHeader, payload.data()};
   segments_.hold_file(frame.at.segment, file);
   put_records(*log, payload, &place);
+  publish(h, payload);
 }
 
 void Memtable::note_visible(const Log& log) {

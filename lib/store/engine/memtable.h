@@ -25,6 +25,11 @@ class Memtable {
   void note_visible(const Log& log);
   // `place`: where large values may stay; null: they are copied. `time_ms`: log time, of a quorum table's.
   void put_records(Log& log, std::string_view payload, const PayloadPlace* place, uint64_t time_ms = 0);
+  using Listener = std::function<void(const model::BlockHeader&, std::string_view payload)>;
+  void on_visible(Listener listener) { listener_ = std::move(listener); }
+  void publish(const model::BlockHeader& header, std::string_view payload) const {
+    if (listener_) listener_(header, payload);
+  }
   void begin_job();
   uint64_t backlog() const;
   bool has_overlay_room(uint64_t payload_bytes) const;
@@ -57,6 +62,7 @@ class Memtable {
   RecordCache& cache_;
   Segments& segments_;
 
+  Listener listener_;
   Overlay overlay_;
   Pending pending_;  // of the active half; sealed's goes with the job
   base::Instant active_since_{};

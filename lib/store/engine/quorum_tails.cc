@@ -182,12 +182,16 @@ void QuorumTails::let_in_waiting() {
 }
 
 base::Status QuorumTails::put_tail(Log& log, const TailBlock& block, uint64_t time_ms) {
-  if (block.frame.header.kind != BlockKind::data) return ok();
+  if (block.frame.header.kind != BlockKind::data) {
+    memtable_.publish(block.frame.header, {});
+    return ok();
+  }
   std::string again;
   if (!block.held) {
     TRY_ASSIGN(again, payload_of(block));
   }
   const std::string& payload = block.held ? block.payload : again;
+  memtable_.publish(block.frame.header, payload);
   if (block.mended) {
     memtable_.put_records(log, payload, nullptr, time_ms);
     return ok();
