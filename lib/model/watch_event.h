@@ -24,7 +24,7 @@ struct WatchEvent {
     put,
     del,
     synced,    // once: the watch has caught up, and any initial contents are complete
-    progress,  // the cursor has advanced and no event is buffered: a good time to save it
+    progress,  // ends a batch that advanced the cursor: a good time to save it
   };
   Type type = Type::put;
   // For put and del.

@@ -1,0 +1,83 @@
+// The `watch` RPC: a long poll for the changes after a set of positions (cantle-watch(7)).
+//
+// A position names a key range, not a partition. The LSNs of a key's changes keep growing through splits and merges,
+// so a position stays meaningful however the table is repartitioned.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/model/horizon.h"
+
+namespace cantle::model {
+
+constexpr uint32_t kWatchFormat = 4;
+constexpr uint32_t kWatchWaitMaxMs = 60000;
+
+// The push replica whose log a position refers to, and what is needed to continue on another one.
+struct WatchSource {
+  ServerId server;
+  Incarnation incarnation;
+  uint64_t generation = 0;  // store::ChangeLog::generation()
+  uint64_t since_ms = 0;    // a rescan omits older versions
+  uint64_t synced_ms = 0;   // the position was up to date at this time or later
+  Horizon horizon;          // no tombstone up to here is needed any more
+  bool rescan = false;      // the scan replaces a part of the log, so it must find every tombstone
+  CANTLE_FIELDS(server, incarnation, generation, since_ms, synced_ms, horizon, rescan)
+  bool operator==(const WatchSource&) const = default;
+};
+
+struct WatchPosition {
+  static constexpr size_t kListMax = 2048;
+  Interval keys;                      // routing keys
+  std::optional<Lsn> lsn;             // the log continues after it; unset: the server chooses its current end
+  Epoch epoch;                        // quorum tables: of that LSN, to detect a rewritten log; 0: unknown
+  std::optional<std::string> scan;    // the records from this routing key on come before the log
+  std::optional<WatchSource> source;  // push tables
+  CANTLE_FIELDS(keys, lsn, epoch, scan, source)
+  bool operator==(const WatchPosition&) const = default;
+
+  void narrow(const Interval& to) {
+    keys = keys.intersect(to);
+    if (scan) scan = std::max(*scan, keys.begin);
+    if (scan && !keys.contains(*scan)) scan.reset();
+  }
+};
+
+struct WatchRequest {
+  std::string table;
+  TableUuid uuid;  // none: any table of that name
+  std::string prefix;
+  std::vector<WatchPosition> positions;
+  uint32_t wait_ms = 0;
+  uint64_t id = 0;  // unless 0, ends the wait of the caller's earlier request with this ID
+  CANTLE_FIELDS(table, uuid, prefix, positions, wait_ms, id)
+};
+
+struct WatchChange {
+  std::string key;
+  std::optional<std::string> value;  // unset: deleted
+  Version version;
+  Lsn lsn;  // 0 in a scan
+  std::optional<uint64_t> expires_ms;
+  std::optional<bool> expired;
+  CANTLE_FIELDS(key, value, version, lsn, expires_ms, expired)
+};
+
+struct WatchResult {
+  static constexpr size_t kListMax = WatchPosition::kListMax;
+  std::vector<WatchChange> changes;
+  // After the changes. If its keys end earlier than requested, the remaining keys keep the requested position.
+  WatchPosition position;
+  std::optional<PartitionId> caught_up;    // the position is at the end of this partition's log
+  std::optional<std::string> error, text;  // why this server cannot continue from the position
+  CANTLE_FIELDS(changes, position, caught_up, error, text)
+};
+
+struct WatchReply {
+  std::vector<WatchResult> results;  // one per position
+  CANTLE_FIELDS(results)
+};
+
+}  // namespace cantle::model

@@ -1,0 +1,24 @@
+// Cursor: the positions of a watch, and their text form.
+//
+// The text is hexadecimal: a format byte, the fields in order (integers as varints), and a CRC-32C. Users store
+// cursors, so a change to the fields needs a new format byte.
+#pragma once
+
+#include "lib/model/watch_messages.h"
+
+namespace cantle::proto::watch {
+
+struct Cursor {
+  model::TableUuid table;
+  std::string prefix;
+  std::vector<model::WatchPosition> positions;  // adjacent, in key order, each with an LSN
+  CANTLE_FIELDS(table, prefix, positions)
+  bool operator==(const Cursor&) const = default;
+};
+
+constexpr size_t kCursorTextMax = size_t{16} << 20;
+
+std::string format_cursor(const Cursor& cursor);
+base::Result<Cursor> parse_cursor(std::string_view text);  // invalid
+
+}  // namespace cantle::proto::watch

@@ -1,0 +1,350 @@
+#include "lib/proto/watch/watcher.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/model/key_mapping.h"
+#include "lib/model/record.h"
+#include "lib/model/space/point.h"
+#include "lib/proto/watch/cursor.h"
+
+namespace cantle::proto::watch {
+
+using base::Code;
+using model::WatchEvent;
+
+namespace {
+
+constexpr base::Duration kBackoffMin = std::chrono::milliseconds(20), kBackoffMax = std::chrono::milliseconds(500);
+constexpr base::Duration kMapInterval = std::chrono::milliseconds(200);
+// Leaving a push replica costs a rescan, so it gets this long to recover.
+constexpr base::Duration kSourcePatience = std::chrono::seconds(1);
+// The wait of a poll that could not include all ranges of its server.
+constexpr base::Duration kPartialWait = std::chrono::milliseconds(100);
+constexpr size_t kRecentKeysMax = 4096;
+
+model::Interval watched_keys(const model::Metadata& map, const std::string& prefix) {
+  if (map.keyspace != model::Keyspace::range) return {};
+  auto end = prefix.substr(0, prefix.find_last_not_of('\xff') + 1);
+  if (!end.empty()) end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
+  return {prefix, end};
+}
+
+bool is_final(Code code) {
+  return code == Code::invalid || code == Code::malformed || code == Code::too_large || code == Code::denied;
+}
+
+// Extends `low` over `high` if both are at the same point of the same log.
+bool join(model::WatchPosition& low, const model::WatchPosition& high) {
+  if (low.lsn != high.lsn || low.source.has_value() != high.source.has_value()) return false;
+  if (low.source && high.source) {
+    auto& a = *low.source;
+    const auto& b = *high.source;
+    if (a.server != b.server || a.incarnation != b.incarnation || a.generation != b.generation) return false;
+    a.since_ms = std::min(a.since_ms, b.since_ms);
+    a.synced_ms = std::min(a.synced_ms, b.synced_ms);
+    model::Horizon both;
+    both.raise(a.horizon, low.keys);
+    both.raise(b.horizon, high.keys);
+    a.horizon = std::move(both);
+  }
+  low.keys.end = high.keys.end;
+  return true;
+}
+
+}  // namespace
+
+Watcher::Watcher(uint64_t id, std::string table, model::WatchOptions options)
+    : id_(id), table_(std::move(table)), options_(std::move(options)) {
+  if (options_.prefix.size() > model::kKeyMax)
+    error_ = {Code::invalid, "the prefix is longer than the key limit of " + std::to_string(model::kKeyMax) + " bytes"};
+  else if (const auto resumed = resume(); !resumed)
+    error_ = resumed.error();
+}
+
+base::Status Watcher::resume() {
+  if (options_.from.empty()) return base::ok();
+  TRY_ASSIGN(auto from, parse_cursor(options_.from));
+  if (!options_.prefix.empty() && options_.prefix != from.prefix)
+    return base::fail(Code::invalid, "the cursor was created with the prefix '" + base::escape(from.prefix) +
+                                         "'; use the same prefix or omit it");
+  uuid_ = from.table;
+  options_.prefix = std::move(from.prefix);
+  for (auto& position : from.positions) add_range(std::move(position));
+  return base::ok();
+}
+
+void Watcher::start() {
+  uuid_ = map_->table;
+  const auto keys = watched_keys(*map_, options_.prefix);
+  for (const auto& partition : map_->partitions) {
+    model::WatchPosition position;
+    position.keys = keys.intersect(partition.interval);
+    if (options_.initial) position.scan = position.keys.begin;
+    if (!position.keys.empty()) add_range(std::move(position));
+  }
+}
+
+Watcher::Range& Watcher::add_range(model::WatchPosition position) {
+  auto& range = ranges_[position.keys.begin];
+  if (position.source) range.server = position.source->server;
+  range.position = std::move(position);
+  return range;
+}
+
+bool Watcher::started() const {
+  return !ranges_.empty() &&
+         std::all_of(ranges_.begin(), ranges_.end(), [](const auto& r) { return r.second.position.lsn.has_value(); });
+}
+
+std::string Watcher::cursor() const {
+  if (!started()) return options_.from;
+  Cursor now{uuid_, options_.prefix, {}};
+  for (const auto& [begin, range] : ranges_) now.positions.push_back(range.position);
+  return format_cursor(now);
+}
+
+void Watcher::on_map(const base::Result<MapPtr>& map, std::vector<model::ServerId> servers, base::Instant now) {
+  fetching_ = false;
+  fetch_at_ = now + kMapInterval;
+  servers_ = std::move(servers);
+  if (error_) return;
+  if (!map) {
+    const bool timed_out = !map_ && now - began_.value_or(now) >= options_.timeout;
+    if (timed_out || map.error().code == Code::no_such_table || is_final(map.error().code)) error_ = map.error();
+    map_wanted_ = map_wanted_ || !map_;
+  } else if ((*map)->dropped || (map_ && (*map)->table != uuid_)) {
+    error_ = {Code::no_such_table, "table " + table_ + " was dropped"};
+  } else if (!uuid_.none() && (*map)->table != uuid_) {
+    error_ = {Code::feed_lost, "the cursor belongs to another table, or " + table_ +
+                                   " was dropped and created again; start a new watch with the current contents"};
+  } else {
+    if (!map_ || (*map)->txnseq > map_->txnseq) map_ = *map;
+    if (ranges_.empty()) start();
+  }
+}
+
+// --- polling ---
+
+Effects Watcher::step(base::Instant now) {
+  Effects effects;
+  if (error_) return effects;
+  if (!began_) began_ = now;
+  const auto due = [&](base::Instant at) {
+    if (at > now) effects.wake_at = std::min(at, effects.wake_at.value_or(at));
+    return at <= now;
+  };
+  if (map_wanted_ && !fetching_ && due(fetch_at_)) {
+    effects.fetch_map = fetching_ = true;
+    map_wanted_ = false;
+  }
+  if (!map_) return effects;
+
+  const bool starting = !started();
+  std::map<model::ServerId, std::vector<Range*>> ready;
+  for (auto& [begin, range] : ranges_) {
+    if (range.polled || (starting && range.position.lsn) || !due(range.retry.at)) continue;
+    if (range.server.name.empty()) range.server = candidates(range).front();
+    ready[range.server].push_back(&range);
+  }
+  for (auto& [server, ranges] : ready) {
+    const auto poll = polls_.find(server);
+    if (poll == polls_.end())
+      effects.polls.push_back(begin_poll(server, std::move(ranges), now));
+    else if (std::exchange(poll->second.interruptible, false))
+      effects.interrupts.push_back({server, request()});
+  }
+  return effects;
+}
+
+model::WatchRequest Watcher::request() const { return {table_, uuid_, options_.prefix, {}, 0, id_}; }
+
+Send Watcher::begin_poll(const model::ServerId& server, std::vector<Range*> ranges, base::Instant now) {
+  // The server fills its reply in order, so a busy range must not always come first.
+  std::rotate(ranges.begin(), ranges.begin() + static_cast<ptrdiff_t>(random_.below(ranges.size())), ranges.end());
+  auto wait = ranges.size() > model::WatchPosition::kListMax ? kPartialWait : kPollWait;
+  ranges.resize(std::min(ranges.size(), model::WatchPosition::kListMax));
+  Send send{server, request()};
+  for (auto* range : ranges) {
+    range->polled = true;
+    if (!range->caught_up) wait = {};
+    send.request.positions.push_back(range->position);
+  }
+  send.request.wait_ms = static_cast<uint32_t>(base::to_ms(wait));
+  auto& poll = polls_[server];
+  poll.ranges = std::move(ranges);
+  poll.sent = now;
+  poll.interruptible = wait == kPollWait;
+  return send;
+}
+
+void Watcher::on_reply(const model::ServerId& from, base::Result<model::WatchReply> reply, base::Instant now) {
+  if (error_) return;
+  auto& poll = polls_.at(from);
+  const auto matches = [](const Range* range, const model::WatchResult& result) {
+    const auto &asked = range->position.keys, &got = result.position.keys;
+    return got.begin == asked.begin && asked.contains(got) && !got.empty();
+  };
+  if (reply &&
+      !std::equal(poll.ranges.begin(), poll.ranges.end(), reply->results.begin(), reply->results.end(), matches))
+    reply = base::fail(Code::malformed, "the watch reply of server " + from.name + " does not match the request");
+  if (!reply && reply.error().code == Code::invalid && reply.error().text.starts_with("unknown method"))
+    reply.error().text =
+        "server " + from.name + " does not support watches; upgrade all servers, then run zkctl upgrade";
+  poll.reply = std::move(reply);
+  poll.received = now;
+  poll.interruptible = false;
+  answered_.push_back(from);
+}
+
+// --- events ---
+
+base::Result<std::optional<WatchEvent>> Watcher::next() {
+  while (!answered_.empty()) {
+    if (auto event = consume(polls_.at(answered_.front()))) return event;
+    polls_.erase(answered_.front());
+    answered_.pop_front();
+    coalesce();
+    if (!synced_ && std::all_of(ranges_.begin(), ranges_.end(), [](const auto& r) { return r.second.synced; })) {
+      synced_ = true;
+      advanced_ = false;
+      return WatchEvent{.type = WatchEvent::Type::synced};
+    }
+    if (started() && std::exchange(advanced_, false)) return WatchEvent{.type = WatchEvent::Type::progress};
+  }
+  if (error_) return base::fail(*error_);
+  return std::nullopt;
+}
+
+std::optional<WatchEvent> Watcher::consume(Poll& poll) {
+  for (; poll.result < poll.ranges.size(); poll.result++, poll.change = 0) {
+    auto& range = *poll.ranges[poll.result];
+    if (poll.reply) {
+      auto& result = poll.reply->results[poll.result];
+      narrow(range, result.position.keys.end);
+      while (poll.change < result.changes.size())
+        if (auto event = take_change(range, result.changes[poll.change++])) return event;
+      take_result(range, result, poll);
+    } else {
+      failed(range, poll.reply.error(), poll);
+    }
+    range.polled = false;
+  }
+  return std::nullopt;
+}
+
+void Watcher::narrow(Range& range, const std::string& end) {
+  if (end == range.position.keys.end) return;
+  auto rest = range.position;
+  rest.narrow({end, ""});
+  add_range(std::move(rest)).server = range.server;
+  range.position.narrow({"", end});
+}
+
+std::optional<WatchEvent> Watcher::take_change(Range& range, model::WatchChange& change) {
+  auto& position = range.position;
+  if (change.lsn.value == 0) {
+    position.scan = model::key_mapping(*map_).routing_key(change.key) + '\0';
+  } else {
+    position.lsn = change.lsn;
+    if (!position.source) position.epoch = model::quorum_epoch(change.version);
+  }
+  if (position.source && superseded(change)) return std::nullopt;
+  auto key = model::split_point_key(model::dimensions(map_->keyspace), change.key);
+  return WatchEvent{.type = change.value ? WatchEvent::Type::put : WatchEvent::Type::del,
+                    .key = std::string(key.name),
+                    .point = std::move(key.point),
+                    .value = std::move(change.value).value_or(""),
+                    .version = change.version,
+                    .expires_ms = change.expires_ms.value_or(0),
+                    .expired = change.expired.value_or(false)};
+}
+
+// Best effort: removes most of the duplicates and late arrivals in a push replica's log.
+bool Watcher::superseded(const model::WatchChange& change) {
+  if (recent_.size() >= kRecentKeysMax) recent_.clear();
+  const auto hash = base::hash128(change.key);
+  auto& newest = recent_[{hash.low, hash.high}];
+  const std::pair state(change.version, !change.value);
+  if (state <= newest) return true;
+  newest = state;
+  return false;
+}
+
+void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& poll) {
+  const bool advanced = !result.changes.empty() || result.position != range.position;
+  advanced_ = advanced_ || advanced;
+  // A result without progress or error says nothing: the server is still searching, or its reply was full.
+  if (advanced || result.caught_up) range.retry = {};
+  range.position = std::move(result.position);
+  range.caught_up = result.caught_up;
+  range.synced = range.synced || range.caught_up;
+  if (result.error) failed(range, {base::code_from_name(*result.error), result.text.value_or("")}, poll);
+}
+
+// Joins the ranges of merged partitions, which keeps the cursor short.
+void Watcher::coalesce() {
+  for (auto low = ranges_.begin(), high = std::next(low); high != ranges_.end(); high = std::next(low)) {
+    auto &a = low->second, &b = high->second;
+    if (!a.polled && !b.polled && a.caught_up && a.caught_up == b.caught_up && join(a.position, b.position))
+      ranges_.erase(high);
+    else
+      low = high;
+  }
+}
+
+// --- failures ---
+
+std::vector<model::ServerId> Watcher::candidates(const Range& range) const {
+  std::vector<model::ServerId> servers;
+  for (const auto& assignment : map_->find(range.position.keys.begin)->assignments)
+    servers.push_back(assignment.server);
+  // One order per watch: a watch uses few servers, and different watches use different ones.
+  const auto rank = [this](const model::ServerId& s) { return base::hash128(s.name).low * (id_ | 1); };
+  std::sort(servers.begin(), servers.end(), [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
+  if (range.retry.lost)
+    for (const auto& server : servers_)
+      if (std::find(servers.begin(), servers.end(), server) == servers.end()) servers.push_back(server);
+  return servers;
+}
+
+void Watcher::failed(Range& range, const base::Error& error, const Poll& poll) {
+  if (!error_ && is_final(error.code)) error_ = error;
+  if (error_) return;
+  auto& retry = range.retry;
+  // The wait of a long poll is not an outage.
+  if (!std::exchange(range.caught_up, std::nullopt)) retry.spent += poll.received - poll.sent;
+  const auto& source = range.position.source;
+  if (source && source->server == range.server && error.code != Code::feed_lost && retry.tried.empty() &&
+      retry.spent < std::min(kSourcePatience, options_.timeout / 2) && poll.received - poll.sent < kPollTimeout)
+    return end_round(range, error, poll.received);
+
+  retry.tried.insert(range.server);
+  retry.unreachable = retry.unreachable || (!poll.reply && error.code != Code::no_such_table);
+  if (error.code == Code::feed_lost) retry.lost = error;
+  auto servers = candidates(range);
+  if (const auto at = std::find(servers.begin(), servers.end(), range.server); at != servers.end())
+    std::rotate(servers.begin(), at + 1, servers.end());
+  const auto untried = std::find_if(servers.begin(), servers.end(), [&](auto& s) { return !retry.tried.contains(s); });
+  range.server = untried == servers.end() ? model::ServerId{} : *untried;
+  if (untried == servers.end()) end_round(range, error, poll.received);
+}
+
+void Watcher::end_round(Range& range, const base::Error& error, base::Instant now) {
+  auto& retry = range.retry;
+  const bool timed_out = retry.spent >= options_.timeout;
+  // The first rounds may have used an outdated list of servers.
+  const bool certain = !retry.unreachable && retry.spent > 2 * kMapInterval;
+  const auto place = "table " + table_ + ", keys " + model::key_mapping(*map_).describe(range.position.keys) + ": ";
+  if (retry.lost && (certain || timed_out))
+    error_ = {Code::feed_lost, place + retry.lost->text + "; start a new watch with the current contents"};
+  else if (timed_out)
+    error_ = {Code::unavailable, place + "no replica has served the watch for " +
+                                     std::to_string(base::to_ms(options_.timeout)) + " ms (" + error.text +
+                                     "); resume from the last cursor"};
+  const auto backoff = std::clamp(retry.spent / 4, kBackoffMin, kBackoffMax);
+  retry = {.tried = {}, .lost = {}, .spent = retry.spent + backoff, .at = now + backoff};
+  map_wanted_ = true;
+}
+
+}  // namespace cantle::proto::watch
