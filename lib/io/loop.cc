@@ -54,6 +54,7 @@ struct Loop::Impl {
   std::vector<Flushable*> unflushed;
   char read_buffer[kReadBuffer];
   std::vector<char> decrypt_buffer;
+  std::optional<std::shared_ptr<Tls>> tls;
 
   std::optional<Timer> heartbeat;
   base::Duration gap_threshold{0}, longest_gap{0};
@@ -135,7 +136,7 @@ void Loop::Impl::turn(uv_run_mode mode) {
   turning = false;
 }
 
-Loop::Loop() : impl_(std::make_unique<Impl>()), tls_(default_tls()) {
+Loop::Loop() : impl_(std::make_unique<Impl>()) {
   auto& m = *impl_;
   ignore_broken_pipes();
   CHECK(uv_loop_init(&m.loop) == 0);
@@ -253,6 +254,10 @@ uint64_t Loop::turns() const { return impl_->turns; }
 bool Loop::in_thread() const { return impl_->thread == std::this_thread::get_id(); }
 uv_loop_s* Loop::raw() { return &impl_->loop; }
 char* Loop::read_buffer() { return impl_->read_buffer; }
+
+void Loop::set_tls(std::shared_ptr<Tls> tls) { impl_->tls = std::move(tls); }
+// The default is read late, because some programs create their loop before they parse their flags.
+const std::shared_ptr<Tls>& Loop::tls() const { return impl_->tls ? *impl_->tls : default_tls(); }
 
 char* Loop::decrypt_buffer() {
   impl_->decrypt_buffer.resize(kDecryptBuffer);

@@ -77,9 +77,9 @@ class Loop final : public base::Clock {
   bool in_thread() const;
   uv_loop_s* raw();
 
-  // For the TCP connections made or accepted from now on; null: plaintext. Initially default_tls().
-  void set_tls(std::shared_ptr<Tls> tls) { tls_ = std::move(tls); }
-  const std::shared_ptr<Tls>& tls() const { return tls_; }
+  // For the TCP connections made or accepted from now on; null: plaintext. Until set, default_tls().
+  void set_tls(std::shared_ptr<Tls> tls);
+  const std::shared_ptr<Tls>& tls() const;
 
   // For Conn: asks for one flush() before the loop waits; forget() before the object dies.
   void flush_soon(Flushable& what);
@@ -91,7 +91,6 @@ class Loop final : public base::Clock {
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
-  std::shared_ptr<Tls> tls_;
 };
 
 constexpr size_t kReadBuffer = size_t{64} << 10;

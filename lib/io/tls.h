@@ -53,7 +53,7 @@ class Tls {
   std::string host_;
 };
 
-// What a new Loop starts with. daemon::run() sets it from the flags, before any thread starts, so that no connection
+// What a Loop uses by default. daemon::run() sets it from the flags, before any thread starts, so that no connection
 // of a program can miss them. Libraries use Loop::set_tls() instead.
 void set_default_tls(std::shared_ptr<Tls> tls);
 const std::shared_ptr<Tls>& default_tls();

@@ -5,6 +5,7 @@
 #include "lib/base/check.h"
 #include "lib/io/signal.h"
 #include "lib/io/timer.h"
+#include "lib/io/tls.h"
 #include "test/sim/io/context.h"
 
 namespace cantle::io {
@@ -36,6 +37,7 @@ base::Instant Loop::now() { return impl_->context.process->now(); }
 base::Instant Loop::refresh_now() { return now(); }
 base::WallMs Loop::wall_ms() { return impl_->context.process->wall_ms(); }
 base::Random& Loop::random() { return impl_->context.process->random(); }
+const std::shared_ptr<Tls>& Loop::tls() const { return default_tls(); }
 uint64_t Loop::turns() const { return impl_->context.process->scheduler().events(); }
 void Loop::post(std::function<void()> fn) { impl_->context.process->post(std::move(fn)); }
 void Loop::next_turn(std::function<void()> fn) { post(std::move(fn)); }
