@@ -103,7 +103,7 @@ objects = $(call obj,$(foreach v,$(sort $(filter UNITS_$(1) UNITS_$(1)/%,$(.VARI
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG)$(SAN),)
 $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ cmd/partd/main cmd/partc/main \
-  cmd/replpush/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
+  cmd/replpush/main cmd/httpgate/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og -Wno-maybe-uninitialized
 endif
 
@@ -191,7 +191,7 @@ UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io.
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) $(filter-out %/libio.a,$(ALL_ARCHIVES)) \
-  $(foreach a,partd replpush support,$(call archive,$(a)))
+  $(foreach a,partd replpush httpgate support,$(call archive,$(a)))
 	$(call link,-lgtest)
 $(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)
@@ -273,6 +273,7 @@ FUZZ_SOURCES += $(wildcard lib/rpc/access/*.cc) lib/daemon/access/roles_file.cc
 FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib/client/json/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
 FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(addprefix lib/proto/quorum/,quorum_recovery.cc quorum_log.cc)
 FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc)
+FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc

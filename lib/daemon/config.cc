@@ -10,8 +10,8 @@
 namespace cantle::daemon {
 namespace {
 
-constexpr std::array<std::string_view, 8> kPrograms = {"mdserver", "partd", "replpush", "splitter",
-                                                       "routegen", "zkctl", "partc",    "cantle-local"};
+constexpr auto kPrograms = std::to_array<std::string_view>(
+    {"mdserver", "partd", "replpush", "splitter", "routegen", "zkctl", "partc", "cantle-local", "httpgate"});
 // May stand at the top of the file although not every program has them.
 constexpr auto kSharedKeys = std::to_array<std::string_view>(
     {"coord", "cluster", "log-level", "output", "json", "token-file", "id", "data-dir", "listen", "socket", "advertise",

@@ -133,14 +133,18 @@ Acceptor::Acceptor(io::Loop& loop, io::Listener::Accept accept) : loop_(loop), a
   });
 }
 
+void Acceptor::accept(std::shared_ptr<Socket> socket) {
+  accepted_ = std::move(socket);
+  accept_(std::make_unique<io::Conn>(loop_, io::Address::Kind::tcp, -1));
+}
+
 void Acceptor::deliver(const std::string& from, const Rpc& rpc, Network::Reply reply) {
   auto socket = sockets_[from].lock();
   if (!socket || socket->broken()) {
     if (!accept_) return reply(base::fail(base::Code::unavailable, "connection refused"));
     sockets_[from] = socket = std::make_shared<ServerSocket>(loop_, from);
     socket->accepted();
-    accepted_ = socket;
-    accept_(std::make_unique<io::Conn>(loop_, io::Address::Kind::tcp, -1));
+    accept(socket);
   }
   if (rpc.method == kConnectMethod) return reply(std::any(std::string()));
   socket->deliver(rpc, std::move(reply));

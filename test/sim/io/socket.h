@@ -76,6 +76,7 @@ class ServerSocket final : public Socket {
 class Acceptor {
  public:
   Acceptor(io::Loop& loop, io::Listener::Accept accept);
+  void accept(std::shared_ptr<Socket> socket);
   void stop() { accept_ = nullptr; }
   std::shared_ptr<Socket> take_accepted() { return std::move(accepted_); }
 

@@ -1,0 +1,46 @@
+#include "cmd/httpgate/admission.h"
+
+#include <algorithm>
+
+#include "lib/base/printable.h"
+#include "lib/io/address.h"
+#include "lib/rpc/identity.h"
+
+namespace cantle::httpgate {
+
+namespace {
+
+constexpr size_t kTokenMax = 4096;
+
+std::string_view without_port(std::string_view host) {
+  return host.starts_with('[') ? host.substr(1, host.find(']') - 1) : host.substr(0, host.rfind(':'));
+}
+
+}  // namespace
+
+base::Status check_not_from_web_page(const http::Request& request, const std::vector<std::string>& hosts) {
+  if (request.header("origin") || request.header("sec-fetch-site").value_or("none") != "none")
+    return base::fail(base::Code::denied, "requests from web pages are not allowed (Origin or Sec-Fetch-Site is set)");
+  const std::string host(without_port(request.header("host").value_or("localhost")));
+  const auto matches = [&](std::string_view name) { return name == "*" || http::equals_ignoring_case(name, host); };
+  if (io::is_numeric_host(host) || matches("localhost") || std::any_of(hosts.begin(), hosts.end(), matches))
+    return base::ok();
+  return base::fail(base::Code::denied,
+                    "unknown host name " + base::excerpt(host) + "; use an IP address, or add it to --allow-host");
+}
+
+base::Result<std::string_view> bearer_token(const http::Request& request) {
+  const auto header = request.header("authorization");
+  if (!header) return std::string_view();
+  constexpr std::string_view kScheme = "Bearer ";
+  const auto start = header->find_first_not_of(' ', kScheme.size());
+  if (http::equals_ignoring_case(header->substr(0, kScheme.size()), kScheme) && start != std::string_view::npos &&
+      header->size() - start <= kTokenMax)
+    return header->substr(start);
+  base::Error error(base::Code::denied,
+                    "send Authorization: Bearer TOKEN, with a token of 1 to " + std::to_string(kTokenMax) + " bytes");
+  error.detail = rpc::kUnauthenticated;
+  return base::fail(error);
+}
+
+}  // namespace cantle::httpgate

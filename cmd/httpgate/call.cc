@@ -1,0 +1,105 @@
+#include "cmd/httpgate/call.h"
+
+#include "lib/daemon/json.h"
+#include "lib/io/loop.h"
+#include "lib/model/key_mapping.h"
+#include "lib/wire/client_request.h"
+
+namespace cantle::httpgate {
+
+using base::Code;
+
+namespace {
+
+int status_of(const base::Error& error) {
+  switch (error.code) {
+    case Code::malformed:
+    case Code::invalid: return 400;
+    case Code::denied: return error.detail == rpc::kUnauthenticated ? 401 : 403;
+    case Code::not_found:
+    case Code::no_such_table: return 404;
+    case Code::usage: return 405;
+    case Code::conflict:
+    case Code::series_old:
+    case Code::series_expired: return 409;
+    case Code::feed_lost:
+    case Code::snapshot_too_old: return 410;
+    case Code::condition_failed: return 412;
+    case Code::too_large: return 413;
+    case Code::stale_route:
+    case Code::not_leader:
+    case Code::unavailable:
+    case Code::no_quorum:
+    case Code::catching_up:
+    case Code::overloaded:
+    case Code::read_only: return 503;
+    case Code::outcome_unknown: return 504;
+    default: return 502;
+  }
+}
+
+}  // namespace
+
+Call::Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer)
+    : loop_(loop), exchange_(std::move(exchange)), observer_(observer), start_(loop.now()) {}
+
+void Call::attach(Session& session) {
+  session_ = &session;
+  lease_ = session.lease();
+}
+
+size_t Call::dimensions() const { return model::dimensions(map->keyspace); }
+
+base::Result<std::string> Call::stored_key(std::string_view name) const {
+  if (dimensions() > 0 && command.point.empty())
+    return base::fail(Code::invalid, command.table + " is a spatial table; add the parameter point=X,Y,...");
+  TRY(wire::check_key(name));
+  return model::join_point_key(dimensions(), command.point, name);
+}
+
+void Call::respond(const http::Response& response) {
+  observe(response.status);
+  exchange_->respond(response);
+}
+
+void Call::stream(std::string_view lines) {
+  if (!exchange_->streaming()) {
+    observe(200);
+    exchange_->start_stream({.content_type = "application/x-ndjson"});
+  }
+  exchange_->write(lines);
+}
+
+void Call::fail(base::Error error) {
+  const bool may_have_written = command.is_write() && map;
+  if (error.code == Code::outcome_unknown && !may_have_written) error.code = Code::unavailable;
+  if (map && (error.code == Code::invalid || error.code == Code::conflict))
+    client().refresh_in_background(command.table);
+  daemon::Json json;
+  json.object();
+  if (exchange_->streaming()) json.member("type", "error");
+  json.member("code", base::code_name(error.code)).member("error", error.text).end();
+  http::Response response{.status = status_of(error), .body = json.str() + "\n"};
+  if (exchange_->streaming()) {
+    exchange_->write(response.body);
+    return exchange_->abort_stream();
+  }
+
+  if (response.status == 401) {
+    response.add_header("WWW-Authenticate", "Bearer realm=\"cantle\"");
+    if (session_ != nullptr) session_->last_used = {};  // wrong tokens are evicted first
+  }
+  if (response.status == 405) response.add_header("Allow", error.detail);
+  if (response.status == 412 && !error.detail.empty())
+    response.add_header("ETag", '"' + base::escape(error.detail) + '"');
+  // The random part spreads the retries after an outage.
+  if (response.status == 503 || (response.status == 504 && command.sequence))
+    response.add_header("Retry-After", std::to_string(1 + (error.retry_after_ms / 1000) + loop_.random().below(2)));
+  respond(response);
+}
+
+void Call::observe(int status) {
+  if (observer_) observer_(command.name, status, loop_.now() - start_, command.table);
+}
+
+}  // namespace cantle::httpgate

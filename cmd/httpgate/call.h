@@ -1,0 +1,47 @@
+// Call: one API request in progress. The callbacks that it waits for keep it alive, and it keeps its session open.
+#pragma once
+
+#include "cmd/httpgate/command.h"
+#include "cmd/httpgate/sessions.h"
+#include "lib/http/exchange.h"
+
+namespace cantle::httpgate {
+
+// Called once for each response, when its head is sent. `operation` is a literal.
+using Observer =
+    std::function<void(std::string_view operation, int status, base::Duration elapsed, std::string_view table)>;
+
+class Call {
+ public:
+  Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer);
+
+  void attach(Session& session);
+  client::Client& client() { return session_->client(); }
+  http::Exchange& exchange() { return *exchange_; }
+  size_t dimensions() const;
+  // The key to send to the servers: `name`, joined with the command's point in a spatial table.
+  base::Result<std::string> stored_key(std::string_view name) const;
+
+  void respond(const http::Response& response);
+  // Sends JSON lines. The first call starts a response with status 200.
+  void stream(std::string_view lines);
+  // Responds with the error, or ends a stream with an error line.
+  void fail(base::Error error);
+
+  Command command;
+  client::MapPtr map;
+
+ private:
+  void observe(int status);
+
+  io::Loop& loop_;
+  http::ExchangePtr exchange_;
+  const Observer& observer_;
+  base::Instant start_;
+  Session* session_ = nullptr;
+  Session::Lease lease_;
+};
+
+using CallPtr = std::shared_ptr<Call>;
+
+}  // namespace cantle::httpgate

@@ -1,0 +1,242 @@
+#include "cmd/httpgate/command.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <set>
+
+#include "lib/base/bytes.h"
+#include "lib/base/printable.h"
+#include "lib/daemon/duration.h"
+#include "lib/model/expiry.h"
+
+namespace cantle::httpgate {
+
+using base::Code;
+
+namespace {
+
+struct Route {
+  std::string_view method;
+  std::string_view resource;  // follows /v1/tables/TABLE/; a key follows a final slash
+  Operation operation;
+  std::string_view name, parameters;
+};
+
+constexpr std::string_view kScanParameters =
+    "prefix begin end after point box limit reverse keys_only consistent level timeout";
+constexpr std::array<Route, 10> kRoutes{{
+    {"GET", "records/", Operation::get, "get", "point level timeout"},
+    {"PUT", "records/", Operation::put, "put", "point ttl level timeout"},
+    {"DELETE", "records/", Operation::del, "delete", "point level timeout"},
+    {"POST", "incr/", Operation::incr, "incr", "by point ttl timeout"},
+    {"POST", "append/", Operation::append, "append", "point ttl timeout"},
+    {"POST", "batch", Operation::batch, "batch", "per_partition ttl level timeout"},
+    {"GET", "records", Operation::scan, "scan", kScanParameters},
+    {"GET", "scan", Operation::scan, "scan", kScanParameters},
+    {"GET", "watch", Operation::watch, "watch", "prefix box from initial timeout"},
+    {"POST", "watch", Operation::watch, "watch", "prefix box timeout"},
+}};
+
+// Removes the text up to and including the next separator, and returns it without the separator.
+std::string_view take_until(std::string_view& text, char separator) {
+  const auto word = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(word.size() + 1, text.size()));
+  return word;
+}
+
+bool has_word(std::string_view words, std::string_view word) {
+  while (!words.empty())
+    if (take_until(words, ' ') == word) return true;
+  return false;
+}
+
+base::Result<std::string> percent_decode(std::string_view text) {
+  auto bytes = base::unescape(text);
+  if (!bytes) return base::fail(Code::invalid, "bad percent escape in " + base::excerpt(text) + "; write % as %25");
+  return bytes;
+}
+
+template <class Integer>
+base::Result<Integer> parse_integer(std::string_view text) {
+  Integer value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error == std::errc() && end == text.data() + text.size()) return value;
+  return base::fail(Code::invalid, base::excerpt(text) + " is not " +
+                                       (std::is_signed_v<Integer> ? "a" : "an unsigned") + " 64-bit integer");
+}
+
+base::Result<bool> parse_boolean(std::string_view text) {
+  if (text.empty() || text == "1" || http::equals_ignoring_case(text, "true")) return true;
+  if (text == "0" || http::equals_ignoring_case(text, "false")) return false;
+  return base::fail(Code::invalid, "use true or false");
+}
+
+// Level `session` is missing because a stateless gateway does not know what its caller has seen.
+base::Result<model::Level> parse_level(std::string_view text) {
+  using model::Level;
+  for (const auto level : {Level::one, Level::majority, Level::all, Level::linearizable, Level::any})
+    if (text == to_string(level)) return level;
+  return base::fail(Code::invalid, "use one, majority or all, or for reads linearizable or any");
+}
+
+base::Result<base::Duration> parse_timeout(const std::string& text) {
+  const auto timeout = daemon::parse_duration(text);
+  if (timeout && *timeout >= std::chrono::milliseconds(1) && *timeout <= kTimeoutMax) return *timeout;
+  return base::fail(Code::invalid, "use a duration from 1ms to 5m");
+}
+
+template <class Field, class T>
+base::Status assign(Field& field, base::Result<T> value) {
+  TRY_ASSIGN(field, std::move(value));
+  return base::ok();
+}
+
+base::Status set_parameter(Command& c, std::string_view name, const std::string& value) {
+  if (name == "point") return assign(c.point, model::parse_point(value));
+  if (name == "ttl") return assign(c.ttl_ms, model::parse_ttl(value));
+  if (name == "level") return assign(c.level, parse_level(value));
+  if (name == "timeout") return assign(c.timeout, parse_timeout(value));
+  if (name == "by") return assign(c.by, parse_integer<int64_t>(value));
+  if (name == "limit") return assign(c.limit, parse_integer<uint64_t>(value));
+  if (name == "reverse") return assign(c.reverse, parse_boolean(value));
+  if (name == "keys_only") return assign(c.keys_only, parse_boolean(value));
+  if (name == "consistent") return assign(c.consistent, parse_boolean(value));
+  if (name == "initial") return assign(c.initial, parse_boolean(value));
+  if (name == "per_partition") return assign(c.per_partition, parse_boolean(value));
+  // An empty cursor is usually an unset variable, and would silently skip changes.
+  if (value.empty() && (name == "from" || name == "box")) return base::fail(Code::invalid, "it is empty");
+  if (name == "prefix") c.prefix = value;
+  if (name == "begin") c.begin = value;
+  if (name == "end") c.end = value;
+  if (name == "after") c.after = value;
+  if (name == "box") c.box = value;
+  if (name == "from") c.from = value;
+  return base::ok();
+}
+
+base::Status read_query(std::string_view query, const Route& route, Command& command) {
+  std::set<std::string_view> seen;
+  while (!query.empty()) {
+    auto pair = take_until(query, '&');
+    if (pair.empty()) continue;
+    const auto name = take_until(pair, '=');
+    if (!has_word(route.parameters, name))
+      return base::fail(Code::invalid, "unknown parameter " + base::excerpt(name) + "; " + std::string(route.name) +
+                                           " takes: " + std::string(route.parameters));
+    if (!seen.insert(name).second) return base::fail(Code::invalid, "parameter " + std::string(name) + " is repeated");
+    std::string encoded(pair);
+    std::replace(encoded.begin(), encoded.end(), '+', ' ');
+    TRY_ASSIGN(const auto value, percent_decode(encoded));
+    if (const auto set = set_parameter(command, name, value); !set)
+      return base::fail(Code::invalid, "parameter " + std::string(name) + ": " + set.error().text);
+  }
+  return base::ok();
+}
+
+base::Result<const Route*> find_route(std::string_view method, std::string_view resource) {
+  base::Error error(Code::usage, "");
+  for (const auto& route : kRoutes) {
+    if (route.resource.ends_with('/') ? !resource.starts_with(route.resource) : resource != route.resource) continue;
+    if (route.method == (method == "HEAD" ? "GET" : method)) return &route;
+    error.detail.append(error.detail.empty() ? "" : ", ").append(route.method == "GET" ? "GET, HEAD" : route.method);
+  }
+  if (error.detail.empty())
+    return base::fail(Code::not_found, "unknown path; records are at /v1/tables/TABLE/records/KEY, see httpgate(8)");
+  error.text = "this path takes the methods " + error.detail;
+  return base::fail(error);
+}
+
+base::Status read_condition(const http::Request& request, Command& command) {
+  auto match = request.header("if-match");
+  const auto none_match = request.header("if-none-match");
+  if (!match && !none_match) return base::ok();
+  if (command.operation != Operation::put && command.operation != Operation::del)
+    return base::fail(Code::invalid, std::string(command.name) + " cannot be conditional; use PUT or DELETE");
+  if (command.level != model::Level::unspecified && command.level != model::Level::majority)
+    return base::fail(Code::invalid, "a conditional write always uses level majority");
+  if (match ? none_match || match->find_first_of("*,") != std::string_view::npos : none_match != "*")
+    return base::fail(Code::invalid, "a write takes either If-Match with one ETag, or If-None-Match: *");
+  auto& expect = command.expect.emplace();
+  expect.absent = !match;
+  if (!match) return base::ok();
+  if (match->size() > 1 && match->starts_with('"') && match->ends_with('"'))
+    match = match->substr(1, match->size() - 2);
+  const auto version = model::Version::from_bytes(base::from_hex(*match).value_or(""));
+  if (!version) return base::fail(Code::condition_failed, "If-Match must be a record's ETag: 40 hex digits in quotes");
+  expect.version = *version;
+  return base::ok();
+}
+
+base::Status read_sequence(const http::Request& request, Command& command) {
+  // A misspelt header would silently turn deduplication off.
+  for (const auto& [name, value] : request.headers)
+    if ((name.starts_with("cantle-") || name.starts_with("x-cantle-")) &&
+        !has_word("cantle-client cantle-series cantle-age-ms", name))
+      return base::fail(Code::invalid, "unknown header " + base::excerpt(name) +
+                                           "; writes take Cantle-Client, Cantle-Series and Cantle-Age-Ms");
+  const auto id = request.header("cantle-client");
+  const auto series = request.header("cantle-series");
+  const auto age = request.header("cantle-age-ms");
+  if (!id && !series && !age) return base::ok();
+  if (!id || !series) return base::fail(Code::invalid, "send both Cantle-Client and Cantle-Series, or neither");
+  if (id->empty() || id->size() > kClientIdMax)
+    return base::fail(Code::invalid, "Cantle-Client must have 1 to " + std::to_string(kClientIdMax) + " characters");
+  if (command.per_partition)
+    return base::fail(Code::invalid,
+                      "per_partition cannot be combined with Cantle-Series; send one batch per partition");
+  auto& sequence = command.sequence.emplace();
+  // Gateways of all releases must derive the same ID, because a retry may reach any of them.
+  sequence.client = std::max<uint64_t>(base::get_u64_be(base::sha256(*id).data()), 1);
+  sequence.series = parse_integer<uint64_t>(*series).value_or(0);
+  if (sequence.series == 0) return base::fail(Code::invalid, "Cantle-Series must be a positive 64-bit integer");
+  const auto age_ms = parse_integer<uint64_t>(age.value_or("0"));
+  if (!age_ms) return base::fail(Code::invalid, "Cantle-Age-Ms: " + age_ms.error().text);
+  // Never 0, which would promise a first attempt: proxies and HTTP libraries resend requests unchanged.
+  sequence.age_ms = std::clamp<uint64_t>(*age_ms, 1, UINT32_MAX);
+  return base::ok();
+}
+
+base::Status read_body(const http::Request& request, Command& command) {
+  if (!http::equals_ignoring_case(request.header("content-encoding").value_or("identity"), "identity") ||
+      request.header("content-range"))
+    return base::fail(Code::invalid, "Content-Encoding and Content-Range are not supported; send the whole plain body");
+  const auto operation = command.operation;
+  if (operation == Operation::watch && request.method == "POST") {
+    command.from = request.body.substr(0, request.body.find_last_not_of(" \r\n") + 1);
+    if (command.from.empty()) return base::fail(Code::invalid, "the body must be the cursor to resume from");
+  } else if (operation == Operation::put || operation == Operation::append) {
+    if (request.body.size() > model::kValueMax)
+      return base::fail(Code::too_large,
+                        "the value exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
+  } else if (operation != Operation::batch && !request.body.empty()) {
+    return base::fail(Code::invalid, std::string(command.name) + " takes no body; put parameters in the URL");
+  }
+  return base::ok();
+}
+
+}  // namespace
+
+base::Result<Command> parse_command(const http::Request& request) {
+  constexpr std::string_view kTables = "/v1/tables/";
+  auto path = request.path();
+  path.remove_prefix(path.starts_with(kTables) ? kTables.size() : path.size());
+  const auto table = take_until(path, '/');
+  TRY_ASSIGN(const auto* route, find_route(request.method, path));
+
+  Command command;
+  command.operation = route->operation;
+  command.name = route->name;
+  TRY_ASSIGN(command.table, percent_decode(table));
+  TRY(model::validate_table_name(command.table));
+  TRY_ASSIGN(command.key, percent_decode(path.substr(route->resource.size())));
+  TRY(read_query(request.query(), *route, command));
+  TRY(read_body(request, command));
+  if (command.is_write()) {
+    TRY(read_sequence(request, command));
+    TRY(read_condition(request, command));
+  }
+  return command;
+}
+
+}  // namespace cantle::httpgate

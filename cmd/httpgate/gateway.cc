@@ -1,0 +1,83 @@
+#include "cmd/httpgate/gateway.h"
+
+#include "cmd/httpgate/admission.h"
+#include "cmd/httpgate/records.h"
+#include "cmd/httpgate/scans.h"
+#include "lib/daemon/json.h"
+
+namespace cantle::httpgate {
+
+namespace {
+
+// Servers report a stale route, but not changed table options or a table recreated with another keyspace.
+constexpr base::Duration kMapAgeMax = std::chrono::seconds(5);
+
+http::Options server_options(const GatewayOptions& options) {
+  auto http = options.http;
+  if (options.observe)
+    http.on_rejected = [observe = options.observe](int status, base::Duration elapsed) {
+      observe("other", status, elapsed, "");
+    };
+  return http;
+}
+
+}  // namespace
+
+Gateway::Gateway(io::Loop& loop, Discovery discovery, GatewayOptions options)
+    : loop_(loop),
+      options_(std::move(options)),
+      sessions_(loop, std::move(discovery), options_.tokens_max),
+      server_(loop, server_options(options_), [this](const http::ExchangePtr& exchange) { handle(exchange); }) {}
+
+void Gateway::drain(std::function<void()> done) {
+  watches_.stop_all({base::Code::unavailable, "the gateway is shutting down; resume from the last cursor"});
+  server_.drain(std::move(done));
+}
+
+void Gateway::handle(const http::ExchangePtr& exchange) {
+  const auto call = std::make_shared<Call>(loop_, exchange, options_.observe);
+  const auto& request = exchange->request();
+  if (const auto allowed = check_not_from_web_page(request, options_.hosts); !allowed)
+    return call->fail(allowed.error());
+  if (request.path() == "/v1/health" && (request.method == "GET" || request.method == "HEAD"))
+    return report_health(*call);
+  if (const auto admitted = admit(call); !admitted) return call->fail(admitted.error());
+
+  call->client().with_map(call->command.table, {}, [this, call](const base::Result<client::MapPtr>& map) {
+    if (call->exchange().closed()) return;
+    if (!map) return call->fail(map.error());
+    call->map = *map;
+    call->client().refresh_in_background(call->command.table, kMapAgeMax);
+    if (const auto started = execute(call); !started) call->fail(started.error());
+  });
+}
+
+base::Status Gateway::admit(const CallPtr& call) {
+  const auto& request = call->exchange().request();
+  auto& command = call->command;
+  TRY_ASSIGN(command, parse_command(request));
+  if (command.timeout.count() == 0 && command.operation != Operation::watch) command.timeout = options_.timeout;
+  TRY_ASSIGN(const auto token, bearer_token(request));
+  TRY_ASSIGN(auto* session, sessions_.open(token));
+  call->attach(*session);
+  return base::ok();
+}
+
+base::Status Gateway::execute(const CallPtr& call) {
+  switch (call->command.operation) {
+    case Operation::get: return get_record(call);
+    case Operation::batch: return write_batch(call);
+    case Operation::scan: return start_scan(call);
+    case Operation::watch: return watches_.start(call);
+    default: return write_record(call);
+  }
+}
+
+void Gateway::report_health(Call& call) const {
+  daemon::Json json;
+  json.object().member("status", "ok").member("connections", connections()).member("tokens", tokens());
+  call.command.name = "health";
+  call.respond({.body = json.member("watches", watches()).end().str() + "\n"});
+}
+
+}  // namespace cantle::httpgate

@@ -1,0 +1,45 @@
+// Gateway: translates HTTP requests into calls to the cluster, each with its caller's token. See httpgate(8).
+//
+// It stores nothing that a retry needs: the partitions deduplicate writes. It reaches time, randomness and the network
+// only through the loop, so the simulator runs it unchanged.
+#pragma once
+
+#include "cmd/httpgate/call.h"
+#include "cmd/httpgate/sessions.h"
+#include "cmd/httpgate/watches.h"
+#include "lib/http/server.h"
+
+namespace cantle::httpgate {
+
+struct GatewayOptions {
+  http::Options http{};
+  std::vector<std::string> hosts{};  // see admission.h
+  size_t tokens_max = 64;
+  base::Duration timeout = std::chrono::seconds(10);  // of one cluster request, retries included
+  Observer observe{};
+};
+
+class Gateway {
+ public:
+  Gateway(io::Loop& loop, Discovery discovery, GatewayOptions options);
+
+  http::Server& server() { return server_; }
+  size_t connections() const { return server_.connections(); }
+  size_t tokens() const { return sessions_.size(); }
+  size_t watches() const { return watches_.size(); }
+  void drain(std::function<void()> done);
+
+ private:
+  void handle(const http::ExchangePtr& exchange);
+  base::Status admit(const CallPtr& call);
+  base::Status execute(const CallPtr& call);
+  void report_health(Call& call) const;
+
+  io::Loop& loop_;
+  const GatewayOptions options_;
+  Sessions sessions_;
+  Watches watches_;
+  http::Server server_;
+};
+
+}  // namespace cantle::httpgate

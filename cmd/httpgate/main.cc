@@ -1,0 +1,133 @@
+// httpgate: a stateless HTTP gateway to a cluster.
+#include <CLI/CLI.hpp>
+
+#include "cmd/httpgate/config.h"
+#include "lib/base/log.h"
+#include "lib/client/endpoints/endpoints.h"
+#include "lib/coord/sync_session.h"
+#include "lib/daemon/config.h"
+#include "lib/daemon/supervisor.h"
+#include "lib/io/loop.h"
+#include "lib/io/tls.h"
+
+namespace {
+
+using namespace cantle;
+using namespace cantle::httpgate;
+
+// Owns what a Discovery points to.
+struct Cluster {
+  std::unique_ptr<coord::SyncSession> session;
+  std::unique_ptr<client::CoordServers> servers;
+  Discovery discovery;
+};
+
+base::Result<Cluster> find_cluster(io::Loop& loop, const Flags& flags) {
+  Cluster cluster;
+  if (!flags.endpoints.empty()) {
+    TRY_ASSIGN(cluster.discovery.endpoints, client::parse_endpoints(flags.endpoints));
+    return cluster;
+  }
+  TRY_ASSIGN(const auto url, daemon::need_coord(flags.global));
+  TRY_ASSIGN(cluster.session, coord::SyncSession::open(loop, {.url = url, .must_exist = true, .read_only = true}));
+  const coord::Layout layout(flags.global.cluster);
+  const auto node = cluster.session->get(layout.format());
+  if (!node && node.error().code == base::Code::not_found)
+    return base::fail(base::Code::not_found,
+                      "no cluster " + flags.global.cluster + " at " + url + "; create it with zkctl init");
+  if (!node) return base::fail(node.error());
+  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
+  cluster.servers = std::make_unique<client::CoordServers>(loop, cluster.session->session(), layout);
+  cluster.servers->refresh([] {});
+  cluster.discovery = {.servers = cluster.servers.get(), .cluster = format.cluster};
+  return cluster;
+}
+
+base::Status listen_all(http::Server& server, const Flags& flags, const std::shared_ptr<io::Tls>& https) {
+  TRY_ASSIGN(const auto addresses, listen_addresses(flags));
+  for (const auto& address : addresses) {
+    TRY(server.listen(address, https));
+    const bool tcp = address.kind == io::Address::Kind::tcp;
+    const auto bound = server.address();
+    base::log(base::Level::info, "listening", {{"address", to_string(bound)}, {"scheme", tcp && https ? "https" : "http"}});
+    if (tcp && !io::is_loopback(bound) && (!https || https->mode() != io::Tls::Mode::require))
+      base::log(base::Level::warn, "insecure_listener",
+                {{"address", to_string(bound)},
+                 {"hint", "tokens and records can travel without TLS; set --https-cert and --https-key"}});
+  }
+  return base::ok();
+}
+
+base::Status reload(const Flags& flags, io::Tls* https) {
+  if (https == nullptr) return flags.global.reload({});
+  TRY(flags.global.reload({"https-cert", "https-key"}));
+  TRY_ASSIGN(const auto settings, https_settings(flags));
+  if (settings.cert.empty()) return base::fail(base::Code::usage, "turning HTTPS off requires a restart");
+  return https->reload(settings);
+}
+
+base::Result<int> serve(const Flags& flags) {
+  TRY_ASSIGN(auto options, gateway_options(flags));
+  TRY_ASSIGN(const auto settings, https_settings(flags));
+  TRY_ASSIGN(const auto https, io::Tls::load(settings));
+  io::Loop loop;
+  TRY_ASSIGN(const auto cluster, find_cluster(loop, flags));
+  Gateway gateway(loop, cluster.discovery, std::move(options));
+
+  daemon::Life about;
+  about.name = "httpgate";
+  about.drain = [&](std::function<void()> done) { gateway.drain(std::move(done)); };
+  about.reload = [&] { return reload(flags, https.get()); };
+  about.status = [&] { return std::to_string(gateway.connections()) + " connections"; };
+  about.drain_limit = std::chrono::seconds(flags.drain_seconds);
+  daemon::Supervisor life(loop, std::move(about));
+  TRY(listen_all(gateway.server(), flags, https));
+  life.ready();
+  TRY(life.run());
+  return daemon::kExitDone;
+}
+
+void add_gateway_flags(CLI::App& app, Flags& f) {
+  const auto list = [&](const char* name, std::vector<std::string>& values, const char* help) {
+    app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false);
+  };
+  const auto setting = [&](const char* name, auto& value, const char* help) {
+    return app.add_option(name, value, help)->capture_default_str();
+  };
+  list("--listen", f.listen, "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:7480)");
+  list("--endpoints", f.endpoints, "Comma-separated partd addresses to use instead of the coordination service");
+  list("--allow-host", f.allow_host, "Host names that clients may use besides localhost and IP addresses, or *");
+  setting("--https-cert", f.https_cert, "PEM certificate chain for HTTPS (default: --tls-cert)");
+  setting("--https-key", f.https_key, "PEM private key of --https-cert");
+  setting("--timeout", f.timeout, "Default time limit of a cluster request, including retries");
+  setting("--read-timeout", f.read_timeout, "Time limit for receiving a request");
+  setting("--idle-timeout", f.idle_timeout, "Close a connection that is idle or reads nothing for this long");
+  setting("--max-connections", f.max_connections, "Maximum number of connections")->check(CLI::Range(1, 1000000));
+  setting("--max-body-kib", f.max_body_kib, "Maximum size of a request body")
+      ->check(CLI::Range(size_t{1}, http::Options().buffered_bytes_max >> 10));
+  setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(CLI::Range(1, 10000));
+  setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for requests in progress on shutdown");
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  CLI::App app("Serve the tables of a cantle cluster over HTTP.");
+  Flags flags;
+  daemon::add_global_flags(app, flags.global);
+  app.get_option("--token-file")->group("");  // tolerated in the configuration and environment that programs share
+  add_gateway_flags(app, flags);
+  app.require_subcommand(1);
+  app.add_subcommand("run", "Run the daemon")
+      ->footer("example: httpgate run --listen 127.0.0.1:7480 --endpoints db1:7410,db2:7410");
+  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
+    const auto source = [&](const char* name) {
+      return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
+    };
+    if (source("--token-file") == daemon::Source::command_line)
+      return base::fail(base::Code::usage,
+                        "httpgate has no token of its own; remove --token-file and send Authorization: Bearer TOKEN");
+    if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
+    return serve(flags);
+  });
+}

@@ -1,0 +1,106 @@
+#include "cmd/httpgate/records.h"
+
+#include <algorithm>
+
+#include "cmd/httpgate/json_lines.h"
+#include "lib/daemon/json.h"
+#include "lib/model/key_mapping.h"
+
+namespace cantle::httpgate {
+
+namespace {
+
+bool lists_version(std::string_view tags, const std::string& version) {
+  return tags == "*" || tags.find(version) != std::string_view::npos;
+}
+
+void answer_get(Call& call, model::GetReply reply) {
+  const auto& request = call.exchange().request();
+  const auto version = to_string(reply.version);
+  if (!lists_version(request.header("if-match").value_or("*"), version)) {
+    base::Error error(base::Code::condition_failed, "the key has a different version");
+    error.detail = version;
+    return call.fail(error);
+  }
+  http::Response response{.content_type = "application/octet-stream", .body = std::move(reply.value)};
+  if (lists_version(request.header("if-none-match").value_or(""), version)) response.status = 304;
+  response.add_header("ETag", '"' + version + '"');
+  response.add_header("Content-Security-Policy", "default-src 'none'; sandbox");
+  if (reply.expires_ms) response.add_header("Cantle-Expires-Ms", std::to_string(*reply.expires_ms));
+  if (reply.lag_ms) response.add_header("Cantle-Lag-Ms", std::to_string(*reply.lag_ms));
+  call.respond(response);
+}
+
+client::Done<model::WriteReply> write_answerer(const CallPtr& call, size_t batch_size = 0) {
+  return [call, batch_size](const base::Result<model::WriteReply>& reply) {
+    if (!reply) return call->fail(reply.error());
+    const auto operation = call->command.operation;
+    const auto version = to_string(reply->version);
+    daemon::Json json;
+    json.object().member("version", version);
+    if (operation == Operation::batch) json.member("operations", batch_size);
+    if (reply->result) json.member(operation == Operation::incr ? "value" : "length", *reply->result);
+    if (call->command.sequence) json.member("repeat", reply->repeat.value_or(false));
+    http::Response response{.body = json.end().str() + "\n"};
+    if (operation != Operation::batch && operation != Operation::del) response.add_header("ETag", '"' + version + '"');
+    call->respond(response);
+  };
+}
+
+client::WriteOptions write_options(const Command& c) {
+  return {.level = c.level,
+          .timeout = c.timeout,
+          .may_divide = c.per_partition,
+          .sequence = c.sequence,
+          .ttl_ms = c.ttl_ms};
+}
+
+}  // namespace
+
+base::Status get_record(const CallPtr& call) {
+  const auto& c = call->command;
+  TRY_ASSIGN(auto key, call->stored_key(c.key));
+  call->client().get(c.table, std::move(key), {.level = c.level, .timeout = c.timeout},
+                     [call](base::Result<model::GetReply> reply) {
+                       if (!reply) return call->fail(reply.error());
+                       answer_get(*call, std::move(*reply));
+                     });
+  return base::ok();
+}
+
+base::Status write_record(const CallPtr& call) {
+  const auto& c = call->command;
+  TRY_ASSIGN(auto key, call->stored_key(c.key));
+  auto& client = call->client();
+  auto& value = call->exchange().request().body;
+  const client::UpdateOptions update{.timeout = c.timeout, .sequence = c.sequence, .ttl_ms = c.ttl_ms};
+  const bool put = c.operation == Operation::put;
+  if (c.expect)
+    client.cas(c.table, std::move(key), *c.expect, put ? std::optional(std::move(value)) : std::nullopt, update,
+               write_answerer(call));
+  else if (put)
+    client.put(c.table, std::move(key), std::move(value), write_options(c), write_answerer(call));
+  else if (c.operation == Operation::incr)
+    client.incr(c.table, std::move(key), c.by, update, write_answerer(call));
+  else if (c.operation == Operation::append)
+    client.append(c.table, std::move(key), std::move(value), update, write_answerer(call));
+  else
+    client.remove(c.table, std::move(key), write_options(c), write_answerer(call));
+  return base::ok();
+}
+
+base::Status write_batch(const CallPtr& call) {
+  const auto& c = call->command;
+  TRY_ASSIGN(auto ops, parse_batch(std::exchange(call->exchange().request().body, {}), call->dimensions()));
+  const auto elsewhere = [&](const model::BatchOp& op) {
+    return model::find_by_key(*call->map, op.key) != model::find_by_key(*call->map, ops.front().key);
+  };
+  if (!c.per_partition && !c.sequence && std::any_of(ops.begin(), ops.end(), elsewhere))
+    return base::fail(base::Code::invalid,
+                      "an atomic batch must stay within one partition; per_partition=true sends one batch to each");
+  auto done = write_answerer(call, ops.size());
+  call->client().batch(c.table, std::move(ops), write_options(c), std::move(done));
+  return base::ok();
+}
+
+}  // namespace cantle::httpgate

@@ -1,0 +1,11 @@
+// Scans as streams. The next page is fetched only when the connection has room for it.
+#pragma once
+
+#include "cmd/httpgate/call.h"
+
+namespace cantle::httpgate {
+
+// Either returns an error or takes over answering the call.
+base::Status start_scan(const CallPtr& call);
+
+}  // namespace cantle::httpgate

@@ -1,0 +1,94 @@
+#include "cmd/httpgate/sessions.h"
+
+#include <algorithm>
+
+#include "lib/client/endpoints/endpoints.h"
+#include "lib/client/route_maps.h"
+#include "lib/io/loop.h"
+
+namespace cantle::httpgate {
+
+namespace {
+
+constexpr base::Duration kSessionIdle = std::chrono::minutes(1);
+
+// One session's view of the shared server list. Maps come from the partition servers, which check the token.
+class SharedDirectory final : public client::Servers, public client::MapSource {
+ public:
+  explicit SharedDirectory(client::Servers& servers) : servers_(servers) {}
+  void attach(client::Client& client) { maps_.attach(client); }
+
+  const client::ServerEntry* find(const model::ServerId& id) const override { return servers_.find(id); }
+  // Each fetch starts with another server, so that one with an old map cannot hold the client back.
+  std::vector<client::ServerEntry> all() const override {
+    auto all = servers_.all();
+    if (!all.empty()) std::rotate(all.begin(), all.begin() + static_cast<ptrdiff_t>(fetches_ % all.size()), all.end());
+    return all;
+  }
+  void refresh(std::function<void()> done) override {
+    servers_.refresh([alive = std::weak_ptr(alive_), done = std::move(done)] {
+      if (!alive.expired()) done();
+    });
+  }
+  // The cached map is withheld: it would win over that of a recreated table, which counts from 1 again.
+  void fetch(const std::string& table, client::MapPtr, model::TxnSeq at_least, base::Duration timeout,
+             client::Done<client::MapPtr> done) override {
+    ++fetches_;
+    maps_.fetch(table, nullptr, at_least, timeout, std::move(done));
+  }
+
+ private:
+  client::Servers& servers_;
+  client::RouteMaps maps_;
+  size_t fetches_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+};
+
+}  // namespace
+
+Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token) {
+  client::ClientOptions options;
+  options.identity = {.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = true};
+  if (discovery.endpoints.empty()) {
+    auto directory = std::make_unique<SharedDirectory>(*discovery.servers);
+    client_ = std::make_unique<client::Client>(loop, *directory, *directory, options);
+    directory->attach(*client_);
+    directory_ = std::move(directory);
+  } else {
+    auto directory = std::make_unique<client::Endpoints>(loop, discovery.endpoints, options.identity);
+    client_ = std::make_unique<client::Client>(loop, *directory, *directory, options);
+    directory_ = std::move(directory);
+  }
+}
+
+Sessions::Sessions(io::Loop& loop, Discovery discovery, size_t limit)
+    : loop_(loop), discovery_(std::move(discovery)), limit_(limit), timer_(loop, [this] { close_idle(); }) {
+  timer_.start(kSessionIdle, kSessionIdle);
+}
+
+base::Result<Session*> Sessions::open(std::string_view token) {
+  const auto hash = token.empty() ? base::Sha256{} : base::sha256(token);
+  if (sessions_.size() >= limit_ && !sessions_.contains(hash) && !evict())
+    return base::fail(base::Code::overloaded,
+                      "too many different tokens in use (--max-tokens " + std::to_string(limit_) + "); retry later");
+  auto& session = sessions_.try_emplace(hash, loop_, discovery_, token).first->second;
+  session.last_used = loop_.now();
+  return &session;
+}
+
+bool Sessions::evict() {
+  const auto rank = [](const auto& entry) { return std::pair(entry.second.leases(), entry.second.last_used); };
+  const auto oldest = std::min_element(sessions_.begin(), sessions_.end(),
+                                       [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
+  if (oldest == sessions_.end() || oldest->second.leases() > 0) return false;
+  sessions_.erase(oldest);
+  return true;
+}
+
+void Sessions::close_idle() {
+  std::erase_if(sessions_, [&](const auto& entry) {
+    return entry.second.leases() == 0 && entry.second.last_used + kSessionIdle < loop_.now();
+  });
+}
+
+}  // namespace cantle::httpgate

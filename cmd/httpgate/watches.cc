@@ -1,0 +1,96 @@
+#include "cmd/httpgate/watches.h"
+
+#include "cmd/httpgate/json_lines.h"
+#include "lib/client/watch/watch.h"
+#include "lib/model/space/box.h"
+
+namespace cantle::httpgate {
+
+namespace {
+
+constexpr size_t kChunkBytes = size_t{64} << 10;
+constexpr base::Duration kHeartbeat = std::chrono::seconds(10);  // keeps proxies from closing an idle stream
+
+model::WatchOptions watch_options(const Command& c) {
+  model::WatchOptions options{.prefix = c.prefix, .from = c.from, .initial = c.initial};
+  if (c.timeout.count() > 0) options.timeout = c.timeout;
+  return options;
+}
+
+}  // namespace
+
+// The response starts with the first event, so that a bad cursor or a missing role becomes an HTTP status.
+class Watches::Stream {
+ public:
+  Stream(CallPtr call, std::optional<model::Box> box)
+      : call_(std::move(call)),
+        box_(std::move(box)),
+        watch_(call_->client(), call_->command.table, watch_options(call_->command), [this] { schedule(); }),
+        heartbeat_(call_->client().loop(), [this] {
+          progress_due_ = true;
+          schedule();
+        }) {
+    heartbeat_.start(kHeartbeat, kHeartbeat);
+  }
+
+  void schedule() {
+    call_->exchange().when_writable([this] { pump(); });
+  }
+
+  void stop(const base::Error& why) {
+    if (call_->exchange().closed()) return;
+    send_progress();
+    call_->fail(why);
+  }
+
+ private:
+  void pump() {
+    std::string lines;
+    const auto status = collect(lines);
+    if (!lines.empty()) call_->stream(lines);
+    if (!status) return stop(status.error());
+    if (std::exchange(progress_due_, false)) send_progress();
+    if (lines.size() >= kChunkBytes) schedule();
+  }
+
+  base::Status collect(std::string& lines) {
+    while (lines.size() < kChunkBytes) {
+      TRY_ASSIGN(const auto event, watch_.next());
+      if (!event) break;
+      if (!event->is_change())
+        lines += cursor_line(event->type, watch_.cursor());
+      else if (!box_ || (!event->point.empty() && box_->contains(model::point_code(event->point) + event->key)))
+        lines += change_line(*event);
+    }
+    return base::ok();
+  }
+
+  void send_progress() {
+    if (call_->exchange().streaming()) call_->stream(cursor_line(model::WatchEvent::Type::progress, watch_.cursor()));
+  }
+
+  CallPtr call_;
+  std::optional<model::Box> box_;
+  client::Watch watch_;
+  io::Timer heartbeat_;
+  bool progress_due_ = false;
+};
+
+base::Status Watches::start(const CallPtr& call) {
+  std::optional<model::Box> box;
+  if (!call->command.box.empty()) {
+    TRY_ASSIGN(box, model::Box::parse(call->dimensions(), call->command.box));
+  }
+  const auto stream = streams_.insert(streams_.end(), std::make_shared<Stream>(call, std::move(box)));
+  call->exchange().on_closed([this, stream, alive = std::weak_ptr(*stream)] {
+    if (!alive.expired()) streams_.erase(stream);
+  });
+  (*stream)->schedule();
+  return base::ok();
+}
+
+void Watches::stop_all(const base::Error& why) {
+  for (const auto& stream : streams_) stream->stop(why);
+}
+
+}  // namespace cantle::httpgate

@@ -1,0 +1,45 @@
+// Input from HTTP clients: the request parser, the gateway's checks and its batch reader.
+// The first byte chooses the size of the pieces in which the rest arrives.
+#include <cstdint>
+
+#include "cmd/httpgate/admission.h"
+#include "cmd/httpgate/command.h"
+#include "cmd/httpgate/json_lines.h"
+#include "lib/base/check.h"
+#include "lib/http/parser.h"
+
+namespace {
+
+using namespace cantle;
+constexpr size_t kBodyMax = 1024;
+
+void examine(const http::Request& request) {
+  CHECK(request.body.size() <= kBodyMax && request.headers.size() <= http::kHeadersMax);
+  CHECK(!httpgate::check_not_from_web_page(request, {}) || !request.header("origin"));
+  CHECK(httpgate::bearer_token(request) || request.header("authorization"));
+  if (const auto command = httpgate::parse_command(request); command && command->is_write())
+    CHECK(command->sequence.has_value() == request.header("cantle-series").has_value());
+  for (const size_t dimensions : {0, 2})
+    for (const auto& op : httpgate::parse_batch(request.body, dimensions).value_or(std::vector<model::BatchOp>())) {
+      const auto line = httpgate::record_line({op.key, op.value, {}}, dimensions, false);
+      const auto again = httpgate::parse_batch(line, dimensions);
+      CHECK(again && again->front().key == op.key && again->front().value == op.value);
+    }
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view all(reinterpret_cast<const char*>(data), size);
+  http::Parser parser(kBodyMax);
+  std::string input;
+  for (size_t at = 1; at < size && parser.state() != http::Parser::State::rejected; at += data[0] + 1) {
+    input += all.substr(at, data[0] + 1);
+    input.erase(0, parser.feed(input));
+    while (parser.state() == http::Parser::State::complete) {
+      examine(parser.take());
+      input.erase(0, parser.feed(input));
+    }
+  }
+  return 0;
+}
