@@ -78,7 +78,7 @@ uint32_t crc_of(const Raw& r) { return base::crc32c({reinterpret_cast<const char
 
 // --- MessagePack, only what a record needs ------------------------------------------------------
 
-constexpr uint32_t kRecordFields = 7;
+constexpr uint32_t kRecordFields = 7;  // and one more with an expiry time
 
 size_t uint_size(uint64_t v) { return v < 0x80 ? 1 : v <= 0xff ? 2 : v <= 0xffff ? 3 : v <= 0xffffffff ? 5 : 9; }
 size_t bin_size(size_t n) { return (n <= 0xff ? 2 : n <= 0xffff ? 3 : 5) + n; }
@@ -87,7 +87,8 @@ size_t bin_size(size_t n) { return (n <= 0xff ? 2 : n <= 0xffff ? 3 : 5) + n; }
 const char* take_record(std::string_view& in, model::RecordView& r) {
   Reader fields(in);
   uint32_t count = 0;
-  if (!fields.array(&count) || count != kRecordFields) return "a record must be an array of 7 elements";
+  if (!fields.array(&count) || (count != kRecordFields && count != kRecordFields + 1))
+    return "a record must be an array of 7 elements, or 8 with an expiry time";
   uint64_t op = 0, flags = 0;
   std::string_view version;
   if (!fields.uint(&op) || op < 1 || op > 3) return "unknown operation";
@@ -96,6 +97,8 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   if (!fields.text(&version) || version.size() != r.version.bytes.size()) return "bad version";
   if (!fields.uint(&r.client) || !fields.uint(&r.series) || !fields.uint(&flags) || flags > 0xff)
     return "bad series or flags";
+  r.expires_ms = 0;
+  if (count > kRecordFields && (!fields.uint(&r.expires_ms) || r.expires_ms == 0)) return "bad expiry time";
   if (r.key.empty() || r.key.size() > model::kRoutingKeyMax) return "key is empty or too long";
   if (r.value.size() > model::kValueMax) return "value too long";
   r.op = static_cast<model::Op>(op);
@@ -194,7 +197,7 @@ base::Status check_payload(const BlockHeader& header, std::string_view payload) 
 void append_record(std::string& payload, const model::RecordView& r) {
   CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::kValueMax);
   Writer fields(payload);
-  fields.array(kRecordFields);
+  fields.array(kRecordFields + (r.expires_ms != 0 ? 1U : 0U));
   fields.uint(static_cast<uint64_t>(r.op));
   fields.bin(r.key);
   fields.bin(r.value);
@@ -202,19 +205,21 @@ void append_record(std::string& payload, const model::RecordView& r) {
   fields.uint(r.client);
   fields.uint(r.series);
   fields.uint(r.flags);
+  if (r.expires_ms != 0) fields.uint(r.expires_ms);
 }
 
 size_t encoded_size(const model::RecordView& r) {
   return 2 + bin_size(r.key.size()) + bin_size(r.value.size()) + bin_size(r.version.bytes.size()) +
-         uint_size(r.client) + uint_size(r.series) + uint_size(r.flags);
+         uint_size(r.client) + uint_size(r.series) + uint_size(r.flags) +
+         (r.expires_ms != 0 ? uint_size(r.expires_ms) : 0);
 }
 
 model::RecordView view_of(const model::Record& r) {
-  return {r.op, r.key, r.value, r.version, r.client, r.series, r.flags};
+  return {r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms};
 }
 
 model::Record own(const model::RecordView& v) {
-  return {v.op, std::string(v.key), std::string(v.value), v.version, v.client, v.series, v.flags};
+  return {v.op, std::string(v.key), std::string(v.value), v.version, v.client, v.series, v.flags, v.expires_ms};
 }
 
 bool RecordReader::next(model::RecordView& out) {

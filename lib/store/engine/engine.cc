@@ -249,6 +249,7 @@ void Engine::sweep(const model::PartitionId& partition, Sweep step, Swept done) 
   impl_->sweeper.sweep(partition, std::move(step), std::move(done));
 }
 std::vector<model::PartitionId> Engine::with_tombstones() const { return impl_->sweeper.with_tombstones(); }
+std::map<model::PartitionId, Expiring> Engine::expiring() const { return impl_->sweeper.expiring(); }
 const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {
   static const model::TombstoneState kNone;
   const Log* log = impl_->catalog.find_log(partition);

@@ -100,7 +100,8 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
   }
   auto task = [work] {
     auto end = merge(*work->state->reader, work->plan, [&](std::string_view key, const Found& f) {
-      work->rows->rows.push_back({std::string(key), {f.deleted, f.version, std::string(f.value), f.flags}});
+      work->rows->rows.push_back(
+          {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
       return true;
     });
     if (end)

@@ -38,12 +38,12 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   TRY_ASSIGN(const auto row, decode_stored(*bytes));
   if (held.entry != nullptr && held.entry->version >= row.version) return found_in(*held.entry);
   if (!row.in_pieces) {
-    const Found found{row.deleted, row.version, row.tail, row.flags};
+    const Found found{row.deleted, row.version, row.tail, row.flags, row.expires_ms};
     if (cached) cache_.add(part->extent, key, found);
     return found;
   }
   TRY_ASSIGN(const auto value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
-  return Found{row.deleted, row.version, value, row.flags};
+  return Found{row.deleted, row.version, value, row.flags, row.expires_ms};
 }
 
 base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const ScanRange& range,
@@ -103,11 +103,11 @@ Engine::Size Readers::size(const model::PartitionId& partition) {
 base::Result<std::optional<Found>> Readers::found_in(const Entry& e) {
   if (!e.left) {
     std::string unused;
-    return Found{e.deleted, e.version, *e.value(unused), e.flags};
+    return Found{e.deleted, e.version, *e.value(unused), e.flags, e.expires_ms()};
   }
   TRY(turn_reader());  // ends the views with the turn
   auto value = e.value(turn_values_.emplace_back());
-  if (value) return Found{e.deleted, e.version, *value, e.flags};
+  if (value) return Found{e.deleted, e.version, *value, e.flags, e.expires_ms()};
   // What was durable is not there any more: recovery finds out what is, and the other replicas have the rest (S62).
   superblock_.fail_damaged(value.error());
   return base::fail(std::move(value).error());
@@ -168,7 +168,8 @@ void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& r
     return env_.executor.defer(env_.guarded([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
   auto task = [work] {
     auto end = merge(*work->reader, work->plan, [&](std::string_view key, const Found& f) {
-      work->rows->rows.push_back({std::string(key), {f.deleted, f.version, std::string(f.value), f.flags}});
+      work->rows->rows.push_back(
+          {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
       return true;
     });
     work->reader->reset();

@@ -33,8 +33,8 @@ base::Status read_records(const OpenSnapshot& from, SnapshotPlace& place, size_t
   range.bytes_max = bytes;
   TRY_ASSIGN(const auto end,
              merge(*from.reader, plan_scan(from.parts, range), [&](std::string_view key, const Found& f) {
-               wire::append_record(
-                   part.records, {f.deleted ? model::Op::del : model::Op::put, key, f.value, f.version, 0, 0, f.flags});
+               wire::append_record(part.records, {f.deleted ? model::Op::del : model::Op::put, key, f.value, f.version,
+                                                  0, 0, f.flags, f.expires_ms});
                place.after_key = key;
                return part.records.size() < bytes;
              }));

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "lib/model/expiry.h"
 #include "lib/store/index/content.h"
 
 namespace cantle::store {
@@ -26,8 +27,9 @@ struct Sweeper::Work {
         page.next = at.key;
         return false;
       }
-      if (step.select(at.key, {at.row.deleted, at.row.version, {}, at.row.flags}))
-        page.rows.push_back({std::string(at.key), at.row.version, at.row.deleted});
+      if (step.select(at.key, {at.row.deleted, at.row.version, {}, at.row.flags, at.row.expires_ms}))
+        page.rows.push_back(
+            {std::string(at.key), at.row.version, at.row.deleted, model::expiry_field(at.row.expires_ms)});
       return true;
     });
     reader->reset();
@@ -104,6 +106,17 @@ std::vector<model::PartitionId> Sweeper::with_tombstones() const {
       if (log != nullptr && log->row.assignment == piece.assignment) found.insert(piece.partition);
     }
   return {found.begin(), found.end()};
+}
+
+std::map<model::PartitionId, Expiring> Sweeper::expiring() const {
+  std::map<model::PartitionId, Expiring> found;
+  for (const auto& [extent, row] : catalog_.extents())
+    for (const auto& piece : row.pieces) {
+      if (!piece.counts.expiring) continue;
+      const Log* log = catalog_.find_log(piece.partition);
+      if (log != nullptr && log->row.assignment == piece.assignment) found[piece.partition].add(*piece.counts.expiring);
+    }
+  return found;
 }
 
 void Sweeper::change_state(const model::PartitionId& partition, Engine::TombstoneChange change, Done done) {

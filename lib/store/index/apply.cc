@@ -84,7 +84,8 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
     if (piece == nullptr || piece->freeing()) continue;  // its owner is gone
     TRY_ASSIGN(const auto value, entry->value(buffer));
     const auto op = entry->deleted ? model::Op::del : model::Op::put;
-    auto put = put_record(txn, keys, {op, entry->key(), value, entry->version, 0, 0, entry->flags}, piece->counts);
+    auto put = put_record(txn, keys, {op, entry->key(), value, entry->version, 0, 0, entry->flags, entry->expires_ms()},
+                          piece->counts);
     if (!put) return base::fail(std::move(put).error());
   }
   TRY(write_extent(txn, extent, row));

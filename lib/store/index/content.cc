@@ -19,7 +19,7 @@ using model::Version;
 
 constexpr size_t kVersionBytes = 20;
 constexpr size_t kRowHead = kVersionBytes + 2;
-constexpr uint8_t kDeleted = 1, kInPieces = 2, kHashed = 4;
+constexpr uint8_t kDeleted = 1, kInPieces = 2, kHashed = 4, kExpires = 8;
 constexpr size_t kHashedFrom = 256;  // bytes of value: below, hashing again is cheaper than keeping the hash
 constexpr size_t kPiecePages = 4;    // LMDB looks for neighbouring free pages: more are harder to find
 constexpr size_t kPieceMax = kPiecePages * kPageBytes - kPageHead;
@@ -58,8 +58,9 @@ void put_hash(std::string& out, const Hash128& h) {
   base::put_u64_be(out, h.low);
 }
 
-Hash128 hash_of(std::string_view key, const Version& version, bool deleted, const Hash128& value) {
-  char bytes[model::kRoutingKeyMax + kVersionBytes + 1 + sizeof(Hash128)];
+Hash128 hash_of(std::string_view key, const Version& version, bool deleted, const Hash128& value,
+                base::WallMs expires_ms) {
+  char bytes[model::kRoutingKeyMax + kVersionBytes + 1 + sizeof(Hash128) + sizeof expires_ms];
   char* at = bytes;
   const auto add = [&at](const void* from, size_t n) {
     std::memcpy(at, from, n);
@@ -72,23 +73,31 @@ Hash128 hash_of(std::string_view key, const Version& version, bool deleted, cons
   add(&op, 1);
   add(&value.high, 8);
   add(&value.low, 8);
+  if (expires_ms != 0) add(&expires_ms, sizeof expires_ms);
   return base::hash128({bytes, static_cast<size_t>(at - bytes)});
 }
 
 Hash128 hash_of(std::string_view key, const StoredRow& row) {
-  return hash_of(key, row.version, row.deleted, row.has_hash ? row.value_hash : base::hash128(row.tail));
+  return hash_of(key, row.version, row.deleted, row.has_hash ? row.value_hash : base::hash128(row.tail),
+                 row.expires_ms);
 }
 
 void add_to(Counts& counts, std::string_view key, const StoredRow& row) {
   (row.deleted ? counts.tombstones : counts.records) += hash_of(key, row);
   (row.deleted ? counts.tombstone_count : counts.record_count)++;
   if (!row.deleted) counts.bytes += key.size() + row.length;
+  if (row.deleted || row.expires_ms == 0) return;
+  if (!counts.expiring) counts.expiring.emplace();
+  counts.expiring->add({1, hash_of(key, row).low, row.expires_ms});
 }
 
 void take_from(Counts& counts, std::string_view key, const StoredRow& row) {
   (row.deleted ? counts.tombstones : counts.records) -= hash_of(key, row);
   (row.deleted ? counts.tombstone_count : counts.record_count)--;
   if (!row.deleted) counts.bytes -= key.size() + row.length;
+  if (row.deleted || row.expires_ms == 0 || !counts.expiring) return;
+  counts.expiring->fingerprint -= hash_of(key, row).low;
+  if (--counts.expiring->count == 0) counts.expiring.reset();
 }
 
 // The weight of a key among the samples; 0: it is none of them. Chance in proportion to size, decided by the key
@@ -110,11 +119,13 @@ base::Status update_sample(WriteTxn& txn, std::string_view index_key, uint32_t b
 
 std::string encode_stored(const RecordView& r, const Layout& layout, const Hash128& value_hash) {
   std::string row;
-  row.reserve(kRowHead + 4 + sizeof(Hash128) + layout.tail);
+  row.reserve(kRowHead + sizeof r.expires_ms + 4 + sizeof(Hash128) + layout.tail);
   row += r.version.view();
   const bool pieces = layout.pieces() > 0, hashed = r.value.size() >= kHashedFrom;
-  row += static_cast<char>((r.op == Op::del ? kDeleted : 0) | (pieces ? kInPieces : 0) | (hashed ? kHashed : 0));
+  row += static_cast<char>((r.op == Op::del ? kDeleted : 0) | (pieces ? kInPieces : 0) | (hashed ? kHashed : 0) |
+                           (r.expires_ms != 0 ? kExpires : 0));
   row += static_cast<char>(r.flags);
+  if (r.expires_ms != 0) base::put_u64_be(row, r.expires_ms);
   if (pieces) base::put_u32_be(row, static_cast<uint32_t>(r.value.size()));
   if (hashed) put_hash(row, value_hash);
   return row += r.value.substr(r.value.size() - layout.tail);
@@ -157,7 +168,9 @@ bool in_extent(std::string_view index_key, std::string_view prefix) {
 
 }  // namespace
 
-Hash128 record_hash(const RecordView& r) { return hash_of(r.key, r.version, r.op == Op::del, base::hash128(r.value)); }
+Hash128 record_hash(const RecordView& r) {
+  return hash_of(r.key, r.version, r.op == Op::del, base::hash128(r.value), r.expires_ms);
+}
 
 RecordKey::RecordKey(model::ExtentId extent) : buffer_(extent_key(extent)) {
   buffer_.reserve(4 + model::kRoutingKeyMax + 2);
@@ -184,9 +197,15 @@ base::Result<StoredRow> decode_stored(std::string_view bytes) {
   row.in_pieces = (state & kInPieces) != 0;
   row.has_hash = (state & kHashed) != 0;
   bytes.remove_prefix(kRowHead);
-  const size_t extra = (row.in_pieces ? 4 : 0) + (row.has_hash ? sizeof(Hash128) : 0);
-  if (bytes.size() < extra || (state & ~(kDeleted | kInPieces | kHashed)) != 0)
+  const bool expires = (state & kExpires) != 0;
+  const size_t extra =
+      (expires ? sizeof row.expires_ms : 0) + (row.in_pieces ? 4 : 0) + (row.has_hash ? sizeof(Hash128) : 0);
+  if (bytes.size() < extra || (state & ~(kDeleted | kInPieces | kHashed | kExpires)) != 0)
     return fail(Code::corrupt, "index: invalid record");
+  if (expires) {
+    row.expires_ms = base::get_u64_be(bytes.data());
+    bytes.remove_prefix(sizeof row.expires_ms);
+  }
   if (row.in_pieces) {
     row.length = base::get_u32_be(bytes.data());
     bytes.remove_prefix(4);
@@ -208,7 +227,7 @@ base::Result<std::optional<Found>> read_record(Source& source, RecordKey& keys, 
   if (!bytes) return std::nullopt;
   TRY_ASSIGN(const auto row, decode_stored(*bytes));
   TRY_ASSIGN(const auto value, gather(source, keys, key, row, buffer));
-  return Found{row.deleted, row.version, value, row.flags};
+  return Found{row.deleted, row.version, value, row.flags, row.expires_ms};
 }
 
 base::Result<std::optional<Version>> read_version(Source& source, RecordKey& keys, std::string_view key) {
@@ -241,6 +260,7 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
     now.version = r.version;
     now.deleted = deleted;
     now.length = static_cast<uint32_t>(r.value.size());
+    now.expires_ms = r.expires_ms;
     now.has_hash = true;
     now.value_hash = value_hash;
     add_to(counts, r.key, now);

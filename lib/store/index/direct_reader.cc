@@ -210,8 +210,8 @@ base::Result<SnapshotChunk> SnapshotReader::next(size_t bytes_max, uint32_t reco
   range.records_max = records_max;
   range.bytes_max = std::min(bytes_max, model::kBlockMax / 2);  // encoded, it stays below a block's limit
   auto end = reader_.scan(id_, range, [&](std::string_view key, const Found& f) {
-    wire::append_record(chunk.records,
-                        {f.deleted ? model::Op::del : model::Op::put, key, f.value, f.version, 0, 0, f.flags});
+    wire::append_record(chunk.records, {f.deleted ? model::Op::del : model::Op::put, key, f.value, f.version, 0, 0,
+                                        f.flags, f.expires_ms});
     chunk.count++;
     chunk.through_key = key;
     return chunk.records.size() < range.bytes_max;

@@ -141,7 +141,8 @@ uint64_t Half::bytes() const { return arena_.used() + (records_ + unsorted()) * 
 
 Entry* Half::make(const model::RecordView& r, bool newest, const PayloadPlace* left) {
   const size_t behind = left != nullptr ? sizeof(Left) : r.value.size();
-  auto* entry = new (arena_.take(sizeof(Entry) + r.key.size() + behind)) Entry;
+  auto* entry =
+      new (arena_.take(sizeof(Entry) + r.key.size() + behind + (r.expires_ms != 0 ? sizeof r.expires_ms : 0))) Entry;
   entry->value_size = static_cast<uint32_t>(r.value.size());
   entry->key_size = static_cast<uint16_t>(r.key.size());
   entry->deleted = r.op == model::Op::del;
@@ -150,6 +151,8 @@ Entry* Half::make(const model::RecordView& r, bool newest, const PayloadPlace* l
   entry->version = r.version;
   char* bytes = reinterpret_cast<char*>(entry + 1);
   std::memcpy(bytes, r.key.data(), r.key.size());
+  entry->expires = r.expires_ms != 0;
+  if (entry->expires) std::memcpy(bytes + r.key.size() + behind, &r.expires_ms, sizeof r.expires_ms);
   if (left != nullptr) {
     entry->left = true;
     const Left where{left->file.get(), left->offset + static_cast<uint64_t>(r.value.data() - left->bytes),
@@ -160,6 +163,12 @@ Entry* Half::make(const model::RecordView& r, bool newest, const PayloadPlace* l
     std::memcpy(bytes + r.key.size(), r.value.data(), r.value.size());
   }
   return entry;
+}
+
+base::WallMs Entry::expires_ms() const {
+  base::WallMs ms = 0;
+  if (expires) std::memcpy(&ms, bytes() + key_size + (left ? sizeof(Left) : value_size), sizeof ms);
+  return ms;
 }
 
 base::Result<std::string_view> Entry::value(std::string& buffer) const {

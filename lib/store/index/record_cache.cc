@@ -27,15 +27,22 @@ struct RecordCache::Record {
   uint64_t hash = 0;
   model::ExtentId extent;
   model::Version version;
-  uint32_t value_size = 0;
+  uint16_t value_size = 0;
+  static_assert(kCachedMost <= UINT16_MAX);
+  bool expires = false;  // the expiry time follows the value
   uint16_t key_size = 0;
   uint8_t flags = 0;
-  bool asked = false;  // since the hand went over it
+  bool asked = false;    // since the hand went over it
 
   char* bytes() { return reinterpret_cast<char*>(this + 1); }
   std::string_view key() { return {bytes(), key_size}; }
   std::string_view value() { return {bytes() + key_size, value_size}; }
-  uint64_t size() const { return sizeof(Record) + key_size + value_size; }
+  uint64_t size() const { return sizeof(Record) + key_size + value_size + (expires ? sizeof(base::WallMs) : 0); }
+  base::WallMs expires_ms() {
+    base::WallMs ms = 0;
+    if (expires) std::memcpy(&ms, bytes() + key_size + value_size, sizeof ms);
+    return ms;
+  }
 };
 
 RecordCache::RecordCache(uint64_t bytes_max, size_t sets_max) : bytes_max_(bytes_max), sets_max_(sets_max) {
@@ -65,7 +72,7 @@ std::optional<Found> RecordCache::find(model::ExtentId extent, std::string_view 
   viewed_ = true;
   auto& record = **at;
   record.asked = true;
-  return Found{false, record.version, record.value(), record.flags};
+  return Found{false, record.version, record.value(), record.flags, record.expires_ms()};
 }
 
 void RecordCache::free(Record*& record) {
@@ -160,7 +167,8 @@ void RecordCache::make_room(uint64_t bytes) {
 }
 
 void RecordCache::add(model::ExtentId extent, std::string_view key, const Found& found) {
-  const uint64_t size = sizeof(Record) + key.size() + found.value.size();
+  const uint64_t size =
+      sizeof(Record) + key.size() + found.value.size() + (found.expires_ms != 0 ? sizeof found.expires_ms : 0);
   if (found.deleted || key.size() + found.value.size() > kCachedMost || size > bytes_max_) return;
   grow();
   const auto hash = hash_of(extent, key);
@@ -175,11 +183,14 @@ void RecordCache::add(model::ExtentId extent, std::string_view key, const Found&
   record->hash = hash;
   record->extent = extent;
   record->version = found.version;
-  record->value_size = static_cast<uint32_t>(found.value.size());
+  record->value_size = static_cast<uint16_t>(found.value.size());
   record->key_size = static_cast<uint16_t>(key.size());
   record->flags = found.flags;
   std::memcpy(record->bytes(), key.data(), key.size());
   if (!found.value.empty()) std::memcpy(record->bytes() + key.size(), found.value.data(), found.value.size());
+  record->expires = found.expires_ms != 0;
+  if (record->expires)
+    std::memcpy(record->bytes() + key.size() + found.value.size(), &found.expires_ms, sizeof found.expires_ms);
   *at = record;
   set.tags[static_cast<size_t>(at - set.records.data())] = tag_of(hash);
   bytes_ += size;

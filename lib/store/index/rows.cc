@@ -306,6 +306,8 @@ void join_pieces(ExtentRow& row, const TenureId& owner) {
       low.counts.record_count += high.counts.record_count;
       low.counts.tombstone_count += high.counts.tombstone_count;
       low.counts.bytes += high.counts.bytes;
+      if (high.counts.expiring)
+        (low.counts.expiring ? *low.counts.expiring : low.counts.expiring.emplace()).add(*high.counts.expiring);
     } else {
       low.counts = {};
       low.counts.all = false;

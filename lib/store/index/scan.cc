@@ -119,17 +119,17 @@ class Merge {
     if (outside_box(e.key())) return true;  // a snapshot's entries were collected without the box
     return emit(e.key(), e.deleted, e.value_size, [&] {
       auto value = e.value(buffer_);
-      if (value) return Found{e.deleted, e.version, *value, e.flags};
+      if (value) return Found{e.deleted, e.version, *value, e.flags, e.expires_ms()};
       failed_ = std::move(value).error();
-      return Found{e.deleted, e.version, {}, e.flags};
+      return Found{e.deleted, e.version, {}, e.flags, e.expires_ms()};
     });
   }
   bool give(RecordKey& keys, const RowAt& at) {
     return emit(at.key, at.row.deleted, at.row.length, [&] {
       auto value = value_of(source_, keys, at, buffer_);
-      if (value) return Found{at.row.deleted, at.row.version, *value, at.row.flags};
+      if (value) return Found{at.row.deleted, at.row.version, *value, at.row.flags, at.row.expires_ms};
       failed_ = std::move(value).error();
-      return Found{at.row.deleted, at.row.version, {}, at.row.flags};
+      return Found{at.row.deleted, at.row.version, {}, at.row.flags, at.row.expires_ms};
     });
   }
 
