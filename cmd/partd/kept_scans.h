@@ -29,6 +29,7 @@ class KeptScans {
     base::Instant since{}, used{};
     uint64_t index_bytes = 0;  // when it was taken
     base::Duration lifetime = model::kScanKeptMost;
+    base::WallMs as_of = 0;  // records expire by this time on every page
   };
 
   explicit KeptScans(base::Random& random) : random_(random) {}

@@ -81,6 +81,7 @@ base::Result<store::ContentHash> content_of(store::DirectReader& reader, const s
     r.value = found.value;
     r.version = found.version;
     r.flags = found.flags;
+    r.expires_ms = found.expires_ms;
     (found.deleted ? sum.tombstones : sum.records) += store::record_hash(r);
     (found.deleted ? sum.tombstone_count : sum.record_count)++;
     if (!found.deleted) sum.bytes += key.size() + found.value.size();

@@ -81,6 +81,8 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.read_map = std::bind_front(&Tables::read_map, &tables_);
   hooks.change = std::bind_front(&MapTracker::change, &maps_);
   hooks.repair = std::bind_front(&Repair::retry_key, &repair_);
+  hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
+  hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
   return hooks;
 }
 
@@ -101,11 +103,13 @@ void Serving::start() {
   status_.add_handlers(server_);
   pusher_.start();
   collector_.start(server_);
+  expiry_sweeper_.start();
   status_.add_source(std::bind_front(&StorageRequests::add_status, &storage_requests_));
   status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));
   status_.add_source(std::bind_front(&Serving::add_counts, this));
   status_.add_source(std::bind_front(&TombstoneCollector::report, &collector_));
   status_.add_source(std::bind_front(&HorizonGuard::report, &guard_));
+  status_.add_source(std::bind_front(&ExpirySweeper::report, &expiry_sweeper_));
   status_.add_source(std::bind_front(&Repair::report, &repair_));
   const auto store = engine_.status();
   if (store.read_only) push_.input(push::StoreState{store.read_only_reason, false});
@@ -202,6 +206,7 @@ void Serving::maybe_ready() {
 void Serving::drain(std::function<void()> done) {
   push_.input(push::DrainAsked{true});
   collector_.stop();
+  expiry_sweeper_.stop();
   const auto until = loop_.now() + config_.timing.drain_writes;
   // Leaders hand over first, while this server is still one that may be asked.
   quorum_.hand_over(loop_.now() + config_.timing.hand_over, [this, until, done = std::move(done)] {

@@ -4,6 +4,7 @@
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/log_ends.h"
+#include "cmd/partd/expiry/expiry_sweeper.h"
 #include "cmd/partd/push/pusher_link.h"
 #include "cmd/partd/requests/admin.h"
 #include "cmd/partd/requests/gets.h"
@@ -91,13 +92,25 @@ class Serving {
   ParkedRequests parked_{loop_, session_, maps_, tables_};
   HorizonGuard guard_{engine_, push_};
   TombstoneCollector collector_{loop_, storage_, peers_.links(), tables_, push_};
-  Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_};
-  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_, config_.report_tombstones};
-  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_};
+  Expiry expiry_{loop_, peers_.links(), tables_, push_, quorum_};
+  ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
+  Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_, storage_};
+  Gets gets_{loop_,
+             engine_,
+             peers_,
+             tables_,
+             parked_,
+             budget_,
+             machine_,
+             quorum_,
+             repair_,
+             expiry_,
+             config_.report_tombstones};
+  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_, expiry_};
   PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
-  StorageRequests storage_requests_{engine_};
+  StorageRequests storage_requests_{engine_, storage_.identity()};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
   Alive alive_;
 };

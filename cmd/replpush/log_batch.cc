@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/log.h"
+#include "lib/model/expiry.h"
 #include "lib/model/record.h"
 #include "lib/wire/block.h"
 
@@ -56,7 +57,9 @@ base::Result<bool> LogSorter::add(const model::BlockHeader& header, std::string_
       end_run(at);
       run = next;
       const auto& awaited = stampers_.await;
-      if (inside && std::find(awaited.begin(), awaited.end(), stamper) != awaited.end()) {
+      // Any replica may have expired a record, so the server in the tombstone's version may never deliver it.
+      if (inside && !model::is_expiry_version(r.version) &&
+          std::find(awaited.begin(), awaited.end(), stamper) != awaited.end()) {
         await(r.version);
         awaited_bytes_ += next - at;
       } else if (inside) {

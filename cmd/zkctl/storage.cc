@@ -185,7 +185,7 @@ base::Result<int> upgrade(Tool& tool, const StorageFlags& flags) {
   daemon::Printer out(tool.format(), {"server", "format"});
   auto migrated = command.each_server([&](const ServerId& server) -> base::Status {
     TRY_ASSIGN(auto usage, command.ask(server));
-    while (!usage.checksummed) {
+    while (!usage.checksummed || usage.format < model::kFormatMax) {
       TRY(command.pause("the index migration"));
       TRY_ASSIGN(usage, command.ask(server));
     }

@@ -13,7 +13,9 @@
 #include <utility>
 
 #include "lib/client/flow.h"
+#include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -91,7 +93,13 @@ class WriteFlow : public Flow {
   void failed(const base::Error& error) override {
     if (attempts_.version()) client_.saw(*attempts_.version());
     end_number();
-    done_(base::fail(error));
+    auto reported = error;
+    if (error.code == base::Code::invalid && error.text.starts_with("unknown method") &&
+        method().ends_with(model::kTtlMethodSuffix)) {
+      reported.text = "the server does not support TTLs; upgrade all servers, then run zkctl upgrade";
+      reported.detail = coord::kFormatRefused;
+    }
+    done_(base::fail(std::move(reported)));
   }
 
   const std::optional<Sequence> sequence_;  // replaces number_

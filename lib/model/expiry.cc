@@ -5,8 +5,12 @@
 #include <utility>
 
 #include "lib/base/printable.h"
+#include "lib/model/metadata.h"
 
 namespace cantle::model {
+
+// No server has an incarnation with the top bit set, so no server assigns such a version to a write.
+constexpr uint64_t kExpiredBit = uint64_t{1} << 63;
 
 base::Result<uint64_t> parse_ttl(std::string_view text) {
   constexpr std::pair<std::string_view, double> kTtlUnits[] = {{"ms", 1},   {"", 1e3},     {"s", 1e3},
@@ -24,9 +28,15 @@ base::Result<uint64_t> parse_ttl(std::string_view text) {
 }
 
 Version expiry_version(const Version& record) {
-  // No server has an incarnation with the top bit set, so replpush never takes this for one of its own stamps.
-  constexpr uint64_t kExpiredBit = uint64_t{1} << 63;
   return Version::make(record.ms(), record.counter(), record.server(), {record.incarnation().value | kExpiredBit});
+}
+
+bool is_expiry_version(const Version& version) { return (version.incarnation().value & kExpiredBit) != 0; }
+
+uint64_t default_ttl_ms(const Metadata& table) {
+  if (table.format < kTtlFormat) return 0;
+  const auto it = table.options.find("ttl");
+  return it == table.options.end() ? 0 : parse_ttl(it->second).value_or(0);
 }
 
 }  // namespace cantle::model

@@ -34,5 +34,10 @@ base::Result<uint64_t> parse_ttl(std::string_view text);
 // Push tables: the version of the tombstone for an expired record. It is the same on every replica, and sorts after
 // `record` but before any later write, so expiring an outdated copy cannot delete the record that replaced it.
 Version expiry_version(const Version& record);
+bool is_expiry_version(const Version& version);
+
+struct Metadata;
+// The table option `ttl`; 0: none.
+uint64_t default_ttl_ms(const Metadata& table);
 
 }  // namespace cantle::model

@@ -34,7 +34,8 @@ struct StorageUsage {
   bool checksummed = false;
   bool freeing = false, compacting = false;
   std::string compact_error;  // of the last compaction
-  CANTLE_FIELDS(tables, trash, files, index_disk_bytes, checksummed, freeing, compacting, compact_error)
+  uint32_t format = 0;        // of the data directory
+  CANTLE_FIELDS(tables, trash, files, index_disk_bytes, checksummed, freeing, compacting, compact_error, format)
 };
 
 struct PurgeRequest {

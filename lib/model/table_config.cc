@@ -6,6 +6,7 @@
 #include <set>
 
 #include "lib/base/bytes.h"
+#include "lib/model/expiry.h"
 
 namespace cantle::model {
 namespace {
@@ -171,6 +172,8 @@ constexpr std::array kOptions = {
     OptionRule{"min_partitions", "1", "partition count below which it does not merge", {}, 2, 1},
     OptionRule{
         "tombstone_grace", "86400", "seconds for which tombstones are kept at least (0: forever)", {}, 3, 0, 315360000},
+    OptionRule{
+        "ttl", "never", "time to live of records that are written without one", {}, kTtlFormat, 0, kTtlMaxMs, true},
 };
 
 std::optional<uint64_t> parse_scaled(std::string_view text) {
@@ -184,6 +187,14 @@ std::optional<uint64_t> parse_scaled(std::string_view text) {
   const auto shift = 10 * (unit + 1);
   if (*number > UINT64_MAX >> shift) return std::nullopt;
   return *number << shift;
+}
+
+base::Status validate_duration(const OptionRule& rule, std::string_view value) {
+  auto ms = parse_ttl(value);
+  if (ms) return base::ok();
+  auto error = std::move(ms).error().wrap("option " + std::string(rule.name));
+  error.detail = "options";
+  return base::fail(std::move(error));
 }
 
 base::Status validate_number(const OptionRule& rule, std::string_view value) {
@@ -202,6 +213,7 @@ std::span<const OptionRule> option_rules() { return kOptions; }
 base::Status validate_option(std::string_view name, std::string_view value) {
   for (const auto& rule : kOptions) {
     if (rule.name != name) continue;
+    if (rule.duration) return validate_duration(rule, value);
     if (rule.values.empty()) return validate_number(rule, value);
     if (std::find(rule.values.begin(), rule.values.end(), value) != rule.values.end()) return base::ok();
     std::string text = "option " + std::string(name) + " must be one of";

@@ -3,6 +3,7 @@
 #include <unordered_set>
 
 #include "lib/base/printable.h"
+#include "lib/model/expiry.h"
 #include "lib/model/series.h"
 #include "lib/wire/block.h"
 #include "lib/wire/msgpack.h"
@@ -103,6 +104,12 @@ bool series(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
   return true;
 }
 
+bool ttl_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+  if (name != "ttl_ms") return false;
+  *ok = in.nil() || in.uint(&r.ttl_ms.emplace());
+  return true;
+}
+
 base::Status check_series(const WriteRequest& r) {
   if ((r.client == 0) != (r.series == 0)) return base::fail(Code::invalid, "client and series must be set together");
   if (r.series_low == 0) return base::ok();
@@ -130,6 +137,9 @@ base::Status check_op(const WriteOp& op) {
   if (op.op != model::Op::put && op.op != model::Op::del)
     return base::fail(Code::invalid, "op must be 1 (put) or 2 (delete)");
   if (op.op == model::Op::del && !op.value.empty()) return base::fail(Code::invalid, "a delete must not have a value");
+  if (op.expires_ms.value_or(0) > model::kExpiresMaxMs)
+    return base::fail(Code::invalid, "expires_ms must be a Unix time in milliseconds, at most " +
+                                         std::to_string(model::kExpiresMaxMs));
   if (op.value.size() > model::kValueMax)
     return base::fail(Code::too_large, "value has " + std::to_string(op.value.size()) + " bytes; the limit is " +
                                            std::to_string(model::kValueMax));
@@ -149,6 +159,8 @@ base::Status finish(WriteRequest& r, base::Status& status) {
   if (!model::is_push_level(r.level))
     return base::fail(Code::invalid, "level " + std::string(to_string(r.level)) + " is valid only for reads");
   TRY(check_series(r));
+  if (r.ttl_ms.value_or(0) > model::kTtlMaxMs)
+    return base::fail(Code::invalid, "ttl_ms must be at most " + std::to_string(model::kTtlMaxMs) + " (3650 days)");
   for (const auto& op : r.ops) {
     TRY(check_op(op));
     r.keys.push_back(op.key);
@@ -171,7 +183,7 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
     if (name == "value" && op == model::Op::put) return in.text(&one.value);
-    if (common(r, name, in, &ok) || series(r, name, in, &ok)) return ok;
+    if (common(r, name, in, &ok) || series(r, name, in, &ok) || ttl_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
     if (unknown.empty()) unknown = name;
@@ -227,7 +239,9 @@ base::Result<WriteRequest> decode_judged(std::string_view params, WriteKind kind
   TRY(fields(params, [&](std::string_view name, Reader& in) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
-    if (common(r, name, in, &ok) || series(r, name, in, &ok) || own(r, one, name, in, status, &ok)) return ok;
+    if (common(r, name, in, &ok) || series(r, name, in, &ok) || ttl_field(r, name, in, &ok) ||
+        own(r, one, name, in, status, &ok))
+      return ok;
     if (unknown.empty()) unknown = name;
     return in.skip();
   }));
@@ -253,6 +267,8 @@ bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown) {
       ok = in.text(&op.key);
     } else if (name == "value") {
       ok = in.text(&op.value);
+    } else if (name == "expires_ms") {
+      ok = in.nil() || in.uint(&op.expires_ms.emplace());
     } else {
       *unknown = name;
       ok = in.skip();
@@ -320,7 +336,7 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
       too_many = !status;
       return ok && !too_many;
     }
-    if (common(r, name, in, &ok) || series(r, name, in, &ok)) return ok;
+    if (common(r, name, in, &ok) || series(r, name, in, &ok) || ttl_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
     return in.skip();
@@ -361,6 +377,34 @@ base::Result<WriteRequest> decode_incr(std::string_view params) {
                        [](WriteRequest& r, WriteOp&, std::string_view name, Reader& in, base::Status&, bool* ok) {
                          return name == "by" ? (*ok = in.sint(&r.by), true) : false;
                        });
+}
+
+std::string encode_expire(std::string_view table, std::string_view records) {
+  std::string out;
+  Writer w(out);
+  w.str(table);
+  w.raw(records);
+  return out;
+}
+
+base::Result<WriteRequest> decode_expire(std::string_view params) {
+  WriteRequest r;
+  r.kind = WriteKind::expire;
+  r.level = model::Level::majority;
+  r.hop = false;
+  r.params = params;
+  r.routing_keys = std::make_shared<std::vector<std::string>>();  // the keys need no mapping
+  Reader in(params);
+  if (!in.text(&r.table)) return base::fail(wrong("table"));
+  RecordReader records(in.rest());
+  for (model::RecordView record; records.next(record);) {
+    r.ops.push_back({model::Op::del, record.key, {}, record.expires_ms, record.version});
+    r.keys.push_back(record.key);
+    r.bytes += record.key.size() + kRecordExtra;
+  }
+  TRY(records.status());
+  if (r.ops.empty()) return base::fail(Code::invalid, "no records to expire");
+  return r;
 }
 
 void map_keys(const model::KeyMapping& mapping, WriteRequest& request) {

@@ -64,7 +64,7 @@ base::Result<WriteRequest> decode_append(std::string_view params);
 base::Result<WriteRequest> decode_incr(std::string_view params);
 // The deletion of expired records, which partd submits to itself. `records` is a block payload with their routing keys,
 // versions and expiry times.
-std::string encode_expire(std::string_view table, model::Level level, std::string_view records);
+std::string encode_expire(std::string_view table, std::string_view records);
 base::Result<WriteRequest> decode_expire(std::string_view params);
 
 // Replaces the user keys of a decoded request with routing keys; a second call does nothing. The encoded parameters

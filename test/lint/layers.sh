@@ -46,7 +46,7 @@ done
 # The folders of lib/proto and lib/store, and the sibling folders that each may include.
 declare -A siblings=(
   [proto/metadata]='' [proto/election]='metadata' [proto/quorum]='election' [proto/push]='mover' [proto/mover]='push'
-  [proto/reshape]='' [proto/watch]='' [proto/tombstones]='' [proto/repair]='push'
+  [proto/reshape]='' [proto/watch]='' [proto/tombstones]='' [proto/repair]='push' [proto/expiry]='push'
   [store/disk]='' [store/index]='disk' [store/journal]='disk index' [store/engine]='disk index journal'
 )
 for path in lib/proto/* lib/store/*; do

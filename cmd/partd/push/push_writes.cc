@@ -2,6 +2,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -39,10 +40,18 @@ void PushWrites::perform(push::Gather& e, const Write& write) {
   auto& batch = batches_[e.batch];
   model::RecordView record;
   record.version = e.version;
+  // Counted from the version, so that a retry on another server stores the same record.
+  const auto expires_ms = model::expiry_after(write.request.ttl_ms.value_or(0), e.version.ms());
   for (const auto& op : write.request.ops) {
     record.op = op.op;
     record.key = op.key;
     record.value = op.value;
+    if (write.request.kind == model::WriteKind::expire) {
+      record.version = model::expiry_version(op.version);
+      record.expires_ms = op.expires_ms.value_or(0);
+    } else {
+      record.expires_ms = op.op == model::Op::put ? op.expires_ms.value_or(expires_ms) : 0;
+    }
     wire::append_record(batch.payload, record);
   }
   batch.count += static_cast<uint32_t>(write.request.ops.size());

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "lib/model/client_messages.h"
+#include "lib/model/horizon.h"
 #include "lib/model/metadata.h"
 #include "lib/model/operation.h"
 #include "lib/rpc/server.h"
@@ -34,6 +36,11 @@ struct QuorumHooks {
   std::function<void(const model::PartitionId&, std::string_view key, const rpc::Responder&,
                      std::function<void()> again)>
       repair;
+  // Expiry::now() and Expiry::confirm().
+  std::function<base::WallMs()> expiry_time;
+  std::function<void(const std::string& table, model::Level, const std::vector<model::RowVersion>&,
+                     std::function<void(base::Status)>)>
+      confirm_expiry;
 };
 
 }  // namespace cantle::partd

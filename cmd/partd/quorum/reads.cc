@@ -48,6 +48,23 @@ base::Result<std::optional<uint64_t>> Reads::may_answer(const Replica& r, model:
   return std::optional<uint64_t>(static_cast<uint64_t>(base::to_ms(lag)));
 }
 
+void Reads::answer_absent(const Answering& a) {
+  base::Error none(Code::not_found, "no such key");
+  none.detail = to_string(a.lsn);
+  a.responder.fail(none);
+}
+
+void Reads::answer_expired(const Answering& a, const std::string& table, const model::RowVersion& row,
+                           std::string_view params, base::WallMs as_of) {
+  if (!a.linearizable) return answer_absent(a);
+  const auto confirmed = [this, a, as_of, kept = std::string(params)](const base::Status& status) {
+    if (status) return answer_absent(a);
+    if (status.error().code != Code::conflict) return a.responder.fail(status.error());
+    get(*wire::decode_get(kept), kept, a.responder, as_of);  // at a fixed time, so that the retries end
+  };
+  hooks_.confirm_expiry(table, model::Level::linearizable, {row}, confirmed);
+}
+
 template <class Record>
 void Reads::answer_get(const Answering& a, std::string_view key, std::string_view params,
                        const base::Result<std::optional<Record>>& found) {
@@ -60,14 +77,14 @@ void Reads::answer_get(const Answering& a, std::string_view key, std::string_vie
       get(*wire::decode_get(kept), kept, responder);
     });
   if (!found) return a.responder.fail(found.error());
-  if (!*found || (*found)->deleted) {
-    base::Error none(Code::not_found, "no such key");
-    none.detail = to_string(a.lsn);
-    return a.responder.fail(none);
-  }
+  if (!*found || (*found)->deleted) return answer_absent(a);
+  const auto expires_ms = (*found)->expires_ms;
+  if (expires_ms != 0)
+    if (const auto as_of = a.as_of != 0 ? a.as_of : hooks_.expiry_time(); expires_ms <= as_of)
+      return answer_expired(a, r->name, {std::string(key), (*found)->version, false, expires_ms}, params, as_of);
   answer_.clear();
   wire::Writer w(answer_);
-  w.map(a.lag_ms ? 4 : 3);
+  w.map((a.lag_ms ? 4U : 3U) + (expires_ms != 0 ? 1U : 0U));
   w.str("value");
   w.bin((*found)->value);
   w.str("version");
@@ -78,10 +95,14 @@ void Reads::answer_get(const Answering& a, std::string_view key, std::string_vie
     w.str("lag_ms");
     w.uint(*a.lag_ms);
   }
+  if (expires_ms != 0) {
+    w.str("expires_ms");
+    w.uint(expires_ms);
+  }
   a.responder.ok(answer_);
 }
 
-void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder) {
+void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of) {
   wire::map_keys(router_.mapping_of(request.table), request);
   const auto where = tables_.where(request.table, request.key, request.txnseq);
   const ClientCall call{"get", params, where.txnseq, request.hop, request.deadline()};
@@ -92,7 +113,7 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   const auto may = may_answer(*r, level, request.session);
   if (!may) return refuse_read(*r, may.error(), call, responder);
   responder.set_partition(r->partition);
-  const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder)};
+  const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
   if (!hooks_.get_on_loop())
     return engine_.get_async(r->partition, request.key,
                              [this, alive = std::weak_ptr(alive_), a, key = std::string(request.key),

@@ -28,7 +28,8 @@ class Reads {
         const ReplicaSet& replicas, Router& router)
       : loop_(loop), engine_(engine), hooks_(hooks), tables_(tables), replicas_(replicas), router_(router) {}
 
-  void get(wire::GetView request, std::string_view params, rpc::Responder responder);
+  // `as_of` is the time by which records expire, if not the current one.
+  void get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of = 0);
   void scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
             rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here);
   // What is seen here, as the children of a split will count it, too.
@@ -45,7 +46,11 @@ class Reads {
     model::Lsn lsn;  // seen before it was read
     std::optional<uint64_t> lag_ms;
     rpc::Responder responder;
+    base::WallMs as_of = 0;
   };
+  static void answer_absent(const Answering& a);
+  void answer_expired(const Answering& a, const std::string& table, const model::RowVersion& row,
+                      std::string_view params, base::WallMs as_of);
   template <class Record>  // as one of the store's reads gives it
   void answer_get(const Answering& a, std::string_view key, std::string_view params,
                   const base::Result<std::optional<Record>>& found);

@@ -2,6 +2,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -20,7 +21,8 @@ struct Method {
 };
 constexpr Method kMethods[] = {{"put", wire::decode_put},       {"delete", wire::decode_delete},
                                {"batch", wire::decode_batch},   {"cas", wire::decode_cas},
-                               {"append", wire::decode_append}, {"incr", wire::decode_incr}};
+                               {"append", wire::decode_append}, {"incr", wire::decode_incr},
+                               {"expire", wire::decode_expire}};
 const Method& method_of(std::string_view name) {
   for (const auto& m : kMethods)
     if (m.name == name) return m;
@@ -60,6 +62,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   kept.timeout = request.deadline();
   kept.hop = request.hop;
   kept.mapping = &mapping;
+  kept.ttl_ms = request.ttl_ms ? *request.ttl_ms : model::default_ttl_ms(*tables_.installed(request.table));
   kept.params = request.params;
   replicas_.run(*r, [&](Out& out) {
     const auto now = loop_.now();
@@ -112,10 +115,11 @@ Writes::Batching& Writes::batching(const Replica& r) {
                  id = r.partition](std::string_view key) -> base::Result<std::optional<proto::quorum::HeldValue>> {
     TRY_ASSIGN(const auto found, engine_.get(id, key));
     if (!found || found->deleted) return std::optional<proto::quorum::HeldValue>();
-    return proto::quorum::HeldValue{found->version, found->value};
+    return proto::quorum::HeldValue{found->version, found->value, found->expires_ms};
   };
   state.series = [this, id = r.partition](uint64_t client) { return engine_.series(id, client); };
   state.log_time = [this, id = r.partition] { return engine_.log_time_ms(id); };
+  state.wall_time = hooks_.expiry_time;
   return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
 }
 
@@ -124,9 +128,9 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
   auto& request = requests_.at(slot.request);
   auto& b = batching(r);
   b.judge.committed(engine_.visible(r.partition));
-  const auto verdict =
-      b.judge.judge({write.kind, write.ops, write.expect, write.by, write.client, write.series, write.age_ms},
-                    slot.epoch, slot.first);
+  const auto verdict = b.judge.judge(
+      {write.kind, write.ops, write.expect, write.by, write.client, write.series, write.age_ms, request.ttl_ms},
+      slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;
     return {0, 0, refusal->after, false};

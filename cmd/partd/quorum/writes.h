@@ -49,6 +49,7 @@ class Writes {
     bool hop = false;
     std::string params;  // needed if the write is queued, or forwarded after a leader change
     const model::KeyMapping* mapping = nullptr;
+    uint64_t ttl_ms = 0;
     // What it came to, once it was judged; the answer, when all that this rests on is committed.
     std::variant<std::monostate, model::WriteOutcome, base::Error> verdict;
     bool repeat = false;

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "lib/model/expiry.h"
 #include "lib/proto/push/hlc.h"
 #include "lib/proto/push/push_plan.h"
 #include "lib/wire/block.h"
@@ -22,7 +23,8 @@ repair::Page page_of(model::Interval range, store::Engine::ScanRows scanned) {
   if (scanned.end.more && page.range.contains(scanned.end.resume)) page.range.end = scanned.end.resume;
   page.rows.reserve(scanned.rows.size());
   for (auto& [key, r] : scanned.rows)
-    page.rows.push_back({std::move(key), std::move(r.value), r.version, r.deleted, r.flags});
+    page.rows.push_back(
+        {std::move(key), std::move(r.value), r.version, r.deleted, r.flags, model::expiry_field(r.expires_ms)});
   return page;
 }
 
@@ -104,8 +106,8 @@ void ReplicaAccess::write(const repair::Replica& replica, const std::optional<mo
   std::string records;
   model::Version newest;
   for (const auto& r : rows) {
-    wire::append_record(records,
-                        {r.deleted ? model::Op::del : model::Op::put, r.key, r.value, r.version, 0, 0, r.flags});
+    wire::append_record(records, {r.deleted ? model::Op::del : model::Op::put, r.key, r.value, r.version, 0, 0, r.flags,
+                                  r.expires_ms.value_or(0)});
     newest = std::max(newest, r.version);
   }
   if (!replica.quorum) {

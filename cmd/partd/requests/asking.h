@@ -21,6 +21,7 @@ struct Asking {
   size_t left;
   bool over = false;
   std::string refusals;
+  std::string params;            // of a get
   std::function<void()> repair;  // set if the local replica is damaged: the last resort when too few answer
 
   void refused(const base::Error& error) { refusals += (refusals.empty() ? "" : "; ") + to_string(error); }

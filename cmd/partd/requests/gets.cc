@@ -3,6 +3,7 @@
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
 #include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
@@ -15,20 +16,23 @@ namespace {
 
 base::Error not_found() { return {Code::not_found, "no such key"}; }
 
-void encode_get(std::string& out, std::string_view value, const model::Version& version) {
+void encode_get(std::string& out, std::string_view value, const model::Version& version, base::WallMs expires_ms) {
   out.clear();
   wire::Writer w(out);
-  w.map(2);
+  w.map(expires_ms != 0 ? 3 : 2);
   w.str("value");
   w.bin(value);
   w.str("version");
   w.bin(version.view());
+  if (expires_ms == 0) return;
+  w.str("expires_ms");
+  w.uint(expires_ms);
 }
 
 model::PushReadReply page_of(const std::optional<store::Engine::Fetched>& found) {
   model::PushReadReply r;
   if (!found) return r;
-  return {true, found->deleted, found->version, found->value};
+  return {true, found->deleted, found->version, found->value, model::expiry_field(found->expires_ms)};
 }
 
 }  // namespace
@@ -90,6 +94,19 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
   }
 }
 
+void Gets::answer_with(std::string_view params, model::Level level, const store::Found& record,
+                       const rpc::Responder& responder) {
+  if (!record.deleted && !expiry_.has_expired(record.expires_ms)) {
+    encode_get(answer_, record.value, record.version, record.expires_ms);
+    return responder.ok(answer_);
+  }
+  auto request = *wire::decode_get(params);
+  if (const auto map = tables_.installed(request.table)) wire::map_keys(model::key_mapping(*map), request);
+  expiry_.confirm(std::string(request.table), level,
+                  {{std::string(request.key), record.version, false, record.expires_ms}},
+                  [responder](const base::Status& status) { responder.fail(status ? not_found() : status.error()); });
+}
+
 void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
                     rpc::Responder responder) {
   if (budget_.get_on_loop()) {
@@ -97,8 +114,7 @@ void Gets::get_here(const wire::GetView& request, const push::Where& where, std:
     if (!found && store::is_record_damage(found.error())) return get(params, std::move(responder), true, true);
     if (!found) return responder.fail(found.error());
     if (!*found || (*found)->deleted) return responder.fail(not_found());
-    encode_get(answer_, (*found)->value, (*found)->version);
-    return responder.ok(answer_);
+    return answer_with(params, model::Level::one, **found, responder);
   }
   engine_.get_async(where.log, request.key,
                     [this, alive = alive_.flag(), responder,
@@ -107,8 +123,8 @@ void Gets::get_here(const wire::GetView& request, const push::Where& where, std:
                       if (!found && store::is_record_damage(found.error())) return get(kept, responder, true, true);
                       if (!found) return responder.fail(found.error());
                       if (!*found || (*found)->deleted) return responder.fail(not_found());
-                      encode_get(answer_, (*found)->value, (*found)->version);
-                      responder.ok(answer_);
+                      answer_with(kept, model::Level::one,
+                                  {false, (*found)->version, (*found)->value, 0, (*found)->expires_ms}, responder);
                     });
 }
 
@@ -119,7 +135,8 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
   using State = Asking<proto::QuorumGet>;
   auto state = std::make_shared<State>(proto::QuorumGet(plan->needed), std::move(responder),
                                        plan->asks.size() + (plan->here ? 1 : 0));
-  const auto take = [this, state](uint32_t slot, base::Result<model::PushReadReply> reply) {
+  state->params = params;
+  const auto take = [this, state, level = request.level](uint32_t slot, base::Result<model::PushReadReply> reply) {
     state->left--;
     if (reply)
       state->quorum.answered(slot, *reply);
@@ -127,25 +144,26 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
       state->refused(reply.error());
     if (!state->decided()) return;
     if (!state->quorum.done()) return state->give_up();
+    if (const auto expired = state->quorum.partial_expiry())
+      return answer_with(state->params, level, {true, state->quorum.version(), {}, 0, *expired}, state->responder);
     auto result = state->quorum.result();
     if (!result && report_tombstones_) result.error().detail = base::to_hex(state->quorum.version().view());
     if (!result) return state->responder.fail(result.error());
-    encode_get(answer_, result->value, result->version);
-    state->responder.ok(answer_);
+    answer_with(state->params, level, {false, result->version, result->value, 0, result->expires_ms.value_or(0)},
+                state->responder);
   };
   if (plan->here) {
-    engine_.get_async(
-        plan->log, request.key,
-        [this, alive = alive_.flag(), take, state, log = plan->log, key = std::string(request.key),
-         kept = std::string(params), slot = plan->own_slot](base::Result<std::optional<store::Engine::Fetched>> found) {
-          if (!*alive) return;
-          if (!found && store::is_record_damage(found.error()))
-            state->repair = [this, log, key, kept, to = state->responder] {
-              repair_.retry_key(log, key, to, [this, kept, to] { get(kept, to, true); });
-            };
-          if (!found) return take(slot, base::fail(found.error()));
-          take(slot, page_of(*found));
-        });
+    engine_.get_async(plan->log, request.key,
+                      [this, alive = alive_.flag(), take, state, log = plan->log, key = std::string(request.key),
+                       slot = plan->own_slot](base::Result<std::optional<store::Engine::Fetched>> found) {
+                        if (!*alive) return;
+                        if (!found && store::is_record_damage(found.error()))
+                          state->repair = [this, log, key, kept = state->params, to = state->responder] {
+                            repair_.retry_key(log, key, to, [this, kept, to] { get(kept, to, true); });
+                          };
+                        if (!found) return take(slot, base::fail(found.error()));
+                        take(slot, page_of(*found));
+                      });
   }
   const auto timeout = std::min<base::Duration>(request.deadline(), kReadTimeout);
   for (const auto& ask : plan->asks)

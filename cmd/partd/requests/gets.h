@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cmd/partd/alive.h"
+#include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/requests/read_budget.h"
@@ -11,7 +12,8 @@ namespace cantle::partd {
 class Gets {
  public:
   Gets(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair, bool report_tombstones)
+       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair, Expiry& expiry,
+       bool report_tombstones)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
@@ -21,6 +23,7 @@ class Gets {
         machine_(machine),
         quorum_(quorum),
         repair_(repair),
+        expiry_(expiry),
         report_tombstones_(report_tombstones) {}
 
   void add_handlers(rpc::Server& server);
@@ -34,6 +37,9 @@ class Gets {
                 rpc::Responder responder);
   void get_many(const wire::GetView& request, const push::Where& where, std::string_view params,
                 rpc::Responder responder);
+  // Answers with the record that a read of a push table found. Confirms its expiry instead if it is due or `deleted`.
+  void answer_with(std::string_view params, model::Level level, const store::Found& record,
+                   const rpc::Responder& responder);
 
   io::Loop& loop_;
   store::Engine& engine_;
@@ -44,6 +50,7 @@ class Gets {
   const proto::PushServer& machine_;
   Quorum& quorum_;
   Repair& repair_;
+  Expiry& expiry_;
   const bool report_tombstones_;
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;

@@ -1,5 +1,6 @@
 #include "cmd/partd/requests/peer_requests.h"
 
+#include "lib/model/expiry.h"
 #include "lib/model/space/box.h"
 #include "lib/proto/push/hlc.h"
 #include "lib/store/engine/digest_ranges.h"
@@ -268,7 +269,9 @@ void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, co
                                [this, message, responder] { push_read(message, responder); });
     if (!found) return responder.fail(found.error());
     model::PushReadReply reply;
-    if (*found) reply = {true, (*found)->deleted, (*found)->version, std::string((*found)->value)};
+    if (*found)
+      reply = {true, (*found)->deleted, (*found)->version, std::string((*found)->value),
+               model::expiry_field((*found)->expires_ms)};
     responder.ok(wire::encode(reply));
   });
 }

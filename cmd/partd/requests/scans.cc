@@ -2,6 +2,7 @@
 
 #include "cmd/partd/requests/asking.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/expiry.h"
 #include "lib/model/scan_filter.h"
 #include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
@@ -27,7 +28,8 @@ struct Scans::ScanPlan {
   std::optional<store::Engine::Pin> pin;
   uint64_t kept = 0;
   model::ServerId server;
-  bool tombstones = false;
+  bool tombstones = false, quorum = false;
+  base::WallMs as_of = 0;  // the time by which records expire
 
   bool backup() const { return request.consistent && request.backup.value_or(false); }
   // The cursor to go on with; empty at the end.
@@ -76,15 +78,29 @@ uint32_t limited(uint32_t asked, uint32_t most) { return asked == 0 ? most : std
 // Records are encoded straight from the store's views.
 class ScanAnswer {
  public:
-  explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {})
-      : keys_only_(keys_only), filter_(std::move(filter)) {}
+  explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {}, base::WallMs as_of = 0, bool tombstones = false)
+      : keys_only_(keys_only), filter_(std::move(filter)), as_of_(as_of), tombstones_(tombstones) {}
   const model::ScanFilter& filter() const { return filter_; }
   void report_examined(uint64_t records) { examined_ = records; }
-  void add(std::string_view routing_key, std::string_view value, const model::Version& version, bool deleted = false) {
+  Expiry::Rows& expired() { return expired_; }
+  void add(std::string_view routing_key, std::string_view value, model::Version version, base::WallMs expires_ms,
+           bool deleted = false) {
+    if (!deleted && model::has_expired(expires_ms, as_of_)) {
+      expired_.push_back({std::string(routing_key), version, false, expires_ms});
+      if (!tombstones_) return;
+      deleted = true;
+      value = {};
+      version = model::expiry_version(version);
+    }
+    const bool expires = expires_ms != 0 && !deleted;
     const auto key = filter_.accept(routing_key);
     if (!key) return;
     wire::Writer w(records_);
-    w.map((keys_only_ ? 2U : 3U) + (deleted ? 1U : 0U));
+    w.map((keys_only_ ? 2U : 3U) + (deleted || expires ? 1U : 0U));
+    if (expires) {
+      w.str("expires_ms");
+      w.uint(expires_ms);
+    }
     if (deleted) {
       w.str("deleted");
       w.boolean(true);
@@ -128,6 +144,9 @@ class ScanAnswer {
  private:
   bool keys_only_;
   model::ScanFilter filter_;
+  base::WallMs as_of_;
+  bool tombstones_;
+  Expiry::Rows expired_;
   std::string records_;
   size_t count_ = 0;
   std::optional<uint64_t> examined_;
@@ -145,8 +164,9 @@ void Scans::serve_scan(const rpc::Call& call, rpc::Responder responder) {
   scan(call.params, std::move(responder), false);
 }
 
-void Scans::scan(std::string_view params, rpc::Responder responder, bool parked) {
+void Scans::scan(std::string_view params, rpc::Responder responder, bool parked, base::WallMs as_of) {
   ScanPlan plan;
+  plan.as_of = as_of != 0 ? as_of : expiry_.now();
   auto request = wire::decode<model::ScanRequest>(params);
   if (!request) return responder.fail(request.error());
   if (auto ok = check_scan(*request); !ok) return responder.fail(ok.error());
@@ -168,6 +188,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked)
   if (r.level == model::Level::unspecified && map)
     plan.request.level = model::default_read_level(*map, model::Level::one);
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
+    plan.quorum = true;
     const bool has_map = parked || r.txnseq <= map->txnseq;
     return scan_quorum(std::move(plan), params, std::move(responder), has_map);
   }
@@ -273,7 +294,7 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
     plan.may_answer = nullptr;
     const auto now = loop_.now();
     plan.kept = kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes,
-                                  plan.backup() ? store::kSnapshotMost : model::kScanKeptMost});
+                                  plan.backup() ? store::kSnapshotMost : model::kScanKeptMost, plan.as_of});
     plan.pin = std::move(*pin);
     plan.server = peers_.self();
     // A division between the question and the state: what is not in this state any more is another partition's.
@@ -297,6 +318,7 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
   const auto kept = kept_scans_.find(cursor.kept, plan.request.table, loop_.now());
   if (!kept) return responder.fail(kept.error());
   plan.pin = (*kept)->pin;
+  plan.as_of = (*kept)->as_of;
   plan.txnseq = (*kept)->txnseq;
   plan.kept = cursor.kept;
   plan.server = peers_.self();
@@ -314,29 +336,33 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
       [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
         if (!*alive) return;
         if (!rows) return read_failed(plan, rows.error(), responder);
-        ScanAnswer answer(plan.request.keys_only, plan.filter);
+        ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
         for (const auto& row : rows->rows)
-          answer.add(row.key, row.record.value, row.record.version, row.record.deleted);
+          answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms, row.record.deleted);
         if (plan.box) answer.report_examined(rows->end.examined);
         if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
-        responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
-                                   rows->end.at, plan.txnseq, plan.lag_ms));
+        send_page(plan, answer.expired(),
+                  answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
+                                rows->end.at, plan.txnseq, plan.lag_ms),
+                  responder);
       });
 }
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
   responder.set_partition(plan.log);
   if (plan.range.records_max <= kLoopScanMax && !plan.box && budget_.scan_on_loop()) {
-    ScanAnswer answer(plan.request.keys_only, plan.filter);
+    ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
     const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
-      answer.add(key, found.value, found.version);
+      answer.add(key, found.value, found.version, found.expires_ms);
       return true;
     });
     if (!end) return read_failed(plan, end.error(), responder);
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-    return responder.ok(answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at,
-                                      plan.txnseq, plan.lag_ms));
+    return send_page(
+        plan, answer.expired(),
+        answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at, plan.txnseq, plan.lag_ms),
+        responder);
   }
   engine_.scan_async(
       plan.log, plan.range, [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
@@ -344,12 +370,30 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
         if (!rows) return read_failed(plan, rows.error(), responder);
         if (plan.may_answer)
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-        ScanAnswer answer(plan.request.keys_only, plan.filter);
+        ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
         if (plan.box) answer.report_examined(rows->end.examined);
-        for (const auto& row : rows->rows) answer.add(row.key, row.record.value, row.record.version);
-        responder.ok(answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
-                                   rows->end.at, plan.txnseq, plan.lag_ms));
+        for (const auto& row : rows->rows)
+          answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms);
+        send_page(plan, answer.expired(),
+                  answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
+                                rows->end.at, plan.txnseq, plan.lag_ms),
+                  responder);
       });
+}
+
+void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page,
+                      const rpc::Responder& responder) {
+  const auto& request = plan.request;
+  // A quorum table is read without its leader at levels session and any.
+  if (expired.empty() || (plan.quorum && !model::is_linearizable(request.level))) return responder.ok(page);
+  expiry_.confirm(request.table, request.level, expired,
+                  [this, page = std::move(page), responder, snapshot = plan.pin.has_value(), params = plan.params,
+                   as_of = plan.as_of](const base::Status& status) {
+                    // A snapshot outlives leadership and cannot be read again.
+                    if (status || snapshot) return responder.ok(page);
+                    if (status.error().code != Code::conflict) return responder.fail(status.error());
+                    scan(params, responder, true, as_of);  // at a fixed time, so that the retries end
+                  });
 }
 
 void Scans::read_failed(const ScanPlan& plan, const base::Error& error, const rpc::Responder& responder) {
@@ -402,10 +446,13 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
       larger.bytes_max = std::min<size_t>(window.bytes_max * kScanPageGrowth, model::kScanBytesMax);
       return scan_replicas(plan, reads, larger, state->responder);
     }
-    ScanAnswer answer(plan.request.keys_only, plan.filter);
+    ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
     if (examined) answer.report_examined(*examined);
-    for (const auto& r : result.records) answer.add(r.key, r.value, r.version);
-    state->responder.ok(answer.finish(plan.cursor(answer.filter(), result.more, result.resume, {}), {}, plan.txnseq));
+    answer.expired() = result.partial_expiries;
+    for (const auto& r : result.records) answer.add(r.key, r.value, r.version, r.expires_ms.value_or(0));
+    send_page(plan, answer.expired(),
+              answer.finish(plan.cursor(answer.filter(), result.more, result.resume, {}), {}, plan.txnseq),
+              state->responder);
   };
   if (reads.here)
     read_page(reads.log, window,
@@ -441,8 +488,8 @@ void Scans::read_page(const model::PartitionId& log, store::ScanRange range,
                        page.lsn = rows->end.at;
                        if (boxed) page.examined = rows->end.examined;
                        for (auto& row : rows->rows)
-                         page.entries.push_back(
-                             {std::move(row.key), std::move(row.record.value), row.record.version, row.record.deleted});
+                         page.entries.push_back({std::move(row.key), std::move(row.record.value), row.record.version,
+                                                 row.record.deleted, model::expiry_field(row.record.expires_ms)});
                        done(std::move(page));
                      });
 }

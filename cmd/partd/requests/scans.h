@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cmd/partd/alive.h"
+#include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/kept_scans.h"
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
@@ -12,7 +13,7 @@ namespace cantle::partd {
 class Scans {
  public:
   Scans(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-        ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair)
+        ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair, Expiry& expiry)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
@@ -21,10 +22,12 @@ class Scans {
         budget_(budget),
         machine_(machine),
         quorum_(quorum),
-        repair_(repair) {}
+        repair_(repair),
+        expiry_(expiry) {}
 
   void add_handlers(rpc::Server& server);
-  void scan(std::string_view params, rpc::Responder responder, bool parked);
+  // `as_of` is the time by which records expire, if not the current one.
+  void scan(std::string_view params, rpc::Responder responder, bool parked, base::WallMs as_of = 0);
   void read_page(const model::PartitionId& log, store::ScanRange range,
                  std::function<void(base::Result<model::PushScanReply>)> done);
   void expire();
@@ -39,6 +42,8 @@ class Scans {
   void scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params, rpc::Responder responder);
   void scan_page(const ScanPlan& plan, rpc::Responder responder);
   void scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map);
+  // Sends a page once the expired records that it leaves out are deleted.
+  void send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page, const rpc::Responder& responder);
   void read_failed(const ScanPlan& plan, const base::Error& error, const rpc::Responder& responder);
   void repair_and_retry(const ScanPlan& plan, const rpc::Responder& responder);
   static void fit(ScanPlan& plan, const model::Interval& interval);
@@ -56,6 +61,7 @@ class Scans {
   const proto::PushServer& machine_;
   Quorum& quorum_;
   Repair& repair_;
+  Expiry& expiry_;
   KeptScans kept_scans_{loop_.random()};
   uint64_t count_ = 0;
   Alive alive_;

@@ -15,7 +15,10 @@ void StorageRequests::add_handlers(rpc::Server& server) {
 }
 
 void StorageRequests::send_usage(const rpc::Responder& responder) {
-  engine_.usage([responder](const model::StorageUsage& usage) { responder.ok(wire::encode(usage)); });
+  engine_.usage([responder, format = identity_.format](model::StorageUsage usage) {
+    usage.format = format;
+    responder.ok(wire::encode(usage));
+  });
 }
 
 void StorageRequests::serve_purge(const rpc::Call& call, const rpc::Responder& responder) {

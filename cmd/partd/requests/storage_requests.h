@@ -9,7 +9,7 @@ namespace cantle::partd {
 
 class StorageRequests {
  public:
-  explicit StorageRequests(store::Engine& engine) : engine_(engine) {}
+  StorageRequests(store::Engine& engine, const store::Identity& identity) : engine_(engine), identity_(identity) {}
 
   void add_handlers(rpc::Server& server);
   void add_status(model::StatusReply& reply) const;
@@ -19,6 +19,7 @@ class StorageRequests {
   void send_usage(const rpc::Responder& responder);
 
   store::Engine& engine_;
+  const store::Identity& identity_;
 };
 
 }  // namespace cantle::partd

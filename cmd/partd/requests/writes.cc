@@ -1,6 +1,8 @@
 #include "cmd/partd/requests/writes.h"
 
+#include "lib/coord/format_survey.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
 
 namespace cantle::partd {
@@ -8,18 +10,37 @@ namespace cantle::partd {
 using base::Code;
 
 void Writes::add_handlers(rpc::Server& server) {
-  server.handle("put", std::bind_front(&Writes::decode_write, this, wire::decode_put));
-  server.handle("delete", std::bind_front(&Writes::decode_write, this, wire::decode_delete));
-  server.handle("batch", std::bind_front(&Writes::decode_write, this, wire::decode_batch));
-  server.handle("cas", std::bind_front(&Writes::decode_write, this, wire::decode_cas));
-  server.handle("append", std::bind_front(&Writes::decode_write, this, wire::decode_append));
-  server.handle("incr", std::bind_front(&Writes::decode_write, this, wire::decode_incr));
+  const std::pair<std::string_view, DecodeWrite> methods[] = {
+      {"put", wire::decode_put}, {"delete", wire::decode_delete}, {"batch", wire::decode_batch},
+      {"cas", wire::decode_cas}, {"append", wire::decode_append}, {"incr", wire::decode_incr}};
+  for (const auto& [method, decode] : methods) {
+    const auto handler = std::bind_front(&Writes::decode_write, this, method, decode);
+    server.handle(std::string(method), handler);
+    if (method != "delete") server.handle(std::string(method).append(model::kTtlMethodSuffix), handler);
+  }
 }
 
-void Writes::decode_write(DecodeWrite decode, const rpc::Call& call, rpc::Responder responder) {
+void Writes::decode_write(std::string_view method, DecodeWrite decode, const rpc::Call& call,
+                          rpc::Responder responder) {
   auto request = decode(call.params);
   if (!request) return responder.fail(request.error());
-  write(*request, call.method, decode, std::move(responder));
+  write(*request, method, decode, std::move(responder));
+}
+
+base::Status Writes::check_expiry(const wire::WriteRequest& request) const {
+  const auto expires = [](const wire::WriteOp& op) { return op.expires_ms.value_or(0) != 0; };
+  if (request.ttl_ms.value_or(0) == 0 && std::none_of(request.ops.begin(), request.ops.end(), expires))
+    return base::ok();
+  // No tombstone could sort between such a version and the next.
+  if (request.version && model::is_expiry_version(*request.version))
+    return base::fail(Code::invalid,
+                      "version " + to_string(*request.version) + " cannot have a TTL; write without a version");
+  if (storage_.identity().format >= model::kTtlFormat) return base::ok();
+  // Not CONDITION_FAILED, which the caller of a cas would take for a lost race.
+  base::Error error(Code::invalid, "a TTL needs cluster format " + std::to_string(model::kTtlFormat) +
+                                       "; upgrade all servers, then run zkctl upgrade");
+  error.detail = coord::kFormatRefused;
+  return base::fail(std::move(error));
 }
 
 void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeWrite decode, rpc::Responder responder,
@@ -41,6 +62,8 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
     });
   }
   count_++;
+  if (map && !request.ttl_ms) request.ttl_ms = model::default_ttl_ms(*map);
+  if (const auto s = check_expiry(request); !s) return responder.fail(s.error());
   if (const auto dimensions = map ? model::dimensions(map->keyspace) : 0; dimensions != 0)
     for (const auto& op : request.ops)
       if (const auto s = model::check_point_key(dimensions, op.key); !s) return responder.fail(s.error());

@@ -137,7 +137,13 @@ void TombstoneCollector::scan_next() {
   const auto job = scans_.front().first;
   const auto scan = scans_.front().second;
   const bool erase = scan.purpose == tombstones::Scan::Purpose::erase;
-  const auto select = [scan](std::string_view, const store::Found& f) { return scan.selects(f.version, f.deleted); };
+  // The grace period of an expired record counts from its expiry, not from its version.
+  const auto grace_ms = static_cast<uint64_t>(base::to_ms(job->replica.grace));
+  const auto select = [scan, grace_ms, wall = loop_.wall_ms()](std::string_view, const store::Found& f) {
+    if (scan.purpose != tombstones::Scan::Purpose::verify && f.expires_ms != 0 && f.expires_ms + grace_ms > wall)
+      return false;
+    return scan.selects(f.version, f.deleted);
+  };
   const auto scanned = [this, alive = alive_.flag(), job, erase](base::Result<store::Engine::SweepPage> page) {
     if (!*alive) return;
     scans_.pop_front();
@@ -181,7 +187,8 @@ base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string
   std::string missing;
   for (const uint32_t i : lacking)
     if (rows[i].deleted && rows[i].version <= state.floor)
-      wire::append_record(missing, {model::Op::del, rows[i].key, "", rows[i].version, 0, 0, 0});
+      wire::append_record(missing,
+                          {model::Op::del, rows[i].key, "", rows[i].version, 0, 0, 0, rows[i].expires_ms.value_or(0)});
   const model::Interval no_keys{"-", "-"};
   if (!missing.empty())
     TRY(engine_.replace(request.partition, no_keys, std::move(missing), [](const base::Status&) {}));

@@ -118,7 +118,6 @@ void Beacons::answered(const Now& now, const model::QuorumBeaconReply& reply) {
   if (peer == nullptr || reply.stamp <= peer->answered_stamp) return;
   peer->answered_stamp = reply.stamp;
   peer->answered_at = now.at;
-  peer->clock_offset_ms = static_cast<int64_t>(reply.wall_ms) - static_cast<int64_t>(now.wall);
   std::unordered_map<PartitionId, Refusal> refused;
   for (const auto& r : reply.refused) {
     const auto before = peer->refused.find(r.partition);
@@ -128,6 +127,9 @@ void Beacons::answered(const Now& now, const model::QuorumBeaconReply& reply) {
   }
   peer->refused = std::move(refused);
   const auto sent = std::find_if(sent_.begin(), sent_.end(), [&](const Sent& s) { return s.stamp == reply.stamp; });
+  // A late answer would make the peer's clock look slow.
+  if (sent != sent_.end() && now.at - sent->at < std::chrono::seconds(1))
+    peer->clock_offset_ms = static_cast<int64_t>(reply.wall_ms) - static_cast<int64_t>(now.wall);
   if (sent != sent_.end()) {
     const auto from = sent->at;
     peer->granted_until = std::max(peer->granted_until, from + kPromise - drift(kPromise));

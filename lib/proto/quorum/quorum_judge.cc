@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/model/expiry.h"
 
 namespace cantle::proto::quorum {
 
@@ -20,6 +21,11 @@ base::Error condition_failed(std::string text, const std::optional<HeldValue>& h
   base::Error e(Code::condition_failed, std::move(text));
   if (held) e.detail = model::to_string(held->version);
   return e;
+}
+
+// append and incr do not change when an existing record expires.
+std::optional<uint64_t> kept_expiry(const std::optional<HeldValue>& held) {
+  return held ? std::optional(held->expires_ms) : std::nullopt;
 }
 
 base::Error refused_before() {
@@ -42,9 +48,15 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
   }
   if (auto known = judge_series(write)) return std::move(*known);
   if (write.kind == WriteKind::write) return add(write, write.ops, model::ResultKind::place, epoch, first);
+  if (write.kind == WriteKind::expire) return judge_expire(write, epoch, first);
   CHECK(write.ops.size() == 1);
-  const auto key = look(write.ops[0].key);
+  auto key = look(write.ops[0].key);
   if (!key) return Refusal{key.error(), {}};
+  if (auto& held = key->held;
+      held && held->expires_ms != 0 && model::has_expired(held->expires_ms, state_.wall_time())) {
+    if (write.kind == WriteKind::cas && !write.expect.absent) return refuse_expired(write, *held, epoch, first);
+    held.reset();
+  }
   switch (write.kind) {
     case WriteKind::append: return judge_append(write, *key, epoch, first);
     case WriteKind::incr: return judge_incr(write, *key, epoch, first);
@@ -60,7 +72,7 @@ base::Result<Judge::Key> Judge::look(std::string_view key) const {
   if (const auto it = newest_.find(key); it != newest_.end()) {
     const auto& p = at(it->second);
     out.after = p.lsn;
-    if (p.record.op == model::Op::put) out.held = HeldValue{p.record.version, p.record.value};
+    if (p.record.op == model::Op::put) out.held = HeldValue{p.record.version, p.record.value, p.record.expires_ms};
     return out;
   }
   TRY_ASSIGN(out.held, state_.value(key));
@@ -140,7 +152,7 @@ Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epo
                                                     " bytes; the limit is " + std::to_string(model::kValueMax)),
                    key.after};
   value += op.value;
-  const model::WriteOp put{model::Op::put, op.key, value};
+  const model::WriteOp put{model::Op::put, op.key, value, kept_expiry(key.held)};
   return add(write, {&put, 1}, model::ResultKind::length, epoch, first);
 }
 
@@ -151,8 +163,55 @@ Verdict Judge::judge_incr(const Write& write, const Key& key, model::Epoch epoch
   int64_t sum = 0;
   if (__builtin_add_overflow(*now, write.by, &sum)) return invalid("the sum does not fit in a signed 64-bit integer");
   const auto value = std::to_string(sum);
-  const model::WriteOp put{model::Op::put, write.ops[0].key, value};
+  const model::WriteOp put{model::Op::put, write.ops[0].key, value, kept_expiry(key.held)};
   return add(write, {&put, 1}, model::ResultKind::number, epoch, first);
+}
+
+Verdict Judge::judge_expire(const Write& write, model::Epoch epoch, Lsn first) {
+  std::vector<model::WriteOp> current;
+  std::optional<base::Error> overwritten;
+  Lsn after;
+  for (const auto& op : write.ops) {
+    const auto key = look(op.key);
+    // Without the detail, which would have the caller repair the first key instead of this one.
+    if (!key) return Refusal{{key.error().code, key.error().text}, {}};
+    after = std::max(after, key->after);
+    if (!key->held) continue;
+    if (key->held->version == op.version)
+      current.push_back(op);
+    else
+      overwritten = base::Error(Code::conflict, "an expired record was overwritten");
+  }
+  if (current.empty()) return overwritten ? Verdict(Refusal{*overwritten, after}) : Verdict(Repeat{{}, after});
+  auto verdict = add(write, current, model::ResultKind::place, epoch, first);
+  if (auto* deleted = std::get_if<NewWrite>(&verdict)) deleted->refused = std::move(overwritten);
+  return verdict;
+}
+
+// Deletes the record, or the condition could hold again on a leader with a slower clock.
+Verdict Judge::refuse_expired(const Write& write, const HeldValue& held, model::Epoch epoch, Lsn first) {
+  const auto error = condition_failed("the key does not exist", std::nullopt);
+  const model::WriteOp op{model::Op::del, write.ops[0].key, {}, held.expires_ms, held.version};
+  Write expire;
+  expire.kind = WriteKind::expire;
+  auto verdict = add(expire, {&op, 1}, model::ResultKind::place, epoch, first);
+  auto* deleted = std::get_if<NewWrite>(&verdict);
+  if (deleted == nullptr) return verdict;
+  deleted->refused = error;
+  if (write.client == 0 || write.age_ms == 0) return verdict;
+
+  auto remembered = refuse(write, error, epoch, first.next());
+  if (auto* both = std::get_if<NewWrite>(&remembered))
+    both->records.insert(both->records.begin(), deleted->records.front());
+  else
+    cut(first);
+  return remembered;
+}
+
+base::WallMs Judge::expiry_of(const Write& write, const model::WriteOp& op) const {
+  if (op.op != model::Op::put && write.kind != WriteKind::expire) return 0;
+  if (op.expires_ms) return *op.expires_ms;
+  return write.ttl_ms == 0 ? 0 : state_.wall_time() + write.ttl_ms;
 }
 
 Verdict Judge::add(const Write& write, std::span<const model::WriteOp> ops, model::ResultKind kind, model::Epoch epoch,
@@ -167,6 +226,7 @@ Verdict Judge::add(const Write& write, std::span<const model::WriteOp> ops, mode
     r.op = op.op;
     r.key = op.key;
     r.value = op.value;
+    r.expires_ms = expiry_of(write, op);
     r.version = model::quorum_version(epoch, lsn);
     if (&op == &ops.back()) {  // of a batch, the last one has it (lib/model/series.h)
       r.client = write.client;
@@ -180,7 +240,7 @@ Verdict Judge::add(const Write& write, std::span<const model::WriteOp> ops, mode
   out.records.reserve(ops.size());
   for (size_t i = pending_.size() - ops.size(); i < pending_.size(); i++) {
     const auto& r = pending_[i].record;
-    out.records.push_back({r.op, r.key, r.value, r.version, r.client, r.series, r.flags});
+    out.records.push_back({r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms});
   }
   out.outcome = pending_.back().outcome;
   return out;

@@ -25,6 +25,7 @@
 //     was judged by. So no answer, a refusal neither, tells of anything that may still be lost (S24).
 //   * Of a client's number there is one NewWrite: a repeat gets its outcome, while it is under way and after. It is not
 //     written again below the client's window (SERIES_OLD), nor when it may have been forgotten (SERIES_EXPIRED).
+//   * An expired record counts as absent, and a verdict that relies on this also replaces or deletes the record.
 //   * What a Refusal says did not happen.
 //   * Memory is bounded by kPendingMax and kWindowsMax; in a leader its bound on uncommitted bytes comes first.
 //   * A client's window is asked for once, and followed from then on (quorum_windows.h): what it has of a number may be
@@ -66,11 +67,13 @@ constexpr uint64_t kWindowSlackMs =
 struct HeldValue {
   model::Version version;
   std::string_view value;
+  base::WallMs expires_ms = 0;
 };
 struct CommittedState {
   std::function<base::Result<std::optional<HeldValue>>(std::string_view key)> value;  // nothing: not there, or deleted
   std::function<base::Result<model::ClientSeries>(uint64_t client)> series;
-  std::function<uint64_t()> log_time;  // ms, through what is shown
+  std::function<uint64_t()> log_time;         // ms, through what is shown
+  std::function<base::WallMs()> wall_time{};  // called only for records with a TTL
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
@@ -81,13 +84,14 @@ struct Write {
   int64_t by = 1;                       // incr
   uint64_t client = 0, series = 0;      // 0: it does not say whose it is
   uint64_t age_ms = 0;                  // since it was first sent
+  uint64_t ttl_ms = 0;                  // 0: none
 };
 
 struct NewWrite {
   std::vector<model::RecordView> records;  // with versions; views are good until the next call
   model::WriteOutcome outcome;
   // A cas that was sent before, and whose condition does not hold now. Its one record changes nothing, and keeps what
-  // was sent before from finding it true later.
+  // was sent before from finding it true later. Also set if the records only delete expired ones.
   std::optional<base::Error> refused{};
 };
 struct Repeat {
@@ -129,6 +133,9 @@ class Judge {
   base::Result<Key> look(std::string_view key) const;
   std::optional<Verdict> judge_series(const Write& write);
   Verdict judge_cas(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
+  Verdict judge_expire(const Write& write, model::Epoch epoch, model::Lsn first);
+  Verdict refuse_expired(const Write& write, const HeldValue& held, model::Epoch epoch, model::Lsn first);
+  base::WallMs expiry_of(const Write& write, const model::WriteOp& op) const;
   Verdict refuse(const Write& write, base::Error error, model::Epoch epoch, model::Lsn first);
   Verdict judge_append(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
   Verdict judge_incr(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);

@@ -7,6 +7,7 @@
 namespace cantle::proto {
 
 void QuorumGet::answered(uint32_t slot, const model::PushReadReply& reply) {
+  differ_ = differ_ || (!slots_.empty() && reply.version != newest_.version);
   slots_.insert(slot);
   if (reply.found && (!newest_.found || reply.version > newest_.version)) newest_ = reply;
 }
@@ -16,6 +17,7 @@ base::Result<model::GetReply> QuorumGet::result() const {
   model::GetReply reply;
   reply.value = newest_.value;
   reply.version = newest_.version;
+  reply.expires_ms = newest_.expires_ms;
   return reply;
 }
 
@@ -40,14 +42,18 @@ QuorumScan::Page QuorumScan::result() const {
     return !out.more || (reverse_ ? key >= out.resume : key < out.resume);
   };
   std::map<std::string_view, const model::PushScanEntry*> newest;
+  std::map<std::pair<std::string_view, model::Version>, size_t> expiry_holders;
   for (const auto& page : pages_)
     for (const auto& e : page.entries) {
       if (!complete(e.key)) continue;
+      if (e.deleted && e.expires_ms) expiry_holders[{e.key, e.version}]++;
       auto [it, fresh] = newest.emplace(e.key, &e);
       if (!fresh && e.version > it->second->version) it->second = &e;
     }
   size_t bytes = 0;
   const auto take = [&](const model::PushScanEntry& e) {
+    if (e.deleted && e.expires_ms && expiry_holders.at({e.key, e.version}) < pages_.size())
+      out.partial_expiries.push_back({e.key, e.version, true, e.expires_ms});
     if (e.deleted) return true;
     bytes += e.key.size() + e.value.size();
     if (!out.records.empty() && (out.records.size() >= limit_ || bytes > bytes_)) {
@@ -56,7 +62,7 @@ QuorumScan::Page QuorumScan::result() const {
       out.resume = reverse_ ? out.records.back().key : e.key;
       return false;
     }
-    out.records.push_back({e.key, e.value, e.version});
+    out.records.push_back({e.key, e.value, e.version, {}, e.expires_ms});
     return true;
   };
   if (reverse_) {

@@ -30,11 +30,17 @@ class QuorumGet {
   // not_found for a key that is not there, or deleted.
   base::Result<model::GetReply> result() const;
   const model::Version& version() const { return newest_.version; }  // of the record or its tombstone
+  // Set if the result rests on the tombstone of an expired record that some of the answers lack. The caller must
+  // replicate it first, or a later read could still find the record.
+  std::optional<uint64_t> partial_expiry() const {
+    return newest_.deleted && differ_ ? newest_.expires_ms : std::nullopt;
+  }
 
  private:
   uint32_t needed_;
   std::set<uint32_t> slots_;
   model::PushReadReply newest_;
+  bool differ_ = false;
 };
 
 class QuorumScan {
@@ -46,7 +52,8 @@ class QuorumScan {
   struct Page {
     std::vector<model::ScanRecord> records;
     bool more = false;
-    std::string resume;  // as PushScanReply
+    std::string resume;                                 // as PushScanReply
+    std::vector<model::RowVersion> partial_expiries{};  // see QuorumGet::partial_expiry()
   };
   Page result() const;
   // True if tombstones used up most of the replicas' pages and left `merged` less than half full. The caller should

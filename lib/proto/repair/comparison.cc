@@ -32,7 +32,7 @@ bool Comparison::matters(const model::RepairRow& row) const {
   const auto* own = page_.find(row.key);
   if (own == nullptr) return !row.deleted;
   if (own->version != row.version) return own->version < row.version;
-  return own->deleted != row.deleted || own->value != row.value;
+  return own->deleted != row.deleted || own->value != row.value || own->expires_ms != row.expires_ms;
 }
 
 Comparison::Differences Comparison::differences() const {
@@ -63,7 +63,10 @@ Comparison::Differences Comparison::differences() const {
 
 bool in_flight(const Rows& rows, base::WallMs now, base::Duration settle) {
   const auto settle_ms = static_cast<uint64_t>(base::to_ms(settle));
-  return std::any_of(rows.begin(), rows.end(), [&](const auto& row) { return row.version.ms() + settle_ms > now; });
+  // The version of an expired record's tombstone does not tell when that was written.
+  return std::any_of(rows.begin(), rows.end(), [&](const auto& row) {
+    return row.version.ms() + settle_ms > now || (row.deleted && row.expires_ms);
+  });
 }
 
 }  // namespace cantle::proto::repair

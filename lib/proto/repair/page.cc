@@ -24,6 +24,7 @@ std::vector<uint64_t> Page::hashes(size_t buckets) const {
     bytes = row.key;
     bytes += row.version.view();
     base::put_u64_be(bytes, base::hash128(row.value).low);
+    if (row.expires_ms) base::put_u64_be(bytes, *row.expires_ms);
     sums[bucket_of(row.key, buckets)] += base::hash128(bytes).low;
   }
   return sums;

@@ -1,5 +1,7 @@
 #include "lib/proto/tombstones/fence.h"
 
+#include "lib/model/expiry.h"
+
 namespace cantle::proto::tombstones {
 
 Standing standing_of(const model::Metadata& map, const model::Envelope& envelope, std::string_view first_key,
@@ -27,6 +29,8 @@ Standing standing_of(const model::Metadata& map, const model::Envelope& envelope
 bool drops(const model::TombstoneState& state, Standing standing, bool snapshot, std::string_view key,
            const model::Version& version) {
   if (version > state.floor) return false;
+  // The tombstone of an expired record is new although its version is old, and cannot bring anything back.
+  if (model::is_expiry_version(version)) return false;
   const bool current = standing.sender == Standing::Sender::serving || standing.sender == Standing::Sender::ancestor;
   if (current && snapshot && !standing.complete) return false;
   // No round verifies the records of a replica outside the map, so they count as new writes.

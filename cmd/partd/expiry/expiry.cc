@@ -1,0 +1,75 @@
+#include "cmd/partd/expiry/expiry.h"
+
+#include "lib/model/expiry.h"
+#include "lib/wire/block.h"
+
+namespace cantle::partd {
+
+using base::Code;
+
+constexpr uint16_t kExpiriesPerWrite = 4096;
+
+base::WallMs Expiry::now() {
+  constexpr base::Duration kUpdateEvery = std::chrono::milliseconds(20);
+  if (loop_.now() >= update_at_) {
+    std::vector<int64_t> offsets;
+    for (const auto& peer : tables_.partners()) {
+      auto offset = quorum_.clock_offset(peer);
+      if (!offset) offset = push_.machine().clock_offset(peer);
+      if (offset && links_.up(peer)) offsets.push_back(*offset);
+    }
+    clock_.update(loop_.refresh_now(), loop_.wall_ms(), std::move(offsets));
+    update_at_ = loop_.now() + kUpdateEvery;
+  }
+  return clock_.read(loop_.now());
+}
+
+void Expiry::remove(const std::string& table, model::Level level, const Rows& rows, Done done) {
+  // The write path answers while it performs effects, and cannot be entered again from there.
+  auto responder = rpc::Responder::local(
+      [this, alive = alive_.flag(), count = rows.size(), done = std::move(done)](const base::Status& status) {
+        if (!*alive) return;
+        if (status) removed_ += count;
+        loop_.defer([alive, done, status] {
+          if (*alive) done(status);
+        });
+      });
+  const auto map = tables_.installed(table);
+  if (!map) return responder.fail({Code::no_such_table, "no table '" + table + "'"});
+  const bool quorum = map->replication == model::Replication::quorum;
+
+  std::string records;
+  model::Version newest;
+  for (const auto& row : rows) {
+    wire::append_record(records, {model::Op::del, row.key, {}, row.version, 0, 0, 0, row.expires_ms.value_or(0)});
+    newest = std::max(newest, row.version);
+  }
+  const auto params = wire::encode_expire(table, records);
+  auto request = wire::decode_expire(params);
+  if (!request) return responder.fail(request.error());
+  if (quorum) return quorum_.write(*request, "expire", std::move(responder));
+  request->version = model::expiry_version(newest);  // as for a retry, the server assigns none
+  push_.write(*request, "expire", level, std::move(responder));
+}
+
+void Expiry::confirm(const std::string& table, model::Level level, const Rows& rows, Done done) {
+  // A page that was merged from several replicas can have more rows than fit in one write.
+  if (rows.size() > kExpiriesPerWrite) {
+    const auto middle = rows.begin() + kExpiriesPerWrite;
+    return confirm(table, level, {rows.begin(), middle},
+                   [this, table, level, rest = Rows(middle, rows.end()), done = std::move(done)](
+                       const base::Status& status) { status ? confirm(table, level, rest, done) : done(status); });
+  }
+  remove(table, level, rows, [done = std::move(done)](const base::Status& status) {
+    if (status) return done(status);
+    const auto& error = status.error();
+    // A full disk must not stop reads, so they rely on the clock alone until there is space.
+    if (error.code == Code::no_space || (error.code == Code::read_only && error.detail != "draining"))
+      return done(base::ok());
+    if (error.code == Code::conflict || error.code == Code::not_leader || error.code == Code::overloaded)
+      return done(status);
+    done(base::fail(Code::unavailable, "cannot delete expired records (" + error.text + "); retry"));
+  });
+}
+
+}  // namespace cantle::partd

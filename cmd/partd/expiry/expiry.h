@@ -1,0 +1,43 @@
+// Expiry: the time by which records expire, and their deletion through the normal write path (cantle-ttl(7)).
+//
+// A read that finds expired records calls confirm() before it reports them absent. They are then deleted at the read's
+// own consistency level, and no restart, failover or clock step can bring them back.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/tables.h"
+#include "lib/proto/expiry/clock.h"
+
+namespace cantle::partd {
+
+class Expiry {
+ public:
+  using Done = std::function<void(base::Status)>;
+  using Rows = std::vector<model::RowVersion>;  // of one partition, with routing keys
+
+  Expiry(io::Loop& loop, const Links& links, const Tables& tables, PushHost& push, Quorum& quorum)
+      : loop_(loop), links_(links), tables_(tables), push_(push), quorum_(quorum) {}
+
+  base::WallMs now();
+  bool has_expired(base::WallMs expires_ms) { return expires_ms != 0 && expires_ms <= now(); }
+
+  // Deletes the rows that are still at these versions. `done` is never called from inside this call.
+  // conflict (quorum tables): the others were deleted, but a row has been overwritten, perhaps before it expired.
+  void remove(const std::string& table, model::Level level, const Rows& rows, Done done);
+  // The same for a read. ok: report the rows absent; conflict: read again; any other error is for the client.
+  void confirm(const std::string& table, model::Level level, const Rows& rows, Done done);
+  uint64_t removed() const { return removed_; }
+
+ private:
+  io::Loop& loop_;
+  const Links& links_;
+  const Tables& tables_;
+  PushHost& push_;
+  Quorum& quorum_;
+  proto::expiry::Clock clock_;
+  base::Instant update_at_;
+  uint64_t removed_ = 0;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

@@ -1,0 +1,111 @@
+#include "cmd/partd/expiry/expiry_sweeper.h"
+
+#include "lib/model/expiry.h"
+
+namespace cantle::partd {
+namespace {
+
+constexpr base::Duration kExpiryTick = std::chrono::milliseconds(250);
+constexpr base::Duration kExpiryTickPerReplica = std::chrono::milliseconds(1);
+constexpr base::Duration kExpiryPagePause = std::chrono::milliseconds(2);
+constexpr uint64_t kDelayPerReplicaMs = 3000;
+
+// Pages come from the index. Leaves out the rows of a push replica that its memtable has already replaced.
+Expiry::Rows still_current(store::Engine& engine, const model::PartitionId& partition, Expiry::Rows rows) {
+  std::vector<store::Engine::Offer> offers;
+  offers.reserve(rows.size());
+  for (const auto& row : rows) offers.push_back({row.key, model::expiry_version(row.version)});
+  const auto lacking = engine.lacking(partition, offers);
+  if (!lacking) return rows;
+  Expiry::Rows current;
+  for (const auto i : *lacking) current.push_back(std::move(rows[i]));
+  return current;
+}
+
+}  // namespace
+
+void ExpirySweeper::stop() {
+  tick_timer_.stop();
+  jobs_.clear();
+}
+
+void ExpirySweeper::report(model::StatusReply& reply) const {
+  uint64_t with_ttl = 0;
+  for (const auto& [partition, expiring] : engine_.expiring()) with_ttl += expiring.count;
+  reply.counts.push_back({"records_with_ttl", with_ttl});
+  reply.counts.push_back({"records_expired", expiry_.removed()});
+}
+
+std::shared_ptr<ExpirySweeper::Job> ExpirySweeper::job_for(const model::PartitionId& partition) const {
+  const auto tenure = engine_.find(partition);
+  if (!tenure) return nullptr;
+  const auto map = tables_.by_uuid(tenure->table);
+  const auto* p = map && !map->dropped ? map->find(partition) : nullptr;
+  const auto* own = p != nullptr ? model::find_assignment(*p, tenure->id.assignment) : nullptr;
+  if (own == nullptr) return nullptr;
+  const bool push = tenure->mode == store::LogMode::push;
+  if (push ? !model::answers_reads(own->state) : !quorum_.leads(partition).value_or(false)) return nullptr;
+  if (const auto known = jobs_.find(partition); known != jobs_.end()) return known->second;
+  return std::make_shared<Job>(Job{partition, map->name, push, push ? own->slot * kDelayPerReplicaMs : 0, {}, {}});
+}
+
+base::WallMs ExpirySweeper::cutoff(const Job& job) {
+  const auto now = expiry_.now();
+  return now - std::min(now, job.delay_ms);
+}
+
+void ExpirySweeper::tick() {
+  expiry_.now();  // lets the clock notice a step when it happens
+  decltype(jobs_) jobs;
+  const auto replicas = engine_.expiring();
+  for (const auto& [partition, expiring] : replicas) {
+    const auto job = job_for(partition);
+    if (!job) continue;
+    jobs.emplace(partition, job);
+    if (!job->pass.start(loop_.now(), cutoff(*job), expiring.fingerprint, expiring.earliest_ms)) continue;
+    job->from.assign(1, '\0');  // the lowest key; an empty one would flush the memtable first
+    enqueue(job);
+  }
+  jobs_ = std::move(jobs);
+  tick_timer_.start(kExpiryTick + kExpiryTickPerReplica * std::ssize(replicas));
+}
+
+void ExpirySweeper::enqueue(JobRef job) {
+  if (queue_.empty()) read_timer_.start(kExpiryPagePause);
+  queue_.push_back(std::move(job));
+}
+
+void ExpirySweeper::read_next() {
+  while (!queue_.empty() && queue_.front().expired()) queue_.pop_front();
+  if (queue_.empty()) return;
+  const auto has_ttl = [](std::string_view, const store::Found& f) { return !f.deleted && f.expires_ms != 0; };
+  const auto swept = [this, alive = alive_.flag()](base::Result<store::Engine::SweepPage> page) {
+    if (!*alive) return;
+    const auto job = queue_.front().lock();
+    queue_.pop_front();
+    if (!queue_.empty()) read_timer_.start(kExpiryPagePause);
+    if (!page) return page_done(job, base::fail(page.error()));
+    if (job) remove_expired(job, std::move(*page));
+  };
+  const auto next = queue_.front().lock();
+  engine_.sweep(next->partition, {next->from, has_ttl, false}, swept);
+}
+
+void ExpirySweeper::remove_expired(const std::shared_ptr<Job>& job, store::Engine::SweepPage page) {
+  job->from = std::move(page.next);
+  auto rows = job->pass.page(cutoff(*job), std::move(page.rows));
+  if (job->push) rows = still_current(engine_, job->partition, std::move(rows));
+  if (rows.empty()) return page_done(job, base::ok());
+  expiry_.remove(job->table, model::Level::majority, rows,
+                 std::bind_front(&ExpirySweeper::page_done, this, JobRef(job)));
+}
+
+void ExpirySweeper::page_done(const JobRef& ref, const base::Status& status) {
+  const auto job = ref.lock();
+  if (!job) return;
+  const bool ok = status || status.error().code == base::Code::conflict;
+  if (ok && !job->from.empty()) return enqueue(job);
+  job->pass.finish(loop_.now(), ok);
+}
+
+}  // namespace cantle::partd

@@ -1,0 +1,58 @@
+// ExpirySweeper: deletes the expired records that no request meets.
+//
+// In a quorum table the leader does this. In a push table every replica does, each with a longer delay than the one
+// before it in the map, so that normally only the first finds any. All replicas share one paced queue of index pages.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+
+#include "cmd/partd/expiry/expiry.h"
+#include "lib/proto/expiry/pass.h"
+
+namespace cantle::partd {
+
+class ExpirySweeper {
+ public:
+  ExpirySweeper(io::Loop& loop, store::Engine& engine, const Tables& tables, const Quorum& quorum, Expiry& expiry)
+      : loop_(loop), engine_(engine), tables_(tables), quorum_(quorum), expiry_(expiry) {}
+
+  void start() { tick(); }
+  void stop();
+  void report(model::StatusReply& reply) const;
+
+ private:
+  struct Job {
+    model::PartitionId partition;
+    std::string table;
+    bool push = false;
+    uint64_t delay_ms = 0;
+    proto::expiry::Pass pass;
+    std::string from;  // of the next page
+  };
+  // Only `jobs_` owns a job, so erasing it there cancels its pass.
+  using JobRef = std::weak_ptr<Job>;
+
+  // Null if this server may not expire the partition's records now.
+  std::shared_ptr<Job> job_for(const model::PartitionId& partition) const;
+  base::WallMs cutoff(const Job& job);
+  void tick();
+  void enqueue(JobRef job);
+  void read_next();
+  void remove_expired(const std::shared_ptr<Job>& job, store::Engine::SweepPage page);
+  void page_done(const JobRef& ref, const base::Status& status);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  const Tables& tables_;
+  const Quorum& quorum_;
+  Expiry& expiry_;
+  std::map<model::PartitionId, std::shared_ptr<Job>> jobs_;
+  std::deque<JobRef> queue_;  // each job at most once; the first is being read
+  io::Timer tick_timer_{loop_, [this] { tick(); }};
+  io::Timer read_timer_{loop_, [this] { read_next(); }};
+  Alive alive_;
+};
+
+}  // namespace cantle::partd
