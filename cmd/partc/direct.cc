@@ -2,6 +2,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
+#include "lib/model/expiry.h"
 #include "lib/model/scan_filter.h"
 #include "lib/store/index/direct_reader.h"
 
@@ -27,6 +28,10 @@ base::Status Direct::refresh() { return reader_->refresh(); }
 
 namespace {
 
+bool is_live(const store::Found& found) {
+  return !found.deleted && (found.expires_ms == 0 || found.expires_ms > base::SystemClock().wall_ms());
+}
+
 tl::unexpected<base::Error> not_here(const std::string& what) {
   return base::fail(Code::unavailable, "this directory does not hold " + what);
 }
@@ -39,10 +44,11 @@ base::Result<model::GetReply> Direct::get(const std::string& key) {
   TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
-  if (!found || found->deleted) return base::fail(Code::not_found, "no such key: " + base::escape(key));
+  if (!found || !is_live(*found)) return base::fail(Code::not_found, "no such key: " + base::escape(key));
   model::GetReply reply;
   reply.value = found->value;
   reply.version = found->version;
+  reply.expires_ms = model::expiry_field(found->expires_ms);
   return reply;
 }
 
@@ -51,7 +57,7 @@ base::Result<bool> Direct::peek(const std::string& key) {
   TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
-  return found && !found->deleted;
+  return found && is_live(*found);
 }
 
 base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
@@ -80,11 +86,13 @@ base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
   range.bytes_max = request.bytes ? request.bytes : model::kScanBytesMax;
   model::ScanReply reply;
   TRY_ASSIGN(const auto end, reader_->scan(here->id, range, [&](std::string_view key, const store::Found& found) {
+    if (!is_live(found)) return true;
     const auto user_key = filter.accept(key);
     if (!user_key) return true;
     reply.records.push_back({.key = std::string(*user_key),
                              .value = request.keys_only ? std::string() : std::string(found.value),
-                             .version = found.version});
+                             .version = found.version,
+                             .expires_ms = model::expiry_field(found.expires_ms)});
     return true;
   }));
   reply.lsn = end.at;

@@ -12,6 +12,7 @@
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
+#include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -86,6 +87,7 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   options.table = flags.table;
   TRY_ASSIGN(options.level, parse_level(flags.level));
   TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(options.ttl_ms, parse_ttl_flag(flags));
   options.window = flags.window;
   options.group.records = flags.batch;
   options.rate = flags.rate;

@@ -62,6 +62,14 @@ CLI::Option* add_box(CLI::App* sub, std::optional<std::string>& box, const char*
   return sub->add_option_function<std::string>(
       "--box", [&box](const std::string& text) { box = text; }, says);
 }
+CLI::Option* add_ttl(CLI::App* sub, CommonFlags& f, const std::string& what) {
+  return sub->add_option_function<std::string>(
+      "--ttl", [&f](const std::string& text) { f.ttl = text; },
+      "Expire " + what + " after this time (30s, 5m, 7d or never; default: the table's ttl)");
+}
+CLI::Option* add_show_ttl(CLI::App* sub, CommonFlags& f) {
+  return sub->add_flag("--show-ttl", f.show_ttl, "Also print the expiry time and the time left, in milliseconds");
+}
 void add_input(CLI::App* sub, InputFlags& f) {
   sub->add_option("--format", f.format, "Input format")
       ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822}")
@@ -113,6 +121,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_read_level(get, f.get);
   add_timeout(get, f.get, "10s");
   add_key_options(get, f.get);
+  add_show_ttl(get, f.get)->excludes("--raw");
   get->footer("example: partc get packages bash");
 
   auto* put = verbs.add("put", "Write a record", f.put, partc::put);
@@ -122,6 +131,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_level(put, f.put);
   add_timeout(put, f.put, "10s");
   add_key_options(put, f.put);
+  add_ttl(put, f.put, "the record");
   put->footer("example: partc put orders 2024-001 '3 apples'");
 
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
@@ -143,6 +153,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(batch, f.batch, "10s");
   batch->add_flag("--per-partition", f.batch.per_partition,
                   "Allow keys from several partitions; atomic only within each");
+  add_ttl(batch, f.batch, "the records");
   batch->footer("example: printf 'a\\t1\\nb\\t2\\n' | partc batch orders --format tsv");
 }
 
@@ -163,6 +174,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
     f.cas.has_value = value->count() > 0;
     f.cas.has_expect_value = expected->count() > 0;
   });
+  add_ttl(cas, f.cas, "the record")->excludes("--delete");
   cas->footer(
       "Exits with status 4 and prints the current record on stderr if the condition fails.\n"
       "example: partc cas locks printer host-7 --expect-absent");
@@ -174,6 +186,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   append->add_option("value", f.append.value, "Bytes to append; - for stdin")->required();
   add_timeout(append, f.append, "10s");
   add_key_options(append, f.append);
+  add_ttl(append, f.append, "a new record");
   append->footer("example: partc append logs 2024-001 'shipped;'");
 
   auto* incr = verbs.add("incr", "Increment a decimal value and print the result (quorum tables)", f.incr, partc::incr);
@@ -182,6 +195,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   incr->add_option("--by", f.incr.by, "Amount to add; may be negative")->capture_default_str();
   add_timeout(incr, f.incr, "10s");
   add_key_options(incr, f.incr);
+  add_ttl(incr, f.incr, "a new record");
   incr->footer("example: partc incr counters visits --by=-2");
 }
 
@@ -206,6 +220,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   scan->add_option("begin", f.scan.begin, "First key");
   scan->add_option("end", f.scan.end, "End key (exclusive)");
   scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
+  add_show_ttl(scan, f.scan);
   scan->footer("example: partc scan packages bash bat --keys-only");
 
   auto* count = verbs.add("count", "Print the number of records in a table or range", f.count, partc::count_records);
@@ -247,6 +262,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   load->add_flag("--progress", f.load.progress, "Show progress even if stderr is not a terminal");
   add_level(load, f.load);
   add_timeout(load, f.load, "60s");
+  add_ttl(load, f.load, "the records");
   load->footer("example: partc load products products.csv --key-field id");
 
   auto* verify = verbs.add("verify", "Compare the replicas of a table with each other and with an input file", f.verify,

@@ -3,6 +3,7 @@
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
+#include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
@@ -18,11 +19,13 @@ namespace {
 struct Common {
   model::Level level = model::Level::majority;
   base::Duration timeout{0};
+  std::optional<uint64_t> ttl_ms;
 };
 base::Result<Common> parse_common(const CommonFlags& flags) {
   Common common;
   TRY_ASSIGN(common.level, parse_level(flags.level));
   TRY_ASSIGN(common.timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(common.ttl_ms, parse_ttl_flag(flags));
   return common;
 }
 
@@ -80,8 +83,10 @@ base::Result<std::vector<model::BatchOp>> read_batch(BatchFlags flags, size_t di
       return refuse(Code::too_large, e.line,
                     "the batch exceeds the limit of " + std::to_string(model::kBatchRecordsMax) + " records or " +
                         std::to_string(model::kBatchBytesMax) + " bytes; use partc load");
-    ops.push_back(
-        {.op = e.deleted ? model::Op::del : model::Op::put, .key = std::move(e.key), .value = std::move(e.value)});
+    ops.push_back({.op = e.deleted ? model::Op::del : model::Op::put,
+                   .key = std::move(e.key),
+                   .value = std::move(e.value),
+                   .expires_ms = e.expires_ms});
   };
   const auto reject = [&](client::Rejected&& r) { refuse(Code::invalid, r.line, r.why); };
   const auto read = read_records(flags.file, flags, {.entry = add, .rejected = reject}, [&] { return status; });
@@ -97,7 +102,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
   TRY_ASSIGN(auto keys, read_keys(flags.keys, flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
-  if (keys.size() == 1 && (flags.raw || tool.flags().format == daemon::Format::table)) {
+  if (keys.size() == 1 && !flags.show_ttl && (flags.raw || tool.flags().format == daemon::Format::table)) {
     const auto print = [&](size_t, const base::Result<model::GetReply>& reply) -> base::Status {
       if (reply) return print_value(*reply, flags.raw);
       const auto& error = reply.error();
@@ -112,7 +117,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
   std::vector<std::string> columns{"value", "version"};
   if (aged) columns.insert(columns.end(), {"lsn", "lag_ms"});
   const KeyColumns key_columns{dimensions, tool.flags().format};
-  daemon::Printer out(tool.flags().format, key_columns.header(columns));
+  RecordPrinter out(tool, key_columns.header(columns), flags.show_ttl);
   const auto add_row = [&](size_t i, const base::Result<model::GetReply>& reply) -> base::Status {
     const auto& key = keys[i];
     if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
@@ -123,7 +128,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
     }
     std::vector<daemon::Cell> row{daemon::Bytes{reply->value}, to_string(reply->version)};
     if (aged) row.insert(row.end(), {reply->lsn.value_or(0), reply->lag_ms.value_or(0)});
-    out.row(key_columns.row(key, std::move(row)));
+    out.row(key_columns.row(key, std::move(row)), reply->expires_ms);
     return base::ok();
   };
   TRY(get_each(tool, flags, common, keys, add_row));
@@ -139,7 +144,8 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(
       const auto reply,
       client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
-        c->put(flags.table, key, value, {.level = common.level, .timeout = common.timeout}, std::move(done));
+        c->put(flags.table, key, value, {.level = common.level, .timeout = common.timeout, .ttl_ms = common.ttl_ms},
+               std::move(done));
       }));
   say_version(tool, dimensions, key, reply);
   return daemon::kExitDone;
@@ -174,13 +180,15 @@ base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   const size_t count = ops.size();
-  TRY_ASSIGN(
-      const auto reply,
-      client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
-        c->batch(flags.table, std::move(ops),
-                 {.level = common.level, .timeout = common.timeout, .may_divide = flags.per_partition},
-                 std::move(done));
-      }));
+  TRY_ASSIGN(const auto reply, client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack,
+                                                                [&](client::Done<model::WriteReply> done) {
+                                                                  c->batch(flags.table, std::move(ops),
+                                                                           {.level = common.level,
+                                                                            .timeout = common.timeout,
+                                                                            .may_divide = flags.per_partition,
+                                                                            .ttl_ms = common.ttl_ms},
+                                                                           std::move(done));
+                                                                }));
   if (tool.flags().format != daemon::Format::table)
     daemon::print_object(tool.flags().format, {{"operations", count},
                                                {"version", to_string(reply.version)},

@@ -6,6 +6,7 @@
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
+#include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
@@ -13,6 +14,7 @@
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/expiry.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/client_request.h"
 
@@ -143,16 +145,16 @@ void print_count(Tool& tool, const char* name, uint64_t count) {
 base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));
   if (flags.keys_only) {
-    daemon::Printer out(tool.flags().format, columns.header({"version"}));
+    RecordPrinter out(tool, columns.header({"version"}), flags.show_ttl);
     TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
-      out.row(columns.row(r.key, {to_string(r.version)}));
+      out.row(columns.row(r.key, {to_string(r.version)}), r.expires_ms);
       return base::Result<bool>(true);
     }));
     return daemon::kExitDone;
   }
-  daemon::Printer out(tool.flags().format, columns.header({"value", "version"}));
+  RecordPrinter out(tool, columns.header({"value", "version"}), flags.show_ttl);
   TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
-    out.row(columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}));
+    out.row(columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}), r.expires_ms);
     return base::Result<bool>(true);
   }));
   return daemon::kExitDone;
@@ -210,13 +212,17 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   if (flags.format != "jsonl" && flags.format != "tsv" && flags.format != "deb822")
     return base::fail(base::Code::usage, "--format must be jsonl, tsv or deb822 for a dump");
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
+  // Loading the dump must not apply the table's default to a record that has no TTL.
+  const auto never = model::default_ttl_ms(*map) != 0 ? std::optional<uint64_t>(0) : std::nullopt;
   TRY_ASSIGN(auto out, Stream::open(flags.file));
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));
   if (columns.dimensions != 0 && format == client::Format::deb822)
     return base::fail(base::Code::usage, "deb822 cannot hold the points of a spatial table; use --format jsonl");
   Progress progress(flags.progress);
   const auto begun = tool.loop().refresh_now();
-  uint64_t records = 0;
+  uint64_t records = 0, expiring = 0;
   std::string text;
   const auto line = [&](base::Instant now) {
     const double seconds = std::max(1e-9, std::chrono::duration<double>(now - begun).count());
@@ -226,7 +232,8 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   const auto each = [&](const model::ScanRecord& r) -> base::Result<bool> {
     if (format == client::Format::deb822) TRY(check_stanza(r));
     text.clear();
-    client::write_entry(format, r.key, r.value, &text, columns.dimensions);
+    client::write_entry(format, r.key, r.value, &text, columns.dimensions, r.expires_ms ? r.expires_ms : never);
+    if (r.expires_ms) ++expiring;
     TRY(out.write(text));
     ++records;
     if (const auto now = tool.loop().now(); !out.terminal() && progress.due(now)) progress.show(line(now));
@@ -235,6 +242,9 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   TRY(walk(tool, flags, each));
   TRY(out.flush());
   progress.end();
+  if (expiring > 0 && format != client::Format::jsonl)
+    warn("warning: " + flags.format + " does not keep expiry times (records with one: " + std::to_string(expiring) +
+         "); use --format jsonl");
   if (flags.file != "-" || flags.progress) std::fprintf(stderr, "%s\n", line(tool.loop().refresh_now()).c_str());
   return daemon::kExitDone;
 }

@@ -32,6 +32,8 @@ struct CommonFlags {
   bool hex = false;                    // keys on the command line are hexadecimal
   bool literal = false;                // keys on the command line have no %XX escapes
   std::optional<std::string> point{};  // of the keys on the command line, in a spatial table
+  std::optional<std::string> ttl{};
+  bool show_ttl = false;
 };
 
 class Tool {

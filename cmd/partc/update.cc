@@ -1,5 +1,6 @@
 // cas, append, incr: writes that depend on what is there, once each.
 #include "cmd/partc/points.h"
+#include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
@@ -24,10 +25,11 @@ struct Update {
 
   static base::Result<Update> of(Tool& tool, const CommonFlags& flags, const std::string& key) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+    TRY_ASSIGN(const auto ttl_ms, parse_ttl_flag(flags));
     TRY_ASSIGN(auto bytes, parse_key(key, flags));
     TRY_ASSIGN(const size_t coordinates, add_point(tool, flags, {&bytes, 1}));
     TRY_ASSIGN(auto* client, tool.client({.deadline = timeout}));
-    return Update{tool, *client, std::move(bytes), {.timeout = timeout}, coordinates};
+    return Update{tool, *client, std::move(bytes), {.timeout = timeout, .ttl_ms = ttl_ms}, coordinates};
   }
   base::Result<model::WriteReply> await(const std::function<void(client::Done<model::WriteReply>)>& begin) const {
     return client::await<model::WriteReply>(tool.loop(), options.timeout + kSlack, begin);

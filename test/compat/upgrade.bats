@@ -47,6 +47,9 @@ upgrade() { # stop|kill NAME
   refused_by "m1, m2, m3, p1, p2, p3, p4"
   run -4 zkctl table set push split_bytes 1000000
   run -4 zkctl upgrade
+  run -4 zkctl table set push ttl 1h
+  run -1 partc put push expiring v --ttl 1h
+  assert_output --partial "does not support TTLs"
 }
 
 @test "processes are upgraded one at a time under load, and nothing acknowledged is lost" {

@@ -52,6 +52,7 @@ base::Status ChainWriter::add(const Record& record) {
                       "key " + base::excerpt(record.key) + " was read out of order; run partc verify");
   last_key_ = record.key;
   records_++;
+  has_ttl_ = has_ttl_ || record.expires_ms != 0;
   while (previous_.record() != nullptr && previous_.record()->key < record.key) TRY(delete_previous());
   if (const auto* old = previous_.record(); old != nullptr && old->key == record.key) {
     const bool unchanged = *old == record;
@@ -66,6 +67,7 @@ base::Status ChainWriter::finish(Manifest& manifest) {
   while (previous_.record() != nullptr) TRY(delete_previous());
   TRY(out_.flush());
   manifest.records = records_;
+  manifest.has_ttl = has_ttl_;
   manifest.puts = puts_;
   manifest.deletes = deletes_;
   manifest.data = out_.written();

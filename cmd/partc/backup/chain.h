@@ -48,6 +48,7 @@ class ChainWriter {
   DataWriter out_;
   std::string last_key_;
   uint64_t records_ = 0, puts_ = 0, deletes_ = 0;
+  bool has_ttl_ = false;
 };
 
 }  // namespace cantle::backup

@@ -4,6 +4,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/msgpack.h"
 
 namespace cantle::backup {
@@ -34,9 +35,10 @@ std::string pack_block(std::string_view records, DataSummary& file) {
 
 base::Status DataWriter::add(const Record& record) {
   wire::Writer out(block_);
-  out.array(2);
+  out.array(record.expires_ms != 0 ? 3 : 2);
   out.bin(record.key);
   record.value ? out.bin(*record.value) : out.nil();
+  if (record.expires_ms != 0) out.uint(record.expires_ms);
   return block_.size() < kBlockTarget ? base::ok() : flush();
 }
 
@@ -84,8 +86,10 @@ base::Status DataReader::decode() {
   uint32_t fields = 0;
   if (!in.array(&fields) || fields < 2 || !in.text(&record.key) || !(in.nil() || in.text(&record.value.emplace())))
     return damaged("invalid record");
+  if (fields > 2 && (!in.uint(&record.expires_ms) || record.expires_ms > model::kExpiresMaxMs))
+    return damaged("invalid expiry time");
   // A field that must not be ignored is announced in the manifest.
-  for (; fields > 2; fields--)
+  for (; fields > 3; fields--)
     if (!in.skip()) return damaged("invalid record field");
   if (record.key <= record_.key) return damaged("keys are out of order");
   if (record.key.size() > model::kRoutingKeyMax || record.value.value_or("").size() > model::kValueMax)

@@ -22,6 +22,7 @@ constexpr size_t kBlockBytesMax = kBlockTarget + model::kValueMax + (size_t{64} 
 struct Record {
   std::string_view key;                   // routing key
   std::optional<std::string_view> value;  // empty: deleted
+  base::WallMs expires_ms = 0;            // 0: never
   friend bool operator==(const Record&, const Record&) = default;
 };
 using RecordSink = std::function<base::Status(const Record&)>;

@@ -95,6 +95,7 @@ std::string with_checksum(std::string text) {
 std::string manifest_text(const Manifest& m) {
   coord::Lines lines;
   lines.add("cantle-backup", kBackupFormat).add("number", m.number).add("id", base::to_hex(m.id));
+  if (m.has_ttl) lines.add("requires", "ttl");
   if (m.base != 0) lines.add("base", m.base).add("base_id", base::to_hex(m.base_id));
   lines.add("started_ms", m.started_ms).add("consistent", m.consistent ? "yes" : "no");
   lines.add("records", m.records).add("puts", m.puts).add("deletes", m.deletes);
@@ -117,9 +118,10 @@ base::Result<Manifest> parse_manifest(std::string_view text) {
   const auto lines = coord::Lines::parse(body);
   TRY_ASSIGN(const auto format, lines.need_number("cantle-backup"));
   if (format != kBackupFormat) return unsupported("backup format " + std::to_string(format));
-  if (const auto features = lines.get("requires"); !features.empty())
-    return unsupported("feature " + base::excerpt(features));
+  const auto features = lines.get("requires");
+  if (!features.empty() && features != "ttl") return unsupported("feature " + base::excerpt(features));
   Manifest m;
+  m.has_ttl = !features.empty();
   TRY_ASSIGN(m.number, lines.need_number("number"));
   TRY_ASSIGN(m.base, lines.number_or("base", 0));
   if (m.base >= m.number) return base::fail(base::Code::invalid, "the base must be an earlier backup");

@@ -30,6 +30,7 @@ struct Manifest {
   DataSummary data;
   model::Metadata table;                // only the name, UUID, keyspace, replication, replicas and options
   std::vector<std::string> boundaries;  // routing keys between the partitions, ascending
+  bool has_ttl = false;                 // some record has an expiry time
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 

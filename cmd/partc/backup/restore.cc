@@ -1,3 +1,5 @@
+#include <array>
+#include <bit>
 #include <utility>
 
 #include "cmd/partc/backup/commands.h"
@@ -7,6 +9,7 @@
 #include "cmd/partc/bulk/pages.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
+#include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::backup {
@@ -18,8 +21,8 @@ class BatchWriter {
   BatchWriter(client::Client& client, std::string table, base::Duration timeout)
       : client_(client), table_(std::move(table)), timeout_(timeout) {}
 
-  base::Status add(std::string_view key, std::string_view value) {
-    batch_.push_back({model::Op::put, std::string(key), std::string(value)});
+  base::Status add(std::string_view key, std::string_view value, base::WallMs expires_ms) {
+    batch_.push_back({model::Op::put, std::string(key), std::string(value), model::expiry_field(expires_ms)});
     bytes_ += key.size() + value.size();
     return bytes_ < kBytes && batch_.size() < kRecords ? base::ok() : send(kInFlight - 1);
   }
@@ -37,7 +40,8 @@ class BatchWriter {
       bytes_ = 0;
       replies_->pending++;
       client_.loop().refresh_now();
-      client_.batch(table_, std::exchange(batch_, {}), {model::Level::majority, timeout_, true},
+      client_.batch(table_, std::exchange(batch_, {}),
+                    {.level = model::Level::majority, .timeout = timeout_, .may_divide = true, .ttl_ms = 0},
                     [replies = replies_](const base::Result<model::WriteReply>& reply) {
                       replies->pending--;
                       if (!reply && replies->status) replies->status = base::fail(reply.error());
@@ -56,20 +60,40 @@ class BatchWriter {
   std::shared_ptr<Replies> replies_ = std::make_shared<Replies>();
 };
 
-// Sums of these do not depend on the order of the records, which differs between keyspaces.
-base::Hash128 record_digest(std::string_view key, std::string_view value) {
-  return base::hash128(std::to_string(key.size()).append(":").append(key).append(value));
-}
+// A sum over records, which does not depend on their order: that differs between keyspaces.
+// Records are grouped by their remaining lifetime, so that those that may expire during the restore can be left out.
+class Digest {
+ public:
+  explicit Digest(base::WallMs start) : start_(start) {}
+  void add(std::string_view key, std::string_view value, base::WallMs expires_ms) {
+    auto bytes = std::to_string(key.size()).append(":").append(key).append(value);
+    base::put_u64_be(bytes, expires_ms);
+    sums_[group_of(expires_ms != 0 ? expires_ms : UINT64_MAX)] += base::hash128(bytes);
+  }
+  bool matches(const Digest& other, base::WallMs now) const {
+    for (size_t group = group_of(now + kClockMarginMs) + 1; group < sums_.size(); group++)
+      if (sums_[group] != other.sums_[group]) return false;
+    return true;
+  }
+
+ private:
+  static constexpr uint64_t kClockMarginMs = 10000;
+  size_t group_of(base::WallMs time) const {
+    return static_cast<size_t>(std::bit_width(time - std::min(time, start_)));
+  }
+
+  base::WallMs start_;
+  std::array<base::Hash128, 65> sums_{};
+};
 
 // Returns the digest of the records if --verify needs it.
-base::Result<base::Hash128> check_backup(const Directory& directory, const Manifest& manifest,
-                                         const RestoreFlags& flags) {
+base::Result<Digest> check_backup(const Directory& directory, const Manifest& manifest, const RestoreFlags& flags,
+                                  Digest digest) {
   const auto& mapping = model::key_mapping(manifest.table);
   Meter meter(flags.progress, "checked", manifest.records);
-  base::Hash128 digest;
   const auto status = directory.verify(manifest, [&](const Record& record) {
     meter.count();
-    if (flags.verify) digest += record_digest(mapping.user_key(record.key), record.value.value_or(""));
+    if (flags.verify) digest.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
     return base::ok();
   });
   if (status) return digest;
@@ -82,19 +106,19 @@ base::Status write_records(const Directory& directory, const Manifest& manifest,
   Meter meter(progress, "restored", manifest.records);
   TRY(directory.verify(manifest, [&](const Record& record) {
     meter.count();
-    return writer.add(mapping.user_key(record.key), record.value.value_or(""));
+    return writer.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
   }));
   return writer.finish();
 }
 
-base::Result<base::Hash128> table_digest(const client::PageSource& pages, const std::string& table, Meter meter) {
+base::Result<Digest> table_digest(const client::PageSource& pages, const std::string& table, Meter meter,
+                                  Digest digest) {
   model::ScanRequest request;
   request.table = table;
   request.level = model::Level::majority;
-  base::Hash128 digest;
   TRY(client::walk(pages, request, 0, [&](const model::ScanRecord& record) {
     meter.count();
-    digest += record_digest(record.key, record.value);
+    digest.add(record.key, record.value, record.expires_ms.value_or(0));
     return true;
   }));
   return digest;
@@ -112,7 +136,8 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   if (flags.number == 0 && directory.highest_number() > manifest.number)
     tool.report(base::Code::not_found, "warning: backup " + std::to_string(directory.highest_number()) +
                                            " has no manifest; restoring backup " + std::to_string(manifest.number));
-  TRY_ASSIGN(const auto expected, check_backup(directory, manifest, flags));
+  const Digest empty(tool.loop().wall_ms());
+  TRY_ASSIGN(const auto expected, check_backup(directory, manifest, flags, empty));
   tool.loop().refresh_now();  // the check may have taken long
   TRY(prepare_target(tool, table, manifest, flags, timeout));
   TRY(tool.require_coordination("restore"));
@@ -122,8 +147,8 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
                       written.error().text + "; table " + table + " is incomplete: drop it and restore again");
   if (flags.verify) {
     TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout), table,
-                                              Meter(flags.progress, "compared", manifest.records)));
-    if (found != expected) {
+                                              Meter(flags.progress, "compared", manifest.records), empty));
+    if (!found.matches(expected, tool.loop().wall_ms())) {
       tool.report(base::Code::diverged, "table " + table + " differs from the backup; check for other writers");
       return daemon::kExitFindings;
     }

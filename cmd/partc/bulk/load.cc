@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
+#include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
 
@@ -124,16 +125,19 @@ void Loader::send(WriteQueue::Group&& group) {
   std::vector<model::BatchOp> ops;
   ops.reserve(group.writes.size());
   for (const auto& w : group.writes)
-    ops.push_back({.op = w.deleted ? model::Op::del : model::Op::put, .key = w.key, .value = w.value});
+    ops.push_back({.op = w.deleted ? model::Op::del : model::Op::put,
+                   .key = w.key,
+                   .value = w.value,
+                   .expires_ms = w.expires_ms});
   const auto now = client_.loop().refresh_now();
   gaps_.sent(now);
   ++figures_.requests;
-  client_.batch(
-      options_.table, std::move(ops), {.level = options_.level, .timeout = options_.timeout, .may_divide = true},
-      [this, alive = alive_, now,
-       group = std::make_shared<WriteQueue::Group>(std::move(group))](base::Result<model::WriteReply> result) {
-        if (*alive) ended(std::move(*group), now, result);
-      });
+  client_.batch(options_.table, std::move(ops),
+                {.level = options_.level, .timeout = options_.timeout, .may_divide = true, .ttl_ms = options_.ttl_ms},
+                [this, alive = alive_, now, group = std::make_shared<WriteQueue::Group>(std::move(group))](
+                    base::Result<model::WriteReply> result) {
+                  if (*alive) ended(std::move(*group), now, result);
+                });
 }
 
 void Loader::ended(WriteQueue::Group&& group, base::Instant sent, const base::Result<model::WriteReply>& result) {
@@ -152,7 +156,7 @@ void Loader::ended(WriteQueue::Group&& group, base::Instant sent, const base::Re
 }
 
 void Loader::refused(WriteQueue::Group&& group, const base::Error& error) {
-  if (!fault_of_the_record(error.code)) {
+  if (!fault_of_the_record(error.code) || error.detail == coord::kFormatRefused) {
     const auto& first = group.writes.front();
     if (!failed_)
       failed_ = base::Error(error).wrap("line " + std::to_string(first.line) + ", key " + base::escape(first.key));

@@ -35,6 +35,7 @@ struct LoadOptions {
   WriteQueue::Limits group;                           // one request
   double rate = 0;                                    // records a second; 0: no limit
   bool keep_going = false;                            // whatever the input begins with
+  std::optional<uint64_t> ttl_ms{};                   // of records without an expiry time
 };
 
 struct LoadFigures {

@@ -147,7 +147,8 @@ void write_tsv(std::string_view text, std::string* out) {
   }
 }
 
-void write_json(std::string_view key, const model::Point& point, std::string_view value, std::string* out) {
+void write_json(std::string_view key, const model::Point& point, std::string_view value,
+                std::optional<uint64_t> expires_ms, std::string* out) {
   daemon::Json j;
   j.object();
   const auto member = [&](const std::string& name, std::string_view bytes) {
@@ -159,6 +160,7 @@ void write_json(std::string_view key, const model::Point& point, std::string_vie
   member("key", key);
   if (!point.empty()) j.key("point").array().raw(model::format_point(point)).end();
   member("value", value);
+  if (expires_ms) j.key("expires_ms").raw(std::to_string(*expires_ms));
   j.end();
   *out += j.str();
   *out += '\n';
@@ -166,10 +168,11 @@ void write_json(std::string_view key, const model::Point& point, std::string_vie
 
 }  // namespace
 
-void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions) {
+void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions,
+                 std::optional<uint64_t> expires_ms) {
   const auto [point, name] = model::split_point_key(dimensions, key);
   switch (format) {
-    case Format::jsonl: write_json(name, point, value, out); return;
+    case Format::jsonl: write_json(name, point, value, expires_ms, out); return;
     case Format::tsv:
       write_tsv(name, out);
       if (!point.empty()) out->append("\t").append(model::format_point(point));

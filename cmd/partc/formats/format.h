@@ -44,7 +44,8 @@ constexpr size_t kLineMax = 8 * model::kValueMax;  // a value of escapes only, a
 struct Entry {
   std::string key, value;
   bool deleted = false;
-  uint64_t line = 0;  // where it begins, from 1
+  uint64_t line = 0;                     // where it begins, from 1
+  std::optional<uint64_t> expires_ms{};  // as in model::BatchOp
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 struct Rejected {
@@ -123,7 +124,8 @@ class Parser {
 base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink);
 
 // Only for jsonl, tsv and deb822.
-void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions = 0);
+void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions = 0,
+                 std::optional<uint64_t> expires_ms = {});
 
 // Shorthands for make_parser.
 std::unique_ptr<Parser> make_jsonl_parser(std::string key_field, Sink sink);

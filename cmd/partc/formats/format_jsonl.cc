@@ -6,6 +6,8 @@
 #include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/expiry.h"
+#include "lib/model/series.h"
 
 namespace cantle::client {
 namespace {
@@ -66,6 +68,17 @@ base::Result<std::string> json_point(JsonMembers& members, const ParserOptions& 
   return text;
 }
 
+base::Result<std::optional<uint64_t>> json_expiry(JsonMembers& members) {
+  // Seconds or a duration would be a time in 1970, and the record would silently expire at once.
+  constexpr int64_t kPlausibleFromMs = 100'000'000'000;
+  TRY_ASSIGN(const auto* field, find_field(members, "expires_ms"));
+  if (field->kind == Kind::null) return std::nullopt;
+  const auto ms = model::parse_number(field->text).value_or(-1);
+  if (ms != 0 && (ms < kPlausibleFromMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
+    return bad_field(field->name, "must be a Unix time in milliseconds, or 0 for never");
+  return static_cast<uint64_t>(ms);
+}
+
 // {"key": …, "value": …}, as dump writes it.
 base::Result<Entry> json_record(JsonMembers& members, bool spatial) {
   Entry entry;
@@ -74,6 +87,10 @@ base::Result<Entry> json_record(JsonMembers& members, bool spatial) {
     if (name == "key" || name == "value" || name == "key_b64" || name == "value_b64") continue;
     if (name == "point" && spatial) continue;
     if (name == "version") continue;  // --json prints it; loading stamps a new one
+    if (name == "expires_ms") {
+      TRY_ASSIGN(entry.expires_ms, json_expiry(members));
+      continue;
+    }
     if (name != "deleted")
       return base::fail(base::Code::invalid,
                         "unknown field " + base::excerpt(name) + "; use --key-field NAME to store whole objects");

@@ -116,7 +116,7 @@ TEST(Backup, optional_additions_are_skipped_and_required_ones_refused) {
     EXPECT_TRUE(with(line).error().text.ends_with("use a newer partc")) << line;
   }
   File file;
-  file.bytes = pack_block("\x93\xc4\x01k\xc4\x01v\x07", file.manifest.data);
+  file.bytes = pack_block("\x94\xc4\x01k\xc4\x01v\x07\xc3", file.manifest.data);
   EXPECT_EQ(restored({file}).value(), (Table{{"k", "v"}}));
 }
 
