@@ -52,6 +52,8 @@ base::Status Service::open() {
   options.url = config_.coord;
   options.session_timeout = std::chrono::milliseconds(config_.session_ms);
   options.must_exist = true;
+  options.auth = config_.own.coord_auth;
+  options.acl_root = layout_.root();
   auto session = host_.open_coord(options);
   if (!session && session.error().code == Code::not_found) session.error().code = Code::identity;
   TRY_ASSIGN(session_, std::move(session));
