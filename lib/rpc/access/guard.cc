@@ -33,10 +33,12 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   return std::string(call.method) + " requires the " + access::least_role(rule) + " role" + scope;
 }
 
-// Whether everything that the connection was allowed to start is still allowed.
-bool keeps_access(const Login& login, const access::Principal& next) {
-  if (!login.served || next.permissive) return true;
-  return !login.tolerated && next.has_roles_of(*login.principal);
+// Fails unless the new principal allows everything that the connection may have started.
+bool switch_principal(Login& login, access::PrincipalPtr next) {
+  if (login.served && !next->has_roles_of(*login.principal)) login.tolerated = true;
+  if (login.tolerated && !next->permissive) return false;
+  login.principal = std::move(next);
+  return true;
 }
 
 }  // namespace
@@ -57,9 +59,8 @@ base::Status Guard::log_in(Login& login, access::Credentials credentials, const 
       audit_denial("denied", access::kAnonymous, caller, "unknown token", now);
       return denial("the token is unknown or has been revoked", kUnauthenticated);
     }
-    if (!keeps_access(login, *principal))
+    if (!switch_principal(login, std::move(principal)))
       return denial("cannot change the principal of a connection that is in use; open a new one", kForbidden);
-    login.principal = std::move(principal);
   }
   login.credentials = std::move(credentials);
   return base::ok();
@@ -67,9 +68,7 @@ base::Status Guard::log_in(Login& login, access::Credentials credentials, const 
 
 bool Guard::refresh(Login& login) const {
   auto principal = policy_->identify(login.credentials);
-  if (!principal || !keeps_access(login, *principal)) return false;
-  login.principal = std::move(principal);
-  return true;
+  return principal && switch_principal(login, std::move(principal));
 }
 
 base::Status Guard::check(Login& login, const Call& call, bool registered, base::Instant now) {
