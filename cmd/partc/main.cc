@@ -5,6 +5,7 @@
 #include "cmd/partc/repair.h"
 #include "cmd/partc/top/top.h"
 #include "cmd/partc/verbs.h"
+#include "cmd/partc/watch.h"
 #include "lib/daemon/config.h"
 
 namespace {
@@ -99,6 +100,7 @@ struct AllFlags {
   AppendFlags append;
   IncrFlags incr;
   ScanFlags scan, count;
+  WatchFlags watch;
   DumpFlags dump;
   LoadFlags load;
   VerifyFlags verify;
@@ -293,6 +295,23 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
       "example: partc repair packages");
 }
 
+void add_watch_verb(Verbs& verbs, WatchFlags& f) {
+  auto* watch = verbs.add("watch", "Print the changes of a table as they are committed", f, partc::watch);
+  add_table(watch, f);
+  watch->add_option("--prefix", f.prefix, "Select only keys with this prefix");
+  auto* from = watch->add_option("--from", f.from, "Resume from this cursor; @FILE reads it from a file");
+  watch->add_flag("--initial", f.initial, "Start with the current contents")->excludes(from);
+  watch->add_flag("--until-synced", f.until_synced, "Exit when the watch has caught up");
+  watch->add_option("--limit", f.limit, "Exit after this many changes (0: no limit)")->capture_default_str();
+  watch->add_flag("--cursors", f.cursors, "Print a cursor with every change");
+  f.timeout = "30s";
+  watch->add_option("--timeout", f.timeout, "Fail when a partition has been unreachable for this long")
+      ->capture_default_str();
+  add_hex(watch, f);
+  watch->callback([&f, from] { f.has_from = from->count() > 0; });
+  watch->footer("example: partc watch orders --prefix eu/ --initial --json");
+}
+
 void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   auto* hash = verbs.add("hash", "Print the content hash of each replica of each partition", f.hash, partc::hash);
   add_table(hash, f.hash);
@@ -406,6 +425,7 @@ int main(int argc, char** argv) {
   add_record_verbs(verbs, flags);
   add_update_verbs(verbs, flags);
   add_bulk_verbs(verbs, flags);
+  add_watch_verb(verbs, flags.watch);
   add_backup_verbs(verbs, flags);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);

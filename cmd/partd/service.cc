@@ -20,8 +20,8 @@ constexpr std::array kMethods = {
     "incr",          "scan",          "route",           "status",     "hash",       "sample",
     "drop",          "drain",         "quorum.report",   "mover.view", "push.write", "push.read",
     "push.scan",     "bulk.begin",    "bulk.block",      "bulk.end",   "digest",     "epochs",
-    "storage.usage", "storage.purge", "storage.compact", "put.ttl",    "batch.ttl",  "cas.ttl",
-    "append.ttl",    "incr.ttl",      "servers"};
+    "storage.usage", "storage.purge", "storage.compact", "watch",      "put.ttl",    "batch.ttl",
+    "cas.ttl",       "append.ttl",    "incr.ttl",        "servers"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

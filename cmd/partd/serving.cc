@@ -97,6 +97,7 @@ void Serving::start() {
   storage_requests_.add_handlers(server_);
   gets_.add_handlers(server_);
   scans_.add_handlers(server_);
+  watches_.add_handlers(server_);
   peer_requests_.add_handlers(server_);
   repair_.add_handlers(server_);
   admin_.add_handlers(server_);
@@ -111,6 +112,7 @@ void Serving::start() {
   status_.add_source(std::bind_front(&HorizonGuard::report, &guard_));
   status_.add_source(std::bind_front(&ExpirySweeper::report, &expiry_sweeper_));
   status_.add_source(std::bind_front(&Repair::report, &repair_));
+  status_.add_source(std::bind_front(&Watches::report, &watches_));
   const auto store = engine_.status();
   if (store.read_only) push_.input(push::StoreState{store.read_only_reason, false});
   // A new directory under a known name may be an amnesiac: it shows itself only when its maps have said that it is not
@@ -179,6 +181,7 @@ void Serving::tick() {
   push_.input(push::Tick{});
   peers_.links().want(tables_.partners());
   parked_.expire_parked();
+  watches_.tick();
   log_ends_.tick();
   pusher_.tick();
   if (at >= reconcile_at_) {
@@ -214,6 +217,7 @@ void Serving::drain(std::function<void()> done) {
     wait_for_writes(until, [this, done] {
       log_ends_.publish_systems();
       membership_.withdraw();
+      watches_.stop();
       server_.drain(std::chrono::seconds(5), [this, done] {
         engine_.shutdown([done](base::Status status) {
           if (!status) base::log(Level::error, "shutdown", {{"error", to_string(status.error())}});

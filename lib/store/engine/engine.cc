@@ -54,7 +54,11 @@ std::optional<Tenure> Engine::find(const TenureId& id) const {
   return tenure_of(*row);
 }
 
-base::Status Engine::create(const TenureSpec& spec, Done done) { return impl_->tenures.create(spec, std::move(done)); }
+base::Status Engine::create(const TenureSpec& spec, Done done) {
+  TRY(impl_->tenures.create(spec, std::move(done)));
+  if (spec.mode == LogMode::push) impl_->changes.note_bypass(spec.id.partition, spec.table, spec.interval);
+  return base::ok();
+}
 base::Status Engine::retag(const TenureId& from, const model::AssignmentId& to, Done done) {
   return impl_->tenures.retag(from, to, std::move(done));
 }
@@ -115,6 +119,7 @@ base::Status Engine::can_append(const model::PartitionId& partition) const {
 }
 bool Engine::has_room(uint64_t payload_bytes) const { return impl_->appender.has_room(payload_bytes); }
 base::Status Engine::ingest(const TenureId& id, Chunk chunk, Done done) {
+  if (!chunk.records.empty()) done = impl_->changes.bypassing(id.partition, std::move(done));
   return impl_->tenures.ingest(id, std::move(chunk), std::move(done));
 }
 
@@ -279,6 +284,7 @@ void Engine::enable_checksums() { impl_->integrity.enable_checksums(); }
 std::vector<Engine::Damage> Engine::damaged() const { return impl_->integrity.damaged(); }
 base::Status Engine::replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
                              Done done) {
+  done = impl_->changes.bypassing(partition, std::move(done));
   return impl_->integrity.replace(partition, interval, std::move(records), std::move(done));
 }
 void Engine::usage(std::function<void(const model::StorageUsage&)> done) { impl_->reclaimer.usage(std::move(done)); }
@@ -286,6 +292,7 @@ void Engine::purge_trash(const model::TableUuid& table, Done done) {
   impl_->reclaimer.purge_trash(table, std::move(done));
 }
 void Engine::compact() { impl_->reclaimer.compact(); }
+ChangeLog& Engine::changes() { return impl_->changes; }
 Index& Engine::index() { return *impl_->catalog.index(); }
 
 }  // namespace cantle::store

@@ -1,0 +1,15 @@
+// partc watch: prints the changes of a table as they are committed.
+#pragma once
+
+#include "cmd/partc/tool.h"
+
+namespace cantle::partc {
+
+struct WatchFlags : CommonFlags {
+  std::string prefix, from;
+  bool has_from = false, initial = false, until_synced = false, cursors = false;
+  uint64_t limit = 0;
+};
+base::Result<int> watch(Tool& tool, const WatchFlags& flags);
+
+}  // namespace cantle::partc

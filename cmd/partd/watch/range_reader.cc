@@ -1,0 +1,255 @@
+#include "cmd/partd/watch/range_reader.h"
+
+#include "lib/model/key_mapping.h"
+#include "lib/model/table_config.h"
+#include "lib/wire/block.h"
+
+namespace cantle::partd::watch {
+
+using base::Code;
+using model::WatchPosition;
+using model::WatchResult;
+
+namespace {
+
+constexpr size_t kChangeOverhead = 128;  // bytes, encoded or in memory
+// A write that follows the start of a watch has no older version than this: twice the allowed clock skew.
+constexpr uint64_t kStartMarginMs = 10000;
+constexpr uint64_t kSyncedStepMaxMs = 600000;
+
+bool is_push(const Page& page) { return page.map->replication == model::Replication::push; }
+
+uint64_t grace_ms(const Page& page) { return model::number_option(*page.map, "tombstone_grace") * 1000; }
+
+void refuse(WatchResult& result, const base::Error& error) {
+  result.error = base::code_name(error.code);
+  result.text = error.text;
+}
+
+void add_record(Page& page, WatchResult& result, const model::RecordView& record, model::Lsn lsn) {
+  page.room -= std::min(page.room, record.key.size() + record.value.size());
+  const auto name = record.key.substr(std::min(record.key.size(), name_offset(*page.map)));
+  if (record.op == model::Op::none || !name.starts_with(page.prefix) || !result.position.keys.contains(record.key))
+    return;
+  page.room -= std::min(page.room, kChangeOverhead);
+  auto& change = result.changes.emplace_back();
+  change.key = model::key_mapping(*page.map).user_key(record.key);
+  if (record.op == model::Op::put) change.value = record.value;
+  change.version = record.version;
+  change.lsn = lsn;
+  if (record.expires_ms != 0 && change.value) change.expires_ms = record.expires_ms;
+  if (record.expires_ms != 0 && !change.value) change.expired = true;
+}
+
+// False if the page filled up before the end of the block.
+bool add_block(Page& page, WatchResult& result, const model::Block& block) {
+  auto& position = result.position;
+  const auto advance_to = [&](model::Lsn lsn) {
+    position.lsn = lsn;
+    if (!position.source) position.epoch = block.header.epoch;
+  };
+  if (block.header.kind == model::BlockKind::data) {
+    wire::RecordReader records(block.payload);
+    model::RecordView record;
+    for (auto lsn = block.header.first; records.next(record); lsn = lsn.next()) {
+      if (lsn <= position.lsn) continue;
+      if (page.room == 0) return false;
+      add_record(page, result, record, lsn);
+      advance_to(lsn);
+    }
+  }
+  advance_to(block.header.last());
+  return true;
+}
+
+void add_rows(Page& page, WatchResult& result, const store::Engine::ScanRows& rows) {
+  auto& position = result.position;
+  for (const auto& [key, row] : rows.rows) {
+    // The tombstone of an expired push record has the age of the record in its version.
+    const auto changed_ms = std::max(row.version.ms(), row.deleted ? row.expires_ms : 0);
+    if (position.source ? changed_ms < position.source->since_ms : model::quorum_lsn(row.version) > position.lsn)
+      continue;
+    const auto op = row.deleted ? model::Op::del : model::Op::put;
+    add_record(page, result,
+               {.op = op, .key = key, .value = row.value, .version = row.version, .expires_ms = row.expires_ms}, {});
+  }
+  position.scan = rows.end.more ? std::optional(rows.end.resume) : std::nullopt;
+}
+
+}  // namespace
+
+RangeReader::DiskRead RangeReader::advance(Page& page, WatchResult& result) {
+  auto& position = result.position;
+  const auto log = serves_(*page.map, position.keys.begin);
+  if (log) {
+    auto read = advance_served(page, result, *log);
+    if (!read) refuse(result, read.error());
+    return std::move(read).value_or(nullptr);
+  }
+  // Any server may supply committed history. The error then sends the client on to the leader.
+  DiskRead read;
+  if (!is_push(page) && position.lsn && !position.scan)
+    if (const auto span = changes_.search(page.map->table, position.keys.begin, *position.lsn, position.epoch))
+      read = read_log(page, result, *span);
+  if (!read) refuse(result, log.error());
+  return read;
+}
+
+base::Result<RangeReader::DiskRead> RangeReader::advance_served(Page& page, WatchResult& result,
+                                                                const model::PartitionId& log) {
+  auto& position = result.position;
+  TRY_ASSIGN(const auto tail, changes_.tail(log));
+  if (!tail.keys.contains(position.keys.begin)) return base::fail(Code::unavailable, "the partition is being split");
+  position.narrow(tail.keys);
+  feeds_.open(*page.map, log, tail.keys, tail.end, clock_.now());
+  // A result that starts a scan has no changes: the client derives its cursor from the position that it sent.
+  if (!position.lsn) {
+    start(page, position, tail);
+    if (position.scan) return nullptr;
+  }
+  const auto span = locate(page, position, tail);
+  if (!span && position.source) {
+    TRY(start_rescan(page, position, log));
+    return nullptr;
+  }
+  // The scan does not need the log, which another server may still have.
+  if (position.scan && position.lsn <= tail.end) return read_index(page, result, log);
+  if (!span) return base::fail(span.error());
+  auto read = read_log(page, result, *span);
+  if (span->log != tail.log || position.lsn != tail.end) return read;
+  result.caught_up = log;
+  if (position.source) mark_synced(page, position, log);
+  return nullptr;
+}
+
+base::Result<RangeReader::Span> RangeReader::locate(const Page& page, const WatchPosition& position,
+                                                    const Span& tail) const {
+  const auto& log = tail.log.partition;
+  if (position.source && !continues(page, position)) return base::fail(Code::feed_lost, "the log cannot be continued");
+  auto span = changes_.locate(log, position.keys.begin, *position.lsn, position.epoch);
+  if (span || position.source) return span;
+  if (span.error().code == Code::feed_lost) {
+    auto older = changes_.search(page.map->table, position.keys.begin, *position.lsn, position.epoch);
+    return older ? older : span;
+  }
+  // A leader has every committed block, unless its partition has ended.
+  if (const auto own = engine_.quorum_log(log);
+      own && position.lsn > own->end.lsn && !model::CutTable(own->cuts).open())
+    return base::fail(Code::feed_lost, "a recovery discarded the change at LSN " + to_string(*position.lsn));
+  return span;
+}
+
+void RangeReader::start(const Page& page, WatchPosition& position, const Span& tail) {
+  position.lsn = tail.end;
+  position.epoch = tail.epoch_at(tail.end);
+  if (!is_push(page)) return;
+  const uint64_t since_ms = position.scan ? 0 : std::max<uint64_t>(clock_.wall_ms(), kStartMarginMs) - kStartMarginMs;
+  position.source = {self_.server, self_.incarnation, 0, since_ms, 0, {}};
+  mark_synced(page, position, tail.log.partition);
+}
+
+void RangeReader::mark_synced(const Page& page, WatchPosition& position, const model::PartitionId& log) {
+  auto& source = *position.source;
+  source.generation = changes_.generation();
+  source.horizon.raise(engine_.tombstone_state(log).horizon, position.keys);
+  // Rounded down, so that the cursor of an idle watch rarely changes.
+  const auto step = grace_ms(page) == 0 ? kSyncedStepMaxMs : std::min(kSyncedStepMaxMs, grace_ms(page) / 16);
+  source.synced_ms = clock_.wall_ms() / step * step;
+}
+
+bool RangeReader::continues(const Page& page, const WatchPosition& position) const {
+  const auto& source = *position.source;
+  return source.server == self_.server && source.incarnation == self_.incarnation &&
+         !changes_.bypassed_since(source.generation, page.map->table, position.keys);
+}
+
+base::Status RangeReader::start_rescan(const Page& page, WatchPosition& position, const model::PartitionId& log) {
+  TRY_ASSIGN(const auto tail, changes_.tail(log));
+  if (!tail.keys.contains(position.keys)) return base::fail(Code::unavailable, "the partition is being split");
+  TRY(check_tombstones(page, position, log));
+  auto& source = *position.source;
+  source.server = self_.server;
+  source.incarnation = self_.incarnation;
+  source.generation = changes_.generation();
+  source.rescan = true;
+  position.lsn = tail.end;
+  position.scan = position.keys.begin;
+  return base::ok();
+}
+
+base::Status RangeReader::check_tombstones(const Page& page, const WatchPosition& position,
+                                           const model::PartitionId& log) const {
+  TRY(changes_.tail(log));
+  const auto& source = *position.source;
+  // Expiry adds tombstones below the horizon, which last one grace period. Half of it allows for a delayed expiry.
+  const bool outdated = grace_ms(page) != 0 && clock_.wall_ms() > source.synced_ms + grace_ms(page) / 2;
+  for (const auto& range : engine_.tombstone_state(log).horizon.ranges) {
+    const auto common = range.keys.intersect(position.keys);
+    const bool advanced = range.version.ms() >= source.since_ms && range.version > source.horizon.at(common);
+    if (!common.empty() && (advanced || outdated))
+      return base::fail(Code::feed_lost, "tombstones that the watch may not have seen were collected");
+  }
+  return base::ok();
+}
+
+RangeReader::DiskRead RangeReader::read_log(Page& page, WatchResult& result, const Span& span) {
+  auto& position = result.position;
+  position.narrow(span.keys);
+  const auto advance_to = [&](model::Lsn lsn) {
+    position.lsn = lsn;
+    position.epoch = span.epoch_at(lsn);
+  };
+  if (span.after != position.lsn) advance_to(span.after);
+  if (span.after == span.end) return nullptr;
+
+  if (const Feed* feed = feeds_.find(span.log.partition); feed && feed->after <= span.after && feed->end >= span.end) {
+    auto block = std::partition_point(feed->blocks.begin(), feed->blocks.end(),
+                                      [&](const auto& b) { return b.header.last() <= span.after; });
+    for (; block != feed->blocks.end() && block->header.last() <= span.end; ++block)
+      if (!add_block(page, result, *block)) return nullptr;
+    advance_to(span.end);
+    return nullptr;
+  }
+  return [this, &page, &result, span](const std::function<void()>& done) {
+    changes_.read(
+        span, page.room,
+        [this, alive = alive_.flag(), &page, &result, end = span.end, live = span.live, done](const auto& blocks) {
+          if (!*alive) return;
+          if (!blocks) journal_failed(page, result, blocks.error());
+          for (size_t i = 0; blocks && i < blocks->size(); i++)
+            if (!add_block(page, result, (*blocks)[i])) break;
+          if (live && result.position.lsn == end)
+            if (const auto log = serves_(*page.map, result.position.keys.begin); !log) refuse(result, log.error());
+          done();
+        });
+  };
+}
+
+void RangeReader::journal_failed(const Page& page, WatchResult& result, const base::Error& error) {
+  const auto log = serves_(*page.map, result.position.keys.begin);
+  if (!log) return refuse(result, log.error());
+  if (!result.position.source) return refuse(result, error);
+  if (const auto started = start_rescan(page, result.position, *log); !started) refuse(result, started.error());
+}
+
+RangeReader::DiskRead RangeReader::read_index(Page& page, WatchResult& result, const model::PartitionId& log) {
+  return [this, &page, &result, log](const std::function<void()>& done) {
+    const store::ScanRange range{.from = *result.position.scan,
+                                 .to = result.position.keys.end,
+                                 .tombstones = is_push(page),
+                                 .records_max = static_cast<uint32_t>(page.room / (2 * kChangeOverhead) + 1),
+                                 .bytes_max = page.room};
+    engine_.scan_async(log, range, [this, alive = alive_.flag(), &page, &result, log, done](const auto& rows) {
+      if (!*alive) return;
+      const auto& source = result.position.source;
+      const auto complete = source && source->rescan ? check_tombstones(page, result.position, log) : base::ok();
+      if (rows && complete)
+        add_rows(page, result, *rows);
+      else
+        refuse(result, rows ? complete.error() : base::Error(Code::unavailable, rows.error().text));
+      done();
+    });
+  };
+}
+
+}  // namespace cantle::partd::watch

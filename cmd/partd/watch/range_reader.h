@@ -1,0 +1,60 @@
+// RangeReader: advances one position of a watch, from memory, the journal or the index.
+//
+// The initial contents need no snapshot. The position's LSN is fixed first, the scan of a quorum table omits records
+// that are newer, and the log delivers those afterwards. A push position whose log cannot be continued starts again
+// with such a scan, including tombstones.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/watch/feeds.h"
+#include "lib/model/watch_messages.h"
+#include "lib/store/engine/change_log.h"
+
+namespace cantle::partd::watch {
+
+// A reply that is being filled.
+struct Page {
+  static constexpr size_t kBytesMax = size_t{512} << 10;  // examined; the last record may exceed it
+  std::shared_ptr<const model::Metadata> map;
+  std::string prefix;
+  size_t room = kBytesMax;
+  model::WatchReply reply;
+};
+
+class RangeReader {
+ public:
+  // The log in which this server sees new changes to a routing key: as the leader, or as a readable push replica.
+  using Serves = std::function<base::Result<model::PartitionId>(const model::Metadata&, std::string_view key)>;
+  // Disk work. Start it at once or drop it; the page must live until it calls back.
+  using DiskRead = std::function<void(std::function<void()> done)>;
+
+  RangeReader(base::Clock& clock, store::Engine& engine, const store::Identity& self, Feeds& feeds, Serves serves)
+      : clock_(clock), engine_(engine), self_(self), feeds_(feeds), serves_(std::move(serves)) {}
+
+  // Advances result.position as far as memory allows. Returns the work that would advance it further, if any.
+  DiskRead advance(Page& page, model::WatchResult& result);
+
+ private:
+  using Span = store::ChangeLog::Span;
+  base::Result<DiskRead> advance_served(Page& page, model::WatchResult& result, const model::PartitionId& log);
+  base::Result<Span> locate(const Page& page, const model::WatchPosition& position, const Span& tail) const;
+  void start(const Page& page, model::WatchPosition& position, const Span& tail);
+  void mark_synced(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
+  bool continues(const Page& page, const model::WatchPosition& position) const;
+  base::Status start_rescan(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
+  base::Status check_tombstones(const Page& page, const model::WatchPosition& position,
+                                const model::PartitionId& log) const;
+  DiskRead read_log(Page& page, model::WatchResult& result, const Span& span);
+  void journal_failed(const Page& page, model::WatchResult& result, const base::Error& error);
+  DiskRead read_index(Page& page, model::WatchResult& result, const model::PartitionId& log);
+
+  base::Clock& clock_;
+  store::Engine& engine_;
+  store::ChangeLog& changes_ = engine_.changes();
+  const store::Identity& self_;
+  Feeds& feeds_;
+  Serves serves_;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd::watch

@@ -1,0 +1,253 @@
+#include "cmd/partd/watch/watches.h"
+
+#include "cmd/partd/watch/range_reader.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+using base::Code;
+
+namespace {
+
+// Below rpc::ServerLimits::inflight, so that waiting watches never block a connection's other requests.
+constexpr size_t kConnectionPollsMax = 768;
+constexpr size_t kPollBytesMax = size_t{64} << 20;  // of all requests in progress
+constexpr size_t kDiskReadsMax = 4;
+constexpr base::Duration kDiskTime = std::chrono::milliseconds(200);  // a poll starts no further reads after this
+constexpr base::Duration kCheckInterval = std::chrono::milliseconds(50);
+
+base::Status check_request(const model::WatchRequest& request, const model::Metadata& map) {
+  if (request.prefix.size() > model::kKeyMax)
+    return base::fail(Code::too_large,
+                      "the prefix is longer than the key limit of " + std::to_string(model::kKeyMax) + " bytes");
+  const bool push = map.replication == model::Replication::push;
+  for (const auto& p : request.positions) {
+    const auto longest = std::max({p.keys.begin.size(), p.keys.end.size(), p.scan ? p.scan->size() : 0});
+    if (p.keys.empty() || longest > model::kRoutingKeyMax + 1 || p.source.has_value() != (push && p.lsn))
+      return base::fail(Code::invalid, "invalid watch position; send a key range, or a position from an earlier reply");
+  }
+  return base::ok();
+}
+
+}  // namespace
+
+struct Watches::Impl : Parts {
+  struct Poll {
+    uint64_t number = 0, connection = 0, id = 0;
+    size_t bytes = 0;
+    rpc::Responder responder;
+    watch::Page page;
+    size_t next = 0;  // result to advance
+    bool may_wait = false;
+    base::Instant deadline{};
+    std::optional<base::Instant> first_read;
+    std::vector<watch::Feed*> feeds;  // while it waits: one per result
+  };
+
+  explicit Impl(const Parts& parts) : Parts(parts) {
+    changes.on_visible(std::bind_front(&watch::Feeds::publish, &feeds));
+  }
+  ~Impl() { changes.on_visible(nullptr); }
+
+  void handle(const rpc::Call& call, const rpc::Responder& responder);
+  base::Status accept(uint64_t connection, std::string_view params, const rpc::Responder& responder);
+  void run(Poll& poll);
+  void read_done(Poll& poll);
+  void wait(Poll& poll);
+  void wake(uint64_t number);
+  void answer(Poll& poll);
+  void tick();
+  base::Result<model::PartitionId> serves(const model::Metadata& map, std::string_view key) const;
+
+  store::ChangeLog& changes = storage.engine().changes();
+  watch::Feeds feeds{std::bind_front(&Impl::wake, this)};
+  watch::RangeReader reader{loop, storage.engine(), storage.identity(), feeds, std::bind_front(&Impl::serves, this)};
+
+  std::map<uint64_t, Poll> polls;                                           // by number
+  std::map<uint64_t, std::set<std::pair<uint64_t, uint64_t>>> connections;  // the (ID, number) of their polls
+  std::deque<Poll*> disk_queue;
+  size_t disk_reads = 0, bytes = 0;
+  uint64_t poll_count = 0, event_count = 0, checked_generation = 0;
+  base::Instant check_at{};
+  bool upgraded = false, stopped = false;
+  Alive alive;
+};
+
+void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responder) {
+  if (upgraded || storage.identity().format >= model::kWatchFormat) {
+    if (const auto accepted = accept(call.caller.connection, call.params, responder); !accepted)
+      responder.fail(accepted.error());
+    return;
+  }
+  // The data directory follows the cluster's format with a delay.
+  session.get(layout.format(), nullptr, [this, flag = alive.flag(), responder](const base::Result<coord::Node>& node) {
+    if (!*flag) return;
+    const auto cluster = node ? coord::parse_format(node->value) : base::fail(node.error());
+    if (cluster && cluster->format < model::kWatchFormat)
+      return responder.fail({Code::invalid, "watches need cluster format " + std::to_string(model::kWatchFormat) +
+                                                ", but the cluster has format " + std::to_string(cluster->format) +
+                                                "; upgrade all servers, then run zkctl upgrade"});
+    upgraded = upgraded || cluster.has_value();
+    responder.fail({Code::unavailable, "the server is checking the cluster format; retry"});
+  });
+}
+
+base::Status Watches::Impl::accept(uint64_t connection, std::string_view params, const rpc::Responder& responder) {
+  if (stopped) return base::fail(Code::unavailable, "the server is shutting down");
+  TRY_ASSIGN(auto request, wire::decode<model::WatchRequest>(params));
+  auto map = tables.installed(request.table);
+  if (!map || map->dropped || (!request.uuid.none() && request.uuid != map->table))
+    return base::fail(Code::no_such_table, "no table '" + base::escape(request.table) + "'");
+  TRY(check_request(request, *map));
+  if (const auto known = connections.find(connection); known != connections.end()) {
+    const auto& own = known->second;
+    for (auto it = own.lower_bound({request.id, 0}); request.id != 0 && it != own.end() && it->first == request.id;
+         ++it)
+      wake(it->second);
+    if (own.size() >= kConnectionPollsMax)
+      return base::fail(Code::overloaded, "too many watches on this connection (limit " +
+                                              std::to_string(kConnectionPollsMax) + "); use another connection");
+  }
+  const size_t size = sizeof(Poll) + params.size() + request.positions.size() * sizeof(model::WatchResult);
+  if (bytes + size > kPollBytesMax)
+    return base::fail(Code::overloaded, "too many watches on this server (limit " +
+                                            std::to_string(kPollBytesMax >> 20) + " MiB of requests); retry later");
+  bytes += size;
+  auto& poll = polls[++poll_count];
+  poll.number = poll_count;
+  poll.connection = connection;
+  poll.id = request.id;
+  poll.bytes = size;
+  poll.responder = responder;
+  poll.may_wait = request.wait_ms > 0 && !request.positions.empty();
+  poll.deadline = loop.now() + std::chrono::milliseconds(std::min(request.wait_ms, model::kWatchWaitMaxMs));
+  poll.page.map = std::move(map);
+  poll.page.prefix = std::move(request.prefix);
+  poll.page.reply.results.reserve(request.positions.size());
+  for (auto& position : request.positions) poll.page.reply.results.emplace_back().position = std::move(position);
+  connections[connection].emplace(poll.id, poll.number);
+  run(poll);
+  return base::ok();
+}
+
+void Watches::Impl::run(Poll& poll) {
+  auto& results = poll.page.reply.results;
+  for (; poll.next < results.size(); poll.next++) {
+    auto& result = results[poll.next];
+    const bool started = result.position.lsn.has_value();
+    const auto end = result.position.keys.end;
+    const auto read = reader.advance(poll.page, result);
+    if (!started || !result.caught_up || !result.changes.empty() || result.position.keys.end != end)
+      poll.may_wait = false;
+    if (!read || poll.page.room == 0 || !poll.responder.alive()) continue;
+    if (poll.first_read && loop.now() > *poll.first_read + kDiskTime) continue;
+    if (disk_reads >= kDiskReadsMax) {
+      // Only an empty page may queue, which bounds the memory of the queue.
+      if (poll.page.room == watch::Page::kBytesMax) return disk_queue.push_back(&poll);
+      continue;
+    }
+    disk_reads++;
+    if (!poll.first_read) poll.first_read = loop.now();
+    return read([this, &poll] { read_done(poll); });
+  }
+  poll.may_wait ? wait(poll) : answer(poll);
+}
+
+void Watches::Impl::read_done(Poll& poll) {
+  disk_reads--;
+  poll.next++;
+  while (disk_reads < kDiskReadsMax && !disk_queue.empty()) {
+    auto* queued = disk_queue.front();
+    disk_queue.pop_front();
+    run(*queued);
+  }
+  run(poll);
+}
+
+void Watches::Impl::wait(Poll& poll) {
+  for (const auto& result : poll.page.reply.results) {
+    poll.feeds.push_back(feeds.find(*result.caught_up));
+    poll.feeds.back()->add_waiter(poll.page.prefix, poll.number);
+  }
+}
+
+// May run inside the engine, so the reading is deferred.
+void Watches::Impl::wake(uint64_t number) {
+  auto& poll = polls.at(number);
+  if (poll.feeds.empty()) return;
+  auto result = poll.page.reply.results.begin();
+  for (auto* feed : std::exchange(poll.feeds, {})) {
+    feed->remove_waiter(poll.page.prefix, number);
+    // Nothing matched during the wait, so those records need not be read.
+    if (auto& position = result->position; feed->last_record.lsn > position.lsn) {
+      position.lsn = feed->last_record.lsn;
+      if (!position.source) position.epoch = feed->last_record.epoch;
+    }
+    (result++)->caught_up.reset();
+  }
+  poll.next = 0;
+  poll.may_wait = false;
+  poll.page.room = watch::Page::kBytesMax;
+  loop.defer([this, flag = alive.flag(), &poll] {
+    if (*flag) run(poll);
+  });
+}
+
+void Watches::Impl::answer(Poll& poll) {
+  for (const auto& result : poll.page.reply.results) event_count += result.changes.size();
+  const auto node = polls.extract(poll.number);
+  bytes -= poll.bytes;
+  auto& own = connections.at(poll.connection);
+  own.erase({poll.id, poll.number});
+  if (own.empty()) connections.erase(poll.connection);
+  poll.responder.ok(wire::encode(poll.page.reply));
+}
+
+base::Result<model::PartitionId> Watches::Impl::serves(const model::Metadata& map, std::string_view key) const {
+  const auto current = tables.installed(map.name);
+  if (!current || current->dropped || current->table != map.table)
+    return base::fail(Code::no_such_table, "table " + map.name + " was dropped");
+  if (map.replication == model::Replication::push) {
+    const auto where = push.where(map.name, key, {}, false);
+    if (where.kind != proto::push::Where::Kind::here) return base::fail(where.error);
+    return where.log;
+  }
+  const auto* partition = current->find(key);
+  if (partition == nullptr || !quorum.leads(partition->id).value_or(false))
+    return base::fail(Code::not_leader, "the server is not the leader of the partition");
+  return partition->id;
+}
+
+void Watches::Impl::tick() {
+  const auto now = loop.now();
+  if (now < check_at) return;
+  check_at = now + kCheckInterval;
+  for (const auto& [number, poll] : polls)
+    if (now >= poll.deadline || !poll.responder.alive()) wake(number);
+  feeds.check(now, [this](const model::PartitionId& partition, const watch::Feed& feed) {
+    const auto map = tables.by_uuid(feed.table);
+    return map && serves(*map, feed.keys.begin) == partition &&
+           !changes.bypassed_since(checked_generation, feed.table, feed.keys);
+  });
+  checked_generation = changes.generation();
+}
+
+Watches::Watches(const Parts& parts) : impl_(std::make_unique<Impl>(parts)) {}
+Watches::~Watches() = default;
+
+void Watches::add_handlers(rpc::Server& server) { server.handle("watch", std::bind_front(&Impl::handle, impl_.get())); }
+void Watches::tick() { impl_->tick(); }
+
+void Watches::stop() {
+  impl_->stopped = true;
+  for (const auto& [number, poll] : impl_->polls) impl_->wake(number);
+}
+
+void Watches::report(model::StatusReply& status) const {
+  status.counts.insert(status.counts.end(), {{"watch_polls", impl_->poll_count},
+                                             {"watch_events", impl_->event_count},
+                                             {"watches_waiting", impl_->polls.size()},
+                                             {"watch_cache_bytes", impl_->feeds.bytes()}});
+}
+
+}  // namespace cantle::partd

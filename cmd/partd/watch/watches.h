@@ -1,0 +1,36 @@
+// Watches: answers the `watch` RPC. A request with nothing to report waits until a matching record is committed. The
+// server keeps no state for a watcher between requests, so a slow consumer costs it nothing.
+#pragma once
+
+#include <memory>
+
+#include "cmd/partd/tables.h"
+
+namespace cantle::partd {
+
+class Watches {
+ public:
+  struct Parts {
+    io::Loop& loop;
+    Storage& storage;
+    coord::Session& session;
+    const coord::Layout& layout;
+    const Tables& tables;
+    const proto::PushServer& push;
+    const Quorum& quorum;
+  };
+  explicit Watches(const Parts& parts);
+  ~Watches();
+
+  void add_handlers(rpc::Server& server);
+  void tick();
+  // Answers the waiting requests and refuses new ones, so that they do not delay a shutdown.
+  void stop();
+  void report(model::StatusReply& status) const;
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace cantle::partd

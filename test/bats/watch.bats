@@ -1,0 +1,205 @@
+#!/usr/bin/env bats
+# partc watch and the watch RPC.
+# shellcheck disable=SC2030,SC2031  # setup assigns the variables for each test
+# bats file_tags=san
+load ../lib/cluster
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+}
+teardown() {
+  jobs -pr | xargs -r kill -KILL
+  own_cluster_down
+}
+
+single() { cluster_up --servers 1 --mdservers 1 "$@"; }
+create() { zkctl table create "$1" --replication "$2" --replicas 1 "${@:3}"; }
+catch_up() { partc watch "$@" --until-synced --json; }
+last_cursor() { tail -n 1 | jq -er .cursor; }
+changes() { jq -r 'select(.key) | [.type, .key, .value // empty] | join(":")' | paste -sd' '; }
+follow() {
+  spawn "$1" partc watch "${@:2}" --json --timeout 120s
+  wait_for 60 grep -q '"synced"' "$1"
+}
+# replays TABLE FILE...: the newest event of each key is the table's record.
+replays() {
+  diff <(jq -cs 'map(select(.key)) | group_by(.key) | map(max_by(.version))[] | select(.type == "put") |
+                 [.key, .value, .version]' "${@:2}" | sort) <(partc scan "$1" --json | jq -c '[.key, .value, .version]' | sort)
+}
+
+@test "a watch filters by prefix and resumes after any event, in every kind of table" {
+  single
+  for mode in quorum push; do
+    for keyspace in range hash space:2; do
+      local t=${mode}_${keyspace%:*} at=() point=null
+      if [ $keyspace = space:2 ]; then at=(--point '1.5,-2') point='[1.5,-2]'; fi
+      create "$t" $mode --keyspace $keyspace
+      partc put "$t" a0 old "${at[@]}"
+      catch_up "$t" --prefix a | last_cursor >start
+      partc put "$t" a1 x "${at[@]}"
+      partc put "$t" b other "${at[@]}"
+      partc put "$t" a1 y "${at[@]}"
+      partc delete "$t" a1 "${at[@]}"
+      partc watch "$t" --from @start --limit 1 --cursors --json >first
+      assert_equal "$(changes <first) $(head -n 1 first | jq -c .point)" "put:a1:x $point"
+      assert_equal "$(jq .cursor first | uniq | wc -l)" 1
+      assert_equal "$(catch_up "$t" --from "$(last_cursor <first)" | changes)" 'put:a1:y delete:a1'
+      assert_equal "$(catch_up "$t" --initial --prefix a0 | changes)" put:a0:old
+    done
+  done
+  run -0 partc watch quorum_range --initial --limit 1
+  assert_line --regexp $'^put\ta0\told\t[0-9a-f]{40}$'
+  assert_line --partial 'to resume, use --from '
+}
+
+@test "an expiry is a delete, also for a watch that resumes after a restart" {
+  single
+  for mode in quorum push; do
+    create $mode $mode
+    follow $mode.log $mode
+    partc put $mode lock me --ttl 100ms
+  done
+  for mode in quorum push; do
+    wait_for 60 grep -q '"expired":true' $mode.log
+    jq -es 'map(select(.type == "put"))[0].expires_ms > 0' $mode.log
+  done
+  server stop p1
+  server start p1
+  assert_equal "$(catch_up quorum --from "$(head -n 1 quorum.log | last_cursor)" | changes)" 'put:lock:me delete:lock'
+  assert_equal "$(catch_up push --from "$(head -n 1 push.log | last_cursor)" | changes)" delete:lock
+}
+
+# under_faults MODE: watches the table t during writes, crashes and repartitioning. Creates live, paused and resumed.
+under_faults() {
+  cluster_up --servers 4 --mdservers 1
+  zkctl table create t --replication "$1" --servers p1,p2,p3
+  records input 3000
+  partc load t input --format tsv
+  partc watch t --initial --limit 1500 --json >resumed
+  follow live t --initial
+  follow paused t --initial
+  local paused=$SPAWN_PID
+  # shellcheck disable=SC2016  # expanded by the inner shell
+  spawn writer.log bash -ec 'for ((n = 1; ; n++)); do
+    if ((n > 20)) && [ -e stop ]; then break; fi
+    if [ "$0" = quorum ]; then partc incr t count --timeout 120s; fi
+    partc put t "$(printf k%07d $((n * 997 % 3000)))" "$n" --timeout 120s || [ "$0" = push ]
+    partc delete t "$(printf k%07d $((n * 613 % 3000)))" --timeout 120s || [ "$0" = push ]
+  done' "$1"
+  local writer=$SPAWN_PID
+  kill -STOP "$paused"
+  splitter split t 1 --at k0001000
+  splitter split t key:k0002000 --at k0002000
+  for name in p1 p2 p3; do
+    server kill $name
+    partc put t "after-$name" x --timeout 120s
+    wait_for 60 grep -q "after-$name" live
+    server start $name
+  done
+  kill -CONT "$paused"
+  splitter merge t key:a key:k0001000
+  zkctl node replace p1 p4 --timeout 120s
+  touch stop
+  wait "$writer"
+  verified t
+  last_cursor <resumed >cursor
+  catch_up t --from @cursor >>resumed
+  replays t resumed
+  wait_for 60 replays t live
+  wait_for 60 replays t paused
+}
+
+@test "a quorum watch has each change once and in order through crashes, splits, a merge and a move" {
+  under_faults quorum
+  for file in live paused resumed; do
+    jq -es 'map(select(.key)) | group_by(.key) | all(map(.version) | . == unique)' $file
+    diff <(jq -r 'select(.key == "count") | .value' $file) <(seq "$(partc get t count)")
+  done
+}
+
+@test "replaying a push watch reproduces the table through crashes, splits, a merge and a move" {
+  under_faults push
+}
+
+@test "a drop ends a watch, and cursors that do not fit are refused" {
+  single
+  create t quorum
+  follow stopped t --prefix a
+  kill -TERM "$SPAWN_PID"
+  wait "$SPAWN_PID"
+  cursor=$(last_cursor <stopped)
+  run -1 catch_up t --from "${cursor%??}"
+  assert_output --partial 'not a valid watch cursor'
+  run -1 catch_up t --from "$cursor" --prefix b
+  assert_output --partial "created with the prefix 'a'"
+  run -64 catch_up t --from ''
+  run -64 catch_up t --from "$cursor" --initial
+  follow log t
+  zkctl table drop t --accept-loss
+  create t quorum
+  wait_for 60 grep -q NO_SUCH_TABLE log
+  run -1 catch_up t --from "$cursor"
+  assert_output --partial FEED_LOST
+  server stop p1
+  run -69 catch_up t --timeout 200ms
+}
+
+@test "past retention, a quorum cursor gets FEED_LOST and a push cursor rescans" {
+  single --partd-arg --retention-mib=1
+  for mode in quorum push; do
+    create $mode $mode
+    catch_up $mode | last_cursor >$mode.cursor
+    partc put $mode k v
+  done
+  load_big quorum
+  load_big quorum
+  retired() { partc put push other x && [ ! -e "$CLUSTER_DIR/p1/journal/000000000001.seg" ]; }
+  wait_for 90 retired
+  run -1 catch_up quorum --from @quorum.cursor
+  assert_output --partial FEED_LOST
+  refute_output --partial '"key"'
+  catch_up push --from @push.cursor >events
+  replays push events
+  catch_up quorum --initial >events
+  replays quorum events
+}
+
+@test "a push cursor that needs a collected tombstone gets FEED_LOST" {
+  single
+  create t push --option tombstone_grace=1
+  partc put t k v
+  catch_up t --initial | last_cursor >cursor
+  partc delete t k
+  collected() { catch_up t --initial >contents && ! grep -q '"key"' contents; }
+  wait_for 60 collected
+  assert_equal "$(catch_up t --from @cursor | changes)" delete:k
+  server stop p1
+  server start p1
+  run -1 catch_up t --from @cursor
+  assert_output --partial FEED_LOST
+}
+
+@test "any MessagePack client can watch, once the cluster is upgraded" {
+  single
+  rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" watch '{"table": "t", "positions": ['"$1"']}'; }
+  create t quorum
+  server stop r1 p1
+  zkctl set format "$(zkctl cat format | sed 's/^format: .*/format: 3/')" --force
+  "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/p1" 3
+  server start p1
+  run -1 catch_up t
+  assert_output --partial 'then run zkctl upgrade'
+  zkctl upgrade
+  catch_up t
+  started() { rpc '{}' | jq -ec '.results[0].position | select(.lsn)' >position; }
+  wait_for 30 started
+  partc put t k v
+  assert_equal "$(rpc "$(<position)" | jq -c '.results[0].changes | map([.key, .value])')" '[["k","v"]]'
+  # Positions in a log that a recovery has replaced.
+  lost() { rpc "$1" | jq -e '.results[0].error == "FEED_LOST"'; }
+  wait_for 30 lost '{"lsn": 1000}'
+  wait_for 30 lost "$(jq -c '.epoch += 100' position)"
+  run -1 rpc '{"keys": {"begin": "b", "end": "a"}}'
+  assert_output --partial 'invalid watch position'
+}
