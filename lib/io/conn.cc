@@ -300,7 +300,8 @@ bool Conn::Core::encrypt_output() {
 void Conn::Core::fail_tls(base::Error why) {
   thread_local LogGate gate;
   const bool accepted = host.empty();
-  if ((accepted || tls_policy->is_server()) && gate.open(loop.now()))
+  // Clients log too: one that turns to another server would otherwise hide the reason.
+  if (gate.open(loop.now()))
     base::log(base::Level::warn, "tls-failed", {{"peer", peer}, {"error", why.text}, {"missed", gate.take_missed()}});
   tls_error = std::move(why).wrap("TLS with " + peer);
   negotiating = true;

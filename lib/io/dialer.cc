@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/base/log.h"
+#include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
 
 namespace cantle::io {
@@ -43,6 +45,9 @@ Dialer::Dialer(Loop& loop, const Address& address, Done done)
 Dialer::~Dialer() = default;
 
 void Dialer::resolved(const Resolved& ips) {
+  thread_local LogGate gate;
+  if (!ips && gate.open(loop_.now()))
+    base::log(base::Level::warn, "resolve-failed", {{"error", ips.error().text}, {"missed", gate.take_missed()}});
   if (!ips) return finish(base::fail(ips.error()));
   ips_ = *ips;
   try_next();

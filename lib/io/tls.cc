@@ -136,11 +136,6 @@ base::Status Tls::serve_as(const std::string& host) {
   return base::ok();
 }
 
-bool Tls::is_server() const {
-  const std::lock_guard lock(mutex_);
-  return !host_.empty();
-}
-
 bool Tls::requires_client_certificate() const {
   const std::lock_guard lock(mutex_);
   return mode_ == Mode::require && settings_.client_auth == "require";

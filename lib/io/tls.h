@@ -35,7 +35,6 @@ class Tls {
 
   Mode mode() const { return mode_; }
   base::Duration handshake_timeout() const { return handshake_timeout_; }
-  bool is_server() const;  // serve_as() succeeded
   bool has_certificate() const;
   bool requires_client_certificate() const;  // of every TCP client
   std::optional<int64_t> expiry() const;     // of the certificate, in seconds since the Unix epoch

@@ -254,7 +254,9 @@ void Peer::Core::on_bytes(io::Conn&, std::string_view bytes) {
   const auto alive = shared_from_this();
   if (bytes.starts_with(io::kTlsAlertRecord) && conn->bytes_in() == bytes.size() && !conn->credentials().tls) {
     state = State::greeting;  // the server has executed nothing
-    return lost({base::Code::denied, to_string(address) + " requires TLS; set --tls-ca, --tls-cert and --tls-key"});
+    const auto text = to_string(address) + " requires TLS; set --tls-ca, --tls-cert and --tls-key";
+    if (text != last_failure) base::log(base::Level::warn, "tls-failed", {{"error", text}});
+    return lost({base::Code::denied, text});
   }
   trim_later();
   if (pending.empty()) {
