@@ -23,7 +23,7 @@ BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl
-TEST_DEPS := libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
+TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-14-dev flake8 mypy git patch zsh curl prometheus
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)

@@ -53,13 +53,14 @@ std::string MapService::config_path(const coord::Layout& layout, const std::stri
 }
 
 MapPtr MapService::create_table(const std::string& name, std::vector<model::ops::NewPartition> partitions,
-                                uint32_t replicas) {
+                                uint32_t replicas, model::Keyspace keyspace) {
   const auto d = coord::distribution(model::Keyspace::range, name);
   coord_.put(layout_.table(d), "");
   for (const auto& path : layout_.table_skeleton(d)) coord_.put(path, "");
   model::ops::CreateTable create;
   create.name = name;
   create.table = model::TableUuid::draw(scheduler_.random());
+  create.keyspace = keyspace;
   create.replicas = replicas;
   create.partitions = std::move(partitions);
   ChangeAsk ask{name, model::ChangeId::draw(scheduler_.random()), {create}};

@@ -50,7 +50,8 @@ class MapService {
   MapService(Scheduler& scheduler, Network& network, CoordService& coord, const std::vector<std::string>& hosts);
 
   const coord::Layout& layout() const { return layout_; }
-  MapPtr create_table(const std::string& name, std::vector<model::ops::NewPartition> partitions, uint32_t replicas);
+  MapPtr create_table(const std::string& name, std::vector<model::ops::NewPartition> partitions, uint32_t replicas,
+                      model::Keyspace keyspace = model::Keyspace::range);
   MapPtr current(const std::string& table) const;
   std::vector<std::string> tables() const;
   static std::string config_path(const coord::Layout& layout, const std::string& table);

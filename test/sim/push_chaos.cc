@@ -190,13 +190,19 @@ void PushWorld::random_cut() {
   }
 }
 
+std::string PushWorld::random_split_key() {
+  auto& random = cluster_.scheduler.random();
+  const auto& keys = chaos_.split_keys;
+  return keys.empty() ? Client::key(random.below(load_.keys)) : keys[random.below(keys.size())];
+}
+
 void PushWorld::random_split() {
   auto& random = cluster_.scheduler.random();
   const auto tables = cluster_.maps.tables();
   const MapPtr map = cluster_.maps.current(tables[random.below(tables.size())]);
   if (map->dropped || map->partitions.size() > 6) return;
   const auto& p = map->partitions[random.below(map->partitions.size())];
-  const std::string point = Client::key(random.below(load_.keys));
+  const std::string point = random_split_key();
   if (!p.interval.contains(point) || point == p.interval.begin) return;
   const auto servers = [&]() -> std::vector<model::ServerId> {
     if (random.chance(0.5)) return {};

@@ -122,7 +122,7 @@ void PushWorld::set_up() {
     }
     if (i <= chaos_.replicas) servers.push_back(h.id);
   }
-  cluster_.maps.create_table("t", first_partitions(servers), chaos_.replicas);
+  cluster_.maps.create_table("t", first_partitions(servers), chaos_.replicas, chaos_.keyspace);
   for (auto& [name, h] : cluster_.hosts) {
     cluster_.start_partd(*h);
     cluster_.start_push(*h);
@@ -139,8 +139,7 @@ void PushWorld::set_up() {
 std::vector<model::ops::NewPartition> PushWorld::first_partitions(const std::vector<model::ServerId>& servers) {
   auto& random = cluster_.scheduler.random();
   std::set<std::string> points;
-  for (uint64_t n = chaos_.merge ? random.below(4) : 0; n > 0; --n)
-    points.insert(Client::key(random.below(load_.keys)));
+  for (uint64_t n = chaos_.merge ? random.below(4) : 0; n > 0; --n) points.insert(random_split_key());
   std::vector<model::ops::NewPartition> all(1);
   for (const auto& point : points) {
     all.back().interval.end = point;
@@ -159,9 +158,15 @@ bool PushWorld::wait(const std::function<bool()>& done, Duration within) {
 
 Verdict PushWorld::run() {
   set_up();
+  run_faults();
+  finish();
+  return verdict();
+}
+
+void PushWorld::run_faults() {
   if (!wait([this] { return restless().empty(); }, 40s)) {
     if (checks_.violation().empty()) checks_.fail("the cluster does not come up: " + restless());
-    return verdict();
+    return;
   }
   for (auto& c : clients_) c->start();
   sweep_planned();
@@ -169,8 +174,6 @@ Verdict PushWorld::run() {
   plan_strike();
   cluster_.scheduler.run_for(chaos_.lasts);
   stop_faults();
-  finish();
-  return verdict();
 }
 
 void PushWorld::finish() {

@@ -32,6 +32,8 @@ struct Chaos {
   uint32_t replicas = 3;
   Duration lasts = 5s;
   Duration every_min = 40ms, every_max = 500ms;  // between two strikes
+  model::Keyspace keyspace = model::Keyspace::range;
+  std::vector<std::string> split_keys{};  // if set, partitions are split only at these
 
   static Chaos draw(base::Random& random);
   static Chaos draw_merges(base::Random& random);  // of a table of some partitions, which are merged, too
@@ -55,6 +57,7 @@ class PushWorld {
   Operator& oper(size_t n = 0) { return *operators_.at(n); }
   Host& host(const std::string& name) { return cluster_.host(name); }
   void set_up();
+  void run_faults();
   bool wait(const std::function<bool()>& done, Duration within);
   bool come_to_rest(Duration within);
   std::string restless() const;  // what is still going on; empty: nothing
@@ -73,6 +76,7 @@ class PushWorld {
   Host* any_alive();
   void revive(Host& host, Duration after);
   void revive_push(Host& host, Duration after);
+  std::string random_split_key();
   void random_split();
   void random_merge();
   std::vector<model::ops::NewPartition> first_partitions(const std::vector<model::ServerId>& servers);

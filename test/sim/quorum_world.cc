@@ -159,6 +159,7 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
     model::ops::CreateTable create;
     create.name = table_name(p);
     create.table = model::TableUuid::draw(random_);
+    create.keyspace = chaos_.keyspace;
     create.replication = model::Replication::quorum;
     create.replicas = static_cast<uint32_t>(chaos_.servers);
     if (chaos_.pipeline == proto::quorum::Pipeline::star) create.options["pipeline"] = "star";
@@ -477,6 +478,12 @@ void QuorumWorld::stop_faults() {
 
 Verdict QuorumWorld::run() {
   set_up();
+  run_faults();
+  finish();
+  return verdict();
+}
+
+void QuorumWorld::run_faults() {
   if (chaos_.lossy) {
     const auto often = [this](double most) {
       return random_.chance(0.5) ? most * static_cast<double>(random_.below(1000)) / 1000 : 0;
@@ -499,8 +506,6 @@ Verdict QuorumWorld::run() {
   if (chaos_.splits) plan_split();
   if (chaos_.merges) plan_merge();
   scheduler.run_for(chaos_.lasts);
-  finish();
-  return verdict();
 }
 
 // --- the end -----------------------------------------------------------------------------------------

@@ -87,6 +87,8 @@ struct QuorumChaos {
   std::vector<std::string> points;  // at which each table is split from the beginning
   proto::quorum::Pipeline pipeline = proto::quorum::Pipeline::chain;
   Duration lasts = 6s;
+  model::Keyspace keyspace = model::Keyspace::range;
+  std::vector<std::string> split_keys{};  // if set, partitions are split only at these
 
   static QuorumChaos draw(base::Random& random);
   static QuorumChaos draw_splits(base::Random& random);
@@ -150,6 +152,7 @@ class QuorumWorld {
 
   // For scenarios.
   void set_up();
+  void run_faults();
   void start_clients();
   void stop_faults();
   void finish();

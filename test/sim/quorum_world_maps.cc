@@ -349,6 +349,7 @@ void QuorumWorld::split_somewhere() {
   }
   std::vector<std::string> points{"n0", "n1", "s", "v"};
   for (size_t i = 0; i < chaos_.keys; ++i) points.push_back("k" + std::to_string(i));
+  if (!chaos_.split_keys.empty()) points = chaos_.split_keys;
   std::erase_if(points, [&](const auto& key) { return !at.interval.contains(key) || key == at.interval.begin; });
   if (points.empty() || map->partitions.size() >= kLeavesMax) return;
   split(p, at.id, points[random_.below(points.size())]);
