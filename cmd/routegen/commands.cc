@@ -7,6 +7,7 @@
 #include "cmd/routegen/plan_file.h"
 #include "cmd/routegen/svg.h"
 #include "lib/base/printable.h"
+#include "lib/client/groups.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
@@ -40,8 +41,11 @@ daemon::Cell names_cell(daemon::Format format, const route::ServerIds& servers) 
   return format == daemon::Format::json ? daemon::Cell(daemon::JsonValue{list.end().str()}) : text_cell(text);
 }
 
+client::Groups groups(Connection& c) { return {*c.session, *c.md}; }
+
 base::Result<Proposal> propose(Connection& c, const std::string& table, const route::PlanOptions& options) {
-  TRY_ASSIGN(const auto map, c.cluster->map(table));
+  TRY_ASSIGN(const auto map, groups(c).primary(table));
+  if (options.replicas != 0) TRY(groups(c).check_replicas(*map, options.replicas));
   TRY_ASSIGN(auto servers, c.cluster->servers());
   TRY_ASSIGN(auto planned, route::plan_table(*map, std::move(servers), options));
   return Proposal{map, options, std::move(planned)};
@@ -85,6 +89,8 @@ int summarize(const Proposal& p, daemon::Format format) {
   else if (format != daemon::Format::json)
     note(p.map->name + ": " + std::to_string(next.moves) + " moves (minimum " + std::to_string(next.minimum) + "), " +
          std::to_string(next.leader_changes) + " leader changes" + (next.goals.goals.empty() ? ", in progress" : ""));
+  if (const auto group = route::group_member(*p.map).group; !group.empty() && format != daemon::Format::json)
+    note("this applies to each table of group " + group);
   if (!next.blocked.empty()) note("warning: " + next.blocked);
   if (!next.deferred.empty())
     note("warning: not balancing while " + next.deferred + "; restore it, or remove it with zkctl node remove");
@@ -211,12 +217,12 @@ base::Result<int> cancel(const daemon::GlobalFlags& global, const Flags& flags) 
   TRY(c.open(global));
   size_t cancelled = 0;
   for (int tries = 1;; ++tries) {
-    TRY_ASSIGN(const auto map, c.cluster->map(flags.table));
+    TRY_ASSIGN(const auto map, groups(c).primary(flags.table));
     TRY_ASSIGN(const auto goals, route::cancel_goals(*map));
     cancelled = goals.goals.size();
     if (cancelled == 0) break;
     // The last try has no base, so that a fast transition cannot outrun it. It may undo a move that just finished.
-    const auto done = c.cluster->commit(flags.table, {goals}, tries < kCancelTries ? map->txnid : model::TxnId{});
+    const auto done = c.cluster->commit(map->name, {goals}, tries < kCancelTries ? map->txnid : model::TxnId{});
     if (done) break;
     if (done.error().code != Code::conflict || tries == kCancelTries) return base::fail(done.error());
   }
@@ -231,10 +237,7 @@ base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) 
   Connection c;
   TRY_ASSIGN(const auto deadline, deadline_of(c, flags));
   TRY(c.open(global));
-  const auto read = [&] {
-    return flags.table.empty() ? c.cluster->maps()
-                               : c.cluster->map(flags.table).map([](auto map) { return std::vector{map}; });
-  };
+  const auto read = [&] { return flags.table.empty() ? c.cluster->maps() : groups(c).with(flags.table); };
   TRY_ASSIGN(auto maps, read());
   if (flags.wait) {
     for (const auto& map : maps) TRY(follow(c, map->name, deadline, flags));
@@ -245,11 +248,13 @@ base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) 
   daemon::Printer out(global.format,
                       {"table", "state", "partitions", "pending", "copies_left", "moving", "down", "watch"});
   for (const auto& map : maps) {
-    const auto left = client::countdown(*map, servers);
+    auto left = client::countdown(*map, servers);
+    const auto* primary = route::primary_of(*map, maps);
+    if (primary != nullptr) left.partitions = route::partitions_behind(*primary, *map);
     route::ServerIds down;
     for (const auto& s : servers)
       if (!s.live && route::partitions_on(*map, s.id) > 0) down.push_back(s.id);
-    TRY_ASSIGN(const auto next, route::plan_table(*map, servers));
+    TRY_ASSIGN(const auto next, route::plan_table(primary != nullptr ? *primary : *map, servers));
     const char* state = next.changes.empty() ? "balanced" : "unbalanced";
     if (!down.empty() || !next.blocked.empty() || !next.deferred.empty()) state = "degraded";
     out.row({map->name, left.partitions > 0 ? "moving" : state, map->partitions.size(), left.partitions, left.copies,

@@ -2,6 +2,7 @@
 
 #include <csignal>
 
+#include "cmd/splitter/group.h"
 #include "cmd/splitter/neighbours.h"
 #include "cmd/splitter/wave.h"
 #include "lib/base/log.h"
@@ -160,14 +161,23 @@ class AutoDaemon {
                   [&](const auto& entry) { return std::count(tables.begin(), tables.end(), entry.first) == 0; });
     const auto now = cluster_.loop().refresh_now();
     auto loads = measure();
+    std::set<std::string> secondaries;
     base::Status status = base::ok();
     for (const auto& table : tables) {
       if (cluster_.interrupted()) break;
-      auto map = cluster_.map(table);
-      if (map)
-        TableRound(cluster_, machines_[table], counters_, table).run({now, *map, std::move(loads[(*map)->table])});
-      else if (map.error().code != base::Code::no_such_table)
-        status = base::fail(std::move(map).error().wrap("table " + table));
+      if (secondaries.contains(table)) continue;
+      auto maps = groups(cluster_).with(table);
+      if (!maps) {
+        if (maps.error().code != base::Code::no_such_table)
+          status = base::fail(std::move(maps).error().wrap("table " + table));
+        continue;
+      }
+      auto_split::Measured measured{now, maps->front(), loads[maps->front()->table]};
+      for (const auto& map : std::span(*maps).subspan(1)) {
+        secondaries.insert(map->name);
+        auto_split::add_secondary(measured, {now, map, loads[map->table]});
+      }
+      if (measured.map->name == table) TableRound(cluster_, machines_[table], counters_, table).run(measured);
     }
     return status;
   }

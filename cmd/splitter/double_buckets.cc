@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "cmd/splitter/drive.h"
+#include "cmd/splitter/group.h"
 #include "cmd/splitter/wave.h"
 #include "lib/daemon/duration.h"
 #include "lib/model/buckets.h"
@@ -94,15 +95,19 @@ base::Status split_all(Cluster& cluster, const DoubleFlags& flags, uint64_t targ
 
 }  // namespace
 
-base::Result<int> double_buckets(const daemon::GlobalFlags& global, const DoubleFlags& flags) {
+base::Result<int> double_buckets(const daemon::GlobalFlags& global, DoubleFlags flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   Cluster cluster(global);
   TRY(cluster.connect());
+  TRY(redirect_to_primary(cluster, flags.table, {}));
   TRY_ASSIGN(const auto map, cluster.map(flags.table));
   TRY_ASSIGN(const auto target, target_count(*map, flags));
   if (!flags.dry_run) {
     TRY(raise_min_partitions(cluster, *map, target));
+    const auto began = cluster.loop().refresh_now();
     TRY(split_all(cluster, flags, target, timeout));
+    const std::chrono::duration<double> took = cluster.loop().refresh_now() - began;
+    TRY(await_group(cluster, flags.table, {}, {DriveEnd::done, "", took.count()}, flags.timeout, flags.progress));
   }
   daemon::print_object(global.format, {{"table", flags.table},
                                        {"buckets", target},

@@ -13,6 +13,6 @@ struct DoubleFlags {
   bool dry_run = false, progress = false;
 };
 
-base::Result<int> double_buckets(const daemon::GlobalFlags& global, const DoubleFlags& flags);
+base::Result<int> double_buckets(const daemon::GlobalFlags& global, DoubleFlags flags);
 
 }  // namespace cantle::splitter

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
 #include "lib/base/random.h"
@@ -58,6 +59,36 @@ base::Result<Sample> ask_servers(Cluster& cluster, const model::Metadata& map, c
       return sample;
     }
   return base::fail(std::move(last).wrap("sampling " + name_of(p)));
+}
+
+uint64_t bytes_below(const Sample& sample, const std::string& key) {
+  if (key > sample.last) return sample.bytes;
+  uint64_t bytes = 0;
+  for (const auto& [point, below] : sample.points)
+    if (point <= key) bytes = below;
+  return bytes;
+}
+
+// The partition in all tables of its distribution group, as if they were one.
+base::Result<Sample> ask_group(Cluster& cluster, const model::Metadata& map, const model::Partition& p) {
+  TRY_ASSIGN(const auto members, groups(cluster).members(route::group_member(map).group));
+  if (members.size() < 2) return ask_servers(cluster, map, p);
+  std::vector<Sample> samples;
+  Sample all;
+  for (const auto& member : members) {
+    const auto& twin = *member->find(p.interval.begin);
+    if (twin.interval != p.interval) continue;
+    TRY_ASSIGN(auto sample, ask_servers(cluster, *member, twin));
+    if (sample.first.empty()) continue;
+    all.first = samples.empty() ? sample.first : std::min(all.first, sample.first);
+    all.last = std::max(all.last, sample.last);
+    all.bytes += sample.bytes;
+    for (const auto& point : sample.points) all.points.emplace_back(point.first, 0);
+    samples.push_back(std::move(sample));
+  }
+  for (auto& [key, below] : all.points)
+    for (const auto& sample : samples) below += bytes_below(sample, key);
+  return all;
 }
 
 base::Result<std::string> edge_key(store::DirectReader& reader, const store::TenureId& id,
@@ -124,7 +155,7 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
     return base::fail(Code::invalid, name_of(p) + " covers a single hash value and cannot be split");
   }
   if (flags.at.empty()) {
-    auto sample = flags.data_dir.empty() ? ask_servers(cluster, map, p) : read_directory(flags, p);
+    auto sample = flags.data_dir.empty() ? ask_group(cluster, map, p) : read_directory(flags, p);
     if (!sample) return base::fail(std::move(sample).error());
     return median(p, *sample);
   }

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "cmd/splitter/drive.h"
+#include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
 #include "lib/daemon/duration.h"
@@ -137,7 +138,8 @@ base::Result<int> begin(Cluster& cluster, const FollowFlags& flags, const Planne
   }
   TRY_ASSIGN(const auto driven,
              drive(cluster, plan.table, plan.kind, plan.attempt, {true, false, flags.progress, flags.timeout}));
-  return report(cluster.flags(), plan.about, driven, attempt, plan.kind);
+  TRY_ASSIGN(const auto all, await_group(cluster, plan.table, plan.attempt, driven, flags.timeout, flags.progress));
+  return report(cluster.flags(), plan.about, all, attempt, plan.kind);
 }
 
 // Replicas that are to be moved before a merge or after a split, which is `what`. Nothing: they were.
@@ -166,8 +168,9 @@ base::Result<int> follow(const daemon::GlobalFlags& global, const AttemptFlags& 
   const std::string what(proto::op_name(found.kind));
   if (aborts && found.ended)
     return base::fail(Code::conflict, "the " + what + " is finished and can no longer be aborted");
-  const auto tell = [&](const Driven& driven) {
-    return report(global, std::move(members), driven, to_string(attempt), found.kind);
+  const auto tell = [&](const Driven& driven) -> base::Result<int> {
+    TRY_ASSIGN(const auto all, await_group(cluster, found.table, attempt, driven, flags.timeout, flags.progress));
+    return report(global, std::move(members), all, to_string(attempt), found.kind);
   };
   if (found.ended) return tell({DriveEnd::done, "", 0});
   if (found.aborted && !aborts) return tell({DriveEnd::aborted, "before this command ran", 0});
@@ -253,9 +256,10 @@ base::Result<proto::World> world_of(Cluster& cluster, const std::string& table, 
 
 }  // namespace
 
-base::Result<int> plan(const daemon::GlobalFlags& global, const SplitFlags& flags) {
+base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags) {
   Cluster cluster(global);
   TRY(cluster.connect());
+  TRY(redirect_to_primary(cluster, flags.table, {&flags.partition}));
   TRY_ASSIGN(const auto both, make_plan(cluster, flags));
   if (!both.low.empty() || !both.high.empty())
     return base::fail(
@@ -272,9 +276,10 @@ base::Result<int> plan(const daemon::GlobalFlags& global, const SplitFlags& flag
   return daemon::kExitFindings;
 }
 
-base::Result<int> split(const daemon::GlobalFlags& global, const SplitFlags& flags) {
+base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags) {
   Cluster cluster(global);
   TRY(cluster.connect());
+  TRY(redirect_to_primary(cluster, flags.table, {&flags.partition}));
   TRY_ASSIGN(const auto made, make_plan(cluster, flags));
   auto plan = planned(made.plan, false);
   for (const auto& [name, servers] : {std::pair("low_moved_to", made.low), std::pair("high_moved_to", made.high)})
@@ -294,12 +299,15 @@ base::Result<int> split(const daemon::GlobalFlags& global, const SplitFlags& fla
                      "the split is done, but the remaining replicas were not moved (use zkctl node replace)"));
     if (stopped) return *stopped;
   }
+  if (!made.low.empty() || !made.high.empty())
+    TRY(await_group(cluster, plan.table, plan.attempt, {DriveEnd::done, "", 0}, flags.timeout, flags.progress));
   return exit;
 }
 
-base::Result<int> merge(const daemon::GlobalFlags& global, const MergeFlags& flags) {
+base::Result<int> merge(const daemon::GlobalFlags& global, MergeFlags flags) {
   Cluster cluster(global);
   TRY(cluster.connect());
+  TRY(redirect_to_primary(cluster, flags.table, {&flags.low, &flags.high}));
   TRY_ASSIGN(auto made, make_merge(cluster, flags));
   if (flags.dry_run) {
     daemon::print_object(global.format, about(made));
@@ -326,7 +334,7 @@ base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& fla
   if (!made) return base::fail(std::move(made).error().wrap(flags.file));
   Cluster cluster(global);
   TRY(cluster.connect());
-  TRY_ASSIGN(const auto map, cluster.map(made->table));
+  TRY_ASSIGN(const auto map, groups(cluster).primary(made->table));
   if (map->table != made->table_uuid)
     return base::fail(Code::conflict, "the plan is for a different table named " + made->table + "; make a new plan");
   const auto* parent = map->find(made->split.partition);

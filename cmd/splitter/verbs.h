@@ -14,9 +14,9 @@ struct AttemptFlags {
   bool progress = false;
 };
 
-base::Result<int> plan(const daemon::GlobalFlags& global, const SplitFlags& flags);
-base::Result<int> split(const daemon::GlobalFlags& global, const SplitFlags& flags);
-base::Result<int> merge(const daemon::GlobalFlags& global, const MergeFlags& flags);
+base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags);
+base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags);
+base::Result<int> merge(const daemon::GlobalFlags& global, MergeFlags flags);
 base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& flags);
 base::Result<int> status(const daemon::GlobalFlags& global, const std::string& table);
 base::Result<int> wait(const daemon::GlobalFlags& global, const AttemptFlags& flags);

@@ -125,6 +125,10 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
                      "File of initial split keys in ascending order, or of points, one per line");
   create->add_option("--metadata-servers", f.create.metadata_servers,
                      "Servers for the partition map, such as m1,m2,m3; default: all live metadata servers");
+  create->add_option("--group", f.create.group,
+                     "Share the keyspace, split points and servers of this distribution group");
+  create->get_option("--keyspace")->each([&f](const std::string&) { f.create.has_keyspace = true; });
+  create->get_option("--replicas")->each([&f](const std::string&) { f.create.has_replicas = true; });
   create->add_option("--option", f.create.options, "Table option as NAME=VALUE; repeatable");
   create->add_flag("--dry-run", f.create.dry_run, "Print the placement without creating the table");
   create->add_flag("--no-wait", f.create.no_wait, "Do not wait until the table is available");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "cmd/zkctl/group.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
@@ -94,6 +95,7 @@ class Evacuation {
       const auto count = route::partitions_on(*map, id_);
       if (count == 0) continue;
       counts[map->name] = count;
+      if (route::primary_of(*map, maps) != nullptr) continue;
       TRY_ASSIGN(const auto next, route::plan_table(*map, after, {.repair_only = true}));
       for (const auto& load : next.servers)
         if (load.server.id == id_ && load.planned_replicas > 0)
@@ -121,6 +123,7 @@ class Evacuation {
       const auto count = route::partitions_on(*map, id_);
       if (count == 0) continue;
       left += count;
+      if (route::primary_of(*map, maps) != nullptr) continue;  // it follows its group
       TRY_ASSIGN(const auto next, route::plan_table(*map, servers, {.repair_only = true}));
       if (const auto down = client::countdown(*map, servers).down; !down.empty()) obstacle = "down: " + down;
       if (!next.blocked.empty()) obstacle = next.blocked;
@@ -245,12 +248,14 @@ base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags) {
   TRY_ASSIGN(const auto replicas, positive_number("replicas", set.value, model::kReplicasMax));
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout.empty() ? "24h" : flags.timeout));
   TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
-  TRY_ASSIGN(const auto map, cluster->map(set.name));
+  TRY_ASSIGN(const auto groups, open_groups(tool));
+  TRY_ASSIGN(const auto map, groups->primary(set.name));
+  TRY(groups->check_replicas(*map, replicas));
   auto txnseq = map->txnseq;
   if (replicas != map->replicas) {
     TRY_ASSIGN(auto servers, cluster->servers());
     TRY_ASSIGN(const auto next, route::plan_table(*map, std::move(servers), {.replicas = replicas}));
-    TRY_ASSIGN(txnseq, cluster->commit(set.name, {next.goals}));
+    TRY_ASSIGN(txnseq, cluster->commit(map->name, {next.goals}));
   }
   if (!flags.no_wait)
     TRY(cluster->wait_until([&] { return cluster->remaining(set.name); }, tool.loop().refresh_now() + timeout,

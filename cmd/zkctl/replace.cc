@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <span>
 
+#include "cmd/zkctl/group.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/testing.h"
@@ -87,6 +88,11 @@ bool has_source(const model::Partition& p, const ServerId& from, bool from_dead,
   });
 }
 
+// Secondary tables follow the moves of their group's primary.
+bool is_planned(const TableEntry& t, const std::vector<TableEntry>& tables, const std::string& only_table) {
+  return t.config && !t.config->dropped && t.name == layout_owner(tables, only_table.empty() ? t.name : only_table);
+}
+
 struct Plan {
   std::vector<Step> steps;
   std::vector<std::string> impossible;  // why a replica stays where it is
@@ -102,7 +108,7 @@ base::Result<Plan> plan_away(Tool& tool, const ServerId& from, const ServerId& t
     TRY_ASSIGN(free, candidates(tool, timeout));
   }
   for (const auto& t : tables) {
-    if (!t.config || t.config->dropped || (!only_table.empty() && t.name != only_table)) continue;
+    if (!is_planned(t, tables, only_table)) continue;
     TRY_ASSIGN(const auto map, tool.map(t.name, timeout));
     for (const auto& p : map->partitions) {
       const auto* a = model::find_assignment(p, from);
@@ -302,7 +308,7 @@ base::Result<Plan> plan_back(Tool& tool, const ServerId& from, const ServerId& t
   Plan plan;
   TRY_ASSIGN(const auto tables, tool.tables());
   for (const auto& t : tables) {
-    if (!t.config || t.config->dropped || (!only_table.empty() && t.name != only_table)) continue;
+    if (!is_planned(t, tables, only_table)) continue;
     TRY_ASSIGN(const auto map, tool.map(t.name, std::chrono::seconds(10)));
     for (const auto& p : map->partitions)
       for (const auto& m : p.moves) {
@@ -330,6 +336,7 @@ base::Result<int> cancel(Tool& tool, const NodeReplaceFlags& flags, base::Durati
 
 base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  const auto deadline = tool.loop().refresh_now() + timeout;
   const ServerId from{flags.from}, to{flags.to};
   if (from == to) return fail(Code::usage, "a server cannot replace itself; give the new server a different ID");
   if (flags.cancel) return cancel(tool, flags, timeout);
@@ -351,6 +358,7 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   TRY_ASSIGN(const auto outcomes, perform(tool, std::move(plan), timeout, flags.progress));
   const int status = print_outcomes(tool, outcomes);
   if (status != daemon::kExitDone) return status;
+  TRY(await_secondaries(tool, from, flags.table, deadline, flags.progress));
   if (!impossible.empty()) return daemon::kExitFindings;
   if (!source.live() && flags.table.empty()) TRY(forget_in_tables(tool, from, std::chrono::seconds(10)));
   return status;
@@ -358,6 +366,7 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
 
 base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  const auto deadline = tool.loop().refresh_now() + timeout;
   const ServerId id{flags.id};
   TRY_ASSIGN(const auto node, need_node(tool, flags.id));
   if (node.live() && !flags.force) return fail(daemon::unsafe(flags.id + " is still registered as live", "--force"));
@@ -372,6 +381,7 @@ base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags) {
   } else {
     TRY_ASSIGN(const auto outcomes, perform(tool, std::move(plan), timeout, false));
     status = print_outcomes(tool, outcomes);
+    if (status == daemon::kExitDone) TRY(await_secondaries(tool, id, "", deadline, false));
   }
   name_impossible(impossible);
   if (status == daemon::kExitDone && impossible.empty() && !flags.dry_run)

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <set>
 
+#include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/daemon/duration.h"
@@ -128,8 +129,7 @@ base::Result<std::vector<std::string>> lay_out_keyspace(const TableCreateFlags& 
   return model::bucket_boundaries(buckets);
 }
 
-base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCreateFlags& flags,
-                                                     const std::vector<ServerId>& servers) {
+base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCreateFlags& flags) {
   model::ops::CreateTable op;
   op.name = flags.name;
   op.table = model::TableUuid::draw(tool.random());
@@ -141,6 +141,18 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
     if (equals == std::string::npos) return fail(Code::usage, "--option must be NAME=VALUE, not " + word);
     op.options[word.substr(0, equals)] = word.substr(equals + 1);
   }
+  if (op.options.contains(route::kGroupOption) || op.options.contains(route::kGroupRankOption))
+    return fail(Code::usage, "use --group to create a table in a distribution group");
+  if (flags.group.empty()) return op;
+  if (auto valid = model::validate_option(route::kGroupOption, flags.group); !valid)
+    return fail(Code::usage, valid.error().text);
+  op.options[route::kGroupOption] = flags.group;
+  op.options[route::kGroupRankOption] = route::next_group_rank({});
+  return op;
+}
+
+base::Status add_partitions(Tool& tool, const TableCreateFlags& flags, const std::vector<ServerId>& servers,
+                            model::ops::CreateTable& op) {
   TRY_ASSIGN(const auto points, lay_out_keyspace(flags, op));
   for (size_t i = 0; i <= points.size(); ++i) {
     model::ops::NewPartition p;
@@ -152,7 +164,7 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
       p.assignments.push_back({servers[(slot + i) % servers.size()], model::AssignmentId::draw(tool.random())});
     op.partitions.push_back(std::move(p));
   }
-  return op;
+  return base::ok();
 }
 
 // Spreads the buckets of a new hash table over all usable servers. Returns the servers that got any.
@@ -172,6 +184,26 @@ base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::Creat
     for (size_t slot = 0; slot < op.replicas; ++slot) op.partitions[i].assignments[slot].server = rows[i][slot];
     used.insert(rows[i].begin(), rows[i].end());
   }
+  return std::vector(used.begin(), used.end());
+}
+
+// Adds the partitions of a new table. Returns their live servers.
+base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& flags, model::ops::CreateTable& op,
+                                            base::Duration timeout) {
+  TRY_ASSIGN(const auto groups, open_groups(tool));
+  TRY_ASSIGN(const auto members, groups->members(flags.group));
+  if (members.empty()) {
+    TRY_ASSIGN(auto servers, choose_servers(tool, flags, timeout));
+    TRY(add_partitions(tool, flags, servers, op));
+    if (op.keyspace == model::Keyspace::hash && flags.servers.empty()) return spread_buckets(tool, op, timeout);
+    return servers;
+  }
+  TRY(adopt_layout(tool, flags, members, op));
+  TRY_ASSIGN(auto nodes, tool.nodes());
+  std::set<ServerId> used;
+  for (const auto& p : op.partitions)
+    for (const auto& a : p.assignments)
+      if (nodes[a.server].live()) used.insert(a.server);
   return std::vector(used.begin(), used.end());
 }
 
@@ -258,11 +290,8 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
   TRY(wait_for_free_name(tool, flags.name, timeout));
   if (metadata_servers.empty()) TRY(enough_metadata_servers(tool));
-  TRY_ASSIGN(auto servers, choose_servers(tool, flags, timeout));
-  TRY_ASSIGN(auto op, make_operation(tool, flags, servers));
-  if (op.keyspace == model::Keyspace::hash && flags.servers.empty()) {
-    TRY_ASSIGN(servers, spread_buckets(tool, op, timeout));
-  }
+  TRY_ASSIGN(auto op, make_operation(tool, flags));
+  TRY_ASSIGN(const auto servers, lay_out(tool, flags, op, timeout));
   if (flags.dry_run) {
     daemon::print_object(tool.format(), {{"table", flags.name}, {"servers", join(servers)}});
     return daemon::kExitDone;
@@ -453,7 +482,8 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
                                                             {"metadata_servers", join(table.config->metadata_servers)},
                                                             {"partitions", map->partitions.size()}};
   for (const auto& rule : model::option_rules())
-    if (rule.name != model::kHashOption || map->keyspace == model::Keyspace::hash)
+    if ((rule.name != model::kHashOption || map->keyspace == model::Keyspace::hash) &&
+        (!rule.name.starts_with(route::kGroupOption) || map->options.contains(route::kGroupOption)))
       members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
   daemon::print_object(tool.format(), members);
   return daemon::kExitDone;
@@ -465,9 +495,7 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
   TRY(tool.table(flags.name));
   if (!flags.fallback) TRY(model::validate_option(flags.option, flags.value));
   model::ops::SetOption op{flags.option, flags.fallback ? std::nullopt : std::optional(flags.value)};
-  client::ChangeSpec spec;
-  spec.table = flags.name;
-  spec.operations = {op};
+  TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},

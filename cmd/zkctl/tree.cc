@@ -4,6 +4,7 @@
 #include <functional>
 #include <set>
 
+#include "cmd/zkctl/group.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
@@ -116,10 +117,11 @@ void draw_nodes(const std::map<model::ServerId, NodeEntry>& nodes) {
 base::Status draw_table(Tool& tool, coord::SyncSession& session, const TableEntry& t, bool all) {
   if (!t.config) return daemon::print_line("  " + t.distribution + "  damaged: " + t.damage), base::ok();
   const auto& c = *t.config;
+  const auto group = member_of(t).group;
   daemon::print_line("  " + t.name + "  " + std::string(to_string(c.keyspace)) + "  " +
                      std::string(to_string(c.replication)) + "  k=" + std::to_string(c.replicas) + "  txnseq " +
                      to_string(c.metadata_txnseq) + "  metadata " + join(c.metadata_servers) +
-                     (c.dropped ? "  dropped" : ""));
+                     (c.dropped ? "  dropped" : "") + (group.empty() ? "" : "  group " + group));
   TRY_ASSIGN(const auto regions, read_regions(session, tool.at(), t));
   // The map adds servers; without it the picture is that of the coordination service alone.
   client::MdClient::MapPtr map;
@@ -127,6 +129,25 @@ base::Status draw_table(Tool& tool, coord::SyncSession& session, const TableEntr
     if (auto got = tool.map(t.name, std::chrono::seconds(2))) map = *got;
   RegionTree(regions, map, all).draw("    ");
   return base::ok();
+}
+
+using GroupList = std::map<std::string, std::vector<std::string>>;
+
+void draw_groups(Tool& tool, const GroupList& groups) {
+  if (!groups.empty()) daemon::print_line("groups");
+  for (const auto& [group, tables] : groups) {
+    daemon::print_line("  " + group);
+    daemon::print_line("    " + tables.front() + "  primary");
+    const auto primary = tool.map(tables.front(), std::chrono::seconds(2));
+    const auto state = [&](const std::string& table) -> std::string {
+      const auto map = primary ? tool.map(table, std::chrono::seconds(2)) : primary;
+      if (!map) return "map unavailable";
+      if (const auto fits = route::check_fits(**primary, **map); !fits) return fits.error().text;
+      const auto behind = route::partitions_behind(**primary, **map);
+      return behind == 0 ? "aligned" : "partitions left to align: " + std::to_string(behind);
+    };
+    for (const auto& table : std::span(tables).subspan(1)) daemon::print_line("    " + table + "  " + state(table));
+  }
 }
 
 base::Status draw_raw(coord::SyncSession& session, const std::string& path, const std::string& indent) {
@@ -146,7 +167,7 @@ base::Status draw_raw(coord::SyncSession& session, const std::string& path, cons
 
 base::Status print_json(Tool& tool, coord::SyncSession& session, const std::vector<TableEntry>& tables,
                         const std::map<model::ServerId, NodeEntry>& nodes,
-                        const std::map<std::string, std::string>& tasks) {
+                        const std::map<std::string, std::string>& tasks, const GroupList& groups) {
   daemon::Json j;
   TRY_ASSIGN(const auto format, tool.cluster());
   j.object().member("cluster", tool.flags().cluster).member("uuid", to_string(format.cluster)).key("nodes").array();
@@ -160,6 +181,12 @@ base::Status print_json(Tool& tool, coord::SyncSession& session, const std::vect
     if (node.info)
       j.member("rack", node.info->rack).member("weight", node.info->weight).member("dead", node.info->dead);
     j.end();
+  }
+  j.end().key("groups").array();
+  for (const auto& [group, members] : groups) {
+    j.object().member("group", group).member("primary", members.front()).key("tables").array();
+    for (const auto& member : members) j.text(member);
+    j.end().end();
   }
   j.end().key("tables").array();
   for (const auto& t : tables) {
@@ -221,18 +248,21 @@ base::Result<int> tree(Tool& tool, const TreeFlags& flags) {
     return daemon::kExitDone;
   }
   TRY_ASSIGN(auto tables, tool.tables());
+  auto groups = list_groups(tables);
   if (!flags.table.empty()) {
+    std::erase_if(groups, [&](const auto& g) { return std::ranges::count(g.second, flags.table) == 0; });
     std::erase_if(tables, [&](const auto& t) { return t.name != flags.table; });
     if (tables.empty()) return base::fail(base::Code::no_such_table, "table " + flags.table + " does not exist");
   }
   TRY_ASSIGN(const auto nodes, tool.nodes());
   TRY_ASSIGN(const auto tasks, values_under(*session, tool.at().tasks()));
   if (tool.format() == daemon::Format::json) {
-    TRY(print_json(tool, *session, tables, nodes, tasks));
+    TRY(print_json(tool, *session, tables, nodes, tasks, groups));
     return daemon::kExitDone;
   }
   daemon::print_line(tool.flags().cluster + "  " + to_string(format.cluster));
   draw_nodes(nodes);
+  draw_groups(tool, groups);
   daemon::print_line("tables");
   for (const auto& t : tables) TRY(draw_table(tool, *session, t, flags.all));
   if (!tasks.empty()) daemon::print_line("tasks");

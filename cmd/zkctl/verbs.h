@@ -52,6 +52,8 @@ struct TableCreateFlags {
   bool dry_run = false, no_wait = false;
   std::string hash;
   uint32_t buckets = 0;  // 0: not given
+  std::string group{};
+  bool has_keyspace = false, has_replicas = false;  // given, and so not to be taken from the group
 };
 struct TableFlags {
   std::string name, timeout = "15s";

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <set>
 
+#include "lib/client/groups.h"
 #include "lib/io/loop.h"
 
 namespace cantle::client {
@@ -136,11 +137,11 @@ base::Result<model::TxnSeq> Rebalancer::commit(const std::string& table, std::ve
 }
 
 base::Result<std::string> Rebalancer::remaining(const std::string& table) {
-  TRY_ASSIGN(const auto current, map(table));
+  TRY_ASSIGN(const auto current, Groups(coord_, md_).primary(table));
   TRY_ASSIGN(const auto list, servers());
   const auto left = countdown(*current, list);
-  if (left.partitions == 0) return "";
-  return table + ": " + std::to_string(left.copies) + " copies left in " + std::to_string(left.partitions) +
+  if (left.partitions == 0) return Groups(coord_, md_).remaining(route::group_member(*current).group);
+  return current->name + ": " + std::to_string(left.copies) + " copies left in " + std::to_string(left.partitions) +
          " partitions" + (left.down.empty() ? "" : " (down: " + left.down + ")");
 }
 

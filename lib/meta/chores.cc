@@ -23,7 +23,7 @@ std::map<std::string, std::string> Chores::driving(const std::string& name) cons
   return out;
 }
 
-void Chores::tick(TableAgent& agent) {
+void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
   auto& table = tables_[agent.name()];
   table.agent = &agent;
   for (auto& [attempt, op] : table.operations) {
@@ -40,6 +40,8 @@ void Chores::tick(TableAgent& agent) {
   if (!host_.session().connected()) return;
   const auto* file = agent.current();
   const auto map = file != nullptr ? file->map : nullptr;
+  if (group_primary == nullptr) table.group.reset();
+  if (table.group && map != nullptr && std::exchange(table.driven, map->txnid) != map->txnid) table.next_drive = {};
   if (now() >= table.next_drive) {
     table.next_drive = now() + kDriveEvery;
     give_back(agent, table);
@@ -50,6 +52,10 @@ void Chores::tick(TableAgent& agent) {
   if (map->dropped) return remove_dropped(agent, table, map);
   if (!table.moves) table.moves = std::make_unique<MoveRunner>(host_, agent);
   table.moves->tick();
+  if (group_primary != nullptr) {
+    if (!table.group) table.group = std::make_unique<GroupRunner>(host_, agent);
+    table.group->tick(*group_primary);
+  }
   if (now() >= table.next_sweep) {
     table.next_sweep = now() + kSweepEndedEvery;
     if (!map->ended.empty()) sweep_ended(agent, table, *map);
@@ -120,7 +126,7 @@ void Chores::look_for_task(TableAgent& agent, Table& table, const model::Attempt
           op.alone = true;
           op.alone_since = now();
         }
-        if (now() - op.alone_since < kUndrivenFor) return;
+        if (!t->group && now() - op.alone_since < kUndrivenFor) return;
         op.runner = std::make_unique<OpRunner>(host_, *t->agent, attempt, op.kind);
         op.runner->start();
       });

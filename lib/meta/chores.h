@@ -1,6 +1,7 @@
 // Chores: what the first live metadata server of a table does besides answering (service.h).
 //
 //   * runs all moves, in batches (move_runner.h)
+//   * gives a secondary table the layout of its distribution group (group_runner.h)
 //   * drives splits and merges whose task nobody has held for kUndrivenFor (reshape.md, "Driver")
 //   * SWEEP_ENDED once every server that held the parent has observed its end
 //   * brings region nodes up to METADATA where TableConfig says `regions_behind`
@@ -18,6 +19,7 @@
 #include <set>
 #include <string>
 
+#include "lib/meta/group_runner.h"
 #include "lib/meta/move_runner.h"
 #include "lib/meta/op_runner.h"
 #include "lib/meta/table_agent.h"
@@ -43,7 +45,7 @@ class Chores {
   Chores(const Chores&) = delete;
   Chores& operator=(const Chores&) = delete;
 
-  void tick(TableAgent& agent);
+  void tick(TableAgent& agent, TableAgent* group_primary = nullptr);
   void forget(const std::string& table) { tables_.erase(table); }
   // What is being driven for a table, and what it waits for.
   std::map<std::string, std::string> driving(const std::string& table) const;
@@ -64,6 +66,8 @@ class Chores {
     TableAgent* agent = nullptr;  // while the table is in tables_: forget() comes before it dies
     std::map<model::AttemptId, Watched> operations;
     std::unique_ptr<MoveRunner> moves;
+    std::unique_ptr<GroupRunner> group;  // only of a secondary, whose splits and merges no tool drives
+    model::TxnId driven;                 // of a secondary: the map last searched for operations
     base::Instant next_drive, next_sweep, next_regions, next_rings, next_removal;
     bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;
     std::map<model::Region, base::Instant> unused_since;  // regions that METADATA does not know

@@ -63,10 +63,12 @@ void Service::tick() {
     next_flush_ = now + kTablesPoll;
     host_.files().flush();
   }
+  const auto primaries = group_primaries(tables_);
   for (auto it = tables_.begin(); it != tables_.end();) {
     auto& agent = *it->second;
     agent.tick();
-    chores_->tick(agent);
+    const auto primary = primaries.find(it->first);
+    chores_->tick(agent, primary != primaries.end() ? table(primary->second) : nullptr);
     if (agent.gone()) {
       chores_->forget(it->first);
       it = tables_.erase(it);

@@ -89,7 +89,8 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 
 base::Status apply(Draft& draft, const ops::SetOption& op) {
   if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
-  TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
+  const bool leaves_group = op.name == "group" && !op.value;  // there is no default group
+  if (!leaves_group) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
   TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
   if (op.value)
     draft.file.options[op.name] = *op.value;

@@ -169,6 +169,8 @@ constexpr std::array kOptions = {
     OptionRule{"split_bytes", "1G", "size above which splitter auto splits a partition (0: no limit)", {}, 2},
     OptionRule{"split_writes", "0", "writes per second above which it splits a partition (0: no limit)", {}, 2},
     OptionRule{"split_cooldown", "300", "seconds that it waits before and after a merge", {}, 2, 0, 604800},
+    OptionRule{"group", "", "distribution group whose split points and servers the table shares", {}, 4},
+    OptionRule{"group_rank", "1000000", "order in the group; the lowest is the primary", {}, 4, 0, UINT32_MAX},
     OptionRule{"min_partitions", "1", "partition count below which it does not merge", {}, 2, 1},
     OptionRule{
         "tombstone_grace", "86400", "seconds for which tombstones are kept at least (0: forever)", {}, 3, 0, 315360000},
@@ -197,6 +199,14 @@ base::Status validate_duration(const OptionRule& rule, std::string_view value) {
   return base::fail(std::move(error));
 }
 
+base::Status validate_group(std::string_view name) {
+  if (validate_table_name(name)) return base::ok();
+  base::Error error(base::Code::invalid,
+                    "a group name must match [a-z][a-z0-9_-]{0,62}, not '" + base::escape(name) + "'");
+  error.detail = "options";
+  return base::fail(std::move(error));
+}
+
 base::Status validate_number(const OptionRule& rule, std::string_view value) {
   if (const auto n = parse_scaled(value); n && *n >= rule.min && *n <= rule.max) return base::ok();
   const auto range = rule.max == UINT64_MAX ? "of at least " + std::to_string(rule.min)
@@ -213,6 +223,7 @@ std::span<const OptionRule> option_rules() { return kOptions; }
 base::Status validate_option(std::string_view name, std::string_view value) {
   for (const auto& rule : kOptions) {
     if (rule.name != name) continue;
+    if (name == "group") return validate_group(value);
     if (rule.duration) return validate_duration(rule, value);
     if (rule.values.empty()) return validate_number(rule, value);
     if (std::find(rule.values.begin(), rule.values.end(), value) != rule.values.end()) return base::ok();

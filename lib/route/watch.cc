@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/route/group.h"
+
 namespace cantle::route {
 
 Watch::Effects Watch::step(const Observed& seen) {
@@ -10,9 +12,11 @@ Watch::Effects Watch::step(const Observed& seen) {
   observe(seen);
   check_servers(seen, effects);
   if (!effects.empty()) return effects;  // plan once the new flags are visible
-  for (const auto& map : seen.tables)
+  auto planned = seen.tables;            // secondary tables follow their group's primary
+  std::erase_if(planned, [&](const auto& map) { return primary_of(*map, seen.tables) != nullptr; });
+  for (const auto& map : planned)
     if (!map->dropped) replan(*map, true, effects);
-  for (const auto& map : seen.tables)
+  for (const auto& map : planned)
     if (!map->dropped && may_balance(tables_.at(map->table))) replan(*map, false, effects);
   return effects;
 }

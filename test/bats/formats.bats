@@ -78,6 +78,10 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   edit_format 's/ p3=4//'
   run -4 zkctl table set t split_bytes 1000000
   assert_output --partial "needs cluster format 2, which is not supported by p3 (down);"
+  for flag in --keyspace=space:2 --group=g; do
+    run -4 zkctl table create new --replicas 1 "$flag"
+    assert_output --partial "needs cluster format 4"
+  done
   run -4 zkctl upgrade
   # The metadata server enforces it for any client.
   ops=$(/usr/bin/python3 -c 'import msgpack; print(msgpack.packb([["SET_OPTION", {"name": "split_writes", "value": "9"}]]).hex())')

@@ -16,7 +16,7 @@ allowed() {
     store) echo "store wire model base" ;;
     proto) echo "proto model base" ;;
     route) echo "route model base" ;;
-    meta) echo "meta store coord wire io proto model base" ;;
+    meta) echo "meta store coord wire io proto route model base" ;;
     host) echo "host store coord wire io model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
     metrics) echo "metrics http daemon rpc io model base" ;;

@@ -4,7 +4,7 @@
 
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/await.h"
-#include "lib/client/rebalancer.h"
+#include "lib/client/groups.h"
 #include "lib/route/goals.h"
 
 namespace cantle::backup {
@@ -80,6 +80,25 @@ base::Status create_table(client::Rebalancer& cluster, model::ops::CreateTable c
   return base::ok();
 }
 
+// If the table's distribution group exists and the table fits it, gives `create` the group's current layout.
+base::Status rejoin_group(partc::Tool& tool, model::ops::CreateTable& create, const RestoreFlags& flags) {
+  const auto group = route::group_member(create.name, create.options).group;
+  TRY_ASSIGN(const auto members, client::Groups(tool.coordination(), tool.metadata()).members(group));
+  if (members.empty()) return base::ok();
+  base::SystemRandom random;
+  auto joined = create;
+  joined.table = model::TableUuid::draw(random);
+  if (flags.replicas == 0) joined.replicas = members.front()->replicas;
+  if (const auto fits = route::join_group(joined, members, random); !fits) {
+    tool.report(fits.error().code, "warning: restoring without a group: " + fits.error().text);
+    create.options.erase(route::kGroupOption);
+    create.options.erase(route::kGroupRankOption);
+    return base::ok();
+  }
+  create = std::move(joined);
+  return base::ok();
+}
+
 }  // namespace
 
 base::Status prepare_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,
@@ -88,12 +107,21 @@ base::Status prepare_target(partc::Tool& tool, const std::string& name, const Ma
   TRY_ASSIGN(const bool exists, table_exists(tool.metadata(), name, timeout));
   if (!exists) {
     client::Rebalancer cluster(tool.coordination(), tool.metadata());
-    return create_table(cluster, define_table(name, manifest.table, flags), manifest);
+    auto create = define_table(name, manifest.table, flags);
+    TRY(rejoin_group(tool, create, flags));
+    if (create.partitions.empty()) return create_table(cluster, std::move(create), manifest);
+    TRY(cluster.commit(name, {create}));
+    return base::ok();
   }
   if (flags.replicas != 0 || !flags.replication.empty())
     return base::fail(
         base::Code::exists,
         "table " + name + " exists, but --replicas and --replication need a new table; drop it, or pass --as NAME");
+  TRY_ASSIGN(const auto map, tool.map(name, timeout));
+  if (model::dimensions(map->keyspace) != model::dimensions(manifest.table.keyspace))
+    return base::fail(base::Code::exists, "table " + name + " exists, but cannot hold records of keyspace " +
+                                              std::string(to_string(manifest.table.keyspace)) +
+                                              "; drop it, or pass --as NAME");
   return require_empty(*client, name, timeout);
 }
 

@@ -29,6 +29,23 @@ bool are_halves(const model::Interval& low, const model::Interval& high) {
 }
 
 }  // namespace
+
+void add_secondary(Measured& primary, const Measured& secondary) {
+  for (const auto& p : primary.map->partitions) {
+    const auto& twin = *secondary.map->find(p.interval.begin);
+    for (const auto& a : p.assignments) {
+      auto sum = primary.replicas.extract(a.id);
+      const auto* beside = model::find_assignment(twin, a.server);
+      if (!sum || twin.interval != p.interval || beside == nullptr || !secondary.replicas.contains(beside->id))
+        continue;
+      const auto own = sum.mapped(), other = secondary.replicas.at(beside->id);
+      if (own.records && other.records)
+        primary.replicas[a.id] = {
+            own.bytes + other.bytes, *own.records + *other.records, {own.end.value + other.end.value}};
+    }
+  }
+}
+
 }  // namespace auto_split
 
 struct AutoSplit::Policy {

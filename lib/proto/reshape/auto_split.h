@@ -40,6 +40,10 @@ struct Measured {
   std::shared_ptr<const model::Metadata> map;
   std::map<model::AssignmentId, ReplicaLoad> replicas;  // those that are serving and answered
 };
+// Adds the load of another table in the same distribution group. A replica without a counterpart there, as during a
+// split, counts as not measured.
+void add_secondary(Measured& primary, const Measured& secondary);
+
 // A Split, or a Merge whose `low` this is, did not finish.
 struct Failed {
   base::Instant now;
