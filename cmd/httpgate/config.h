@@ -3,11 +3,13 @@
 
 #include "cmd/httpgate/gateway.h"
 #include "lib/daemon/app.h"
+#include "lib/metrics/flags.h"
 
 namespace cantle::httpgate {
 
 struct Flags {
   daemon::GlobalFlags global;
+  metrics::Flags monitoring;
   std::vector<std::string> listen{"127.0.0.1:7480"}, endpoints, allow_host;
   std::string https_cert, https_key;
   std::string timeout = "10s", read_timeout = "10s", idle_timeout = "60s";

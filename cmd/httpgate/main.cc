@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/httpgate/config.h"
+#include "cmd/httpgate/monitor.h"
 #include "lib/base/log.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/coord/sync_session.h"
@@ -9,6 +10,7 @@
 #include "lib/daemon/supervisor.h"
 #include "lib/io/loop.h"
 #include "lib/io/tls.h"
+#include "lib/metrics/endpoint.h"
 
 namespace {
 
@@ -49,7 +51,8 @@ base::Status listen_all(http::Server& server, const Flags& flags, const std::sha
     TRY(server.listen(address, https));
     const bool tcp = address.kind == io::Address::Kind::tcp;
     const auto bound = server.address();
-    base::log(base::Level::info, "listening", {{"address", to_string(bound)}, {"scheme", tcp && https ? "https" : "http"}});
+    base::log(base::Level::info, "listening",
+              {{"address", to_string(bound)}, {"scheme", tcp && https ? "https" : "http"}});
     if (tcp && !io::is_loopback(bound) && (!https || https->mode() != io::Tls::Mode::require))
       base::log(base::Level::warn, "insecure_listener",
                 {{"address", to_string(bound)},
@@ -59,8 +62,8 @@ base::Status listen_all(http::Server& server, const Flags& flags, const std::sha
 }
 
 base::Status reload(const Flags& flags, io::Tls* https) {
-  if (https == nullptr) return flags.global.reload({});
-  TRY(flags.global.reload({"https-cert", "https-key"}));
+  if (https == nullptr) return flags.global.reload({"slow-request-ms"});
+  TRY(flags.global.reload({"slow-request-ms", "https-cert", "https-key"}));
   TRY_ASSIGN(const auto settings, https_settings(flags));
   if (settings.cert.empty()) return base::fail(base::Code::usage, "turning HTTPS off requires a restart");
   return https->reload(settings);
@@ -72,12 +75,22 @@ base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(const auto https, io::Tls::load(settings));
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, find_cluster(loop, flags));
+  Monitor monitor(loop);
+  monitor.set_slow_ms(flags.monitoring.slow_request_ms);
+  options.observe = std::bind_front(&Monitor::record, &monitor);
   Gateway gateway(loop, cluster.discovery, std::move(options));
+  metrics::Endpoint endpoint(loop, "httpgate",
+                             [&](metrics::Scrape& scrape) { monitor.collect(scrape, gateway, https.get()); });
+  TRY(endpoint.listen(flags.monitoring, https));
 
   daemon::Life about;
   about.name = "httpgate";
   about.drain = [&](std::function<void()> done) { gateway.drain(std::move(done)); };
-  about.reload = [&] { return reload(flags, https.get()); };
+  about.reload = [&]() -> base::Status {
+    TRY(reload(flags, https.get()));
+    monitor.set_slow_ms(flags.monitoring.slow_request_ms);
+    return base::ok();
+  };
   about.status = [&] { return std::to_string(gateway.connections()) + " connections"; };
   about.drain_limit = std::chrono::seconds(flags.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
@@ -94,7 +107,8 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   const auto setting = [&](const char* name, auto& value, const char* help) {
     return app.add_option(name, value, help)->capture_default_str();
   };
-  list("--listen", f.listen, "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:7480)");
+  list("--listen", f.listen,
+       "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:7480)");
   list("--endpoints", f.endpoints, "Comma-separated partd addresses to use instead of the coordination service");
   list("--allow-host", f.allow_host, "Host names that clients may use besides localhost and IP addresses, or *");
   setting("--https-cert", f.https_cert, "PEM certificate chain for HTTPS (default: --tls-cert)");
@@ -117,6 +131,8 @@ int main(int argc, char** argv) {
   daemon::add_global_flags(app, flags.global);
   app.get_option("--token-file")->group("");  // tolerated in the configuration and environment that programs share
   add_gateway_flags(app, flags);
+  metrics::add_flags(app, flags.monitoring, "httpgate");
+  metrics::add_slow_request_flag(app, flags.monitoring);
   app.require_subcommand(1);
   app.add_subcommand("run", "Run the daemon")
       ->footer("example: httpgate run --listen 127.0.0.1:7480 --endpoints db1:7410,db2:7410");

@@ -23,7 +23,7 @@ constexpr Metric kCatalog[] = {
      histogram,
      {"method"},
      "partd mdserver replpush httpgate",
-     "Time from reading a request to queuing its response."},
+     "Time from reading a request to queuing the start of its response."},
     {"cantle_request_errors_total",
      counter,
      {"method", "code"},
@@ -58,6 +58,8 @@ constexpr Metric kCatalog[] = {
      "partd",
      "Client requests forwarded to another server.",
      "forwarded"},
+    {"cantle_gateway_tokens", gauge, {}, "httpgate", "Different bearer tokens in use."},
+    {"cantle_gateway_watches", gauge, {}, "httpgate", "Open watch streams."},
     {"cantle_watch_events_total", counter, {}, "partd", "Change events sent to watchers.", "watch_events"},
     {"cantle_watches_waiting", gauge, {}, "partd", "Watch requests waiting for a change.", "watches_waiting"},
     // Health

@@ -41,7 +41,7 @@ Endpoint::Endpoint(io::Loop& loop, std::string program, std::function<void(Scrap
     : loop_(loop), program_(std::move(program)), collect_(std::move(collect)) {}
 Endpoint::~Endpoint() = default;
 
-base::Status Endpoint::listen(const Flags& flags) {
+base::Status Endpoint::listen(const Flags& flags, const std::shared_ptr<io::Tls>& fallback) {
   if (flags.listen.empty()) return base::ok();
   const auto address = io::parse_address(flags.listen);
   if (!address) return base::fail(base::Code::usage, "--metrics-listen: " + address.error().text);
@@ -54,7 +54,8 @@ base::Status Endpoint::listen(const Flags& flags) {
   };
   server_ = std::make_unique<http::Server>(
       loop_, http::Options{.connections_max = kScrapersMax, .body_bytes_max = kScrapeBodyMax}, serve);
-  if (auto status = server_->listen(*address); !status)
+  const bool has_certificate = loop_.tls() && loop_.tls()->has_certificate();
+  if (auto status = server_->listen(*address, fallback && !has_certificate ? fallback : loop_.tls()); !status)
     return base::fail(std::move(status).error().wrap("--metrics-listen"));
   base::log(base::Level::notice, "metrics", {{"address", to_string(server_->address())}});
   return base::ok();

@@ -25,7 +25,8 @@ class Endpoint {
   Endpoint(io::Loop& loop, std::string program, std::function<void(Scrape&)> collect);
   ~Endpoint();
 
-  base::Status listen(const Flags& flags);  // does nothing without --metrics-listen
+  // Does nothing without --metrics-listen. `fallback` is used if the loop has no certificate.
+  base::Status listen(const Flags& flags, const std::shared_ptr<io::Tls>& fallback = nullptr);
 
  private:
   std::string text() const;
