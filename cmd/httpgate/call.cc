@@ -9,8 +9,6 @@ namespace cantle::httpgate {
 
 using base::Code;
 
-namespace {
-
 int status_of(const base::Error& error) {
   switch (error.code) {
     case Code::malformed:
@@ -37,8 +35,6 @@ int status_of(const base::Error& error) {
     default: return 502;
   }
 }
-
-}  // namespace
 
 Call::Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer)
     : loop_(loop), exchange_(std::move(exchange)), observer_(observer), start_(loop.now()) {}
@@ -87,7 +83,7 @@ void Call::fail(base::Error error) {
 
   if (response.status == 401) {
     response.add_header("WWW-Authenticate", "Bearer realm=\"cantle\"");
-    if (session_ != nullptr) session_->last_used = {};  // wrong tokens are evicted first
+    if (session_ != nullptr) session_->rejected = true;
   }
   if (response.status == 405) response.add_header("Allow", error.detail);
   if (response.status == 412 && !error.detail.empty())

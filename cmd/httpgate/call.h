@@ -11,6 +11,8 @@ namespace cantle::httpgate {
 using Observer =
     std::function<void(std::string_view operation, int status, base::Duration elapsed, std::string_view table)>;
 
+int status_of(const base::Error& error);
+
 class Call {
  public:
   Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer);

@@ -4,6 +4,7 @@
 #include "cmd/httpgate/records.h"
 #include "cmd/httpgate/scans.h"
 #include "lib/daemon/json.h"
+#include "lib/io/loop.h"
 
 namespace cantle::httpgate {
 
@@ -11,6 +12,7 @@ namespace {
 
 // Servers report a stale route, but not changed table options or a table recreated with another keyspace.
 constexpr base::Duration kMapAgeMax = std::chrono::seconds(5);
+constexpr base::Duration kMapRetryDelay = std::chrono::milliseconds(100);
 
 http::Options server_options(const GatewayOptions& options) {
   auto http = options.http;
@@ -42,9 +44,14 @@ void Gateway::handle(const http::ExchangePtr& exchange) {
   if (request.path() == "/v1/health" && (request.method == "GET" || request.method == "HEAD"))
     return report_health(*call);
   if (const auto admitted = admit(call); !admitted) return call->fail(admitted.error());
+  find_map(call, loop_.now() + (call->command.timeout.count() > 0 ? call->command.timeout : options_.timeout));
+}
 
-  call->client().with_map(call->command.table, {}, [this, call](const base::Result<client::MapPtr>& map) {
+void Gateway::find_map(const CallPtr& call, base::Instant deadline) {
+  call->client().with_map(call->command.table, {}, [this, call, deadline](const base::Result<client::MapPtr>& map) {
     if (call->exchange().closed()) return;
+    if (!map && status_of(map.error()) >= 503 && loop_.now() + kMapRetryDelay < deadline)
+      return timers_.after(kMapRetryDelay, [this, call, deadline] { find_map(call, deadline); });
     if (!map) return call->fail(map.error());
     call->map = *map;
     call->client().refresh_in_background(call->command.table, kMapAgeMax);

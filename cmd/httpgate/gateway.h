@@ -7,6 +7,7 @@
 #include "cmd/httpgate/call.h"
 #include "cmd/httpgate/sessions.h"
 #include "cmd/httpgate/watches.h"
+#include "lib/coord/timers.h"
 #include "lib/http/server.h"
 
 namespace cantle::httpgate {
@@ -32,6 +33,7 @@ class Gateway {
  private:
   void handle(const http::ExchangePtr& exchange);
   base::Status admit(const CallPtr& call);
+  void find_map(const CallPtr& call, base::Instant deadline);
   base::Status execute(const CallPtr& call);
   void report_health(Call& call) const;
 
@@ -39,6 +41,7 @@ class Gateway {
   const GatewayOptions options_;
   Sessions sessions_;
   Watches watches_;
+  coord::LoopTimers timers_{loop_};
   http::Server server_;
 };
 

@@ -1,6 +1,7 @@
 #include "cmd/httpgate/sessions.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/route_maps.h"
@@ -68,6 +69,10 @@ Sessions::Sessions(io::Loop& loop, Discovery discovery, size_t limit)
 
 base::Result<Session*> Sessions::open(std::string_view token) {
   const auto hash = token.empty() ? base::Sha256{} : base::sha256(token);
+  // Its connections would repeat the rejection until they reconnect, although the token may be valid by now.
+  if (const auto old = sessions_.find(hash);
+      old != sessions_.end() && old->second.rejected && old->second.leases() == 0)
+    sessions_.erase(old);
   if (sessions_.size() >= limit_ && !sessions_.contains(hash) && !evict())
     return base::fail(base::Code::overloaded,
                       "too many different tokens in use (--max-tokens " + std::to_string(limit_) + "); retry later");
@@ -77,7 +82,9 @@ base::Result<Session*> Sessions::open(std::string_view token) {
 }
 
 bool Sessions::evict() {
-  const auto rank = [](const auto& entry) { return std::pair(entry.second.leases(), entry.second.last_used); };
+  const auto rank = [](const auto& entry) {
+    return std::tuple(entry.second.leases(), !entry.second.rejected, entry.second.last_used);
+  };
   const auto oldest = std::min_element(sessions_.begin(), sessions_.end(),
                                        [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
   if (oldest == sessions_.end() || oldest->second.leases() > 0) return false;

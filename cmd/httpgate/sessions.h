@@ -28,6 +28,7 @@ class Session {
   size_t leases() const { return static_cast<size_t>(leases_.use_count() - 1); }
 
   base::Instant last_used;
+  bool rejected = false;  // a server did not know the token
 
  private:
   Lease leases_ = std::make_shared<const bool>();
@@ -39,7 +40,7 @@ class Sessions {
  public:
   Sessions(io::Loop& loop, Discovery discovery, size_t limit);
 
-  // Evicts the least recently used idle session if necessary. overloaded: all are busy.
+  // May evict an idle session: a rejected one, or else the least recently used. overloaded: all are busy.
   base::Result<Session*> open(std::string_view token);
   size_t size() const { return sessions_.size(); }
 

@@ -16,7 +16,7 @@ teardown() {
 
 small_cluster() {
   cluster_up --servers 1 --mdservers 1 "$@"
-  zkctl table create t --keyspace range --replication quorum --replicas 1 >/dev/null
+  wait_for 30 zkctl table create t --keyspace range --replication quorum --replicas 1
   wait_for 30 partc put t k secret
 }
 bearer() { echo "Authorization: Bearer $(<"$1")"; }
@@ -71,7 +71,8 @@ check_roles() {
   small_cluster --http
   T=$CANTLE_HTTP/v1/tables/t
   request 200 GET "$T/records/k" -H "$(bearer token)"
-  for _ in 1 2 3; do request 401 GET "$T/records/k"; done
+  assert_equal "$(curl -s --parallel --parallel-max 4 "$T/records/[1-40]" | jq -r .code | sort -u)" DENIED
+  request 401 GET "$T/records/k"
   assert_equal "$(header WWW-Authenticate)" 'Bearer realm="cantle"'
   request 401 GET "$T/records/k" -u user:shared-secret
   run -64 httpgate run --token-file token
