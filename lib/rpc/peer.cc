@@ -90,6 +90,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   bool told_connected = false;
   base::Duration backoff{};
   std::string last_failure;
+  std::optional<base::Error> token_refusal;  // why the last connection failed, if it carried a gateway caller's token
   io::Timer connect_timer, backoff_timer, expiry, trimmer;
   uint64_t bytes_trimmed = 0;  // in and out when the trimmer was started
   base::Instant expiry_at{};
@@ -119,6 +120,7 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   if (size + method.size() + 32 > wire::kFrameMax)
     return refuse({base::Code::too_large, "request has " + std::to_string(size) + " bytes; the frame limit is " +
                                               std::to_string(wire::kFrameMax)});
+  if (state == State::backoff && token_refusal) return refuse(*token_refusal);
   if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(address) + ": " + last_failure));
   if (state == State::idle) begin();
 
@@ -325,6 +327,8 @@ void Peer::Core::lost(const base::Error& why) {
   drop_queue();
   state = State::backoff;
   last_failure = why.text;
+  token_refusal.reset();
+  if (options.identity.token_only && why.detail == kUnauthenticated) token_refusal = why;
   // Half of the wait is drawn, so that clients of one server do not come back all at once.
   const auto half = backoff / 2;
   backoff_timer.start(half +
@@ -346,6 +350,8 @@ void Peer::Core::fail_all(const base::Error& why, uint64_t handed_over) {
     if (sent)
       entry.done(
           base::fail(base::Code::outcome_unknown, "the connection to " + to_string(address) + " broke: " + why.text));
+    else if (why.code == base::Code::denied)
+      entry.done(base::fail(why));
     else
       entry.done(base::fail(why.code == base::Code::cancelled ? base::Code::unavailable : why.code, why.text));
   }

@@ -17,7 +17,7 @@ teardown() {
 table() {
   NAME=t$BATS_TEST_NUMBER${1:-}
   T=$CANTLE_HTTP/v1/tables/$NAME
-  zkctl table create "$NAME" --replication "${1:-quorum}" --keyspace "${2:-range}" >/dev/null
+  wait_for 30 zkctl table create "$NAME" --replication "${1:-quorum}" --keyspace "${2:-range}"
   wait_for 30 curl -sf "$T/scan"
 }
 

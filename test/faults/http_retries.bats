@@ -7,7 +7,7 @@ setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
   cluster_up --servers 3 --mdservers 1 --http
-  zkctl table create q --keyspace range --replication quorum --replicas 3 >/dev/null
+  wait_for 30 zkctl table create q --keyspace range --replication quorum --replicas 3
   T=$CANTLE_HTTP/v1/tables/q
   wait_for 30 curl -sf "$T/scan"
 }
