@@ -30,7 +30,7 @@ check_roles() {
   printf '[servers]\ncertificate = httpgate, admin\nuser = %s\n' "$(id -u)" >>"$CANTLE_ROLES_FILE"
   server reload
   env -u CANTLE_TOKEN_FILE partc get t k
-  gateway_up --endpoints "$(partd_endpoints)"
+  gateway_up --endpoints "$(partd_endpoints)" --https-cert c/tls/httpgate.pem --https-key c/tls/httpgate.key
 
   local url path
   for url in {"$CANTLE_HTTP","https://127.0.0.1:$GATEWAY_PORT"}/v1/tables/t; do
