@@ -264,6 +264,7 @@ base::Result<SplitMade> make_plan(Cluster& cluster, const SplitFlags& flags) {
   TRY_ASSIGN(auto point, choose_point(cluster, flags, *map, *parent));
   base::SystemRandom random;
   SplitMade made;
+  made.coordinates = model::format_point(model::split_point_key(model::dimensions(map->keyspace), point).point);
   auto& plan = made.plan;
   plan.table = map->name;
   plan.table_uuid = map->table;

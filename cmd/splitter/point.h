@@ -32,6 +32,7 @@ struct SplitFlags : FollowFlags {
 struct SplitMade {
   client::SplitPlan plan;
   std::vector<model::ServerId> low, high;  // where they are moved; empty: nowhere
+  std::string coordinates{};               // of the split point in a spatial table
 };
 base::Result<SplitMade> make_plan(Cluster& cluster, const SplitFlags& flags);
 // Of a plan that was made earlier: are the servers there?

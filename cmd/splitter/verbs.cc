@@ -282,6 +282,7 @@ base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags) {
   TRY(redirect_to_primary(cluster, flags.table, {&flags.partition}));
   TRY_ASSIGN(const auto made, make_plan(cluster, flags));
   auto plan = planned(made.plan, false);
+  if (!made.coordinates.empty()) plan.about.emplace_back("coordinates", made.coordinates);
   for (const auto& [name, servers] : {std::pair("low_moved_to", made.low), std::pair("high_moved_to", made.high)})
     if (!servers.empty()) plan.about.emplace_back(name, servers_text(servers));
   if (flags.dry_run) {

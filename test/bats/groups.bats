@@ -44,7 +44,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   assert_equal "$(zkctl tree --json | jq -c .groups)" '[{"group":"shop","primary":"users","tables":["users","carts","orders"]}]'
   run -0 zkctl tree
   assert_line "    orders  aligned"
-  splitter merge orders key:a key:z
+  wait_for 90 splitter merge orders key:a key:z # refused while a child is backfilled
   aligned 1 users carts orders
   intact carts
 }
@@ -128,8 +128,18 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   aligned 4 h1 h2
   zkctl table create s1 --group plane --keyspace space:2
   zkctl table create s2 --group plane
-  splitter split s2 1 --at 1,2
+  assert_equal "$(splitter split s2 1 --at 1,2 --json | jq -r .coordinates)" 1,2
   aligned 2 s1 s2
+}
+
+@test "routegen watch balances the group as one table" {
+  splitter split users 1 --at k0000500
+  routegen watch --settle 100ms --interval 100ms 2>watch.log 3>&- 4>&- &
+  SPAWN_PID=$!
+  wait_for 60 holds carts p5
+  wait_for 60 aligned 2 users carts
+  wait_for 60 grep -q 'rebalance.*users' watch.log
+  run -1 grep 'rebalance.*carts' watch.log
 }
 
 @test "live and lost servers are replaced in every table" {

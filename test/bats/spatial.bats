@@ -58,7 +58,8 @@ teardown() {
 64|partc load push /dev/null --key-field name|--point-fields
 64|zkctl table create nine --keyspace space:9|1 to 8
 END
-  run -1 partc load push --key-field name --point-fields lon,lat <<<$'name,lon,lat\na,1,\nb,NaN,2'
+  run -1 partc load push --key-field name --point-fields lon,lat <<<$'name,lon,lat\na,1,\nb,NaN,2\nc,"1,5",2'
+  assert_output --partial "decimal point"
   assert_output --partial "line 3 rejected: coordinate 'NaN'"
 }
 
@@ -159,7 +160,7 @@ another_round() { for table in push quorum; do wait_for 90 rounds_above "$table.
     splitter merge "$table" point:1,1 point:2,2
     splitter split "$table" point:-1,-1 --at -3,-3
   done
-  zkctl node replace p3 p4 --table push --timeout 90s
+  wait_for 90 zkctl node replace p3 p4 --table push --timeout 90s # refused while a child is backfilled
   zkctl node replace p3 p4 --table quorum --timeout 90s
   another_round
   server kill "$(routegen table quorum --json | jq -rs 'map(.leader // empty)[0]')"

@@ -39,7 +39,8 @@ def check(records, table, flags):
     (_, a), (_, b) = rng.sample(list(records), 2)
     box = [sorted((x, rng.choice([y, math.nextafter(y, x)]))) for x, y in zip(a, b)]
     text = ",".join(f"{low}:{high}" for low, high in box)
-    rows = (json.loads(line, parse_int=float) for line in partc("scan", table, "--box", text, "--json", *flags).splitlines())
+    lines = partc("scan", table, "--box", text, "--json", *flags).splitlines()
+    rows = (json.loads(line, parse_int=float) for line in lines)
     found = sorted(((r["key"], tuple(r["point"])), r["value"]) for r in rows)
     wanted = sorted(r for r in records.items() if all(low <= x <= high for x, (low, high) in zip(r[0][1], box)))
     if found != wanted:

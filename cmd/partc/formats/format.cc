@@ -52,6 +52,10 @@ base::Status set_point(Entry& entry, std::string_view point, size_t dimensions) 
   if (point.empty())
     return base::fail(base::Code::invalid, "the record has no point; check --key-field and --point-fields");
   TRY_ASSIGN(const auto coordinates, model::parse_point(point));
+  if (coordinates.size() > dimensions)
+    return base::fail(base::Code::invalid, "point " + base::excerpt(point) + " has more coordinates than the table's " +
+                                               std::to_string(dimensions) +
+                                               "; write numbers with a decimal point and no commas");
   TRY_ASSIGN(entry.key, model::join_point_key(dimensions, coordinates, entry.key));
   return base::ok();
 }

@@ -57,6 +57,9 @@ base::Result<double> parse_coordinate(std::string_view text) {
   while (number.starts_with(' ')) number.remove_prefix(1);
   while (number.ends_with(' ')) number.remove_suffix(1);
   if (number.starts_with('+') && !number.starts_with("+-")) number.remove_prefix(1);
+  std::string ascii;
+  if (constexpr std::string_view kMinusSign = "\u2212"; number.starts_with(kMinusSign))
+    number = ascii.append("-").append(number.substr(kMinusSign.size()));
   double x = 0;
   const auto [end, error] = std::from_chars(number.begin(), number.end(), x);
   const auto refuse = [&](const char* why) {
@@ -64,7 +67,7 @@ base::Result<double> parse_coordinate(std::string_view text) {
   };
   if (error == std::errc::result_out_of_range) return refuse("is outside the range of a double");
   if (error != std::errc{} || end != number.end()) return refuse("is not a decimal number, such as -13.4");
-  if (std::isnan(x)) return refuse("is NaN; use a finite number");
+  if (std::isnan(x)) return refuse("is not allowed; use a finite number, not NaN");
   return x;
 }
 

@@ -17,6 +17,7 @@ TEST(Space, the_key_encoding_is_fixed) {
 }
 
 TEST(Space, points_survive_keys_and_text) {
+  EXPECT_EQ(parse_point("\u221277.04, +1e2").value(), (Point{-77.04, 100}));
   base::SeededRandom random(1);
   for (size_t i = 0; i < 800; i++) {
     const auto point = test::random_point(random, 1 + (i % kDimensionsMax));
