@@ -5,7 +5,10 @@
 // predict because they use keys of their own.
 #include <gtest/gtest.h>
 
+#include <deque>
+
 #include "cmd/httpgate/gateway.h"
+#include "lib/base/check.h"
 #include "test/sim/io/socket.h"
 #include "test/sim/quorum_world.h"
 
