@@ -20,6 +20,7 @@ struct Get : std::enable_shared_from_this<Get> {
   std::optional<model::TableConfig> config;
   std::vector<model::ServerId> list;
   size_t at = 0;
+  size_t denied = 0;  // servers that refused our credentials in this round
   MdBackoff backoff;
   base::Error last{Code::unavailable, "no metadata server responded"};
   model::MdGetReply reply;
@@ -33,6 +34,7 @@ struct Get : std::enable_shared_from_this<Get> {
     if (!c) return;
     nodes.clear();
     config.reset();
+    denied = 0;
     const auto known = c->configs.find(table);
     if (stale_ok && !c->session.connected() && known != c->configs.end()) {
       list = c->order(table, known->second.metadata_servers);
@@ -80,7 +82,7 @@ struct Get : std::enable_shared_from_this<Get> {
   void next() {
     const auto c = core.lock();
     if (!c) return;
-    if (at >= list.size()) return wait();
+    if (at >= list.size()) return denied > 0 && denied == list.size() ? fail(last) : wait();
     model::MdGet request;
     request.table = table;
     request.stale_ok = stale_ok;
@@ -92,6 +94,7 @@ struct Get : std::enable_shared_from_this<Get> {
                                      if (!self->core.lock()) return;
                                      if (!r) {
                                        self->last = std::move(r).error().wrap(to.name);
+                                       if (self->last.code == Code::denied) ++self->denied;
                                        return self->next();
                                      }
                                      self->got(to, std::move(*r));
