@@ -24,6 +24,12 @@ main() {
   say "$(replica_counts)"
   step "Load this machine's package index"
   load_index
+  rebalance_under_load
+  summary
+  SUCCEEDED=1
+}
+
+rebalance_under_load() {
   step "Keep writing new records, at up to $RATE per second"
   write_until_stopped &
   WRITER=$!
@@ -35,8 +41,6 @@ main() {
   remove_server
   step "Stop writing and verify every record on every replica"
   verify_records
-  summary
-  SUCCEEDED=1
 }
 
 step() { printf '%d. %s\n' "$((++STEP))" "$*"; }
@@ -162,4 +166,5 @@ finish() {
   exit $((status ? status : 1))
 }
 
-main "$@"
+# test/faults/secure_cluster.bats sources this file to run the same steps across hosts.
+if [ "${BASH_SOURCE[0]}" = "$0" ]; then main "$@"; fi

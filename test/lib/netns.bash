@@ -76,14 +76,35 @@ net_machine() { # NAME
   wait_for 10 on "$name" test -e "$NET_DIR/sock/here"
 }
 
-net_up() { # SERVERS
+# net_names: gives every machine the name MACHINE.test, on which its daemons then listen. The names are in NET_DIR/hosts,
+# which only the machines see; DNS is off. Edit that file in place, because a bind mount does not follow a rename.
+net_names() {
+  local name
+  NET_DOMAIN='test'
+  echo '127.0.0.1 localhost' >"$NET_DIR/hosts"
+  printf '%s: files\n' hosts passwd group >"$NET_DIR/nsswitch.conf"
+  export RESOLV_MULTI=on
+  for name in "${!NET_HOLDER[@]}"; do
+    echo "$(net_ip "$name") $name.$NET_DOMAIN" >>"$NET_DIR/hosts"
+    on "$name" mount --bind "$NET_DIR/hosts" /etc/hosts
+    on "$name" mount --bind "$NET_DIR/nsswitch.conf" /etc/nsswitch.conf
+  done
+}
+net_address() { if [ -n "${NET_DOMAIN:-}" ]; then echo "$1.$NET_DOMAIN"; else net_ip "$1"; fi; }
+
+net_machines() { # NAME…: the network and these machines, with nothing running
   NET_DIR=$BATS_TEST_TMPDIR/net
-  NET_SERVERS=$1
   mkdir -p "$NET_DIR/run" "$NET_DIR/sock"
   ip link add "$NET_PREFIX" type bridge
   ip link set "$NET_PREFIX" up
   local i
-  for i in c m1 zk1 zk2 zk3 $(seq -f 'p%g' "$NET_SERVERS"); do net_machine "$i"; done
+  for i in "$@"; do net_machine "$i"; done
+}
+
+net_up() { # SERVERS
+  NET_SERVERS=$1
+  # shellcheck disable=SC2046
+  net_machines c m1 zk1 zk2 zk3 $(seq -f 'p%g' "$NET_SERVERS")
   export CANTLE_COORD CANTLE_CLUSTER=cantle
   CANTLE_COORD=zk://$(net_ip zk1):2181,$(net_ip zk2):2181,$(net_ip zk3):2181
   net_start zk1 zk2 zk3
@@ -115,9 +136,9 @@ net_start() {
           -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar
           org.apache.zookeeper.server.quorum.QuorumPeerMain "$NET_DIR/$name/zoo.cfg")
         ;;
-      m*) run+=("$CANTLE_BIN/mdserver" run --id "$name" --data-dir "$NET_DIR/$name" --listen "$(net_ip "$host"):7400") ;;
-      p*) run+=("$CANTLE_BIN/partd" run --id "$name" --data-dir "$NET_DIR/$name" --listen "$(net_ip "$host"):7410"
-        --session-ms 2000 "${NET_PARTD_ARGS[@]}") ;;
+      m*) run+=("$CANTLE_BIN/mdserver" run --id "$name" --data-dir "$NET_DIR/$name" --listen "$(net_address "$host"):7400") ;;
+      p*) run+=("$CANTLE_BIN/partd" run --id "$name" --data-dir "$NET_DIR/$name" --listen "$(net_address "$host"):7410"
+        --session-ms "${NET_SESSION_MS:-2000}" "${NET_PARTD_ARGS[@]}") ;;
       r*) run+=("$CANTLE_BIN/replpush" run --id "p$number" --data-dir "$NET_DIR/p$number") ;;
     esac
     if [[ $name != zk* ]]; then run+=(--socket "$NET_DIR/sock/$name.sock"); fi
@@ -125,6 +146,11 @@ net_start() {
     spawn "$NET_DIR/run/$name.$NET_LIFE.log" "${run[@]}"
     NET_PID[$name]=$SPAWN_PID
   done
+}
+net_run() { # MACHINE COMMAND…: in place of the machine's daemon
+  NET_LIFE=$((${NET_LIFE:-0} + 1))
+  spawn "$NET_DIR/run/$1.$NET_LIFE.log" nsenter -t "${NET_HOLDER[$1]}" -n -m -- "${@:2}"
+  NET_PID[$1]=$SPAWN_PID
 }
 net_zookeeper() { # NAME
   local dir=$NET_DIR/$1 peer
