@@ -1,6 +1,7 @@
 #include "cmd/partd/expiry/expiry.h"
 
 #include "lib/model/expiry.h"
+#include "lib/model/table_config.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {
@@ -25,9 +26,11 @@ base::WallMs Expiry::now() {
 }
 
 void Expiry::remove(const std::string& table, model::Level level, const Rows& rows, Done done) {
+  const auto count =
+      static_cast<uint64_t>(std::count_if(rows.begin(), rows.end(), [](const auto& row) { return !row.deleted; }));
   // The write path answers while it performs effects, and cannot be entered again from there.
-  auto responder = rpc::Responder::local(
-      [this, alive = alive_.flag(), count = rows.size(), done = std::move(done)](const base::Status& status) {
+  auto responder =
+      rpc::Responder::local([this, alive = alive_.flag(), count, done = std::move(done)](const base::Status& status) {
         if (!*alive) return;
         if (status) removed_ += count;
         loop_.defer([alive, done, status] {
@@ -40,10 +43,14 @@ void Expiry::remove(const std::string& table, model::Level level, const Rows& ro
 
   std::string records;
   model::Version newest;
+  const uint64_t grace_ms = model::number_option(*map, "tombstone_grace") * 1000;
   for (const auto& row : rows) {
+    // Other replicas may have collected this tombstone, and reads must not keep writing it back.
+    if (row.deleted && grace_ms != 0 && row.expires_ms.value_or(0) + grace_ms <= now()) continue;
     wire::append_record(records, {model::Op::del, row.key, {}, row.version, 0, 0, 0, row.expires_ms.value_or(0)});
     newest = std::max(newest, row.version);
   }
+  if (records.empty()) return responder.ok();
   const auto params = wire::encode_expire(table, records);
   auto request = wire::decode_expire(params);
   if (!request) return responder.fail(request.error());

@@ -22,6 +22,7 @@ class Expiry {
   bool has_expired(base::WallMs expires_ms) { return expires_ms != 0 && expires_ms <= now(); }
 
   // Deletes the rows that are still at these versions. `done` is never called from inside this call.
+  // A `deleted` row is a push tombstone that some replicas lack; it is written again.
   // conflict (quorum tables): the others were deleted, but a row has been overwritten, perhaps before it expired.
   void remove(const std::string& table, model::Level level, const Rows& rows, Done done);
   // The same for a read. ok: report the rows absent; conflict: read again; any other error is for the client.

@@ -103,7 +103,7 @@ void Gets::answer_with(std::string_view params, model::Level level, const store:
   auto request = *wire::decode_get(params);
   if (const auto map = tables_.installed(request.table)) wire::map_keys(model::key_mapping(*map), request);
   expiry_.confirm(std::string(request.table), level,
-                  {{std::string(request.key), record.version, false, record.expires_ms}},
+                  {{std::string(request.key), record.version, record.deleted, record.expires_ms}},
                   [responder](const base::Status& status) { responder.fail(status ? not_found() : status.error()); });
 }
 

@@ -1,6 +1,7 @@
 #include "cmd/partd/tombstones/horizon_guard.h"
 
 #include "lib/base/log.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {
@@ -13,6 +14,16 @@ using proto::tombstones::Standing;
 namespace {
 
 constexpr size_t kOpeningMax = 16;  // waiting bulk.begin requests per replica
+
+bool is_fenced(store::Engine& engine, const model::PartitionId& partition, Standing from, bool snapshot,
+               std::string_view key, const model::Version& version) {
+  bool key_absent = false;
+  if (model::is_expiry_version(version)) {
+    const auto found = engine.get(partition, key);
+    key_absent = found && !*found;
+  }
+  return drops(engine.tombstone_state(partition), from, snapshot, key, version, key_absent);
+}
 
 }  // namespace
 
@@ -53,7 +64,7 @@ bool HorizonGuard::filter(const model::Envelope& envelope, bool snapshot, std::s
   uint32_t seen = 0, dropped = 0;
   wire::RecordReader in(records);
   for (; in.next(r); seen++) {
-    if (drops(state, from, snapshot, r.key, r.version))
+    if (is_fenced(engine_, envelope.partition, from, snapshot, r.key, r.version))
       dropped++;
     else
       wire::append_record(kept, r);
@@ -70,7 +81,7 @@ void HorizonGuard::filter(const model::Digest& digest, std::vector<uint32_t>& la
   if (state.floor.none() || lacking.empty()) return;
   const auto from = standing(digest.envelope);
   const auto dropped = [&](uint32_t i) {
-    return drops(state, from, true, digest.entries[i].key, digest.entries[i].version);
+    return is_fenced(engine_, digest.envelope.partition, from, true, digest.entries[i].key, digest.entries[i].version);
   };
   count_dropped(digest.envelope, from, std::erase_if(lacking, dropped));
 }

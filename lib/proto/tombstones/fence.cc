@@ -27,10 +27,11 @@ Standing standing_of(const model::Metadata& map, const model::Envelope& envelope
 }
 
 bool drops(const model::TombstoneState& state, Standing standing, bool snapshot, std::string_view key,
-           const model::Version& version) {
+           const model::Version& version, bool key_absent) {
   if (version > state.floor) return false;
   // The tombstone of an expired record is new although its version is old, and cannot bring anything back.
-  if (model::is_expiry_version(version)) return false;
+  // Once collected it must be dropped, or the replicas would keep offering it to each other.
+  if (model::is_expiry_version(version)) return key_absent && standing.complete && version <= state.horizon.at(key);
   const bool current = standing.sender == Standing::Sender::serving || standing.sender == Standing::Sender::ancestor;
   if (current && snapshot && !standing.complete) return false;
   // No round verifies the records of a replica outside the map, so they count as new writes.

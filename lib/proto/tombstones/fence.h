@@ -24,8 +24,9 @@ struct Standing {
 Standing standing_of(const model::Metadata& map, const model::Envelope& envelope, std::string_view first_key,
                      bool intact, const model::Horizon& horizon);
 
-// `snapshot`: the record comes from the sender's index.
+// `snapshot`: the record comes from the sender's index. `key_absent` matters only for the tombstone of an expired
+// record: the receiver has no row for the key.
 bool drops(const model::TombstoneState& state, Standing standing, bool snapshot, std::string_view key,
-           const model::Version& version);
+           const model::Version& version, bool key_absent = false);
 
 }  // namespace cantle::proto::tombstones
