@@ -30,6 +30,9 @@ struct Mutant {
 constexpr Mutant kMutants[] = {
     {"ack_before_sync", "journal", "an append is called durable before the sync"},
     {"ignore_sync_error", "journal", "a failed sync is passed over (S61)"},
+    {"expiry_by_clock_alone", "quorum_ttl", "a read reports a record as expired without deleting it"},
+    {"expiry_with_a_new_version", "SimTtl.an_isolated_push_replica_cannot_expire_a_renewed_record",
+     "expiring an outdated copy deletes the record that replaced it"},
     {"drop_before_proof", "push_in_no_log", "a copy is dropped unproved (S54)"},
     {"push_position_before_confirmed", "push", "a position moves past what the target confirmed"},
     {"bulk_end_too_early", "SimPushMoves.a_new_replica_has_every_record_when_it_becomes_available",

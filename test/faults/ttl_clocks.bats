@@ -1,0 +1,98 @@
+#!/usr/bin/env bats
+# TTLs under wrong clocks, failover and an old cluster format.
+load ../lib/cluster
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+  FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
+  [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"
+  quorum_up
+  zkctl table create t --replication push
+}
+teardown() { own_cluster_down; }
+
+absent() {
+  partc get "$@" && return 1
+  [ $? = 3 ]
+}
+# set_clock SECONDS SERVER...: the offset of their wall clocks.
+set_clock() {
+  local name
+  for name in "${@:2}"; do printf '%+d' "$1" >clock.new && mv clock.new "$name.clock"; done
+}
+# restart_with_clock SECONDS
+restart_with_clock() {
+  local name
+  server kill p1 p2 p3
+  set_clock "$1" p1 p2 p3
+  for name in p1 p2 p3; do
+    server start $name --wrap "env LD_PRELOAD=$FAKETIME_LIB FAKETIME_TIMESTAMP_FILE=$PWD/$name.clock FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1"
+  done
+}
+
+@test "an expired record does not return after a crash, a failover and a clock that steps back" {
+  local table read
+  for table in q t; do
+    for read in get scan; do partc put $table $read v --ttl 1h; done
+    partc put $table stays v --ttl 1d
+    verified $table
+  done
+  partc put q cas v --ttl 1h
+  run -3 faketime --exclude-monotonic -f +2h partc get q get --direct "$CLUSTER_DIR/p1"
+  assert_equal "$(faketime --exclude-monotonic -f +2h partc scan t --direct "$CLUSTER_DIR/p1" -o name)" stays
+
+  restart_with_clock 7200
+  for table in q t; do
+    absent $table get --timeout 60s
+    assert_equal "$(partc count $table --prefix scan)" 0
+  done
+  run -4 partc cas q cas new --expect-value v
+  restart_with_clock 0
+  server kill "$(leader)"
+  for table in q t; do assert_equal "$(partc scan $table -o name --timeout 60s)" stays; done
+}
+
+@test "a leader whose clock jumps ahead expires nothing early" {
+  restart_with_clock 0
+  partc put q stays v --ttl 1h --timeout 60s
+  verified q
+  set_clock 864000 "$(leader)"
+  partc put q marker v --ttl 5s --timeout 60s # outlasts the time for which a step is ignored
+  wait_for 60 absent q marker
+  assert_equal "$(partc get q stays)" v
+  partc put q later v --ttl 1h
+  assert [ "$(partc get q later --show-ttl --json | jq .ttl_ms)" -le 3610000 ]
+}
+
+@test "a lagging push replica neither revives an older version nor expires a renewed record" {
+  partc put t overwritten old --level all
+  partc put t renewed old --ttl 2s --level all
+  server kill p1 r1
+  partc put t overwritten new --ttl 1ms
+  partc put t renewed new --ttl 1h
+  wait_for 20 absent t overwritten
+  server stop r2 r3 p2 p3
+  server start p1
+  wait_for 60 absent t renewed --level one
+  server start p2 p3 r1 r2 r3 --no-wait
+  verified t
+  assert_equal "$(partc dump t --direct "$CLUSTER_DIR/p1" | jq -r '.key + "=" + .value')" renewed=new
+}
+
+@test "a TTL is refused until zkctl upgrade has raised the cluster format" {
+  local name
+  zkctl set format "$(zkctl cat format | sed 's/^format:.*/format: 3/')" --force
+  server stop p1 p2 p3
+  for name in p1 p2 p3; do "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/$name" 3; done
+  server start p1 p2 p3
+  run -1 partc cas q k v --expect-absent --ttl 1h
+  assert_output --partial "run zkctl upgrade"
+  records in.tsv 100
+  run -1 partc load t in.tsv --ttl 1h
+  assert_equal "${#lines[@]}" 1
+  assert_equal "$(partc count t)" 0
+  zkctl upgrade
+  partc cas q k v --expect-absent --ttl 1h
+  partc load t in.tsv --ttl 1h
+}
