@@ -11,11 +11,10 @@ namespace {
 
 constexpr base::Duration kPruneLoadEvery = std::chrono::minutes(5);
 constexpr size_t kKeyRangeCharactersMax = 120;
-constexpr uint64_t kLeaderSilentMs = 3000;
 
 bool is_leaderless(const model::StatusPartition& replica) {
   if (replica.role == "leader") return replica.quorum->lease_ms == 0;
-  return replica.state == "seeking" || (replica.role == "follower" && replica.quorum->heard_ms >= kLeaderSilentMs);
+  return replica.state == "seeking" || (replica.role == "follower" && replica.quorum->doing != "follows");
 }
 
 void collect_replica(metrics::Scrape& scrape, const std::string& table, const model::StatusPartition& replica) {

@@ -131,20 +131,13 @@ model::StatusReply StatusReport::status(const std::string& table) {
 }
 
 void StatusReport::add_lag(model::StatusReply& r) const {
-  const auto list = machine_.needed();
-  const std::map<model::AssignmentId, model::Lsn> needed(list.begin(), list.end());
   for (auto& t : r.tables)
     for (auto& p : t.partitions) {
-      auto first_unconfirmed = p.end.lsn.next();
-      if (p.quorum && p.role == "leader") {
-        for (const auto& other : p.quorum->replicas)
-          first_unconfirmed = std::min(first_unconfirmed, other.acked.next());
-      } else if (const auto it = needed.find(p.assignment); it != needed.end()) {
-        first_unconfirmed = std::min(first_unconfirmed, it->second);
-      } else {
-        continue;
-      }
-      p.lag = p.end.lsn.next().value - first_unconfirmed.value;
+      p.lag = machine_.lag(p.assignment);
+      if (!p.quorum || p.role != "leader") continue;
+      auto slowest = p.end.lsn;
+      for (const auto& follower : p.quorum->replicas) slowest = std::min(slowest, follower.acked);
+      p.lag = p.end.lsn.value - slowest.value;
     }
 }
 

@@ -279,6 +279,12 @@ std::vector<std::pair<AssignmentId, model::Lsn>> PushServer::needed() const {
   return all;
 }
 
+std::optional<uint64_t> PushServer::lag(const AssignmentId& own) const {
+  const auto* c = impl_->copy(own);
+  if (c == nullptr || c->held.aside || c->creating) return std::nullopt;
+  return c->track.lag();
+}
+
 base::Instant PushServer::next_tick() const {
   return impl_->now.at + (impl_->waiting_requests > 0 ? kTickBusy : kTickIdle);
 }

@@ -161,6 +161,21 @@ std::vector<model::SettledMark> LogTrack::marks() const {
 
 model::Lsn LogTrack::needed() const { return lowest().next(); }
 
+uint64_t LogTrack::lag() const {
+  model::Lsn slowest = last_;
+  for (const auto& [id, mark] : targets_) {
+    mark.delivered = std::max(mark.delivered, mark.lsn);
+    if (mark.delivered >= forgotten_) {
+      auto it = std::upper_bound(entries_.begin(), entries_.end(), mark.delivered,
+                                 [](model::Lsn lsn, const Entry& e) { return lsn < e.end.lsn; });
+      for (; it != entries_.end() && (it->kind == Entry::Kind::received || confirmed(*it, id, mark)); ++it)
+        mark.delivered = it->end.lsn;
+    }
+    slowest = std::min(slowest, mark.delivered);
+  }
+  return last_.value - slowest.value;
+}
+
 model::Lsn LogTrack::mark(const model::AssignmentId& target) const {
   auto it = targets_.find(target);
   return it == targets_.end() ? model::Lsn{} : it->second.lsn;

@@ -61,6 +61,9 @@ class LogTrack {
   std::vector<model::SettledMark> marks() const;
   model::Lsn needed() const;  // the lowest LSN that some target may still lack; one past the end when none does
   model::Lsn mark(const model::AssignmentId& target) const;
+  // For monitoring: the log's length from the first block that this server still owes a target. Received blocks are
+  // their sender's to deliver, and needed() can trail them by kTrackEntriesMax blocks on a healthy table.
+  uint64_t lag() const;
   size_t entries() const { return entries_.size(); }
   model::Lsn last() const { return last_; }
 
@@ -74,6 +77,7 @@ class LogTrack {
     model::Lsn lsn;
     model::LogPoint point;  // the same as a block end; may lag behind lsn
     bool changed = false;
+    mutable model::Lsn delivered{};  // where lag() resumes its search
   };
   using Stamper = std::pair<model::ServerNumber, model::Incarnation>;
 
