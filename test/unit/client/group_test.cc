@@ -29,6 +29,8 @@ struct GroupRig {
       for (const auto& a : p.assignments)
         if (a.state == model::AssignmentState::initializing)
           operations.emplace_back(model::ops::MarkAvailable{a.id, a.server});
+      for (const auto& move : p.moves)  // as the leaving replica does once it has sent its records
+        if (move.removes()) operations.emplace_back(model::ops::FinalizeMove{p.id, move.attempt});
       std::vector<model::AssignmentId> ready;
       if (p.split) {
         for (const auto* child : {&p.split->low, &p.split->high})
@@ -63,9 +65,9 @@ struct GroupRig {
   }
 
   static auto layout(const BucketTable& table) {
-    std::map<model::Interval, std::set<std::string>> servers;
+    std::map<std::string, std::set<std::string>> servers;
     for (const auto& p : table.map->partitions)
-      for (const auto& a : p.assignments) servers[p.interval].insert(a.server.name);
+      for (const auto& a : p.assignments) servers[base::to_hex(p.interval.begin)].insert(a.server.name);
     return servers;
   }
 
