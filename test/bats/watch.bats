@@ -154,7 +154,8 @@ under_faults() {
   done
   load_big quorum
   load_big quorum
-  retired() { partc put push other x && [ ! -e "$CLUSTER_DIR/p1/journal/000000000001.seg" ]; }
+  # Segments are released at checkpoints, which need writes.
+  retired() { partc put push other x && ! partc watch quorum --from @quorum.cursor --limit 1; }
   wait_for 90 retired
   run -1 catch_up quorum --from @quorum.cursor
   assert_output --partial FEED_LOST

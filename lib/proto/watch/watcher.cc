@@ -320,7 +320,7 @@ void Watcher::failed(Range& range, const base::Error& error, const Poll& poll) {
     return end_round(range, error, poll.received);
 
   retry.tried.insert(range.server);
-  retry.unreachable = retry.unreachable || (!poll.reply && error.code != Code::no_such_table);
+  retry.unreachable = retry.unreachable || !poll.reply;
   if (error.code == Code::feed_lost) retry.lost = error;
   auto servers = candidates(range);
   if (const auto at = std::find(servers.begin(), servers.end(), range.server); at != servers.end())

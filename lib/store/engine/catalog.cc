@@ -116,10 +116,7 @@ void Catalog::put_other(TenureRow row) {
   if (const Log* log = find_log(id.partition); log != nullptr && log->id() == id) {
     if (log->quorum && quorum_logs_ > 0) quorum_logs_--;
     // The row lags behind the log, and ChangeLog reads the log of a partition that has ended.
-    if (log->quorum && row.quorum && !row.children.empty()) {
-      row.quorum->epochs = log->quorum->epochs.starts();
-      row.quorum->cuts = log->quorum->cuts.marks();
-    }
+    if (log->quorum && row.quorum && !row.children.empty()) row.quorum->epochs = log->quorum->epochs.starts();
     live_.erase(id.partition);
   }
   others_[id] = std::move(row);

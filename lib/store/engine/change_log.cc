@@ -38,7 +38,7 @@ ChangeLog::Span ChangeLog::span_of(const TenureRow& row) const {
     span.end = log->quorum ? up_to_marker(log->seen(), log->quorum->cuts.marks()) : log->seen();
     if (log->quorum) span.epochs = &log->quorum->epochs.starts();
   } else if (row.quorum) {
-    span.end = up_to_marker(span.end, row.quorum->cuts);
+    if (row.children.empty()) span.end = up_to_marker(span.end, row.quorum->cuts);
     span.epochs = &row.quorum->epochs;
   }
   return span;

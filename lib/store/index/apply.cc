@@ -112,9 +112,25 @@ base::Status ApplyJob::apply_series(WriteTxn& txn, Slice& slice) {
 
 base::Status ApplyJob::finish(WriteTxn& txn, std::set<model::ExtentId>& touched) {
   const model::Epoch now{identity_.incarnation.value};
+  // Watches need the final epochs of a partition to read its log after it has ended.
+  const auto save_epochs = [&](const model::PartitionId& partition) -> base::Status {
+    const auto last = pending_.rows.find(partition);
+    if (last == pending_.rows.end()) return ok();
+    TRY_ASSIGN(auto row, read_live(txn, partition));
+    if (!row || !row->quorum || row->quorum->begins != last->second.begins) return ok();
+    row->quorum->epochs = last->second.epochs;
+    return write_tenure(txn, *row);
+  };
   for (const auto& reshape : pending_.reshapes) {
-    if (const auto* divide = std::get_if<DivideNote>(&reshape)) TRY(divide_index(txn, *divide, now, touched));
-    if (const auto* merge = std::get_if<MergeNote>(&reshape)) TRY(merge_index(txn, *merge, now, touched));
+    if (const auto* divide = std::get_if<DivideNote>(&reshape)) {
+      TRY(save_epochs(divide->parent));
+      TRY(divide_index(txn, *divide, now, touched));
+    }
+    if (const auto* merge = std::get_if<MergeNote>(&reshape)) {
+      TRY(save_epochs(merge->low.partition));
+      TRY(save_epochs(merge->high.partition));
+      TRY(merge_index(txn, *merge, now, touched));
+    }
   }
   for (const auto& [partition, point] : pending_.points) {
     TRY_ASSIGN(auto row, read_live(txn, partition));
