@@ -11,6 +11,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/base/bytes.h"
 #include "test/peers/protocols.h"
 
 namespace cantle::peers {
@@ -178,7 +179,53 @@ class Etcd final : public Protocol {
   bool get_ = false;
 };
 
+// WatchRequest 1: create_request {1: key, 2: range_end}; WatchResponse 1: header {3: revision}, 3: created.
+class EtcdWatch final : public Protocol {
+ public:
+  EtcdWatch(std::function<void()> created, std::function<void()> event)
+      : created_(std::move(created)), event_(std::move(event)) {}
+
+  void begin(std::string* out) override {
+    std::string create, message;
+    append_bytes_field(create, 1, "k");
+    append_bytes_field(create, 2, "l");
+    append_bytes_field(message, 1, create);
+    grpc_.begin(call_, "/etcdserverpb.Watch/Watch", message);
+    grpc_.write(out);
+  }
+  void request(Op, uint64_t, uint32_t, std::string*) override {}
+
+  base::Status take(std::string_view bytes, std::vector<uint32_t>* done, std::string* out) override {
+    TRY_ASSIGN(const auto ended, grpc_.read(bytes));
+    if (!ended.empty()) return base::fail(base::Code::unavailable, "etcd: the watch ended, status " + call_.status);
+    for (auto& in = call_.in; in.size() >= 5 && in.size() - 5 >= base::get_u32_be(&in[1]);) {
+      const auto message = std::string_view(in).substr(5, base::get_u32_be(&in[1]));
+      const uint64_t revision = proto_number(message, 3, 1).value_or(0);
+      if (proto_number(message, 3)) {
+        revision_ = revision;
+        created_();
+      }
+      for (; revision_ < revision; revision_++) event_();  // each put has its own revision
+      in.erase(0, 5 + message.size());
+      done->push_back(0);
+    }
+    grpc_.write(out);
+    return base::ok();
+  }
+
+ private:
+  Call call_;
+  Grpc grpc_;
+  uint64_t revision_ = 0;
+  std::function<void()> created_, event_;
+};
+
 }  // namespace
+
+MakeProtocol etcd_watch_protocol(std::function<void()> created, std::function<void()> event) {
+  return
+      [created = std::move(created), event = std::move(event)] { return std::make_unique<EtcdWatch>(created, event); };
+}
 
 MakeProtocol etcd_protocol() {
   return [] { return std::make_unique<Etcd>(); };

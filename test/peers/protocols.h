@@ -22,6 +22,8 @@ MakeProtocol redis_protocol(Wait wait, size_t value_size = kValueSize);
 std::string redis_command(const std::vector<std::string>& words);
 
 MakeProtocol etcd_protocol();
+// Watches all keys. Each request waits for the next response.
+MakeProtocol etcd_watch_protocol(std::function<void()> created, std::function<void()> event);
 // One call without fields; its answer's message, or nothing.
 std::optional<std::string> etcd_call(uint16_t port, const std::string& path);
 // A field of a protocol buffer's message: numbers, and those of the message inside `within`, if that is not 0.

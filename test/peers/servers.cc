@@ -259,7 +259,8 @@ uint16_t Etcd::leader() const {
 
 // --- cantle ----------------------------------------------------------------------------------------
 
-Cantle::Cantle(const std::string& dir) : cluster_(dir + "/cantle", "--servers 3 --mdservers 1") {
+Cantle::Cantle(const std::string& dir, const std::string& up_flags)
+    : cluster_(dir + "/cantle", "--servers 3 --mdservers 1 " + up_flags) {
   std::ifstream in(dir + "/cantle/ports");
   std::string name;
   for (std::string line; std::getline(in, line);) {

@@ -73,7 +73,7 @@ class Etcd {
 
 class Cantle {
  public:
-  explicit Cantle(const std::string& dir);
+  explicit Cantle(const std::string& dir, const std::string& up_flags = "");
   void create(const std::string& table, int replicas);
   struct Server {
     std::string name;  // p1 …
