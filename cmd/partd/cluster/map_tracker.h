@@ -43,6 +43,10 @@ class MapTracker {
   }
   // Whether the list of tables and the map of each have arrived.
   bool complete() const;
+  // Whether the table may exist although no map of it has arrived.
+  bool loading(const std::string& table) const {
+    return follows(table) ? !tables_.at(table).had_map && !gone(table) : !tables_known_;
+  }
 
   void set_observed(const std::string& table, model::TxnSeq txnseq);
   // Neither is retried: the result shows in the map. Reports are batched.

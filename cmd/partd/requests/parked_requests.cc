@@ -27,6 +27,11 @@ void ParkedRequests::park_unknown(const std::string& table, base::Instant deadli
   if (!maps_.follows(table)) maps_.read_tables();
 }
 
+base::Error ParkedRequests::unknown_table(const std::string& table, base::Error missing) const {
+  if (!maps_.loading(table)) return missing;
+  return {base::Code::unavailable, "the server has not loaded the table's partition map yet; retry"};
+}
+
 void ParkedRequests::refuse_unlisted() {
   for (auto it = parked_.begin(); it != parked_.end();) {
     const auto table = (it++)->first;

@@ -21,6 +21,8 @@ class ParkedRequests {
   // A table that this server does not know may have been made a moment ago: it looks before it says so.
   void park_unknown(const std::string& table, base::Instant deadline, size_t bytes, std::function<void()> again,
                     std::function<void()> give_up);
+  // The error for a client whose table has no map here: `missing`, unless the map may still arrive.
+  base::Error unknown_table(const std::string& table, base::Error missing) const;
   void unpark(const std::string& table);
   void expire_parked();
   // Fails the requests for tables that do not exist.

@@ -207,7 +207,9 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
     auto kept = std::make_shared<std::string>(params);
     return parked_.park_unknown(
         r.table, loop_.now() + deadline, kept->size(), [this, kept, responder] { scan(*kept, responder, true); },
-        [responder, error = where.error] { responder.fail(error); });
+        [this, responder, table = r.table, error = where.error] {
+          responder.fail(parked_.unknown_table(table, error));
+        });
   }
   if (where.kind == push::Where::Kind::refuse && !ask_others) return responder.fail(where.error);
   if (where.kind == push::Where::Kind::fetch) {
