@@ -5,7 +5,7 @@
 #   JOBS=n                            parallel compilers (default: nproc)
 #   UNITY=n                           source files per translation unit (1: compile each file alone)
 #   TESTING=1                         with crash points, in a directory of its own
-#   PREFIX=/usr/local SYSCONFDIR=/etc DESTDIR=    where `make install` puts things
+#   PREFIX=/usr/local SYSCONFDIR=/etc LIBDIR=PREFIX/lib DESTDIR=    where `make install` puts things
 #   COORD=file|zk KEEP=1              for `make demo`
 
 SHELL := /bin/bash
@@ -27,6 +27,8 @@ TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file paralle
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-14-dev flake8 mypy git patch zsh curl prometheus
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
+DEB_DEPS := build-essential debhelper
+DEB_TEST_DEPS := lintian debootstrap systemd-container
 PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev wrk
 
 # --- kinds of build ----------------------------------------------------------------------------
@@ -177,6 +179,13 @@ $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
 
+# The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
+LIBRARY := libcantle.so.0
+LIBRARY_FLAGS := -shared -Wl,-soname,$(LIBRARY),--version-script,lib/api/exports.map,--gc-sections $(if $(SAN),,-z defs)
+$(B)/lib/$(LIBRARY): $(call objects,lib/api) $(ALL_ARCHIVES) lib/api/exports.map
+	$(call link,$(LIBRARY_FLAGS))
+programs: $(B)/lib/$(LIBRARY)
+
 $(B)/bin/cantle-local: cmd/cantle-local/cantle-local
 	@install -D -m 755 $< $@
 
@@ -316,7 +325,7 @@ typecheck:
 tidy:
 	@$(call on,awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk,%.cc) | cut -d' ' -f3 | \
 	  xargs -r -P $(JOBS) -I{} clang-tidy --quiet --checks=-bugprone-suspicious-include \
-	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -std=c++20 -fno-caret-diagnostics \
+	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow
 fmt: deps ## format new files in place
 	@$(call on,clang-format -i,%.h %.cc)
@@ -326,16 +335,44 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 # Not outside the home of somebody who installs there.
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),/etc,$(PREFIX)/etc)
+LIBDIR ?= $(PREFIX)/lib
+UNITDIR ?= $(PREFIX)/lib/systemd/system
+.PHONY: install-library install-programs deb deb-deps packages test-deb
 install: all ## install to PREFIX and SYSCONFDIR, below DESTDIR
-	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/man $(DESTDIR)$(SYSCONFDIR)/cantle $(DESTDIR)$(PREFIX)/lib/systemd/system
+	+@$(MAKE) --no-print-directory install-programs install-library
+	$(if $(DESTDIR),,[ "$$(id -u)" != 0 ] || /sbin/ldconfig)
+# These two install what is already built.
+install-library:
+	install -D -m 644 -t $(DESTDIR)$(LIBDIR) $(B)/lib/$(LIBRARY)
+	ln -sf $(LIBRARY) $(DESTDIR)$(LIBDIR)/libcantle.so
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/include/cantle lib/api/cantle/*.h
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle/examples etc/examples/*.cc
+	sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@VERSION@|$(VERSION)|' lib/api/cantle.pc.in | install -D -m 644 /dev/stdin $(DESTDIR)$(LIBDIR)/pkgconfig/cantle.pc
+install-programs:
+	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/man $(DESTDIR)$(SYSCONFDIR)/cantle $(DESTDIR)$(UNITDIR)
 	install -m 755 $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
 	for p in man/*.[1-8]; do install -D -m 644 $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$${p##*/}; done
-	for u in systemd/*.service systemd/*.target; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(PREFIX)/lib/systemd/system/$${u##*/}; done
+	for u in systemd/*.service systemd/*.target; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(UNITDIR)/$${u##*/}; done
 	install -D -m 644 systemd/cantle.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/cantle.conf
+	install -D -m 644 systemd/cantle.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/cantle.conf
 	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/prometheus etc/prometheus/*.yml
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
+
+deb-deps:
+	$(call install,$(BUILD_DEPS) $(DEB_DEPS))
+deb: deb-deps ## build Debian packages in build/release/deb (DEB_COMPRESS='-Zgzip -z1' is faster)
+	+@$(BUILD) programs
+	+@$(MAKE) --no-print-directory packages
+packages:
+	@rm -rf --one-file-system $(B)/deb
+	+@$(MAKE) -s install-programs install-library DESTDIR=$(B)/deb/source/stage PREFIX=/usr SYSCONFDIR=/etc \
+	  UNITDIR=/lib/systemd/system LIBDIR=/usr/lib/$$(dpkg-architecture -qDEB_HOST_MULTIARCH)
+	@.build/deb.sh $(B)/deb $(VERSION)
+test-deb: deb ## run lintian, then a cluster from the packages in a clean Debian root (needs root)
+	$(call install,$(DEB_TEST_DEPS))
+	@test/deb/run.sh $(B)/deb
 
 clean: ## remove what was built
 	rm -rf build

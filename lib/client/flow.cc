@@ -140,6 +140,8 @@ void Flow::give_up(const base::Error& last) {
     case Code::catching_up:
     case Code::read_only:
     case Code::outcome_unknown: error.text += place(); break;
+    // The table may have been recreated as another kind. No other error would then replace the cached map.
+    case Code::invalid: client_.refresh_in_background(table_); break;
     default: break;
   }
   failed(error);

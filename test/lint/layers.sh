@@ -21,6 +21,7 @@ allowed() {
     daemon) echo "daemon coord rpc wire io model base" ;;
     metrics) echo "metrics http daemon rpc io model base" ;;
     client) echo "client daemon coord rpc wire io store proto route model base" ;;
+    api) echo "api client coord rpc io model base" ;;
     *) echo "" ;;
   esac
 }

@@ -1,0 +1,80 @@
+// The cantle client library; see libcantle(3).
+//
+//   auto client = cantle::Client::connect({.endpoints = {"db1:7410", "db2:7410"}}).value();
+//   if (auto record = client.get("orders", "2024-001")) use(record->value);
+//
+// Every request has a blocking form and an _async form. Callbacks run on the client's own thread, except that a
+// request refused at once (overloaded or cancelled) calls back on the caller's.
+#pragma once
+
+#include <memory>
+
+#include "result.h"
+#include "types.h"
+
+namespace cantle {
+inline namespace v0 {
+
+// A stream of changes; see cantle-watch(7). Destroying it or its client cancels a pending next_async().
+class Watch {
+ public:
+  Watch(Watch&&) noexcept;
+  Watch& operator=(Watch&&) noexcept;
+  ~Watch();
+
+  // Waits up to `wait` for changes. The result may have no events. Only one call may be pending.
+  Result<Changes> next(Duration wait);
+  void next_async(Duration wait, Callback<Changes> done);
+
+ private:
+  friend class Client;
+  struct Impl;
+  explicit Watch(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
+};
+
+// Any number of threads may share a client.
+class Client {
+ public:
+  // Succeeds once one endpoint has answered.
+  static Result<Client> connect(const ClientOptions& options);
+  Client(Client&&) noexcept;
+  Client& operator=(Client&&) noexcept;
+  ~Client();  // waits for pending requests
+
+  Result<Record> get(std::string table, Key key, const ReadOptions& options = {});
+  Result<Page> scan(std::string table, const ScanOptions& options = {});
+  Result<Version> put(std::string table, Key key, std::string value, const WriteOptions& options = {});
+  Result<Version> remove(std::string table, Key key, const WriteOptions& options = {});
+  // Atomic. All keys must be in one partition.
+  Result<Version> batch(std::string table, std::vector<Write> writes, const WriteOptions& options = {});
+
+  // These three need a quorum table. append returns the new length, and increment the new value.
+  Result<Version> cas(std::string table, Write write, Expect expect, const UpdateOptions& options = {});
+  Result<int64_t> append(std::string table, Key key, std::string bytes, const UpdateOptions& options = {});
+  Result<int64_t> increment(std::string table, Key key, int64_t by = 1, const UpdateOptions& options = {});
+
+  void get_async(std::string table, Key key, const ReadOptions& options, Callback<Record> done);
+  void scan_async(std::string table, const ScanOptions& options, Callback<Page> done);
+  void put_async(std::string table, Key key, std::string value, const WriteOptions& options, Callback<Version> done);
+  void remove_async(std::string table, Key key, const WriteOptions& options, Callback<Version> done);
+  void batch_async(std::string table, std::vector<Write> writes, const WriteOptions& options, Callback<Version> done);
+  void cas_async(std::string table, Write write, Expect expect, const UpdateOptions& options, Callback<Version> done);
+  void append_async(std::string table, Key key, std::string bytes, const UpdateOptions& options,
+                    Callback<int64_t> done);
+  void increment_async(std::string table, Key key, int64_t by, const UpdateOptions& options, Callback<int64_t> done);
+
+  // Does not block. Errors are reported by Watch::next().
+  Watch watch(std::string table, const WatchOptions& options = {});
+
+  // Reads the TLS files again, for new connections. A failure changes nothing.
+  Status reload_tls();
+
+ private:
+  struct Impl;
+  explicit Client(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace v0
+}  // namespace cantle

@@ -1,0 +1,127 @@
+// Records and options of libcantle(3). Keys and values are byte strings.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace cantle {
+inline namespace v0 {
+
+using Duration = std::chrono::milliseconds;
+using Time = std::chrono::time_point<std::chrono::system_clock, Duration>;
+using Point = std::vector<double>;
+using Version = std::string;  // 40 hexadecimal digits; a later version of a key compares greater
+
+struct Key {
+  Key() = default;
+  Key(const char* text) : name(text) {}
+  Key(std::string bytes, Point at = {}) : name(std::move(bytes)), point(std::move(at)) {}
+
+  std::string name;
+  Point point;  // spatial tables only
+};
+
+struct Record {
+  Key key;
+  std::string value;
+  Version version;
+  std::optional<Time> expires;
+};
+
+// Paths of PEM files. Without `ca`, TLS is off.
+struct TlsOptions {
+  std::string ca{}, cert{}, key{};
+};
+
+struct ClientOptions {
+  std::vector<std::string> endpoints{};  // partd addresses; an item may be a comma-separated list
+  std::string token{};
+  TlsOptions tls{};
+  Duration timeout = std::chrono::seconds(10);  // for each request, including retries
+  size_t max_pending = 4096;                    // further requests fail with ErrorCode::overloaded
+};
+
+// Consistency levels; see cantle-replication(7). The last three are for reads of quorum tables.
+enum class Level { table_default, one, majority, all, linearizable, session, any };
+
+struct ReadOptions {
+  Level level = Level::table_default;
+  std::optional<Duration> timeout{};
+};
+
+struct WriteOptions {
+  std::optional<Duration> ttl{};  // of puts. Unset: the table's default; zero: never expires
+  Level level = Level::table_default;
+  std::optional<Duration> timeout{};
+};
+
+struct UpdateOptions {
+  std::optional<Duration> ttl{};  // as above; append and increment use it only when they create the record
+  std::optional<Duration> timeout{};
+};
+
+struct Write {
+  Key key;
+  std::optional<std::string> value;  // unset: delete the key
+};
+
+// The condition of a compare-and-swap.
+struct Expect {
+  enum class Kind { absent, value, version };
+  static Expect absent() { return {Kind::absent, {}}; }
+  static Expect value(std::string bytes) { return {Kind::value, std::move(bytes)}; }
+  static Expect version(Version hex) { return {Kind::version, std::move(hex)}; }
+
+  Kind kind = Kind::absent;
+  std::string operand;
+};
+
+// Inclusive bounds, which may be infinite.
+struct Box {
+  Point low, high;
+};
+
+// Select records with at most one of `prefix`, `begin` and `end`, or `box`. Spatial tables accept only `box`.
+struct ScanOptions {
+  std::string prefix{};
+  std::string begin{}, end{};  // `end` is exclusive; empty: no bound
+  std::optional<Box> box{};
+  std::string cursor{};  // of the previous page
+  uint32_t limit = 0;    // records per page; 0: the server's maximum
+  bool reverse = false;
+  bool keys_only = false;
+  bool consistent = false;  // quorum tables: read one snapshot per partition
+  Level level = Level::table_default;
+  std::optional<Duration> timeout{};
+};
+
+struct Page {
+  std::vector<Record> records;  // may be empty before the scan is complete
+  std::string cursor;           // empty: the scan is complete
+};
+
+struct WatchOptions {
+  std::string prefix{};
+  std::string from{};                           // Changes::cursor of an earlier watch; empty: start now
+  bool initial = false;                         // without `from`: start with the current contents
+  Duration timeout = std::chrono::seconds(30);  // fail when a partition has been unreachable for this long
+};
+
+struct Event {
+  enum class Type { put, remove, expire };
+  Type type = Type::put;
+  Record record;
+};
+
+struct Changes {
+  std::vector<Event> events;
+  std::string cursor;   // resumes after these events
+  bool synced = false;  // the watch has started, and any initial contents have been delivered
+};
+
+}  // namespace v0
+}  // namespace cantle

@@ -1,0 +1,128 @@
+#include "lib/api/convert.h"
+
+#include <algorithm>
+
+#include "lib/base/bytes.h"
+#include "lib/base/printable.h"
+#include "lib/model/default_levels.h"
+#include "lib/model/space/box.h"
+
+namespace cantle::api {
+
+using base::Code;
+
+namespace {
+
+ErrorCode public_code(Code code) {
+  switch (code) {
+    case Code::not_found: return ErrorCode::not_found;
+    case Code::condition_failed: return ErrorCode::condition_failed;
+    case Code::no_such_table: return ErrorCode::no_such_table;
+    case Code::invalid:
+    case Code::identity:
+    case Code::usage: return ErrorCode::invalid;
+    case Code::too_large: return ErrorCode::too_large;
+    case Code::denied: return ErrorCode::denied;
+    case Code::stale_route:
+    case Code::not_leader:
+    case Code::unavailable:
+    case Code::no_quorum:
+    case Code::catching_up:
+    case Code::read_only: return ErrorCode::unavailable;
+    case Code::overloaded: return ErrorCode::overloaded;
+    case Code::series_old:
+    case Code::series_expired:
+    case Code::outcome_unknown: return ErrorCode::outcome_unknown;
+    case Code::snapshot_too_old:
+    case Code::feed_lost: return ErrorCode::expired;
+    case Code::cancelled: return ErrorCode::cancelled;
+    default: return ErrorCode::server_error;
+  }
+}
+
+std::string prefix_end(std::string prefix) {
+  prefix.erase(prefix.find_last_not_of('\xff') + 1);
+  if (!prefix.empty()) ++prefix.back();
+  return prefix;
+}
+
+}  // namespace
+
+Error to_public(const base::Error& error) { return {public_code(error.code), base::printable(to_string(error))}; }
+
+Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms) {
+  Record record{std::move(key), std::move(value), to_string(version), {}};
+  if (expires_ms != 0) record.expires = Time(Duration(expires_ms));
+  return record;
+}
+
+Page make_page(model::ScanReply reply, size_t dimensions) {
+  Page page{{}, std::move(reply.cursor)};
+  page.records.reserve(reply.records.size());
+  for (auto& record : reply.records) {
+    auto key = model::split_point_key(dimensions, record.key);
+    page.records.push_back(make_record({std::string(key.name), std::move(key.point)}, std::move(record.value),
+                                       record.version, record.expires_ms.value_or(0)));
+  }
+  return page;
+}
+
+base::Duration to_internal(Duration duration) {
+  return std::clamp<Duration>(duration, Duration(1), std::chrono::years(1));
+}
+
+model::Level to_internal(Level level) {
+  switch (level) {
+    case Level::one: return model::Level::one;
+    case Level::majority: return model::Level::majority;
+    case Level::all: return model::Level::all;
+    case Level::linearizable: return model::Level::linearizable;
+    case Level::session: return model::Level::session;
+    case Level::any: return model::Level::any;
+    case Level::table_default: break;
+  }
+  return model::Level::unspecified;
+}
+
+base::Result<model::Expect> to_internal(const Expect& expect) {
+  model::Expect result;
+  result.absent = expect.kind == Expect::Kind::absent;
+  if (expect.kind == Expect::Kind::value) result.value = expect.operand;
+  if (expect.kind == Expect::Kind::version) {
+    const auto version = base::from_hex(expect.operand).and_then(model::Version::from_bytes);
+    if (!version) return base::fail(Code::invalid, "the expected version must be 40 hexadecimal digits");
+    result.version = *version;
+  }
+  return result;
+}
+
+base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl) {
+  if (!ttl) return std::nullopt;
+  if (ttl->count() < 0) return base::fail(Code::invalid, "the TTL must not be negative");
+  return static_cast<uint64_t>(ttl->count());
+}
+
+base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map) {
+  const bool range = !options.begin.empty() || !options.end.empty(), prefix = !options.prefix.empty();
+  if (range && prefix) return base::fail(Code::invalid, "a scan takes a prefix or a key range, not both");
+  if ((range || prefix) && model::dimensions(map.keyspace) != 0)
+    return base::fail(Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
+  model::ScanRequest request;
+  request.begin = prefix ? options.prefix : options.begin;
+  request.end = prefix ? prefix_end(options.prefix) : options.end;
+  if (options.box) {
+    if (options.box->low.empty() || options.box->low.size() != options.box->high.size())
+      return base::fail(Code::invalid, "both corners of a box need one coordinate per dimension");
+    request.box = model::format_box(options.box->low, options.box->high);
+  }
+  request.cursor = options.cursor;
+  request.limit = std::min(options.limit, model::kScanRecordsMax);
+  request.reverse = options.reverse;
+  request.keys_only = options.keys_only;
+  request.consistent = options.consistent;
+  request.level = options.level == Level::table_default ? model::default_read_level(map, model::Level::majority)
+                                                        : to_internal(options.level);
+  return request;
+}
+
+}  // namespace cantle::api

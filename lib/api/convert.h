@@ -1,0 +1,21 @@
+// Conversions between the public types of libcantle and the internal ones.
+#pragma once
+
+#include "lib/api/cantle/result.h"
+#include "lib/api/cantle/types.h"
+#include "lib/model/client_messages.h"
+
+namespace cantle::api {
+
+Error to_public(const base::Error& error);
+Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms);
+Page make_page(model::ScanReply reply, size_t dimensions);
+
+// Clamped, so that Duration::max() cannot overflow a deadline.
+base::Duration to_internal(Duration duration);
+model::Level to_internal(Level level);
+base::Result<model::Expect> to_internal(const Expect& expect);
+base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl);
+base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map);
+
+}  // namespace cantle::api

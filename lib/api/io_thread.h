@@ -1,0 +1,68 @@
+// IoThread: the thread that runs a Session, and the bounded queue through which other threads reach it.
+//
+// Invariants
+//   * Every request gets exactly one callback.
+//   * After close() nothing new is accepted, and the thread ends with the last pending request.
+// Threads: any.
+#pragma once
+
+#include <future>
+#include <mutex>
+#include <thread>
+
+#include "lib/api/session.h"
+#include "lib/io/tls.h"
+
+namespace cantle::api {
+
+class IoThread {
+ public:
+  using Task = std::function<void(Session&)>;
+
+  static std::shared_ptr<IoThread> start(std::vector<io::Address> addresses, const ClientOptions& options,
+                                         std::shared_ptr<io::Tls> tls);
+  // Waits for the thread, unless called from it.
+  void close();
+  // Dropped after close().
+  void post(Task task);
+
+  // Runs std::invoke(method, session, args..., done) on the thread.
+  template <class T, class Method, class... Args>
+  void request(Callback<T> done, Method method, Args... args) {
+    // Shared, so that passing the callback along never copies what it has captured.
+    const auto shared = std::make_shared<Callback<T>>(done ? std::move(done) : [](const Result<T>&) {});
+    const auto reply = [this, shared](Result<T> result) noexcept {
+      release();
+      std::exchange(*shared, nullptr)(std::move(result));
+    };
+    auto refusal = admit([method, reply, ... args = std::move(args)](Session& session) mutable {
+      std::invoke(method, session, std::move(args)..., Callback<T>(reply));
+    });
+    if (refusal) (*shared)(std::move(*refusal));
+  }
+
+  // Calls begin(callback) and returns what the callback gets.
+  template <class T, class Begin>
+  Result<T> wait(const Begin& begin) const {
+    if (is_current()) return Error{ErrorCode::invalid, "a callback cannot make a blocking call; use the _async form"};
+    auto promise = std::make_shared<std::promise<Result<T>>>();
+    auto future = promise->get_future();
+    begin([promise](Result<T> result) { promise->set_value(std::move(result)); });
+    return future.get();
+  }
+
+ private:
+  bool is_current() const;
+  std::optional<Error> admit(Task task);
+  void release();
+
+  std::thread thread_;
+  io::Loop* loop_ = nullptr;  // these two live on the thread's stack
+  Session* session_ = nullptr;
+  size_t max_pending_ = 0;
+  std::mutex mutex_;  // guards the members below, and keeps the loop alive during a post
+  size_t pending_ = 0;
+  bool closed_ = false;
+};
+
+}  // namespace cantle::api

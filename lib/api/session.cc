@@ -1,0 +1,165 @@
+#include "lib/api/session.h"
+
+#include <algorithm>
+
+#include "lib/api/convert.h"
+#include "lib/io/loop.h"
+#include "lib/model/space/point.h"
+
+namespace cantle::api {
+namespace {
+
+constexpr base::Duration kRetryPause = std::chrono::milliseconds(100);
+
+base::Result<std::string> wire_key(const model::Metadata& map, const Key& key) {
+  return model::join_point_key(model::dimensions(map.keyspace), key.point, key.name);
+}
+
+template <class T, class Convert>
+auto converting(Callback<T> done, Convert convert) {
+  return [done = std::move(done), convert = std::move(convert)](auto reply) {
+    if (!reply) return done(to_public(reply.error()));
+    done(convert(std::move(*reply)));
+  };
+}
+
+Version version_of(const model::WriteReply& reply) { return to_string(reply.version); }
+int64_t number_of(const model::WriteReply& reply) { return reply.result.value_or(0); }
+
+}  // namespace
+
+struct Session::Pending {
+  std::string table;
+  base::Instant deadline;
+  Failed failed;
+  Send send;
+
+  base::Status try_send(const model::Metadata& map, base::Instant now) const {
+    if (now >= deadline) return base::fail(base::Code::unavailable, "timed out waiting for the partition map");
+    return send(map, deadline - now);
+  }
+};
+
+Session::Session(io::Loop& loop, std::vector<io::Address> addresses, const ClientOptions& options)
+    : loop_(loop),
+      timeout_(options.timeout),
+      identity_{.token = options.token, .role = "client"},
+      endpoints_(loop, std::move(addresses), identity_),
+      client_(loop, endpoints_, endpoints_, {.identity = identity_, .retry = {}}) {}
+
+bool Session::should_retry(const base::Error& error, base::Instant deadline) {
+  return error.code == base::Code::unavailable && loop_.now() + kRetryPause < deadline;
+}
+
+void Session::connect(Callback<std::monostate> done) {
+  endpoints_.discover(converting(std::move(done), [](base::Nothing) { return std::monostate(); }));
+}
+
+void Session::with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send) {
+  const auto deadline = loop_.now() + to_internal(timeout.value_or(timeout_));
+  find_map(std::make_shared<Pending>(Pending{table, deadline, std::move(failed), std::move(send)}));
+}
+
+void Session::find_map(const std::shared_ptr<Pending>& pending) {
+  client_.with_map(pending->table, {}, [this, pending](const base::Result<client::MapPtr>& map) {
+    if (!map && should_retry(map.error(), pending->deadline))
+      return timers_.after(kRetryPause, [this, pending] { find_map(pending); });
+    if (!map) return pending->failed(to_public(map.error()));
+    const auto sent = pending->try_send(**map, loop_.now());
+    if (sent) return;
+    // The table may have been recreated with another keyspace since its map was cached.
+    client_.refresh_in_background(pending->table);
+    endpoints_.fetch(pending->table, nullptr, {}, std::min(client::kMapTimeout, pending->deadline - loop_.now()),
+                     [this, pending, sent](const base::Result<client::MapPtr>& fresh) {
+                       const auto again = fresh ? pending->try_send(**fresh, loop_.now()) : sent;
+                       if (!again) pending->failed(to_public(again.error()));
+                     });
+  });
+}
+
+void Session::get(const std::string& table, Key key, const ReadOptions& options, const Callback<Record>& done) {
+  with_map(table, options.timeout, done,
+           [=, this, key = std::move(key)](const model::Metadata& map, base::Duration left) -> base::Status {
+             TRY_ASSIGN(auto joined, wire_key(map, key));
+             client_.get(table, std::move(joined), {to_internal(options.level), left},
+                         converting(done, [key](model::GetReply reply) {
+                           return make_record(key, std::move(reply.value), reply.version, reply.expires_ms.value_or(0));
+                         }));
+             return base::ok();
+           });
+}
+
+void Session::scan(const std::string& table, const ScanOptions& options, const Callback<Page>& done) {
+  with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
+    TRY_ASSIGN(auto request, make_scan(options, map));
+    request.table = table;
+    const auto convert = [dimensions = model::dimensions(map.keyspace)](model::ScanReply reply) {
+      return make_page(std::move(reply), dimensions);
+    };
+    client_.scan(std::move(request), left, converting(done, convert));
+    return base::ok();
+  });
+}
+
+void Session::batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
+                    const Callback<Version>& done) {
+  auto send = [=, this, writes = std::move(writes)](const model::Metadata& map,
+                                                    base::Duration left) mutable -> base::Status {
+    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
+    std::vector<model::BatchOp> ops(writes.size());
+    for (size_t i = 0; i < ops.size(); ++i) {
+      TRY_ASSIGN(ops[i].key, wire_key(map, writes[i].key));
+    }
+    for (size_t i = 0; i < ops.size(); ++i) {
+      ops[i].op = writes[i].value ? model::Op::put : model::Op::del;
+      ops[i].value = std::move(writes[i].value).value_or("");
+    }
+    client_.batch(table, std::move(ops), {.level = to_internal(options.level), .timeout = left, .ttl_ms = ttl_ms},
+                  converting(done, version_of));
+    return base::ok();
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
+void Session::cas(const std::string& table, Write write, Expect expect, const UpdateOptions& options,
+                  const Callback<Version>& done) {
+  auto send = [=, this, write = std::move(write), expect = std::move(expect)](const model::Metadata& map,
+                                                                              base::Duration left) -> base::Status {
+    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
+    TRY_ASSIGN(auto condition, to_internal(expect));
+    TRY_ASSIGN(auto joined, wire_key(map, write.key));
+    client_.cas(table, std::move(joined), std::move(condition), write.value, {.timeout = left, .ttl_ms = ttl_ms},
+                converting(done, version_of));
+    return base::ok();
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
+void Session::append(const std::string& table, Key key, std::string bytes, const UpdateOptions& options,
+                     const Callback<int64_t>& done) {
+  auto send = [=, this, key = std::move(key), bytes = std::move(bytes)](const model::Metadata& map,
+                                                                        base::Duration left) -> base::Status {
+    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
+    TRY_ASSIGN(auto joined, wire_key(map, key));
+    client_.append(table, std::move(joined), bytes, {.timeout = left, .ttl_ms = ttl_ms}, converting(done, number_of));
+    return base::ok();
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
+void Session::increment(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
+                        const Callback<int64_t>& done) {
+  auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration left) -> base::Status {
+    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
+    TRY_ASSIGN(auto joined, wire_key(map, key));
+    client_.incr(table, std::move(joined), by, {.timeout = left, .ttl_ms = ttl_ms}, converting(done, number_of));
+    return base::ok();
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
+void Session::open_watch(uint64_t id, std::string table, const WatchOptions& options) {
+  watches_.try_emplace(id, client_, std::move(table), options);
+}
+
+}  // namespace cantle::api

@@ -1,0 +1,29 @@
+// WatchReader: hands out the events of a client::Watch in batches, on request.
+// Threads: the loop's.
+#pragma once
+
+#include "lib/api/cantle/result.h"
+#include "lib/api/cantle/types.h"
+#include "lib/client/watch/watch.h"
+#include "lib/io/timer.h"
+
+namespace cantle::api {
+
+class WatchReader {
+ public:
+  WatchReader(client::Client& client, std::string table, const WatchOptions& options);
+  ~WatchReader();  // cancels a pending next()
+
+  void next(Duration wait, Callback<Changes> done);
+
+ private:
+  void deliver(bool even_if_empty);
+
+  client::Watch watch_;
+  io::Timer timer_;
+  Callback<Changes> done_;
+  std::optional<Error> error_;
+  bool synced_ = false;
+};
+
+}  // namespace cantle::api

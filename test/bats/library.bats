@@ -1,0 +1,64 @@
+#!/usr/bin/env bats
+# libcantle as an application sees it: installed, found by pkg-config, and built outside the source tree.
+load ../lib/cluster
+
+# compile SOURCE OUTPUT [FLAGS]
+compile() {
+  # shellcheck disable=SC2046  # a list of flags
+  g++ -std=c++20 -Wall -Wextra -Werror "$1" -o "$2" "${@:3}" $(pkg-config --cflags --libs cantle) -Wl,-rpath,"$PREFIX/lib"
+}
+
+setup_file() {
+  export PREFIX=$BATS_FILE_TMPDIR/prefix
+  export PKG_CONFIG_LIBDIR=$PREFIX/lib/pkgconfig
+  env -u MAKEFLAGS make -s -C "$BATS_TEST_DIRNAME/../.." install-library B="$CANTLE_BIN/.." PREFIX="$PREFIX"
+  cd "$BATS_FILE_TMPDIR" || return
+  cp "$BATS_TEST_DIRNAME/../library/api_test.cc" .
+  compile api_test.cc api_test -lgtest_main -lgtest
+}
+
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  export CLUSTER_DIR=$PWD/c
+}
+teardown() { own_cluster_down; }
+
+orders_up() {
+  cluster_up --mdservers 1 --servers "$@"
+  zkctl table create orders --replication quorum --replicas "$1"
+  ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p')
+}
+api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$1"; }
+
+@test "the headers need only standard C++17, and the library exports nothing internal" {
+  run -1 grep -rP '^#include (?!<[a-z_]+>|"[a-z]+\.h")' "$PREFIX/include"
+  g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -I"$PREFIX/include" -x c++ - <<<'#include <cantle/client.h>'
+  nm -DC --defined-only "$PREFIX/lib/libcantle.so" >symbols
+  grep -q 'Client::connect' symbols
+  run -1 grep -vE ' cantle::v0::(Client|Watch)::| CANTLE_0$' symbols
+}
+
+@test "the installed example builds and runs" {
+  compile "$PREFIX/share/doc/cantle/examples/orders.cc" orders
+  orders_up 1
+  run -0 env -u CANTLE_COORD timeout 120 ./orders "$ENDPOINTS"
+  assert_line --index 0 --partial NOT_FOUND
+  assert_line 'scan: order/1 shipped'
+  assert_line 'watch: order/2 reserved'
+}
+
+@test "blocking and asynchronous calls work, also across repartitioning and failover" {
+  orders_up 3
+  zkctl table create pushed --replication push
+  zkctl table create places --replication quorum --keyspace space:2
+  api_test 'Api.*:Cluster.*'
+}
+
+@test "the library works with TLS and a token" {
+  orders_up 1 --tls --roles --tcp-only
+  zkctl table create secret --replication push --replicas 1
+  zkctl token create app --writer orders >app.token
+  server reload
+  wait_for 20 partc --endpoints "$ENDPOINTS" --token-file app.token count orders
+  TOKEN=$(<app.token) api_test 'Secure.*'
+}

@@ -1,0 +1,74 @@
+#!/bin/bash
+# Runs inside the container that run.sh boots: installs the packages and operates a cluster through systemd.
+set -euxo pipefail
+cd /test
+trap '[ -e passed ] || journalctl --no-pager -n 60' EXIT
+export DEBIAN_FRONTEND=noninteractive
+
+as_service() { runuser -u cantle -- "$@"; }
+property() { systemctl show --value -p "$2" "$1"; }
+eventually() { timeout 90 bash -c "until $1; do sleep 0.2; done"; }
+
+apt-get -qq install --no-install-recommends ./*.deb openssl
+ldconfig -p | grep libcantle.so.0
+[ "$(ldd -r /usr/lib/*/libcantle.so | grep -cE 'not found|undefined')" = 0 ]
+echo "ok: the packages install"
+
+./example_config.sh /etc/cantle 127.0.0.1
+chgrp cantle /etc/cantle/*
+# The examples describe one server per host, so the other two need their own addresses and index.
+for i in 2 3; do
+  printf '%s\n' CANTLE_{LISTEN,ADVERTISE}=127.0.0.1:741$i CANTLE_RACK=r$i >/etc/cantle/partd-p$i.env
+  printf '%s\n' CANTLE_INDEX_DIR=/var/lib/cantle-index/p$i CANTLE_METRICS_LISTEN=127.0.0.1:0 |
+    tee -a /etc/cantle/{partd,replpush}-p$i.env
+done
+zkctl init
+mapfile -t units < <(dpkg -L cantle | grep -oP '[a-z-]+\.service$')
+units+=(mdserver@m1 {partd,replpush}@p{1,2,3})
+systemctl enable "${units[@]}"
+systemctl start cantle.target
+as_service zkctl wait node:m1:active node:p{1,2,3}:ready
+systemctl reload "${units[@]}"
+echo "ok: the units start with every example setting, after root's zkctl init"
+
+seq -f $'k%04.0f\tbefore' 2000 >before.tsv
+sed s/before/after/ before.tsv >after.tsv
+for table in push quorum; do
+  as_service zkctl table create $table --replication $table --replicas 3
+  as_service partc load $table before.tsv --format tsv
+  as_service splitter split $table 1 --at k1000
+  [ "$(as_service partc route $table -o name | wc -l)" = 2 ]
+done
+for unit in "${units[@]}"; do
+  [ "$(property "$unit" NRestarts)" = 0 ]
+  [ "$(ps -o user= -p "$(property "$unit" MainPID)")" = cantle ]
+done
+echo "ok: push and quorum tables split"
+
+systemctl kill --signal KILL partd@p2
+systemctl stop partd@p2
+for table in push quorum; do as_service partc load $table after.tsv --format tsv; done
+systemctl start partd@p2
+for table in push quorum; do as_service partc verify $table --against after.tsv --format tsv; done
+as_service zkctl fsck
+echo "ok: a killed server rejoins"
+
+install -d -o cantle /srv/index
+printf '%s\n' CANTLE_{LISTEN,ADVERTISE}=127.0.0.1:7414 CANTLE_METRICS_LISTEN=127.0.0.1:0 CANTLE_INDEX_DIR=/srv/index >/etc/cantle/partd-p4.env
+systemctl start --no-block partd@p4
+eventually 'journalctl -u partd@p4 | grep ReadWritePaths'
+systemctl stop partd@p4
+mkdir /etc/systemd/system/partd@p4.service.d
+printf '[Service]\nReadWritePaths=/srv/index\n' >/etc/systemd/system/partd@p4.service.d/override.conf
+systemctl daemon-reload
+systemctl start partd@p4
+echo "ok: an index outside the sandbox fails with advice that works"
+
+pid=$(property partd@p1 MainPID)
+dpkg -i cantle_*.deb
+[ "$(property partd@p1 MainPID)" = "$pid" ]
+dpkg --purge cantle libcantle-dev libcantle0
+eventually '! pgrep -u cantle'
+[ -s /var/lib/cantle-index/p1/data.mdb ]
+echo "ok: an upgrade restarts nothing; a purge stops the servers and keeps their data"
+touch passed

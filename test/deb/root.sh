@@ -1,0 +1,21 @@
+#!/bin/bash
+# root.sh DIR: creates a minimal Debian root with systemd in DIR, unless it is there already.
+# The release, mirror and proxy are those of this machine's apt.
+set -euo pipefail
+root=$1
+[ ! -d "$root" ] || exit 0
+
+release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+# shellcheck disable=SC2016  # apt expands this
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Codename: $release" | sed -n 1p)
+: "${mirror:?apt knows no Debian mirror; run apt-get update}"
+proxy=''
+eval "$(apt-config shell proxy Acquire::http::Proxy)"
+
+rm -rf --one-file-system "$root.new"
+mkdir -p "$root.new"
+echo "Creating $root; the log is $root.log"
+http_proxy=${proxy:-${http_proxy:-}} unshare --mount \
+  debootstrap --variant=minbase --include=systemd,dbus,jq "$release" "$root.new" "$mirror" >"$root.log"
+apt-config dump | sed -n '/^Acquire::http.*Proxy/p' >"$root.new/etc/apt/apt.conf.d/proxy"
+mv "$root.new" "$root"

@@ -1,0 +1,225 @@
+// Tests of the installed libcantle against a real cluster. test/bats/library.bats builds and runs them.
+#include <cantle/client.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <cmath>
+#include <cstdlib>
+#include <filesystem>
+#include <future>
+#include <set>
+#include <thread>
+
+namespace cantle {
+namespace {
+
+using namespace std::chrono_literals;
+using Names = std::vector<std::string>;
+
+std::string setting(const char* name) {
+  const char* value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
+
+ClientOptions options() {
+  return {.endpoints = {setting("ENDPOINTS")},
+          .token = setting("TOKEN"),
+          .tls = {setting("CANTLE_TLS_CA"), setting("CANTLE_TLS_CERT"), setting("CANTLE_TLS_KEY")},
+          .timeout = 60s};
+}
+
+template <class T>
+std::optional<ErrorCode> code(const Result<T>& result) {
+  return result ? std::nullopt : std::optional(result.error().code);
+}
+
+void shell(const std::string& command) { ASSERT_EQ(std::system(command.c_str()), 0) << command; }
+
+Changes next_events(Watch& watch, size_t count) {
+  Changes all;
+  for (int waits = 0; (!all.synced || all.events.size() < count) && waits < 60;) {
+    auto changes = watch.next(1s).value();
+    if (changes.events.empty()) ++waits;
+    changes.events.insert(changes.events.begin(), all.events.begin(), all.events.end());
+    all = std::move(changes);
+  }
+  EXPECT_EQ(all.events.size(), count);
+  return all;
+}
+
+struct Api : testing::Test {
+  Names scan(const std::string& table, ScanOptions what) {
+    Names names;
+    do {
+      const auto page = client.scan(table, what).value();
+      for (const auto& record : page.records) names.push_back(record.key.name);
+      what.cursor = page.cursor;
+    } while (!what.cursor.empty());
+    return names;
+  }
+
+  Client client = Client::connect(options()).value();
+};
+using Cluster = Api;
+using Secure = Api;
+
+TEST_F(Api, reads_writes_and_scans_binary_records) {
+  const std::string bytes("a\xff\0z", 4);
+  for (const char* table : {"orders", "pushed"}) {
+    const auto version = client.put(table, bytes, bytes).value();
+    EXPECT_EQ(client.get(table, bytes)->value, bytes);
+    EXPECT_EQ(client.get(table, bytes, {.timeout = Duration::max()})->version, version);
+    client.batch(table, {{"a1", ""}, {"a2", "x"}, {"b", "y"}, {"a3", std::nullopt}}).value();
+    EXPECT_EQ(scan(table, {.prefix = "a", .limit = 1}), (Names{"a1", "a2", bytes}));
+    EXPECT_EQ(scan(table, {.prefix = "a\xff"}), Names{bytes});
+    EXPECT_EQ(scan(table, {.begin = "a2", .end = "b", .reverse = true}), (Names{bytes, "a2"}));
+    EXPECT_EQ(client.scan(table, {.prefix = "b", .keys_only = true})->records.at(0).value, "");
+    EXPECT_GT(client.remove(table, bytes).value(), version);
+    EXPECT_EQ(code(client.get(table, bytes)), ErrorCode::not_found);
+  }
+}
+
+TEST_F(Api, updates_conditionally) {
+  const auto first = client.cas("orders", {"cas", "1"}, Expect::absent()).value();
+  EXPECT_EQ(code(client.cas("orders", {"cas", "2"}, Expect::absent())), ErrorCode::condition_failed);
+  client.cas("orders", {"cas", "2"}, Expect::version(first)).value();
+  EXPECT_EQ(code(client.cas("orders", {"cas", "3"}, Expect::version(first))), ErrorCode::condition_failed);
+  EXPECT_EQ(client.append("orders", "cas", "0").value(), 2);
+  EXPECT_EQ(client.increment("orders", "cas", -5).value(), 15);
+  client.cas("orders", {"cas", std::nullopt}, Expect::value("15")).value();
+  EXPECT_THROW(client.get("orders", "cas").value(), Exception);
+}
+
+TEST_F(Api, rejects_bad_arguments) {
+  EXPECT_EQ(code(Client::connect({})), ErrorCode::invalid);
+  EXPECT_EQ(code(Client::connect({.endpoints = {std::filesystem::absolute("none")}})), ErrorCode::unavailable);
+  EXPECT_EQ(code(client.get("missing", "k")), ErrorCode::no_such_table);
+  EXPECT_EQ(code(client.watch("missing").next(60s)), ErrorCode::no_such_table);
+  EXPECT_EQ(code(client.put("orders", "", "v")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.put("orders", "k", std::string(2 << 20, 'x'))), ErrorCode::too_large);
+  EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = -1s})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = Duration::max()})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.batch("orders", {})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.cas("orders", {"k", "v"}, Expect::version("12"))), ErrorCode::invalid);
+  EXPECT_EQ(code(client.scan("orders", {.prefix = "a", .end = "b"})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.increment("pushed", "k")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.get("pushed", "k", {.level = Level::linearizable})), ErrorCode::invalid);
+}
+
+TEST_F(Api, finds_points_in_a_box) {
+  client.put("places", {"berlin", {13.4, 52.52}}, "de").value();
+  client.put("places", {"lima", {-77.03, -12.05}}, "pe").value();
+  EXPECT_EQ(client.get("places", {"lima", {-77.03, -12.05}})->value, "pe");
+  EXPECT_EQ(scan("places", {.box = Box{{5, 47}, {13.4, INFINITY}}}), Names{"berlin"});
+  EXPECT_EQ(client.scan("places")->records.at(0).key.point, (Point{-77.03, -12.05}));
+  EXPECT_EQ(code(client.put("places", "nowhere", "")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.put("places", {"k", {NAN, 0}}, "")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.put("orders", {"k", {1, 2}}, "")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.scan("places", {.box = Box{{1, 1}, {0, 0}}})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.scan("places", {.box = Box{{1, 1}, {2}}})), ErrorCode::invalid);
+}
+
+TEST_F(Api, watches_resume_and_show_expiry) {
+  client.put("orders", "w/old", "1", {.ttl = 1h}).value();
+  EXPECT_GT(client.get("orders", "w/old")->expires, std::chrono::system_clock::now() + 30min);
+  auto watch = client.watch("orders", {.prefix = "w/", .initial = true});
+  const auto initial = next_events(watch, 1);
+  EXPECT_EQ(initial.events.at(0).record.key.name, "w/old");
+  client.remove("orders", "w/old").value();
+  client.put("orders", "w/brief", "2", {.ttl = 1ms}).value();
+  watch = client.watch("orders", {.prefix = "w/", .from = initial.cursor});
+  const auto events = next_events(watch, 3).events;
+  EXPECT_EQ(events.at(0).type, Event::Type::remove);
+  EXPECT_EQ(events.at(1).record.value, "2");
+  EXPECT_EQ(events.at(2).type, Event::Type::expire);
+}
+
+TEST_F(Api, destruction_finishes_requests_and_cancels_watches) {
+  std::optional other(Client::connect(options()).value());
+  auto watch = other->watch("orders", {.prefix = "quiet"});
+  next_events(watch, 0);
+  std::optional<ErrorCode> watched;
+  watch.next_async(1h, [&](const auto& result) { watched = code(result); });
+  EXPECT_EQ(code(watch.next(1h)), ErrorCode::invalid);
+  std::set<int64_t> values;
+  for (int i = 0; i < 200; ++i)
+    other->increment_async("orders", "n", 1, {}, [&](const auto& result) { values.insert(result.value()); });
+  other.reset();
+  EXPECT_EQ(values.size(), 200U);
+  EXPECT_EQ(watched, ErrorCode::cancelled);
+  EXPECT_EQ(code(watch.next(1h)), ErrorCode::cancelled);
+}
+
+TEST_F(Api, limits_pending_requests) {
+  auto limited = options();
+  limited.max_pending = 1;
+  client = Client::connect(limited).value();
+  auto watch = client.watch("orders", {.prefix = "quiet"});
+  next_events(watch, 0);
+  watch.next_async(1h, nullptr);
+  EXPECT_EQ(code(client.get("orders", "k")), ErrorCode::overloaded);
+}
+
+TEST_F(Api, a_callback_cannot_block_but_may_destroy_its_client) {
+  std::optional other(Client::connect(options()).value());
+  std::promise<void> submitted;
+  const auto nested = std::make_shared<std::promise<std::optional<ErrorCode>>>();
+  other->get_async("orders", "k", {}, [&, nested](const auto&) {
+    submitted.get_future().wait();
+    const auto result = code(other->get("orders", "k"));
+    other.reset();
+    nested->set_value(result);
+  });
+  submitted.set_value();
+  EXPECT_EQ(nested->get_future().get(), ErrorCode::invalid);
+}
+
+TEST_F(Cluster, follows_a_table_that_is_recreated) {
+  shell("zkctl table create again --replication quorum && splitter split again 1 --at m");
+  client.put("again", "k", "old").value();
+  shell("zkctl table drop again --accept-loss && zkctl table create again --replication push");
+  for (int i = 0; i < 1000 && code(client.get("again", "k")) == ErrorCode::invalid; ++i)
+    std::this_thread::sleep_for(20ms);
+  EXPECT_EQ(code(client.get("again", "k")), ErrorCode::not_found);
+  shell("zkctl table drop again --accept-loss && zkctl table create again --replication quorum --keyspace space:1");
+  client.put("again", {"k", {1}}, "new").value();
+  EXPECT_EQ(client.get("again", {"k", {1}})->value, "new");
+}
+
+TEST_F(Cluster, threads_count_exactly_across_a_split_and_the_loss_of_the_endpoint) {
+  std::atomic<int64_t> counted = 0;
+  std::vector<std::jthread> threads(4);
+  for (auto& thread : threads)
+    thread = std::jthread([&](const std::stop_token& stop) {
+      for (; !stop.stop_requested(); ++counted) client.increment("orders", "total").value();
+    });
+  shell("splitter split orders 1 --at s && cantle-local kill p1");
+  client.put("pushed", "first-use", "after the endpoint died").value();
+  threads.clear();
+  EXPECT_EQ(client.increment("orders", "total").value(), counted + 1);
+}
+
+TEST_F(Secure, has_the_rights_of_its_token) {
+  client.put("orders", "k", "v").value();
+  EXPECT_EQ(code(client.get("secret", "k")), ErrorCode::denied);
+  auto wrong = options();
+  wrong.token = "wrong";
+  EXPECT_EQ(code(Client::connect(wrong)), ErrorCode::denied);
+}
+
+TEST_F(Secure, needs_tls_and_reloads_its_files) {
+  auto changed = options();
+  changed.tls = {};
+  EXPECT_FALSE(Client::connect(changed));
+  changed.tls = options().tls;
+  std::filesystem::copy(changed.tls.ca, "ca-copy.pem");
+  changed.tls.ca = "ca-copy.pem";
+  client = Client::connect(changed).value();
+  EXPECT_TRUE(client.reload_tls());
+  std::filesystem::remove("ca-copy.pem");
+  EXPECT_EQ(code(client.reload_tls()), ErrorCode::invalid);
+  EXPECT_TRUE(client.put("orders", "k", "v"));
+}
+
+}  // namespace
+}  // namespace cantle
