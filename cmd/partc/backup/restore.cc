@@ -139,8 +139,8 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   const Digest empty(tool.loop().wall_ms());
   TRY_ASSIGN(const auto expected, check_backup(directory, manifest, flags, empty));
   tool.loop().refresh_now();  // the check may have taken long
-  TRY(prepare_target(tool, table, manifest, flags, timeout));
   TRY(tool.require_coordination("restore"));
+  TRY(prepare_target(tool, table, manifest, flags, timeout));
   TRY_ASSIGN(auto* client, tool.client());
   if (const auto written = write_records(directory, manifest, {*client, table, timeout}, flags.progress); !written)
     return base::fail(written.error().code,
