@@ -48,7 +48,7 @@ struct Server::Core {
   io::Timer sweeper, drain_timer;
   std::function<void()> drained;
   bool draining = false;
-  io::LogGate malformed_gate;
+  io::LogGate malformed_gate, hello_gate;
 
   base::Status add_listener(const std::function<base::Status(io::Listener&)>& open);
   void accept(std::unique_ptr<io::Conn> conn);

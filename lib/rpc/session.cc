@@ -273,7 +273,9 @@ void Session::hello(const wire::Frame& frame) {
   const auto reply = greet(frame.params);
   if (reply) return answer(frame.msgid, *reply);
   ++core->counters.denied;
-  base::log(base::Level::notice, "hello-refused", {{"peer", caller.peer}, {"error", reply.error().text}});
+  if (core->hello_gate.open(core->loop.now()))
+    base::log(base::Level::notice, "hello-refused",
+              {{"peer", caller.peer}, {"error", reply.error().text}, {"missed", core->hello_gate.take_missed()}});
   answer_error(frame.msgid, reply.error());
   if (connected()) finish();
 }

@@ -27,7 +27,8 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   if ((rule.roles & (access::kReader | access::kWriter)) != 0) {
     const auto table = table_field(call.params);
     if (!table) return std::string(call.method) + " must have exactly one 'table' field";
-    if (access::allows(who, rule, *table)) return {};
+    // A prefix grant must not match a name such as "logs/../secret".
+    if (model::validate_table_name(*table) && access::allows(who, rule, *table)) return {};
     scope = " on table " + base::excerpt(*table);
   }
   return std::string(call.method) + " requires the " + access::least_role(rule) + " role" + scope;
