@@ -1,0 +1,107 @@
+#!/usr/bin/env bats
+# Credentials and limits of a real, standalone ZooKeeper.
+load ../lib/cluster
+load ../lib/zk.sh
+
+setup_file() {
+  zk_have || return 0
+  cd "$BATS_FILE_TMPDIR" || return
+  PORT=$(zk_free_ports 1)
+  export PORT
+  zk_configure "$PWD/zk1" 1 "$PORT" 1
+  sed -i /maxClientCnxns/d zk1/zoo.cfg
+  zk_start_one "$PWD" 1
+  zk_wait "$PWD" 1
+  printf '%s\n' 'create /apps' 'setAcl / world:anyone:r' quit |
+    java -XX:TieredStopAtLevel=1 -cp "$ZK_JARS" org.apache.zookeeper.ZooKeeperMain -server "127.0.0.1:$PORT" >shell.log 2>&1
+}
+teardown_file() { zk_stop "$BATS_FILE_TMPDIR"; }
+
+setup() {
+  zk_have || skip "needs Java and ZooKeeper"
+  cd "$BATS_TEST_TMPDIR" || return
+  export CANTLE_COORD=zk://127.0.0.1:$PORT/apps/test$BATS_TEST_NUMBER/db
+  PIDS=()
+}
+stop_all() {
+  for pid in "${PIDS[@]}"; do { kill "$pid" && wait "$pid"; } 2>/dev/null || true; done
+  PIDS=()
+}
+teardown() { stop_all; }
+
+start() { # PROGRAM ID FLAG...
+  spawn "$2.log" "$1" run --id "$2" --data-dir "$PWD/$2" --listen 127.0.0.1:0 --socket "$PWD/$2.sock" "${@:3}"
+  PIDS+=("$SPAWN_PID")
+}
+
+@test "a chroot is created below a read-only root" {
+  zkctl init
+  start mdserver m1 --coord "zk://127.0.0.1:$PORT/forbidden/db"
+  wait_for 30 grep 'cannot create the chroot /forbidden/db: its parent is not writable' m1.log
+}
+
+@test "a new cluster is secured from the start, and its password can be changed" {
+  echo cantle:old >old
+  echo cantle:new >new
+  cat old new >both
+  zkctl init --coord-auth-file old
+  run -0 zkctl acl check
+  run -77 zkctl acl open
+  run -77 zkctl acl secure --coord-auth-file new
+  start mdserver m1 --coord-auth-file old
+  zkctl wait node:m1:active
+  start partd p1 --coord-auth-file new
+  wait_for 30 grep 'coord.denied.*--coord-auth-file' p1.log
+
+  zkctl acl secure --coord-auth-file both
+  zkctl wait node:p1:ready
+  run -5 zkctl acl secure --coord-auth-file new
+  assert_output --partial "m1 would be locked out"
+  kill "${PIDS[0]}"
+  unset "PIDS[0]"
+  zkctl wait node:m1:gone
+  zkctl acl secure --coord-auth-file new
+  run -77 zkctl node set p1 weight 5 --coord-auth-file old
+  zkctl acl open --coord-auth-file new
+  zkctl node set p1 weight 5
+}
+
+@test "a malformed credentials file is refused without showing it" {
+  echo hunter2 >auth
+  run -78 zkctl init --coord-auth-file auth
+  assert_output --regexp 'line 1.*expected user:password'
+  refute_output --partial hunter2
+}
+
+@test "a notification queue is recreated before its counter overflows" {
+  zkctl init
+  start mdserver m1
+  start partd p1
+  zkctl wait node:m1:active node:p1:ready
+  zkctl table create q --replication quorum --replicas 1
+  partc put q k v
+  stop_all
+  created() { zkctl cat distribution/1_q/bell --json | jq -e ".created $1"; }
+  before=$(created '')
+  zkctl set distribution/1_q/bell/ring-1073741824 '' --create --force
+  start mdserver m1
+  start partd p1
+  wait_for 30 created "> $before"
+  partc put q k w --timeout 60s
+}
+
+@test "the connection limit is named" {
+  spawn hold.log python3 -uc '
+import socket, struct, sys, time
+held = []
+for _ in range(60):
+    held.append(socket.create_connection(("127.0.0.1", int(sys.argv[1]))))
+    held[-1].sendall(struct.pack(">iiqiqi16x", 44, 0, 0, 60000, 0, 16))  # opens a session of 60 s
+    held[-1].recv(100)
+print("held")
+time.sleep(60)' "$PORT"
+  PIDS+=("$SPAWN_PID")
+  wait_for 30 grep held hold.log
+  start mdserver m1 --session-ms 500
+  wait_for 30 grep 'coord.reconnect.*maxClientCnxns' m1.log
+}
