@@ -69,6 +69,8 @@ teardown() {
 }
 
 @test "a certificate or Unix user identifies a caller, except behind a token or a gateway" {
+  run -77 env -u CANTLE_TOKEN_FILE partc status --at "$(tcp p1)"
+  assert_output --partial "certificate 'admin' is not in the roles file"
   printf '[by-certificate]\ncertificate = admin\noperator = true\n' >>c/roles.conf
   reload
   check token_only "$(tcp p1)"

@@ -1,6 +1,7 @@
 #include "lib/daemon/access/roles_file.h"
 
 #include <pwd.h>
+#include <strings.h>
 
 #include <charconv>
 
@@ -68,8 +69,8 @@ class PolicyBuilder {
   }
 
   static base::Status set_flag(bool& flag, const std::string& name, const std::string& value) {
-    if (value != "true" && value != "false") return bad_roles(name + " must be true or false");
-    flag = value == "true";
+    flag = ::strcasecmp(value.c_str(), "true") == 0;
+    if (!flag && ::strcasecmp(value.c_str(), "false") != 0) return bad_roles(name + " must be true or false");
     return base::ok();
   }
 

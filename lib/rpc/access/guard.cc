@@ -34,6 +34,14 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   return std::string(call.method) + " requires the " + access::least_role(rule) + " role" + scope;
 }
 
+std::string login_advice(const access::Credentials& credentials) {
+  if (!credentials.certificate.empty())
+    return "certificate " + base::excerpt(credentials.certificate) + " is not in the roles file";
+  if (credentials.uid)
+    return "no token was sent, and user " + std::to_string(*credentials.uid) + " is not in the roles file";
+  return "no token was sent";
+}
+
 // Fails unless the new principal allows everything that the connection may have started.
 bool switch_principal(Login& login, access::PrincipalPtr next) {
   if (login.served && !next->has_roles_of(*login.principal)) login.tolerated = true;
@@ -77,7 +85,7 @@ base::Status Guard::check(Login& login, const Call& call, bool registered, base:
   if (const auto reason = objection(who, call, registered); !reason.empty()) {
     audit_denial(who.permissive ? "would-deny" : "denied", who.name, call.caller, reason, now);
     if (!who.permissive && who.anonymous())
-      return denial("not authenticated: " + reason + "; use a token or a client certificate", kUnauthenticated);
+      return denial("not authenticated: " + reason + "; " + login_advice(login.credentials), kUnauthenticated);
     if (!who.permissive) return denial("permission denied for " + who.name + ": " + reason, kForbidden);
     ++would_deny_;
     login.tolerated = true;
