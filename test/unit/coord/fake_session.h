@@ -20,6 +20,8 @@ class FakeSession final : public Session {
   std::vector<size_t> multis;  // how many ops each had
   size_t reads = 0, syncs = 0;
   uint64_t id = 1;
+  size_t bytes_per_ephemeral = 0;
+  base::Instant now;
   bool lose_next_multi = false;    // it happens, and the answer is lost
   bool refuse_next_multi = false;  // it is not sent
 
@@ -91,7 +93,8 @@ class FakeSession final : public Session {
   void on_event(std::function<void(Event)>) override {}
   bool connected() const override { return true; }
   uint64_t session_id() const override { return id; }
-  base::Instant last_confirmed() const override { return {}; }
+  base::Instant last_confirmed() const override { return now; }
+  size_t ephemeral_bytes(const std::string&) const override { return bytes_per_ephemeral; }
   base::Duration timeout() const override { return std::chrono::seconds(4); }
 
  private:

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "lib/coord/queue_reset.h"
 #include "test/unit/coord/fake_session.h"
 
 namespace cantle::coord {
@@ -318,6 +319,56 @@ TEST(Governments, a_ring_that_was_missed_may_have_been_for_anybody) {
   w.session.run();
   ASSERT_EQ(heard.size(), 4u);
   EXPECT_TRUE(heard[3].any());
+}
+
+TEST(Governments, votes_beyond_the_budget_wait_and_then_replace_old_ones) {
+  World w(6);
+  w.session.bytes_per_ephemeral = VoteBudget::kBytesMax / 3;
+  const auto cast = [&](uint32_t i) {
+    std::optional<base::Status> status;
+    w.governments.put_vote(kTable, {i}, World::vote(i, "p1"), [&](base::Status s) { status = s; });
+    EXPECT_FALSE(status.has_value());
+    w.session.run();
+    const auto is_vote = [](const auto& znode) { return znode.first.find("/quorums/") != std::string::npos; };
+    EXPECT_LE(std::count_if(w.session.tree.begin(), w.session.tree.end(), is_vote), 3);
+    return status.value().has_value();
+  };
+  EXPECT_TRUE(cast(0) && cast(1));
+  w.session.lose_next_multi = true;
+  EXPECT_FALSE(cast(2));  // it exists nevertheless
+  EXPECT_FALSE(cast(3) || cast(3));
+  EXPECT_TRUE(cast(0));
+  w.governments.remove_vote(kTable, {0}, World::vote(0, "p1").token, {"p1"}, [](const auto&) {});
+  w.session.run();
+  EXPECT_TRUE(cast(3));
+
+  w.session.now = w.session.now + 2 * VoteBudget::kKeptAtLeast;
+  EXPECT_FALSE(cast(4));
+  EXPECT_TRUE(cast(4));
+}
+
+TEST(Governments, listeners_survive_a_reset_of_the_notification_queue) {
+  World w(1);
+  const auto bell = w.layout.bell(kTable);
+  EXPECT_TRUE(queue_reset(bell, {"ring-0000000000", "ring-1073741823"}).empty());
+  for (const char* name :
+       {"ring-1073741824", "ring-2147483647", "ring--2147483648", "ring--1000000000", "ring--000000001"})
+    EXPECT_EQ(queue_reset(bell, {name}).size(), 3U) << name;
+
+  w.session.put(bell + "/ring-1073741824");
+  Governments listener(w.session, w.layout);
+  std::vector<Ring> heard;
+  listener.listen(kTable, [&](const Ring& ring) { heard.push_back(ring); });
+  w.session.multi(queue_reset(bell, {"ring-1073741824"}), [](const auto& result) { EXPECT_TRUE(result); });
+  w.session.run();
+  heard.clear();
+  for (const char* server : {"p1", "p2"}) {
+    w.governments.put_vote(kTable, {0}, World::vote(0, server), [](const auto&) {});
+    w.session.run();
+  }
+  ASSERT_EQ(heard.size(), 2U);
+  EXPECT_TRUE(heard[0].any());
+  EXPECT_EQ(heard[1].votes.size(), 1U);
 }
 
 }  // namespace

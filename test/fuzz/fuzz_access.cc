@@ -1,0 +1,24 @@
+// Roles files, and the parameters that access control reads: it must see the same table as the handlers.
+#include "lib/base/check.h"
+#include "lib/daemon/access/roles_file.h"
+#include "lib/model/client_messages.h"
+#include "lib/rpc/access/params.h"
+#include "lib/wire/client_request.h"
+#include "lib/wire/codec.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using namespace cantle;
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  if (const auto policy = daemon::parse_roles(bytes, [](const std::string&) { return 1U; })) {
+    const auto stranger = policy->identify({});
+    CHECK(stranger->anonymous() && !stranger->is_operator && !stranger->is_server);
+  }
+  if (const auto table = rpc::table_field(bytes)) {
+    const auto agrees = [&](const auto& request) { return !request || request->table == *table; };
+    CHECK(agrees(wire::decode_get(bytes)) && agrees(wire::decode_put(bytes)) && agrees(wire::decode_batch(bytes)));
+    CHECK(agrees(wire::decode_cas(bytes)) && agrees(wire::decode<model::ScanRequest>(bytes)));
+    CHECK(rpc::table_field(wire::pass_on(bytes, {})).value_or(*table) == *table);
+  }
+  CHECK(rpc::describe_change("md.change", bytes).has_value());
+  return 0;
+}
