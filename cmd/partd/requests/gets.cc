@@ -81,7 +81,9 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
         return parked_.park_unknown(
             std::string(request->table), loop_.now() + request->deadline(), kept->size(),
             [this, kept, responder] { get(*kept, responder, true); },
-            [responder, error = where.error] { responder.fail(error); });
+            [this, responder, table = std::string(request->table), error = where.error] {
+              responder.fail(parked_.unknown_table(table, error));
+            });
       }
       return responder.fail(where.error);
     case push::Where::Kind::fetch:
