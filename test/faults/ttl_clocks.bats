@@ -65,6 +65,7 @@ restart_with_clock() {
   assert [ "$(partc get q later --show-ttl --json | jq .ttl_ms)" -le 3610000 ]
 }
 
+# bats test_tags=slow
 @test "a lagging push replica neither revives an older version nor expires a renewed record" {
   partc put t overwritten old --level all
   partc put t renewed old --ttl 2s --level all
