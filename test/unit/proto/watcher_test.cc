@@ -1,0 +1,107 @@
+#include "lib/proto/watch/watcher.h"
+
+#include <gtest/gtest.h>
+
+#include "lib/proto/watch/cursor.h"
+
+namespace cantle::proto::watch {
+namespace {
+
+using Type = model::WatchEvent::Type;
+
+// A watch of a quorum table whose keys below "m" are on p1, and the others on p2.
+class WatcherTest : public testing::Test {
+ protected:
+  WatcherTest() {
+    base::SeededRandom random(1);
+    auto map = std::make_shared<model::Metadata>();
+    map->table = model::TableUuid::draw(random);
+    map->replication = model::Replication::quorum;
+    for (const uint32_t n : {1U, 2U}) {
+      model::Partition partition;
+      partition.id = model::PartitionId::draw(random);
+      partition.region = {n};
+      partition.interval = n == 1 ? model::Interval{"", "m"} : model::Interval{"m", ""};
+      partition.assignments.emplace_back().server = {"p" + std::to_string(n)};
+      map->partitions.push_back(partition);
+    }
+    EXPECT_TRUE(watcher.step(now).fetch_map);
+    watcher.on_map(map, {{"p1"}, {"p2"}}, now);
+    polls = watcher.step(now).polls;
+  }
+
+  // Answers with `changes` puts, the last of them at `lsn`.
+  void answer(const Send& poll, uint64_t lsn, uint64_t changes = 0) {
+    model::WatchResult result;
+    result.position = poll.request.positions.at(0);
+    result.position.lsn = {lsn};
+    result.caught_up = model::PartitionId{{static_cast<uint8_t>(poll.to.name.back())}};
+    for (uint64_t at = lsn - changes + 1; at <= lsn; at++)
+      result.changes.push_back({"a", "v", model::quorum_version({1}, {at}), {at}, {}, {}});
+    watcher.on_reply(poll.to, model::WatchReply{{result}}, now);
+  }
+  std::optional<Type> next() {
+    const auto event = watcher.next().value();
+    return event ? std::optional(event->type) : std::nullopt;
+  }
+  void sync() {
+    for (const auto& poll : polls) answer(poll, 5);
+    EXPECT_EQ(next(), Type::synced);
+    polls = watcher.step(now).polls;
+  }
+
+  base::Instant now{};
+  Watcher watcher{1, "t", {}};
+  std::vector<Send> polls;
+};
+
+TEST_F(WatcherTest, there_is_no_cursor_until_every_partition_has_a_position) {
+  answer(polls.at(0), 5);
+  EXPECT_EQ(next(), std::nullopt);
+  EXPECT_EQ(watcher.cursor(), "");
+  EXPECT_TRUE(watcher.step(now).polls.empty());
+  answer(polls.at(1), 9);
+  EXPECT_EQ(next(), Type::synced);
+  EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.size(), 2U);
+}
+
+TEST_F(WatcherTest, a_paused_consumer_causes_no_requests_and_keeps_its_position) {
+  sync();
+  answer(polls.at(0), 7, 2);
+  EXPECT_EQ(next(), Type::put);
+  now = now + std::chrono::hours(1);
+  EXPECT_TRUE(watcher.step(now).polls.empty());
+  EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.at(0).lsn, model::Lsn{6});
+  EXPECT_EQ(next(), Type::put);
+  EXPECT_EQ(next(), Type::progress);
+  EXPECT_EQ(watcher.step(now).polls.size(), 1U);
+}
+
+TEST_F(WatcherTest, an_old_server_is_named_with_the_remedy) {
+  watcher.on_reply({"p2"}, base::fail(base::Code::invalid, "unknown method 'watch'"), now);
+  const auto event = watcher.next();
+  ASSERT_FALSE(event);
+  EXPECT_EQ(event.error().text, "server p2 does not support watches; upgrade all servers, then run zkctl upgrade");
+}
+
+TEST_F(WatcherTest, a_reply_for_other_keys_is_an_error) {
+  answer({{"p1"}, polls.at(1).request}, 5);
+  const auto event = watcher.next();
+  ASSERT_FALSE(event);
+  EXPECT_EQ(event.error().code, base::Code::malformed);
+}
+
+TEST_F(WatcherTest, a_truncated_or_mistyped_cursor_is_refused) {
+  sync();
+  const auto text = watcher.cursor();
+  ASSERT_TRUE(parse_cursor(text));
+  for (size_t i = 0; i < text.size(); i++) {
+    auto mistyped = text;
+    mistyped[i] = text[i] == '0' ? '1' : '0';
+    EXPECT_FALSE(parse_cursor(mistyped)) << i;
+    EXPECT_FALSE(parse_cursor(text.substr(0, i))) << i;
+  }
+}
+
+}  // namespace
+}  // namespace cantle::proto::watch
