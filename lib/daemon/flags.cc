@@ -28,7 +28,7 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
   app.set_config("-c,--config", flags.config, "Configuration file");
   app.add_option("--coord", flags.coord, "Coordination service: zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
   app.add_option("--cluster", flags.cluster, "Name of the cluster")->capture_default_str();
-  app.add_option("--token-file", flags.token_file, "File with the cluster's shared secret");
+  app.add_option("--token-file", flags.token_file, "File with the access token or the shared secret");
   app.add_option("--tls-ca", flags.tls.ca, "PEM file of trusted CA certificates; enables TLS");
   app.add_option("--tls-cert", flags.tls.cert, "PEM file with this program's certificate chain");
   app.add_option("--tls-key", flags.tls.key, "PEM file with the private key of --tls-cert");
