@@ -7,6 +7,7 @@
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/verbs.h"
+#include "lib/base/log.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
@@ -63,7 +64,11 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
     const auto& info = *node.info;
     if (info.dead || info.drain || info.reserve) continue;
     const auto status = tool.status_of(id, "", std::chrono::seconds(2));
-    if (!status) continue;  // registered, but it does not answer
+    if (!status && status.error().code == Code::denied) return fail(status.error());
+    if (!status) {  // registered, but it does not answer
+      base::log(base::Level::warn, "server-skipped", {{"server", id.name}, {"error", to_string(status.error())}});
+      continue;
+    }
     list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), info.host});
   }
   return list;
