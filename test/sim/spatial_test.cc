@@ -13,9 +13,11 @@ namespace {
 // Puts each key once, deletes some later, and scans random boxes in small pages through random servers.
 class BoxClient {
  public:
-  BoxClient(Scheduler& scheduler, Network& network, const model::Metadata& map, std::vector<std::string> servers)
+  BoxClient(Scheduler& scheduler, Network& network, History& history, const model::Metadata& map,
+            std::vector<std::string> servers)
       : scheduler_(scheduler),
         network_(network),
+        history_(history),
         process_(scheduler, "boxes", "client"),
         table_(map.name),
         dimensions_(model::dimensions(map.keyspace)),
@@ -60,8 +62,10 @@ class BoxClient {
   void send(const char* method, const std::string& key, std::optional<Instant>& acknowledged) {
     Request request;
     request.key = key;
-    if constexpr (requires { request.value; }) request.value = key;
-    if (quorum_) request.client = ++writes_, request.series = request.series_low = 1;
+    constexpr bool kDeletes = std::is_same_v<Request, model::DeleteRequest>;
+    const auto number = history_.begin(table_, {key}, kDeletes, model::Level::majority, "", scheduler_.now()).number;
+    if constexpr (!kDeletes) request.value = History::value(number, 0) + key;
+    if (quorum_) request.client = number, request.series = request.series_low = 1;
     call(method, request, [this, &acknowledged](const Network::Answer& answer) {
       if (answer) acknowledged = scheduler_.now();
     });
@@ -107,7 +111,7 @@ class BoxClient {
     for (const auto& r : page->records) {
       if (!found_.empty() && (scan_.reverse ? r.key >= *found_.begin() : r.key <= *found_.rbegin()))
         fail("repeats or misorders", r.key);
-      if (!records_.contains(r.key) || r.value != r.key) fail("invents", r.key);
+      if (!records_.contains(r.key) || !r.value.ends_with(r.key)) fail("invents", r.key);
       found_.insert(r.key);
     }
     scan_.cursor = page->cursor;
@@ -127,13 +131,14 @@ class BoxClient {
 
   Scheduler& scheduler_;
   Network& network_;
+  History& history_;  // a push world checks that every stored record is in it
   Process process_;
   std::string table_;
   size_t dimensions_;
   bool quorum_;
   std::vector<std::string> servers_;
   std::map<std::string, Record> records_;
-  uint64_t writes_ = 0, checked_ = 0;
+  uint64_t checked_ = 0;
   test::Bounds bounds_;
   model::ScanRequest scan_;
   Instant began_;
@@ -160,11 +165,12 @@ Verdict run_push_boxes(uint64_t seed) {
   chaos.split = chaos.replace = true;
   PushWorld world(seed, chaos, {});
   world.set_up();
+  world.come_to_rest(40s);  // run_faults() waits for this, which the client would prevent
   auto& cluster = world.cluster();
   std::vector<std::string> servers;
   servers.reserve(cluster.hosts.size());
   for (const auto& [name, host] : cluster.hosts) servers.push_back(name);
-  BoxClient client(cluster.scheduler, cluster.network, *cluster.maps.current("t"), servers);
+  BoxClient client(cluster.scheduler, cluster.network, world.history(), *cluster.maps.current("t"), servers);
   world.run_faults();
   return client.conclude([] {}, [&] { return world.verdict(); });
 }
@@ -180,7 +186,8 @@ Verdict run_quorum_boxes(uint64_t seed) {
   std::vector<std::string> servers;
   servers.reserve(world.hosts.size());
   for (const auto& host : world.hosts) servers.push_back(host->id.name);
-  BoxClient client(world.scheduler, world.network, *world.map(0), servers);
+  History history;
+  BoxClient client(world.scheduler, world.network, history, *world.map(0), servers);
   world.run_faults();
   return client.conclude([&] { world.stop_faults(); }, [&] { return world.verdict(); });
 }
