@@ -68,6 +68,7 @@ host_works() {
       $1 in base { for (i = 2; i <= NF; i++) print "^" base[$1] "/" $i "/" }' "$ROOT/systemd/$unit@.service")
     run -1 grep -v "${writable:?}" paths
   done
+  assert_equal "$(grep -L '^LogsDirectory=cantle$' "$ROOT"/systemd/*.service)" ''
 }
 
 @test "replpush leaves a top-level listen address to its partd" {
@@ -85,7 +86,8 @@ host_works() {
   install -d -o nobody state state/{m1,p1}
   touch outside
   export CANTLE_COORD=file://$PWD/state/new/coord
-  zkctl init
+  zkctl init --audit-log state/audit.log
+  assert_exists state/audit.log
   background m1.log mdserver run --id m1 --data-dir state/m1 --listen 127.0.0.1:0 --socket "$PWD/m1.sock"
   background p1.log partd run --id p1 --data-dir state/p1 --listen 127.0.0.1:0 --socket "$PWD/p1.sock"
   zkctl wait node:m1:active node:p1:ready

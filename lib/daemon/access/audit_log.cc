@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <ctime>
 
+#include "lib/base/ownership.h"
 #include "lib/base/printable.h"
 #include "lib/base/time.h"
 #include "lib/daemon/json.h"
@@ -44,6 +45,7 @@ base::Status AuditLog::append(std::string_view line) const {
   if (path_.empty()) return base::ok();
   const int fd = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0640);
   if (fd < 0) return base::fail(base::errno_error("cannot open the audit log " + path_, errno));
+  base::inherit_owner(path_);  // the servers share this file with tools that root runs
   const auto written = line.empty() ? 0 : ::write(fd, line.data(), line.size());
   const int error = written < 0 ? errno : ENOSPC;
   ::close(fd);
