@@ -72,7 +72,7 @@ class BoxClient {
   }
 
   void write() {
-    process_.after(scheduler_.between(1ms, 40ms), [this] { write(); });
+    process_.after(scheduler_.between(1ms, 60ms), [this] { write(); });
     const auto point = test::random_point(random(), dimensions_);
     const auto key = model::point_code(point) + std::to_string(records_.size());
     const auto old = records_.lower_bound(key);
@@ -90,7 +90,6 @@ class BoxClient {
     scan_ = {};
     scan_.box = bounds_.text();
     scan_.reverse = random().chance(0.5);
-    scan_.limit = static_cast<uint32_t>(random().below(12));
     scan_.consistent = quorum_ && random().chance(0.15);
     began_ = scheduler_.now();
     found_.clear();
@@ -98,7 +97,9 @@ class BoxClient {
   }
 
   void next_page() {
-    process_.after(scheduler_.between(1ms, 15ms), [this] {
+    // Pages grow with the table, so that a scan outruns the writes.
+    scan_.limit = static_cast<uint32_t>(1 + random().below(4 + (records_.size() / 16)));
+    process_.after(scheduler_.between(1ms, 30ms), [this] {
       call("scan", scan_, [this](const Network::Answer& answer) { take(decode_answer<model::ScanReply>(answer)); });
     });
   }
