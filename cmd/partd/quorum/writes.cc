@@ -133,6 +133,14 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
       slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;
+    // These errors report the key's state without writing to the log, so they need the lease, as a read does.
+    const auto code = refusal->error.code;
+    if ((code == Code::condition_failed || code == Code::invalid || code == Code::too_large) &&
+        !r.machine->may_read(loop_.refresh_now())) {
+      base::Error stale(Code::unavailable, "the leader has no lease to evaluate the write; retry");
+      stale.retry_after_ms = kRetryAfterMs;
+      request.verdict = std::move(stale);
+    }
     return {0, 0, refusal->after, false};
   }
   if (const auto* repeat = std::get_if<proto::quorum::Repeat>(&verdict)) {
