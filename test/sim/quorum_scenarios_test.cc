@@ -73,6 +73,18 @@ TEST_F(QuorumScenario, sim_s24_a_refusal_tells_of_nothing_that_may_be_lost) {
   EXPECT_FALSE(again->repeat);
 }
 
+TEST_F(QuorumScenario, a_leader_without_a_lease_reports_no_failed_condition) {
+  ASSERT_TRUE(sent(*leader, put("k9", "old")).has_value());
+  leader->process.pause(2500ms);
+  Answer answer;
+  send(*leader, add("k9", "mine"), &answer);  // queued ahead of any news of the election
+  auto* next = new_leader();
+  ASSERT_NE(next, nullptr);
+  ASSERT_TRUE(sent(*next, del("k9")).has_value());
+  ASSERT_TRUE(world.wait([&] { return answer.has_value(); }, 5s));
+  EXPECT_TRUE(answer->has_value() || answer->error().code != Code::condition_failed);
+}
+
 // A leader that lost its leadership and has it again judges by nothing that was cut meanwhile.
 TEST_F(QuorumScenario, who_leads_again_judges_by_what_is_in_the_log_now) {
   const auto lost = incr("n9", 100);
