@@ -200,8 +200,7 @@ Verdict run_push_watch(uint64_t seed) {
   Scheduler dice(seed);
   Chaos chaos = seed % 2 == 0 ? Chaos::draw(dice.random()) : Chaos::draw_merges(dice.random());
   chaos.tables = false;
-  // Not with merges: a write that is still unreplicated at a merge and older than the grace period needs a scrub.
-  const bool collects = seed % 4 == 0;
+  const bool collects = seed % 3 == 0;
   if (collects) chaos.lasts *= 2, chaos.every_max = 2s;
   // With many keys, a missed change is rarely hidden by a later one.
   PushWorld world(seed, chaos, {.think_max = 80ms, .keys = 120, .del = 0.3});

@@ -22,6 +22,8 @@ Standing standing_of(const model::Metadata& map, const model::Envelope& envelope
              ended.assignment != nullptr && model::answers_reads(ended.assignment->state) &&
              ended.partition->at > horizon.txnseq) {
     standing.sender = Standing::Sender::ancestor;
+    for (const auto& a : partition->assignments)
+      if (a.server == ended.assignment->server && model::answers_reads(a.state)) standing.inherited = true;
   }
   return standing;
 }
@@ -34,6 +36,8 @@ bool drops(const model::TombstoneState& state, Standing standing, bool snapshot,
   if (model::is_expiry_version(version)) return key_absent && standing.complete && version <= state.horizon.at(key);
   const bool current = standing.sender == Standing::Sender::serving || standing.sender == Standing::Sender::ancestor;
   if (current && snapshot && !standing.complete) return false;
+  // The round waits for the records that a serving replica has inherited, and only its ancestor's log delivers them.
+  if (standing.inherited) return version <= state.horizon.at(key);
   // No round verifies the records of a replica outside the map, so they count as new writes.
   if (standing.sender == Standing::Sender::removed || standing.sender == Standing::Sender::ancestor) return true;
   return version <= state.horizon.at(key);

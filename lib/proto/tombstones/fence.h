@@ -18,7 +18,8 @@ struct Standing {
     ancestor,  // a replica of a split or merged partition that has missed no collection
     removed,
   } sender = Sender::removed;
-  bool complete = true;  // the receiver answers reads and is intact
+  bool complete = true;    // the receiver answers reads and is intact
+  bool inherited = false;  // the sender is an ancestor whose server also has a serving replica of this partition
 };
 // `first_key`, `intact` and `horizon` describe the receiver.
 Standing standing_of(const model::Metadata& map, const model::Envelope& envelope, std::string_view first_key,

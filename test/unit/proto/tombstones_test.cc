@@ -226,6 +226,9 @@ TEST(Tombstones, only_an_incomplete_replica_takes_old_records_and_only_from_a_cu
               sender == Sender::ancestor || sender == Sender::removed);
     EXPECT_FALSE(drops(state, {sender, true}, false, "k", at_ms(21)));
   }
+  const Standing inherited{Sender::ancestor, true, true};
+  EXPECT_TRUE(drops(state, inherited, false, "k", at_ms(10)));
+  EXPECT_FALSE(drops(state, inherited, false, "k", at_ms(20)));
 }
 
 }  // namespace
