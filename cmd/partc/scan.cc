@@ -212,14 +212,14 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   if (flags.format != "jsonl" && flags.format != "tsv" && flags.format != "deb822")
     return base::fail(base::Code::usage, "--format must be jsonl, tsv or deb822 for a dump");
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
+  TRY_ASSIGN(auto out, Stream::open(flags.file));
+  TRY_ASSIGN(const auto columns, key_columns(tool, flags));  // waits for the map, which tool.map() does not
+  if (columns.dimensions != 0 && format == client::Format::deb822)
+    return base::fail(base::Code::usage, "deb822 cannot hold the points of a spatial table; use --format jsonl");
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
   // Loading the dump must not apply the table's default to a record that has no TTL.
   const auto never = model::default_ttl_ms(*map) != 0 ? std::optional<uint64_t>(0) : std::nullopt;
-  TRY_ASSIGN(auto out, Stream::open(flags.file));
-  TRY_ASSIGN(const auto columns, key_columns(tool, flags));
-  if (columns.dimensions != 0 && format == client::Format::deb822)
-    return base::fail(base::Code::usage, "deb822 cannot hold the points of a spatial table; use --format jsonl");
   Progress progress(flags.progress);
   const auto begun = tool.loop().refresh_now();
   uint64_t records = 0, expiring = 0;

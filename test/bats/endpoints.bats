@@ -110,3 +110,10 @@ writer_advances() { wait_for 60 lines_exceed $(($(wc -l <history) + 20)); }
     assert_output during
   done
 }
+
+@test "without endpoints, a dump retries until its timeout while every server is down" {
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create t --replication push --replicas 1
+  server stop p1 m1
+  run -124 timeout 5 partc dump t --timeout 1m
+}
