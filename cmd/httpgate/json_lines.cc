@@ -7,6 +7,7 @@
 #include "lib/base/printable.h"
 #include "lib/client/json/json.h"
 #include "lib/daemon/json.h"
+#include "lib/model/expiry.h"
 #include "lib/model/series.h"
 #include "lib/model/space/point.h"
 #include "lib/wire/client_request.h"
@@ -52,6 +53,17 @@ base::Result<model::Point> take_point(Fields& fields, size_t dimensions) {
   return model::parse_point(array.substr(1, array.size() - 2));
 }
 
+base::Result<std::optional<uint64_t>> take_expiry(Fields& fields) {
+  // Seconds or a duration would be a time in 1970, and the put would act as a delete.
+  constexpr int64_t kPlausibleFromMs = 100'000'000'000;
+  const auto field = fields.extract("expires_ms");
+  if (!field || field.mapped().kind == Kind::null) return std::nullopt;
+  const auto ms = model::parse_number(field.mapped().text).value_or(-1);
+  if (ms != 0 && (ms < kPlausibleFromMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
+    return bad_field("expires_ms", "must be a Unix time in milliseconds, or 0 for never");
+  return static_cast<uint64_t>(ms);
+}
+
 base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dimensions) {
   TRY_ASSIGN(auto members, client::parse_json_object(line, kFieldsMax));
   Fields fields;
@@ -67,11 +79,7 @@ base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dime
     if (deleted.mapped().kind != Kind::boolean) return bad_field("deleted", "must be true or false");
     if (deleted.mapped().text == "true") op.op = model::Op::del;
   }
-  if (const auto expires = fields.extract("expires_ms")) {
-    const auto ms = model::parse_number(expires.mapped().text);
-    if (!ms || *ms < 0) return bad_field("expires_ms", "must be a Unix time in milliseconds");
-    op.expires_ms = static_cast<uint64_t>(*ms);
-  }
+  TRY_ASSIGN(op.expires_ms, take_expiry(fields));
   fields.erase("version");  // so that the output of a scan is a valid batch
   if (!fields.empty())
     return bad_field(fields.begin()->first, "is unknown; use key, value, deleted, point, expires_ms");

@@ -134,6 +134,13 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   ((expires > $(now_ms) + 3000000))
   request 200 GET "$T/scan"
   assert_json '.key, .expires_ms' "long $expires"
+  for bad in 30000 1900000000 1900000000000000; do
+    request 400 POST "$T/batch" -d "{\"key\":\"long\",\"value\":\"w\",\"expires_ms\":$bad}"
+    assert_output --partial 'Unix time in milliseconds'
+  done
+  request 200 POST "$T/batch" --data-binary @<(printf '{"key":"%s","value":"w","expires_ms":%s}\n' a 0 b null c "$expires")
+  request 200 GET "$T/scan"
+  assert_json .expires_ms "null null $expires $expires"
 }
 
 @test "spatial tables take points and boxes" {
