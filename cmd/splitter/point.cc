@@ -126,7 +126,7 @@ base::Result<Sample> read_directory(const SplitFlags& flags, const model::Partit
 }
 
 // The quantile nearest the middle that is a point: inside the interval, and neither the first nor the last key.
-base::Result<std::string> median(const model::Partition& p, const Sample& sample) {
+base::Result<std::string> median(const model::Partition& p, const Sample& sample, bool spatial) {
   const std::string* best = nullptr;
   uint64_t distance = UINT64_MAX;
   for (const auto& [key, below] : sample.points) {
@@ -136,13 +136,14 @@ base::Result<std::string> median(const model::Partition& p, const Sample& sample
   }
   if (best != nullptr) return *best;
   if (sample.first.empty()) return base::fail(Code::invalid, name_of(p) + " is empty; choose a split key with --at");
+  const auto show = [&](const std::string& key) {
+    return spatial ? model::describe_point_key(key) : base::escape(key);
+  };
   if (sample.first == sample.last)
-    return base::fail(Code::invalid,
-                      name_of(p) + " has one record, " + base::escape(sample.first) + ": it cannot be split");
-  return base::fail(Code::invalid, name_of(p) +
-                                       " cannot be split by size: nearly all of its bytes are at one end, between " +
-                                       base::escape(sample.first) + " and " + base::escape(sample.last) +
-                                       "; choose a split key with --at");
+    return base::fail(Code::invalid, name_of(p) + " has one record, " + show(sample.first) + ": it cannot be split");
+  return base::fail(Code::invalid,
+                    name_of(p) + " cannot be split by size: nearly all of its bytes are at one end, between " +
+                        show(sample.first) + " and " + show(sample.last) + "; choose a split key with --at");
 }
 
 base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags, const model::Metadata& map,
@@ -157,7 +158,7 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
   if (flags.at.empty()) {
     auto sample = flags.data_dir.empty() ? ask_group(cluster, map, p) : read_directory(flags, p);
     if (!sample) return base::fail(std::move(sample).error());
-    return median(p, *sample);
+    return median(p, *sample, model::dimensions(map.keyspace) != 0);
   }
   const size_t dimensions = model::dimensions(map.keyspace);
   auto key = dimensions != 0 ? model::parse_point_code(dimensions, flags.at) : base::unescape(flags.at);

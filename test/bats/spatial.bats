@@ -40,6 +40,15 @@ teardown() {
   assert_equal "$(partc count places)" 1
 }
 
+@test "points are printed as people write them" {
+  zkctl table create grid --keyspace space:4 --replication quorum
+  partc put grid k v --point 500000,-0.0001,0,1e+300
+  assert_equal "$(partc dump grid --format tsv | cut -f2)" 500000,-0.0001,0,1e300
+  verified grid
+  run -1 splitter split grid 1
+  assert_output --partial 'has one record, (500000,-0.0001,0,1e300) k'
+}
+
 @test "bad points and boxes get clear errors" {
   zkctl table create plain
   while IFS='|' read -r code command message; do

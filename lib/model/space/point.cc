@@ -88,8 +88,11 @@ std::string format_point(std::span<const double> point) {
   std::array<char, 32> digits{};
   for (const double x : point) {
     if (!text.empty()) text += ',';
-    text.append(digits.data(), std::to_chars(digits.begin(), digits.end(), x).ptr);
+    const bool ordinary = x == 0 || (std::abs(x) >= 1e-6 && std::abs(x) < 1e15);
+    const auto notation = ordinary ? std::chars_format::fixed : std::chars_format::scientific;
+    text.append(digits.data(), std::to_chars(digits.begin(), digits.end(), x, notation).ptr);
   }
+  std::erase(text, '+');  // in a URL query it would mean a space
   return text;
 }
 
