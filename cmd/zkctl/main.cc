@@ -328,8 +328,9 @@ void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
   auto* token = app.add_subcommand("token", "Access tokens: create")->require_subcommand(1);
   auto* create = verbs.add(token, "create", "Print a new token and add its hash to the roles file", f, token_create);
   create->add_option("principal", f.principal, "New or existing principal")->required();
-  create->add_option("--reader", f.reads, "Tables it may read, comma-separated; a trailing * matches any suffix");
-  create->add_option("--writer", f.writes, "Tables it may read and write");
+  create->add_option("--reader", f.reads, "Tables it may read, comma-separated; a trailing * matches any suffix")
+      ->join(',');
+  create->add_option("--writer", f.writes, "Tables it may read and write")->join(',');
   create->add_flag("--operator", f.is_operator, "Allow it to manage tables and servers");
   create->add_flag("--server", f.is_server, "Allow it to act as a server of the cluster");
   create->footer("Reload the daemons afterwards.\nexample: zkctl token create shop --writer orders >shop.token");

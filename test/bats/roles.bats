@@ -126,6 +126,13 @@ teardown() {
   run -1 grep -Ff tokens "$CANTLE_ROLES_FILE" "$CANTLE_AUDIT_LOG"
 }
 
+@test "token create accepts repeated roles" {
+  export CANTLE_ROLES_FILE=$BATS_TEST_TMPDIR/roles.conf
+  zkctl token create app --reader a,b --reader c --writer d --writer e
+  assert_equal "$(grep -c '^reader = "[abc]"$' "$CANTLE_ROLES_FILE")" 3
+  assert_equal "$(grep -c '^writer = "[de]"$' "$CANTLE_ROLES_FILE")" 2
+}
+
 @test "the audit log has operator requests, direct changes, results and denials" {
   mv "$CANTLE_AUDIT_LOG" audit.rotated
   as operator zkctl table create doomed
