@@ -143,3 +143,18 @@ recovers() {
   "$BATS_TEST_DIRNAME/../lib/acked.py" records history
   serves_everything
 }
+
+@test "groups, points and TTLs survive a rebuild" {
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create places --keyspace space:2 --replication quorum --replicas 1 --group geo
+  zkctl table create cars --group geo --option ttl=1h
+  partc put cars k v --point 1,2
+  partc dump cars >expected
+  lose_coordination
+  zkctl rebuild c/[mp]?
+  server up
+  splitter split places 1 --at 0,0
+  assert_equal "$(zkctl tree --json | jq -c '.groups[].tables')" '["places","cars"]'
+  assert_equal "$(partc route cars -o name | wc -l)" 2
+  partc dump cars --box 0:5,0:5 | diff expected -
+}

@@ -83,6 +83,52 @@ END
   assert_output 'last!'
 }
 
+put_expiring() {
+  local table
+  for table in q t; do
+    partc put "$table" lease holder=1 --ttl 1h
+    verified "$table" >/dev/null
+    partc dump "$table" >"$BATS_TEST_TMPDIR/$table.jsonl"
+    grep -q expires_ms "$BATS_TEST_TMPDIR/$table.jsonl"
+  done
+}
+has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TEST_TMPDIR/$2.jsonl" -; }
+
+@test "a repaired record keeps its expiry time" {
+  up_without_scrubber
+  put_expiring
+  corrupt p1 holder=1 holder=9
+  for table in q t; do
+    partc repair "$table"
+    wait_for 20 has_same_records p1 "$table"
+    verified "$table" --deep
+  done
+  wait_for 20 reaches p1 damage_repaired 2
+}
+
+@test "a replica that is rebuilt from a snapshot keeps the expiry times" {
+  up_without_scrubber
+  put_expiring
+  splitter split q 1 --at b # the logs of the children lack the records
+  verified q
+  server stop r2 p2
+  rm "$CLUSTER_DIR/p2/generation"
+  server start p2 r2
+  wait_for 20 grep -q stale-directory "$CLUSTER_DIR/run/p2.log"
+  wait_for 60 grep -q ' snapshot .*for=p2' "$CLUSTER_DIR"/run/p[13].log
+  for table in q t; do
+    wait_for 60 verified "$table"
+    wait_for 20 has_same_records p2 "$table"
+  done
+}
+
+@test "the initial contents of a watch include a record that is damaged on the leader" {
+  up_without_scrubber
+  corrupt "$(leader)"
+  run -0 partc watch q --initial --until-synced
+  assert_output --partial balance=1000
+}
+
 @test "a damaged key neither hides its record nor adds one" {
   up_without_scrubber
   local name table
