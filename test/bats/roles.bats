@@ -127,10 +127,10 @@ teardown() {
 }
 
 @test "token create accepts repeated roles" {
-  export CANTLE_ROLES_FILE=$BATS_TEST_TMPDIR/roles.conf
-  zkctl token create app --reader a,b --reader c --writer d --writer e
-  assert_equal "$(grep -c '^reader = "[abc]"$' "$CANTLE_ROLES_FILE")" 3
-  assert_equal "$(grep -c '^writer = "[de]"$' "$CANTLE_ROLES_FILE")" 2
+  local file=$BATS_TEST_TMPDIR/roles.conf
+  zkctl token create app --roles-file "$file" --reader a,b --reader c --writer d --writer e
+  assert_equal "$(grep -c '^reader = "[abc]"$' "$file")" 3
+  assert_equal "$(grep -c '^writer = "[de]"$' "$file")" 2
 }
 
 @test "the audit log has operator requests, direct changes, results and denials" {
