@@ -155,6 +155,10 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
   o.partds = ask_partds(tool, o.nodes, timeout, sizes);
   tool.loop().run_for(timeout, [&] { return requests->pending == 0; });
+  // Without any server's answer, healthy tables would be reported as unavailable.
+  const auto denied = [](const auto& p) { return !p.second && p.second.error().code == base::Code::denied; };
+  if (!o.partds.empty() && std::all_of(o.partds.begin(), o.partds.end(), denied))
+    return base::fail(o.partds.begin()->second.error());
   o.tables = requests->tables;
   std::vector<MapPtr> maps;
   for (auto& t : o.tables) {

@@ -60,6 +60,7 @@ teardown() {
   run -77 as wrong partc get orders k
   assert_output --partial "the token is unknown"
 
+  run -77 as reader zkctl status
   run -77 as reader zkctl table create parts
   as operator zkctl table create parts
   partc put parts a 1
