@@ -107,6 +107,8 @@ ifeq ($(DEBUG)$(SAN),)
 $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ cmd/partd/main cmd/partc/main \
   cmd/replpush/main cmd/httpgate/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og -Wno-maybe-uninitialized
+# Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
+$(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 endif
 
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
