@@ -54,8 +54,9 @@ base::Result<std::string> check_advertised(const std::string& text) {
   if (address->port == 0) return base::fail(base::Code::usage, "--advertise " + text + ": the port must not be 0");
   if (io::is_wildcard(*address)) {
     address->host = replace_wildcard(address->host);
-    base::log(base::Level::warn, "advertise-guessed",
-              {{"at", to_string(*address)}, {"problem", text + " is a wildcard; set --advertise to choose the address"}});
+    base::log(
+        base::Level::warn, "advertise-guessed",
+        {{"at", to_string(*address)}, {"problem", text + " is a wildcard; set --advertise to choose the address"}});
   }
   if (const auto& tls = io::default_tls()) TRY(tls->serve_as(address->host));
   return to_string(*address);
