@@ -95,7 +95,14 @@ cluster_env() {
 
 cluster_down() {
   if [ -n "${CLUSTER_DIR:-}" ] && [ -d "$CLUSTER_DIR/run" ]; then cantle-local --dir "$CLUSTER_DIR" down; fi
+  if [[ " ${FUNCNAME[*]} " == *" teardown"* && -z ${KEEP_JOURNALS:-} ]]; then free_journals; fi
   sanitizers_silent
+}
+
+# Bats keeps all directories until the run ends, and each server preallocates 128 MiB of journal.
+free_journals() {
+  [[ ${CLUSTER_DIR:-} == "$BATS_RUN_TMPDIR"/* ]] || return 0
+  rm -f "$CLUSTER_DIR"/*/journal/{*.seg,next*} || true
 }
 
 # sanitizers_silent: no program of this file has reported anything that was not told yet. Asked when the daemons have
