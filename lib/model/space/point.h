@@ -26,7 +26,7 @@ using Point = std::vector<double>;
 base::Result<double> parse_coordinate(std::string_view text);
 // Parses "13.4,52.52": 1 to kDimensionsMax finite numbers.
 base::Result<Point> parse_point(std::string_view text);
-// The shortest text that parses back to the same point. Inside brackets it is a JSON array.
+// Text that parses back to the same point. Inside brackets it is a JSON array.
 std::string format_point(std::span<const double> point);
 
 // The key to send for `name` at `point`. `dimensions` is dimensions(map.keyspace); if that is 0, `point` must be empty
