@@ -33,11 +33,7 @@ apply_fix() {
   verified orders
   push_logs_delivered
 
-  for file in c/p?/index/data.mdb; do
-    for at in $(head -c 4M "$file" | grep -aob balance=1 | cut -d: -f1); do
-      printf balance=9 | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
-    done
-  done
+  for name in p1 p2 p3; do corrupt_index "$name" balance=1 balance=9; done
   run -2 partc repair orders
   apply_fix damaged
   assert_equal "$(keys orders)" lonely

@@ -21,14 +21,7 @@ up() {
 up_without_scrubber() { up --partd-arg --scrub-rate-kib=0; }
 
 # corrupt SERVER [OLD NEW]: overwrites bytes in its index. '1' and '9' differ in one bit.
-corrupt() {
-  local file=$CLUSTER_DIR/$1/index/data.mdb at offsets
-  offsets=$(head -c 4M "$file" | grep -aobF "${2:-balance=1}" | cut -d: -f1)
-  [ -n "$offsets" ]
-  for at in $offsets; do
-    printf %s "${3:-balance=9}" | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
-  done
-}
+corrupt() { corrupt_index "$1" "${2:-balance=1}" "${3:-balance=9}"; }
 rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; }
 metric() { rpc "$1" status | jq --arg name "$2" '.counts[] | select(.name == $name) | .value'; }
 reaches() { [ "$(metric "$1" "$2")" -ge "$3" ]; }

@@ -175,6 +175,20 @@ quorum_up() {
   wait_for 20 leads
 }
 
+# corrupt_index SERVER OLD NEW: replaces bytes in the first 4 MiB of its index. Each match is overwritten at once,
+# because a running server may reuse the page for other rows.
+corrupt_index() {
+  /usr/bin/python3 -c '
+import mmap, os, sys
+index = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 4 << 20)
+old, new = (text.encode() for text in sys.argv[2:])
+assert index[:].count(old) > 0, "not in the index"
+at = -1
+while (at := index.find(old, at + 1)) >= 0:
+    index[at:at + len(new)] = new
+' "$CLUSTER_DIR/$1/index/data.mdb" "$2" "$3"
+}
+
 # Waits until r1 to r3 have nothing left to send. Before that, replpush can restore a record from the journal.
 push_logs_delivered() {
   local n
