@@ -20,7 +20,7 @@ constexpr base::Duration kAclPollEvery = std::chrono::seconds(1);
 struct AclEntry {
   std::string scheme, id;
   int permissions = 0;
-  auto operator<=>(const AclEntry&) const = default;
+  auto operator<=>(const AclEntry&) const = default;  // NOLINT(modernize-use-nullptr): false positive
 };
 using Acl = std::vector<AclEntry>;  // sorted
 

@@ -24,7 +24,7 @@ struct GroupMember {
   std::string group;  // empty: none
   uint64_t rank = 0;
   std::string table;
-  auto operator<=>(const GroupMember&) const = default;
+  auto operator<=>(const GroupMember&) const = default;  // NOLINT(modernize-use-nullptr): false positive
 };
 GroupMember group_member(const std::string& table, const std::map<std::string, std::string>& options);
 inline GroupMember group_member(const model::Metadata& map) { return group_member(map.name, map.options); }
