@@ -325,7 +325,7 @@ typecheck:
 	@$(call on,echo,lib/%.cc cmd/%.cc) | xargs -r -P $(JOBS) -n 1 $(CXX) $(CPPFLAGS) $(CXXFLAGS) -fsyntax-only
 # The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
 tidy:
-	@$(call on,awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk,%.cc) | cut -d' ' -f3 | \
+	@$(call on,awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk,%.cc) | cut -d' ' -f3 | \
 	  xargs -r -P $(JOBS) -I{} clang-tidy --quiet --checks=-bugprone-suspicious-include \
 	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow
