@@ -16,6 +16,7 @@
 #include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
+#include "lib/model/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -94,8 +95,7 @@ class WriteFlow : public Flow {
     if (attempts_.version()) client_.saw(*attempts_.version());
     end_number();
     auto reported = error;
-    if (error.code == base::Code::invalid && error.text.starts_with("unknown method") &&
-        method().ends_with(model::kTtlMethodSuffix)) {
+    if (model::is_unknown_method(error) && method().ends_with(model::kTtlMethodSuffix)) {
       reported.text = "the server does not support TTLs; upgrade all servers, then run zkctl upgrade";
       reported.detail = coord::kFormatRefused;
     }

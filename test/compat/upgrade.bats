@@ -50,6 +50,10 @@ upgrade() { # stop|kill NAME
   run -4 zkctl table set push ttl 1h
   run -1 partc put push expiring v --ttl 1h
   assert_output --partial "does not support TTLs"
+  run ! partc watch push --until-synced
+  assert_output --partial upgrade
+  run ! partc --endpoints "unix:$CLUSTER_DIR/run/p1.sock" count push --timeout 2s
+  assert_output --partial upgrade
 }
 
 @test "processes are upgraded one at a time under load, and nothing acknowledged is lost" {

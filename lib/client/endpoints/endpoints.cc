@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/io/loop.h"
+#include "lib/model/unknown_method.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -85,7 +86,7 @@ void Endpoints::list(const model::ServersRequest& request, Done<model::ServersRe
   pool_.ask(
       {"servers", wire::encode(request), kMapTimeout, accept, [reply, done = std::move(done)](base::Status status) {
          if (status) return done(std::move(*reply));
-         if (status.error().text.starts_with("unknown method"))
+         if (model::is_unknown_method(status.error()))
            status.error().text =
                "the endpoints cannot list the servers; use the addresses of partd servers, and upgrade them if they "
                "run an older release";

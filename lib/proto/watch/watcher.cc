@@ -6,6 +6,7 @@
 #include "lib/model/key_mapping.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
+#include "lib/model/unknown_method.h"
 #include "lib/proto/watch/cursor.h"
 
 namespace cantle::proto::watch {
@@ -188,7 +189,7 @@ void Watcher::on_reply(const model::ServerId& from, base::Result<model::WatchRep
   if (reply &&
       !std::equal(poll.ranges.begin(), poll.ranges.end(), reply->results.begin(), reply->results.end(), matches))
     reply = base::fail(Code::malformed, "the watch reply of server " + from.name + " does not match the request");
-  if (!reply && reply.error().code == Code::invalid && reply.error().text.starts_with("unknown method"))
+  if (!reply && model::is_unknown_method(reply.error()))
     reply.error().text =
         "server " + from.name + " does not support watches; upgrade all servers, then run zkctl upgrade";
   poll.reply = std::move(reply);

@@ -1,0 +1,14 @@
+// Recognizes the reply of a server that is too old for a method.
+#pragma once
+
+#include "lib/base/result.h"
+
+namespace cantle::model {
+
+// There is no separate error code, and the first release used another text.
+inline bool is_unknown_method(const base::Error& error) {
+  return error.code == base::Code::invalid &&
+         (error.text.starts_with("unknown method") || error.text.starts_with("no method '"));
+}
+
+}  // namespace cantle::model
