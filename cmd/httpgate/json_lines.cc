@@ -54,12 +54,10 @@ base::Result<model::Point> take_point(Fields& fields, size_t dimensions) {
 }
 
 base::Result<std::optional<uint64_t>> take_expiry(Fields& fields) {
-  // Seconds or a duration would be a time in 1970, and the put would act as a delete.
-  constexpr int64_t kPlausibleFromMs = 100'000'000'000;
   const auto field = fields.extract("expires_ms");
   if (!field || field.mapped().kind == Kind::null) return std::nullopt;
   const auto ms = model::parse_number(field.mapped().text).value_or(-1);
-  if (ms != 0 && (ms < kPlausibleFromMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
+  if (ms != 0 && (ms < model::kExpiresInputMinMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
     return bad_field("expires_ms", "must be a Unix time in milliseconds, or 0 for never");
   return static_cast<uint64_t>(ms);
 }

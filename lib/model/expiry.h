@@ -16,6 +16,8 @@ namespace cantle::model {
 constexpr uint32_t kTtlFormat = 4;
 constexpr uint64_t kTtlMaxMs = uint64_t{3650} * 86400 * 1000;
 constexpr uint64_t kExpiresMaxMs = 253402300799999;  // the end of the year 9999
+// For JSON input. Seconds or a duration would be a time in 1970, and the put would act as a delete.
+constexpr int64_t kExpiresInputMinMs = 100'000'000'000;
 
 // Each write method except delete has an alias with this suffix. Clients use it for writes that set an expiry, because
 // an older server refuses an unknown method but ignores an unknown field.

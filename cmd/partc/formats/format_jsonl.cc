@@ -69,12 +69,10 @@ base::Result<std::string> json_point(JsonMembers& members, const ParserOptions& 
 }
 
 base::Result<std::optional<uint64_t>> json_expiry(JsonMembers& members) {
-  // Seconds or a duration would be a time in 1970, and the record would silently expire at once.
-  constexpr int64_t kPlausibleFromMs = 100'000'000'000;
   TRY_ASSIGN(const auto* field, find_field(members, "expires_ms"));
   if (field->kind == Kind::null) return std::nullopt;
   const auto ms = model::parse_number(field->text).value_or(-1);
-  if (ms != 0 && (ms < kPlausibleFromMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
+  if (ms != 0 && (ms < model::kExpiresInputMinMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
     return bad_field(field->name, "must be a Unix time in milliseconds, or 0 for never");
   return static_cast<uint64_t>(ms);
 }
