@@ -22,10 +22,10 @@ BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
-RUN_DEPS := apt-utils procps util-linux jq openssl
+RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-14-dev flake8 mypy git patch zsh curl prometheus
+  libclang-rt-14-dev flake8 mypy git patch zsh prometheus
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
