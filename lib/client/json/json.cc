@@ -125,7 +125,8 @@ base::Result<std::string> from_base64(std::string_view text) {
   if (text.empty()) return out;
   EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()), reinterpret_cast<const unsigned char*>(text.data()),
                   static_cast<int>(text.size()));
-  out.resize(out.size() - (text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0));
+  if (text.ends_with('=')) out.pop_back();
+  if (text.ends_with("==")) out.pop_back();
   // OpenSSL tolerates white space and misplaced padding. Only the canonical form encodes back to the same text.
   if (daemon::to_base64(out) != text)
     return base::fail(base::Code::invalid, "not base64: invalid character or padding");

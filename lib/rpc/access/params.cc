@@ -43,7 +43,7 @@ Arguments describe(std::string_view params) {
   const auto request = wire::decode<Request>(params);
   if (!request) return "(malformed)";
   auto text = arguments_of(*request);
-  if (text && text->size() > kArgumentsMax) text = text->substr(0, kArgumentsMax) + "...";
+  if (text && text->size() > kArgumentsMax) text->erase(kArgumentsMax).append("...");
   return text;
 }
 
