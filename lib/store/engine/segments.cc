@@ -54,8 +54,11 @@ bool Segments::needed(uint64_t, const SegmentInfo& info) const {
   };
   for (const auto& [partition, log] : catalog_.live())
     if (wants(log->row)) return true;
-  return std::any_of(catalog_.others().begin(), catalog_.others().end(),
-                     [&](const auto& o) { return o.second.state == RowState::aside && wants(o.second); });
+  // A dropped quorum replica may have the only history for a watch, because its successors start from snapshots.
+  return std::any_of(catalog_.others().begin(), catalog_.others().end(), [&](const auto& other) {
+    const auto& row = other.second;
+    return (row.state == RowState::aside || (row.state == RowState::trash && row.quorum)) && wants(row);
+  });
 }
 
 // What a segment from before the last start holds: its headers are read in the background.
