@@ -7,7 +7,7 @@ namespace {
 
 using base::Code;
 
-constexpr size_t kChecksMax = 16;
+constexpr size_t kChecksMax = 16, kFetchesMax = 4;
 constexpr base::Duration kSettle = std::chrono::seconds(5);
 
 }  // namespace
@@ -33,6 +33,12 @@ void Repair::retry(const model::PartitionId& partition, const model::Interval& r
                        if (!outcome.status) return responder.fail(outcome.status.error());
                        if (responder.alive()) again();
                      });
+}
+
+void Repair::fetch_missing(const model::PartitionId& partition, const std::string& key) {
+  if (fetching_.size() >= kFetchesMax || !fetching_.insert(partition).second) return;
+  checker_.check({partition, key, model::RepairMode::repair}, kScrubPage, kSettle,
+                 [this, partition](const auto&) { fetching_.erase(partition); });
 }
 
 void Repair::serve_check(const rpc::Call& call, const rpc::Responder& responder) {

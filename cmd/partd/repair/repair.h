@@ -6,6 +6,8 @@
 // Ownership: destroy it before its parts. Threads: the loop's.
 #pragma once
 
+#include <set>
+
 #include "cmd/partd/repair/scrubber.h"
 
 namespace cantle::partd {
@@ -22,6 +24,9 @@ class Repair {
                  std::function<void()> again) {
     retry(partition, {std::string(key), std::string(key) + '\0'}, responder, std::move(again));
   }
+  // Copies what the peers have in the page that starts at `key`. Ignored while this replica or too many others are
+  // doing so; call it again if the key is still missing.
+  void fetch_missing(const model::PartitionId& partition, const std::string& key);
   void report(model::StatusReply& status) const;
 
  private:
@@ -32,6 +37,7 @@ class Repair {
   PageChecker checker_;
   Scrubber scrubber_;
   size_t checks_ = 0;
+  std::set<model::PartitionId> fetching_;
 };
 
 }  // namespace cantle::partd

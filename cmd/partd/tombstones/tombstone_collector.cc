@@ -192,6 +192,10 @@ base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string
   const model::Interval no_keys{"-", "-"};
   if (!missing.empty())
     TRY(engine_.replace(request.partition, no_keys, std::move(missing), [](const base::Status&) {}));
+  // Replication may never deliver a record below the floor: it is dropped if it comes from an ended partition's log.
+  const auto is_old_record = [&](uint32_t i) { return !rows[i].deleted && rows[i].version <= state.floor; };
+  if (const auto old = std::find_if(lacking.begin(), lacking.end(), is_old_record); old != lacking.end())
+    repair_.fetch_missing(request.partition, rows[*old].key);
 
   step(job, tombstones::Asked{request.target});
   const auto view = view_of(job->replica);

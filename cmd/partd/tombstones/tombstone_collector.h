@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "cmd/partd/repair/repair.h"
 #include "cmd/partd/tables.h"
 #include "lib/proto/tombstones/collection.h"
 
@@ -14,8 +15,9 @@ namespace cantle::partd {
 
 class TombstoneCollector {
  public:
-  TombstoneCollector(io::Loop& loop, const Storage& storage, Links& links, const Tables& tables, PushHost& push)
-      : loop_(loop), storage_(storage), links_(links), tables_(tables), push_(push) {}
+  TombstoneCollector(io::Loop& loop, const Storage& storage, Links& links, const Tables& tables, PushHost& push,
+                     Repair& repair)
+      : loop_(loop), storage_(storage), links_(links), tables_(tables), push_(push), repair_(repair) {}
 
   void start(rpc::Server& server);
   void stop() { stopped_ = true; }
@@ -58,6 +60,7 @@ class TombstoneCollector {
   Links& links_;
   const Tables& tables_;
   PushHost& push_;
+  Repair& repair_;
   store::Engine& engine_ = storage_.engine();
   std::vector<model::PartitionId> with_tombstones_;  // sorted
   std::map<model::PartitionId, JobPtr> jobs_;
