@@ -295,7 +295,7 @@ all_keys() {
     spawn "$BATS_TEST_TMPDIR/p9.log" partd run --id p9 --data-dir "$dir" --listen "127.0.0.1:$(free_port)" --socket "$socket"
     wait_for 20 partc status --at "unix:$socket" --ready
     # Whoever is to talk to it has heard of this life.
-    wait_for 20 sh -c "$BATS_TEST_DIRNAME/../lib/rpc.py $CLUSTER_DIR/run/p1.sock mover.view '{\"have\":{}}' | jq -e '.peers[] | select(.server == \"p9\" and .live)'"
+    wait_for 20 sh -c "$BATS_TEST_DIRNAME/../lib/rpc.py $CLUSTER_DIR/run/p1.sock mover.view '{\"have\":{}}' | jq -en 'input.peers[] | select(.server == \"p9\" and .live)'"
   }
   fresh free
   partc put free k v

@@ -132,7 +132,7 @@ takes_writes() { status p1 | jq -e '.read_only == ""'; }
   start_writer
   local zk s before
   for zk in zk1 zk2 zk3; do server kill "$zk"; done
-  wait_for 10 sh -c "$BATS_TEST_DIRNAME/../lib/rpc.py $CLUSTER_DIR/run/p1.sock status | jq -e '.coord == \"disconnected\"'"
+  wait_for 10 sh -c "$BATS_TEST_DIRNAME/../lib/rpc.py $CLUSTER_DIR/run/p1.sock status | jq -en 'input.coord == \"disconnected\"'"
   before=$(wc -l <"$BATS_TEST_TMPDIR/history")
   for s in p1 p2 p3; do run -0 writes_at "$s"; done
   wait_for 10 sh -c "[ \$(wc -l <'$BATS_TEST_TMPDIR/history') -gt $((before + 200)) ]"

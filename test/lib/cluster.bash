@@ -29,6 +29,17 @@ fi
 
 readonly WAIT_POLL=0.05
 
+# jq 1.6 succeeds with -e if its input is empty, which would pass a check of a command that printed nothing.
+# Give -e in the first argument.
+jq() {
+  if [[ ${1:-} =~ ^-[a-z]*e ]]; then
+    command jq "$@" | grep ''
+    [ "${PIPESTATUS[*]}" = '0 0' ]
+  else
+    command jq "$@"
+  fi
+}
+
 # now_ms: the monotonic enough clock of the tests.
 now_ms() {
   local us=${EPOCHREALTIME/[.,]/}
