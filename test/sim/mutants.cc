@@ -166,7 +166,7 @@ constexpr Mutant kMutants[] = {
      "a mended log is called whole before all that it confirmed is there (R16)"},
     {"series_left_behind", "QuorumForgets.sim_s22_s23_who_was_away_too_long_is_rebuilt_and_knows_what_was_done",
      "a snapshot does not bring the series (S23)"},
-    {"ack_to_fenced_leader", "SimRebalance.s11_a_replica_that_installs_a_snapshot_during_an_election_keeps_its_promise",
+    {"ack_to_fenced_leader", "QuorumForgets.sim_s11_a_snapshot_that_ends_during_an_election_is_not_acknowledged",
      "a replica acknowledges an installed snapshot to a leader that it has fenced"},
     {"install_forgets_promise", "QuorumRebuilds.sim_s11_a_snapshot_does_not_make_a_replica_forget_what_it_promised",
      "a snapshot's copy does not know what the old one promised"},

@@ -301,6 +301,30 @@ TEST_F(QuorumForgets, a_rebuild_is_gone_on_with_in_another_life) {
   EXPECT_EQ(read(*away, "k9"), "old");
 }
 
+// The observer fails the test if the follower acknowledges the snapshot under the old epoch.
+TEST_F(QuorumForgets, sim_s11_a_snapshot_that_ends_during_an_election_is_not_acknowledged) {
+  QuorumHost *follower = nullptr, *other = nullptr;
+  std::tie(follower, other) = followers();
+  ASSERT_TRUE(world.wait([&] { return level(*follower); }, 2s));
+  const auto end = end_of(*follower);
+  world.kill(*follower);
+  ASSERT_NO_FATAL_FAILURE(write_until_forgotten(end));
+  world.start(*follower);
+  const auto id = world.partition_id(0);
+  ASSERT_TRUE(world.wait([&] { return follower->node && follower->node->engine().refilled(id).snapshot != 0; }, 10s));
+  const auto promised = [&] { return follower->node->engine().quorum_log(id)->promised; };
+  const auto old_promise = promised();
+
+  // The leader does not learn of the election, and the follower does not learn its outcome.
+  world.coord.cut(leader->id.name);
+  leader->process.pause(2500ms);
+  ASSERT_TRUE(world.wait([&] { return promised() > old_promise; }, 2s)) << world.describe();
+  world.kill(*other);
+  world.coord.cut(follower->id.name);
+  ASSERT_EQ(follower->rebuilt, 0U);
+  ASSERT_TRUE(world.wait([&] { return follower->rebuilt == 1; }, 3s)) << world.describe();
+}
+
 // It dies with all of a snapshot, before that has taken the copy's place.
 class QuorumRebuilds : public QuorumForgets {
  protected:

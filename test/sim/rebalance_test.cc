@@ -84,9 +84,6 @@ const Simulation push_rebalance("push_rebalance", run_push_rebalance);
 TEST(SimRebalance, s51_to_s60_a_quorum_table_ends_balanced_and_linearizable) {
   run_seeds("quorum_rebalance", 100, run_quorum_rebalance);
 }
-TEST(SimRebalance, s11_a_replica_that_installs_a_snapshot_during_an_election_keeps_its_promise) {
-  EXPECT_EQ(run_quorum_rebalance(202).violation, "");
-}
 TEST(SimRebalance, s51_to_s60_a_push_table_ends_balanced_with_every_acknowledged_write) {
   run_seeds("push_rebalance", 100, run_push_rebalance);
 }
