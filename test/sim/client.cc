@@ -67,15 +67,7 @@ void Client::write() {
                                                          : Level::majority;
   const auto to = any_host();
   const size_t padding = random().chance(load_.big) ? random().below(20000) : random().below(60);
-  if (random().chance(load_.del)) {
-    const auto k = any_key();
-    model::DeleteRequest del;
-    del.table = table;
-    del.key = k;
-    del.level = level;
-    const auto number = history_.begin(table, {k}, true, level, to, cluster_.scheduler.now()).number;
-    return send_write(number, "delete", del, to, 1, nullptr);
-  }
+  if (random().chance(load_.del)) return remove(to, table, any_key(), level);
   if (!random().chance(load_.batch)) {
     put(to, table, any_key(), level, nullptr, padding);
     return;
@@ -89,6 +81,15 @@ void Client::write() {
       history_.begin(table, {keys.begin(), keys.end()}, false, level, to, cluster_.scheduler.now()).number;
   for (const auto& k : keys) batch.ops.push_back({model::Op::put, k, History::value(number, padding % 100)});
   send_write(number, "batch", batch, to, 1, nullptr);
+}
+
+void Client::remove(const std::string& to, const std::string& table, const std::string& key, Level level) {
+  model::DeleteRequest del;
+  del.table = table;
+  del.key = key;
+  del.level = level;
+  const auto number = history_.begin(table, {key}, true, level, to, cluster_.scheduler.now()).number;
+  send_write(number, "delete", del, to, 1, nullptr);
 }
 
 uint64_t Client::put(const std::string& to, const std::string& table, const std::string& key, Level level,

@@ -37,6 +37,7 @@ class Client {
   using WriteDone = std::function<void(const base::Result<model::WriteReply>&)>;
   uint64_t put(const std::string& to, const std::string& table, const std::string& key, model::Level level,
                WriteDone done = nullptr, size_t padding = 0);
+  void remove(const std::string& to, const std::string& table, const std::string& key, model::Level level);
   using GetDone = std::function<void(const base::Result<model::GetReply>&)>;
   void get(const std::string& to, const std::string& table, const std::string& key, model::Level level,
            GetDone done = nullptr);

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "test/sim/push_world.h"
+#include "test/sim/scenario.h"
 
 namespace cantle::sim {
 namespace {
@@ -35,6 +36,28 @@ const Simulation collecting("push_tombstones", run_collecting);
 
 TEST(SimPush, tombstones_are_collected_and_no_deleted_key_returns) {
   run_seeds("push_tombstones", 200, run_collecting);
+}
+
+TEST(SimPush, a_collection_round_fetches_a_record_that_replication_does_not_deliver) {
+  Scenario s(1);
+  auto& cluster = s.world.cluster();
+  cluster.kill_push(s.world.host("p1"));
+  for (const auto* peer : {"p2", "p3"}) cluster.network.cut_both("p1", peer);
+  const auto written = s.write("p1", "only on p1", model::Level::one);
+  ASSERT_TRUE(written);
+  s.run(10s);
+  cluster.network.heal();
+  s.world.client().remove("p2", "t", "deleted", model::Level::majority);
+  s.run(5s);
+  ASSERT_EQ(s.world.checks().note_tombstones(), 3U);
+  ASSERT_TRUE(s.held("p2", "only on p1").none());
+
+  const model::ops::SetOption grace{"tombstone_grace", "1"};
+  ASSERT_TRUE(cluster.maps.change({"t", model::ChangeId::draw(cluster.scheduler.random()), {grace}}));
+  s.run(10s);
+  EXPECT_EQ(s.world.checks().note_tombstones(), 0U);
+  for (const auto* peer : {"p2", "p3"}) EXPECT_EQ(s.held(peer, "only on p1"), written->version);
+  s.settle();
 }
 
 }  // namespace

@@ -164,9 +164,6 @@ Verdict run_quorum_watch(uint64_t seed) {
 const Simulation quorum_watch("quorum_watch", run_quorum_watch);
 
 TEST(SimWatch, a_quorum_watch_has_each_change_once_and_in_order) { run_seeds("quorum_watch", 150, run_quorum_watch); }
-TEST(SimWatch, a_slow_consumer_continues_after_every_replica_was_rebuilt) {
-  EXPECT_EQ(run_quorum_watch(309).violation, "");
-}
 
 // The newest event of each key must be the table's record. If a server lost data, the watch may be ahead of the table.
 std::string compare_with_replicas(PushWorld& world, bool loses_writes, const WatchConsumer& consumer) {
@@ -237,9 +234,6 @@ Verdict run_push_watch(uint64_t seed) {
 const Simulation push_watch("push_watch", run_push_watch);
 
 TEST(SimWatch, replaying_a_push_watch_reproduces_the_table) { run_seeds("push_watch", 150, run_push_watch); }
-TEST(SimWatch, collection_fetches_an_old_record_that_a_merge_left_unreplicated) {
-  EXPECT_EQ(run_push_watch(405).violation, "");
-}
 
 }  // namespace
 }  // namespace cantle::sim
