@@ -61,6 +61,18 @@ Version Checks::held(Host& host, const std::string& table, const std::string& ke
   return newest;
 }
 
+Version Checks::held_aside(Host& host, const model::TableUuid& table, const std::string& key) {
+  const auto* engine = host.partd.alive() && host.partd_node ? host.partd_node->engine() : nullptr;
+  if (engine == nullptr) return {};
+  Version newest;
+  for (const auto& tenure : engine->tenures()) {
+    if (tenure.state != store::TenureState::aside || tenure.table != table || !tenure.interval.contains(key)) continue;
+    const auto& seen = newest_[host.id.name][tenure.id.assignment];
+    if (const auto it = seen.find(key); it != seen.end()) newest = std::max(newest, it->second);
+  }
+  return newest;
+}
+
 bool Checks::deleted_since(const std::string& table, const std::string& key, const Version& version) const {
   for (const auto& [uuid, keys] : tombstones_)
     if (table_name(uuid) == table && keys.contains(key)) return *keys.at(key).rbegin() >= version;
@@ -83,6 +95,7 @@ void Checks::dying(Host& host) {
 }
 
 size_t Checks::note_tombstones() {
+  collecting_ = true;
   size_t count = 0;
   for (const auto& [name, host] : cluster_.hosts) {
     if (!host->partd.alive() || !host->partd_node || !host->partd_node->engine()) continue;
@@ -155,6 +168,9 @@ std::string Checks::answers_lack(const MapPtr& map, const std::string& key, cons
 }
 
 void Checks::told(const Write& write) {
+  // A clock step can get a tombstone collected between two calls of note_tombstones().
+  if (collecting_ && write.del && write.told == Told::ok)
+    tombstones_[cluster_.maps.current(write.table)->table][write.keys.front()].insert(write.version);
   if (write.told != Told::ok || write.level == model::Level::one || damage_) return;
   const MapPtr map = cluster_.maps.current(write.table);
   if (!map || map->dropped) return;
@@ -162,7 +178,9 @@ void Checks::told(const Write& write) {
     size_t holders = 0;
     // One whose disk was taken away since the write was asked for may have had it.
     for (auto& [name, host] : cluster_.hosts)
-      if (held(*host, write.table, key) >= write.version || host->wiped_at >= write.asked) ++holders;
+      if (std::max(held(*host, write.table, key), held_aside(*host, map->table, key)) >= write.version ||
+          host->wiped_at >= write.asked)
+        ++holders;
     const auto& p = *map->find(key);
     const size_t slots = model::slot_count(p) - std::ranges::count_if(p.moves, &model::Move::adds);
     if (holders < majority(slots))

@@ -65,13 +65,15 @@ class Checks {
   Content content(store::Engine& engine, const model::PartitionId& partition) const;
   Content stored_rows(store::Engine& engine, const model::PartitionId& partition) const;
   model::Version collected(store::Engine& engine, const store::Tenure& tenure, const std::string& key) const;
+  // What the sweeps saw in a replica that is now set aside. A late acknowledgement may have counted it.
+  model::Version held_aside(Host& host, const model::TableUuid& table, const std::string& key);
   void check_table(const std::string& table);
   void check_leftovers();
 
   Cluster& cluster_;
   const History& history_;
   std::string violation_;
-  bool damage_ = false;
+  bool damage_ = false, collecting_ = false;
   std::map<model::TableUuid, std::map<std::string, std::set<model::Version>>> tombstones_;
   std::set<model::Version> too_late_;  // on a removed replica, and at or below the floor of a current one
   // host → assignment → key → newest version seen.
