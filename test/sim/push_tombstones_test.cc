@@ -60,5 +60,22 @@ TEST(SimPush, a_collection_round_fetches_a_record_that_replication_does_not_deli
   s.settle();
 }
 
+// A serving peer makes the new replica discard its old records, but the parent's stream would still count as complete.
+TEST(SimPush, a_new_replica_takes_no_records_from_a_split_parent_before_a_peer_has_verified_it) {
+  Scenario s(1);
+  auto& network = s.world.cluster().network;
+  ASSERT_TRUE(s.write("p1", "k", model::Level::all));
+  s.kill("p4");
+  s.split("m", {"p4", "p2", "p3"}, {});
+  ASSERT_TRUE(s.world.wait([&] { return s.map()->partitions.size() == 2; }, 30s));
+  for (const auto* peer : {"p2", "p3"}) network.cut_both("p4", peer);
+  s.start("p4");
+  s.run(20s);
+  EXPECT_TRUE(s.held("p4", "k").none());
+  network.heal();
+  s.settle();
+  EXPECT_FALSE(s.held("p4", "k").none());
+}
+
 }  // namespace
 }  // namespace cantle::sim

@@ -99,10 +99,15 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Eng
   const auto& state = engine_.tombstone_state(partition);
   const auto horizon = message.horizon.value_or(model::Horizon{});
   const auto from = standing(message.envelope);
-  if (from.sender != Standing::Sender::serving) return done(base::ok());
+  if (from.sender != Standing::Sender::serving && from.sender != Standing::Sender::ancestor) return done(base::ok());
   const auto tenure = engine_.find(partition);
   const auto keys = tenure->interval;
   const auto map = push_.machine().installed(message.envelope.table);
+  if (from.sender == Standing::Sender::ancestor) {
+    if (!proto::tombstones::ancestor_must_wait(state, *map, *map->find(keys.begin), message.envelope))
+      return done(base::ok());
+    return done(base::fail(Code::unavailable, "the replica must first hear from a serving peer; retry later"));
+  }
   const auto content = tenure->whole && push_.machine().heal(partition) != 0 ? Content::restored
                        : from.complete                                       ? Content::complete
                                                                              : Content::partial;

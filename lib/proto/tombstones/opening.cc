@@ -3,6 +3,15 @@
 #include <algorithm>
 
 namespace cantle::proto::tombstones {
+namespace {
+
+// Whether the replica answers reads and its server has not been declared dead.
+bool can_send(const model::Partition& partition, const model::Assignment& a) {
+  const auto dead = [&](const model::Move& move) { return move.from == a.id && move.from_dead; };
+  return model::answers_reads(a.state) && std::none_of(partition.moves.begin(), partition.moves.end(), dead);
+}
+
+}  // namespace
 
 std::optional<model::Horizon> announced_horizon(const model::TombstoneState& state, Content content) {
   if (state.unverified && content != Content::complete) return std::nullopt;
@@ -18,6 +27,14 @@ bool behind(const model::Horizon& horizon, const model::Horizon& other, const mo
   return raised.ranges != horizon.ranges;
 }
 
+bool ancestor_must_wait(const model::TombstoneState& state, const model::Metadata& map,
+                        const model::Partition& partition, const model::Envelope& envelope) {
+  const auto* ancestor = model::find_ended(map, envelope.from_assignment).partition;
+  if (!state.unverified || ancestor == nullptr || ancestor->was_merged()) return false;
+  return std::any_of(partition.assignments.begin(), partition.assignments.end(),
+                     [&](const auto& a) { return a.id != envelope.to_assignment && can_send(partition, a); });
+}
+
 Opening decide_opening(const model::TombstoneState& state, Content content, const model::Interval& keys,
                        const model::Partition& partition, const Announcements& heard, const model::BulkBegin& message) {
   if (content == Content::complete) return Opening::adopt;
@@ -27,10 +44,7 @@ Opening decide_opening(const model::TombstoneState& state, Content content, cons
 
   bool sender_has_peer = false, all_heard = true;
   for (const auto& a : partition.assignments) {
-    const auto dead = [&](const model::Move& move) { return move.from == a.id && move.from_dead; };
-    if (a.id == message.envelope.from_assignment || !model::answers_reads(a.state) ||
-        std::any_of(partition.moves.begin(), partition.moves.end(), dead))
-      continue;
+    if (a.id == message.envelope.from_assignment || !can_send(partition, a)) continue;
     sender_has_peer = true;
     all_heard = all_heard && (a.id == message.envelope.to_assignment || heard.contains(a.id));
   }

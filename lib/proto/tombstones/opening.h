@@ -9,6 +9,7 @@
 
 #include "lib/model/horizon.h"
 #include "lib/model/messages.h"
+#include "lib/model/metadata.h"
 #include "lib/model/partition.h"
 
 namespace cantle::proto::tombstones {
@@ -25,6 +26,11 @@ std::optional<model::Horizon> announced_horizon(const model::TombstoneState& sta
 
 // Whether `horizon` is lower than `other` for some of `keys`.
 bool behind(const model::Horizon& horizon, const model::Horizon& other, const model::Interval& keys);
+
+// Whether to refuse a stream from an ended partition. A split parent's counts toward the receiver's bootstrap, so it
+// must not precede a discard. A merged partition's does not count, and its successor's stream waits for it.
+bool ancestor_must_wait(const model::TombstoneState& state, const model::Metadata& map,
+                        const model::Partition& partition, const model::Envelope& envelope);
 
 using Announcements = std::map<model::AssignmentId, model::Horizon>;  // by sender
 
