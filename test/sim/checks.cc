@@ -343,6 +343,13 @@ void Checks::end() {
   check_leftovers();
 }
 
+// Only the scrubber spreads a record that reached one replica in a snapshot before its own server lost it
+// (cantle-replication(7), CAVEATS). This excuses nothing that a majority acknowledged.
+bool Checks::needs_scrub(const std::string& table, const std::string& key, const Version& version) const {
+  const Host* origin = cluster_.with_number(version.server());
+  return !cluster_.scrub && origin != nullptr && origin->loses_data && version > history_.acknowledged(table, key);
+}
+
 void Checks::check_table(const std::string& table) {
   const MapPtr map = cluster_.maps.current(table);
   if (map->dropped) return;
@@ -350,6 +357,7 @@ void Checks::check_table(const std::string& table) {
   for (const auto& p : map->partitions) {
     std::string first_name;
     Content first;
+    std::set<std::string> unsent;
     for (const auto& a : p.assignments) {
       Host& host = cluster_.host(a.server.name);
       auto* engine = host.partd_node ? host.partd_node->engine() : nullptr;
@@ -362,11 +370,16 @@ void Checks::check_table(const std::string& table) {
         if (!p.interval.contains(key)) fail(a.server.name + ": " + key + " lies outside its partition");
         if (const auto why = history_.refute(table, key, stored.deleted, stored.version, stored.value); !why.empty())
           fail(a.server.name + ": " + why);
+        if (needs_scrub(table, key, stored.version)) unsent.insert(key);
       }
       if (first_name.empty()) {
         first_name = a.server.name;
         first = std::move(records);
         continue;
+      }
+      for (const auto& key : unsent) {
+        records.erase(key);
+        if (first.contains(key)) records[key] = first.at(key);
       }
       for (const auto& [key, stored] : first)
         if (const auto it = records.find(key); it == records.end() || !(it->second == stored))

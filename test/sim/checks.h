@@ -67,6 +67,7 @@ class Checks {
   model::Version collected(store::Engine& engine, const store::Tenure& tenure, const std::string& key) const;
   // What the sweeps saw in a replica that is now set aside. A late acknowledgement may have counted it.
   model::Version held_aside(Host& host, const model::TableUuid& table, const std::string& key);
+  bool needs_scrub(const std::string& table, const std::string& key, const model::Version& version) const;
   void check_table(const std::string& table);
   void check_leftovers();
 
