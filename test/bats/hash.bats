@@ -12,6 +12,8 @@ setup_file() {
     partc load "$table" "$INPUT" --format tsv
     verified "$table"
   done
+  # A leadership transfer can fail a write, and rpc.py does not retry.
+  wait_for 60 preferred_servers_lead
 }
 teardown_file() { cluster_down; }
 teardown() {
@@ -20,6 +22,10 @@ teardown() {
 }
 
 rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; }
+preferred_servers_lead() {
+  assert_equal "$(for region in 1 2 3 4; do zkctl explain quorum "#$region" --json | jq -r .leader; done)" \
+    "$(routegen table quorum --json | jq -r .preferred_leader)"
+}
 keys() { partc scan "$@" -o name; }
 intact() { verified "$1" --against "$INPUT" --format tsv; }
 buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }

@@ -291,11 +291,15 @@ all_keys() {
 
 @test "an emptied directory under a name that holds nothing is a new server, however often the old one had started" {
   local dir=$BATS_TEST_TMPDIR/p9 socket=$CLUSTER_DIR/run/p9.sock from life
+  p1_sees_p9() {
+    rpc p1 mover.view '{"have":{},"format_max":'"$(sed -n 's/^cantle-id //p' "$CLUSTER_DIR/p1/id")"'}' |
+      jq -e '.peers[] | select(.server == "p9" and .live)'
+  }
   p9() {
     spawn "$BATS_TEST_TMPDIR/p9.log" partd run --id p9 --data-dir "$dir" --listen "127.0.0.1:$(free_port)" --socket "$socket"
     wait_for 20 partc status --at "unix:$socket" --ready
     # Whoever is to talk to it has heard of this life.
-    wait_for 20 sh -c "$BATS_TEST_DIRNAME/../lib/rpc.py $CLUSTER_DIR/run/p1.sock mover.view '{\"have\":{}}' | jq -en 'input.peers[] | select(.server == \"p9\" and .live)'"
+    wait_for 20 p1_sees_p9
   }
   fresh free
   partc put free k v
