@@ -23,8 +23,9 @@ teardown() {
 
 rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; }
 preferred_servers_lead() {
-  assert_equal "$(for region in 1 2 3 4; do zkctl explain quorum "#$region" --json | jq -r .leader; done)" \
-    "$(routegen table quorum --json | jq -r .preferred_leader)"
+  local preferred
+  preferred=$(routegen table quorum --json | jq -er .preferred_leader) || return
+  assert_equal "$(for region in 1 2 3 4; do zkctl explain quorum "#$region" --json | jq -r .leader; done)" "$preferred"
 }
 keys() { partc scan "$@" -o name; }
 intact() { verified "$1" --against "$INPUT" --format tsv; }

@@ -344,7 +344,7 @@ void Checks::end() {
 }
 
 // Only the scrubber spreads a record that reached one replica in a snapshot before its own server lost it
-// (cantle-replication(7), CAVEATS). This excuses nothing that a majority acknowledged.
+// (cantle-replication(7), CAVEATS). This matches every such version, whether or not it travelled in a snapshot.
 bool Checks::needs_scrub(const std::string& table, const std::string& key, const Version& version) const {
   const Host* origin = cluster_.with_number(version.server());
   return !cluster_.scrub && origin != nullptr && origin->loses_data && version > history_.acknowledged(table, key);
@@ -378,6 +378,8 @@ void Checks::check_table(const std::string& table) {
         continue;
       }
       for (const auto& key : unsent) {
+        const Version held_here = records.contains(key) ? records.at(key).version : Version{};
+        if (held_here < history_.acknowledged(table, key)) continue;  // the comparison below reports it
         records.erase(key);
         if (first.contains(key)) records[key] = first.at(key);
       }
