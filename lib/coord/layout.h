@@ -23,6 +23,7 @@
 #include "lib/model/ids.h"
 #include "lib/model/metadata.h"
 #include "lib/model/quorum.h"
+#include "lib/model/verdict.h"
 
 namespace cantle::coord {
 
@@ -162,6 +163,7 @@ struct Active {
   std::string unix_socket;  // path, empty: none
   model::Incarnation incarnation;
   std::string instance;  // identity of its data directory: two directories under one id are told apart
+  model::Verdict verdict = {};
   friend bool operator==(const Active&, const Active&) = default;
 };
 std::string active_text(const Active& active);

@@ -161,6 +161,9 @@ std::string active_text(const Active& active) {
   if (!active.unix_socket.empty()) lines.add("unix", active.unix_socket);
   lines.add("incarnation", active.incarnation.value);
   if (!active.instance.empty()) lines.add("instance", active.instance);
+  if (active.verdict.clock != model::ClockState::confirmed) lines.add("clock", clock_state_name(active.verdict.clock));
+  if (active.verdict.disk_full) lines.add("disk", "full");
+  if (active.verdict.cut_off) lines.add("peers", "unreachable");
   return lines.text();
 }
 
@@ -174,6 +177,10 @@ base::Result<Active> parse_active(std::string_view text) {
   a.unix_socket = lines.get("unix");
   TRY_ASSIGN(a.incarnation.value, lines.need_number("incarnation"));
   a.instance = lines.get("instance");
+  if (const auto* clock = lines.find("clock"))
+    a.verdict.clock = *clock == "wrong" ? model::ClockState::wrong : model::ClockState::unconfirmed;
+  a.verdict.disk_full = lines.get("disk") == "full";
+  a.verdict.cut_off = lines.get("peers") == "unreachable";
   return a;
 }
 

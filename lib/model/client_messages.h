@@ -28,6 +28,7 @@
 #include "lib/model/interval.h"
 #include "lib/model/metadata.h"
 #include "lib/model/record.h"
+#include "lib/model/verdict.h"
 #include "lib/model/version.h"
 
 namespace cantle::model {
@@ -390,8 +391,10 @@ struct StatusReply {
   std::vector<StatusPeer> peers;
   std::vector<StatusCount> counts;  // journal, overlay, index, requests: names in cantle-protocol(7)
   std::vector<StatusProblem> problems{};
+  Verdict verdict{};
+  std::vector<ServerId> unreachable{};  // running servers that do not answer this one
   CANTLE_FIELDS(server, role, software, cluster, cluster_uuid, incarnation, number, ready, read_only, coord, pusher,
-                pusher_ms, uptime_ms, clock_offset_ms, tables, peers, counts, problems)
+                pusher_ms, uptime_ms, clock_offset_ms, tables, peers, counts, problems, verdict, unreachable)
 };
 
 // --- hash -----------------------------------------------------------------------------------------

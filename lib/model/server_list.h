@@ -6,6 +6,7 @@
 
 #include "lib/model/fields.h"
 #include "lib/model/ids.h"
+#include "lib/model/verdict.h"
 
 namespace cantle::model {
 
@@ -19,7 +20,8 @@ struct ListedServer {
   std::string tcp, unix_path;  // empty: not known
   Incarnation incarnation;
   bool live = false;
-  CANTLE_FIELDS(server, tcp, unix_path, incarnation, live)
+  Verdict verdict{};
+  CANTLE_FIELDS(server, tcp, unix_path, incarnation, live, verdict)
 };
 
 struct ServersReply {

@@ -30,7 +30,7 @@ void StatusReport::serve_servers(const rpc::Call& call, const rpc::Responder& re
   for (const auto& id : ids) {
     const auto* entry = peers_.servers().find(id);
     const auto active = entry != nullptr ? entry->active : coord::Active{};
-    reply.servers.push_back({id, active.tcp, active.unix_socket, active.incarnation, peers_.live(id)});
+    reply.servers.push_back({id, active.tcp, active.unix_socket, active.incarnation, peers_.live(id), active.verdict});
   }
   responder.ok(wire::encode(reply));
 }
@@ -124,6 +124,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"journal_written_bytes", store.appended_bytes},
               {"disk_bytes", store.disk.total},
               {"disk_free_bytes", store.disk.free}};
+  r.verdict.disk_full = store.read_only;
   add_lag(r);
   add_problems(r, store);
   for (const auto& source : sources_) source(r);

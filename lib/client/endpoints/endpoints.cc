@@ -106,6 +106,7 @@ void Endpoints::learn(const model::ServersReply& reply) {
     auto& entry = known_[server.server];
     entry.id = server.server;
     entry.active.tcp = server.tcp;
+    entry.active.verdict = server.verdict;
     entry.active.unix_socket = server.unix_path;
     entry.active.incarnation = server.incarnation;
     entry.live = server.live;
