@@ -163,7 +163,7 @@ struct Active {
   std::string unix_socket;  // path, empty: none
   model::Incarnation incarnation;
   std::string instance;  // identity of its data directory: two directories under one id are told apart
-  model::Verdict verdict = {};
+  model::ServerVerdict verdict = {};
   friend bool operator==(const Active&, const Active&) = default;
 };
 std::string active_text(const Active& active);

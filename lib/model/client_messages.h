@@ -391,7 +391,7 @@ struct StatusReply {
   std::vector<StatusPeer> peers;
   std::vector<StatusCount> counts;  // journal, overlay, index, requests: names in cantle-protocol(7)
   std::vector<StatusProblem> problems{};
-  Verdict verdict{};
+  ServerVerdict verdict{};
   std::vector<ServerId> unreachable{};  // running servers that do not answer this one
   CANTLE_FIELDS(server, role, software, cluster, cluster_uuid, incarnation, number, ready, read_only, coord, pusher,
                 pusher_ms, uptime_ms, clock_offset_ms, tables, peers, counts, problems, verdict, unreachable)

@@ -20,7 +20,7 @@ struct ListedServer {
   std::string tcp, unix_path;  // empty: not known
   Incarnation incarnation;
   bool live = false;
-  Verdict verdict{};
+  ServerVerdict verdict{};
   CANTLE_FIELDS(server, tcp, unix_path, incarnation, live, verdict)
 };
 

@@ -1,4 +1,4 @@
-// Verdict: whether a running server is fit for its work.
+// ServerVerdict: whether a running server is fit for its work.
 //
 // Each partd computes its own verdict (lib/proto/health/monitor.h) and publishes it in its registration, its heartbeats
 // and its status. Everything that prefers or avoids a server reads this value and does not judge for itself.
@@ -22,7 +22,7 @@ constexpr std::string_view clock_state_name(ClockState state) {
   return state == ClockState::confirmed ? "confirmed" : state == ClockState::wrong ? "wrong" : "unconfirmed";
 }
 
-struct Verdict {
+struct ServerVerdict {
   ClockState clock = ClockState::confirmed;
   bool disk_full = false;  // refuses writes that need space
   bool cut_off = false;    // cannot exchange messages with a majority of the running servers, itself included
@@ -39,7 +39,7 @@ struct Verdict {
     return clock == ClockState::wrong ? "has a wrong clock" : "has an unconfirmed clock";
   }
 
-  friend bool operator==(const Verdict&, const Verdict&) = default;
+  friend bool operator==(const ServerVerdict&, const ServerVerdict&) = default;
   CANTLE_FIELDS(clock, disk_full, cut_off)
 };
 
