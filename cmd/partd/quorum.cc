@@ -80,6 +80,14 @@ void Quorum::link_changed(const model::ServerId& server, bool up) {
                      [&](quorum::Replica& r, quorum::Out& out) { r.machine->link_lost(loop_.now(), server, out); });
 }
 
+void Quorum::set_unfit(std::set<model::ServerId> servers) {
+  const bool fit = !servers.contains(self_);
+  elections_.beacons().set_unfit(std::move(servers));
+  if (fit) return;
+  replicas_.run_each([](const quorum::Replica& r) { return r.machine->election().leads().has_value(); },
+                     [&](quorum::Replica& r, quorum::Out& out) { r.machine->tick(loop_.now(), out); });
+}
+
 // New writes are refused from here on, those in hand end; then each partition goes to the replica that has most of its
 // log, which need not wait for a suspicion.
 void Quorum::hand_over(base::Instant deadline, std::function<void()> done) {

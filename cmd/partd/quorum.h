@@ -69,11 +69,13 @@ class Quorum {
   void table_dropped(const model::TableUuid& table);
   void coord_event(coord::Event event);
   void link_changed(const model::ServerId& server, bool up);
+  void set_unfit(std::set<model::ServerId> servers);
   void add_handlers(rpc::Server& server);
 
   // --- clients ---
   // The caller has made sure that the map is at least as new as the request's.
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder) {
+    if (const auto allowed = hooks_.check_ttl(request); !allowed) return responder.fail(allowed.error());
     writes_.write(request, method, std::move(responder));
   }
   void get(wire::GetView request, std::string_view params, rpc::Responder responder) {

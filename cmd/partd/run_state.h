@@ -1,4 +1,4 @@
-// RunState: whether the server is ready, draining or has failed.
+// RunState: whether the server is ready, draining, fit or has failed.
 #pragma once
 
 #include <functional>
@@ -7,6 +7,7 @@
 #include "lib/base/log.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
+#include "lib/proto/health/monitor.h"
 
 namespace cantle::partd {
 
@@ -20,6 +21,13 @@ class RunState {
   bool draining() const { return draining_; }
   void set_draining(bool on) { draining_ = on; }
 
+  // The verdict as last published. Only Health sets it and feeds the monitor.
+  const model::ServerVerdict& verdict() const { return verdict_; }
+  void set_verdict(const model::ServerVerdict& verdict) { verdict_ = verdict; }
+  proto::health::Monitor& health() { return health_; }
+  const proto::health::Monitor& health() const { return health_; }
+  const proto::health::ClusterClock& clock() const { return health_.clock(); }
+
   bool failed() const { return failed_; }
   void on_fail(std::function<void(base::Error)> fn) { on_fail_ = std::move(fn); }
   // Ends the process. Only the first error is reported.
@@ -32,6 +40,8 @@ class RunState {
  private:
   base::Instant began_;
   std::function<void(base::Error)> on_fail_;
+  proto::health::Monitor health_;
+  model::ServerVerdict verdict_{model::ClockState::unconfirmed};
   bool ready_ = false, draining_ = false, failed_ = false;
 };
 

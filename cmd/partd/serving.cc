@@ -81,6 +81,10 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.read_map = std::bind_front(&Tables::read_map, &tables_);
   hooks.change = std::bind_front(&MapTracker::change, &maps_);
   hooks.repair = std::bind_front(&Repair::retry_key, &repair_);
+  hooks.verdict_of = [this](const model::ServerId& server) {
+    return server == peers_.self() ? run_.verdict() : run_.health().verdict_of(server);
+  };
+  hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
   hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
   return hooks;
@@ -88,7 +92,13 @@ QuorumHooks Serving::quorum_hooks() {
 
 RepairParts Serving::repair_parts() {
   const auto version_seen = [this](const model::Version& version) { push_.input(push::VersionSeen{version}); };
-  return {loop_, engine_, host_.disk(), peers_.links(), std::bind_front(&Tables::by_uuid, &tables_), version_seen};
+  return {loop_,
+          engine_,
+          host_.disk(),
+          peers_.links(),
+          std::bind_front(&Tables::by_uuid, &tables_),
+          version_seen,
+          std::bind_front(&PushHost::version_limit, &push_)};
 }
 
 void Serving::start() {
@@ -102,6 +112,7 @@ void Serving::start() {
   repair_.add_handlers(server_);
   admin_.add_handlers(server_);
   status_.add_handlers(server_);
+  health_.add_handlers(server_);
   pusher_.start();
   collector_.start(server_);
   expiry_sweeper_.start();
@@ -113,6 +124,8 @@ void Serving::start() {
   status_.add_source(std::bind_front(&ExpirySweeper::report, &expiry_sweeper_));
   status_.add_source(std::bind_front(&Repair::report, &repair_));
   status_.add_source(std::bind_front(&Watches::report, &watches_));
+  status_.add_source(std::bind_front(&Health::report, &health_));
+  health_.tick();
   const auto store = engine_.status();
   if (store.read_only) push_.input(push::StoreState{store.read_only_reason, false});
   // A new directory under a known name may be an amnesiac: it shows itself only when its maps have said that it is not
@@ -170,6 +183,7 @@ void Serving::link_changed(const model::ServerId& server, bool up) {
 void Serving::live_read(const Peers::Live& live) {
   push_.input(push::LiveRead{live});
   pusher_.live_read(live);
+  health_.live_read(live);
 }
 
 void Serving::tick() {
@@ -178,6 +192,7 @@ void Serving::tick() {
     expire_scans_at_ = at + config_.timing.store_tick;
     scans_.expire();
   }
+  health_.tick();
   push_.input(push::Tick{});
   peers_.links().want(tables_.partners());
   parked_.expire_parked();
@@ -197,6 +212,7 @@ void Serving::maybe_ready() {
   if (run_.ready() || !maps_.complete()) return;
   membership_.register_active();
   if (!machine_.caught_up() || !quorum_.tables().begun() || !membership_.registered()) return;
+  if (run_.verdict().clock == model::ClockState::unconfirmed && !run_.health().surveyed()) return;
   run_.set_ready();
   CRASH_POINT("partd.before_ready");
   base::log(Level::notice, "ready",

@@ -42,6 +42,12 @@ void Flow::attempt(const MapPtr& map) {
   of_quorum_ = map->replication == model::Replication::quorum;
   of_leader_ = of_quorum_ && needs_leader();
   auto order = candidates(*partition, purpose_, spread(), client_.health_, client_.loop_.now());
+  std::stable_partition(order.begin(), order.end(), [&](const auto& s) {
+    const auto* entry = client_.servers_.find(s);
+    // Every clock is unconfirmed at startup, and this list may date from then.
+    return !entry || entry->active.verdict.fit() ||
+           (entry->active.verdict.keeps_up() && entry->active.verdict.clock == model::ClockState::unconfirmed);
+  });
   if (const auto leader = client_.leaders_.find(partition_); of_leader_ && leader != client_.leaders_.end())
     std::stable_partition(order.begin(), order.end(), [&](const auto& s) { return s == leader->second; });
   const auto fresh = std::find_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
@@ -73,6 +79,10 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   const bool told = error.code == Code::outcome_unknown && !error.detail.empty();  // the server itself said so
   if ((error.code == Code::unavailable || error.code == Code::outcome_unknown) && !told && !server.name.empty())
     client_.health_.failed(server, now);
+  if ((error.code == Code::no_quorum || error.code == Code::read_only) && !server.name.empty()) {
+    client_.health_.failed(server, now);
+    client_.servers_.refresh([] {});
+  }
   if (of_leader_ && !server.name.empty()) learn_leader(server, error);
   Next next = attempts_.failed(error, now, others, client_.random_);
   if (!next.retry) return give_up(error);

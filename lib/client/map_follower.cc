@@ -22,6 +22,7 @@ struct MapFollower::Core : std::enable_shared_from_this<MapFollower::Core> {
   model::TxnSeq wanted;
   bool looking = false, again = false, armed = false, gone = false;
   std::string alarm;
+  base::Instant confirmed_at = loop.now();
 
   void plan() {
     const auto quarter = static_cast<uint64_t>(options.poll.count() / 4 + 1);
@@ -87,6 +88,7 @@ struct MapFollower::Core : std::enable_shared_from_this<MapFollower::Core> {
                                                           to_string(now_there->txnseq) + " from " +
                                                           to_string(options.seen)));
     alarm.clear();
+    confirmed_at = loop.now();
     if (map && map->txnid == now_there->txnid) return;
     map = now_there;
     options.uuid = map->table;
@@ -110,6 +112,8 @@ MapFollower::MapFollower(MdClient& client, std::string table, FollowerEvents eve
 MapFollower::~MapFollower() = default;
 
 const MdClient::MapPtr& MapFollower::map() const { return core_->map; }
+
+base::Instant MapFollower::confirmed_at() const { return core_->confirmed_at; }
 
 void MapFollower::hint(model::TxnSeq at_least) {
   if (at_least > core_->wanted) core_->wanted = at_least;

@@ -118,6 +118,8 @@ class MapFollower {
   MapFollower& operator=(const MapFollower&) = delete;
 
   const MdClient::MapPtr& map() const;  // null before the first
+  // When the map was last found to be current.
+  base::Instant confirmed_at() const;
   // Something may have changed: a `map.changed`, a request with a higher txnseq. Looks now.
   void hint(model::TxnSeq at_least = {});
 

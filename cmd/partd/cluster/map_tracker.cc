@@ -88,6 +88,13 @@ bool MapTracker::complete() const {
          std::all_of(tables_.begin(), tables_.end(), [](const auto& t) { return t.second.had_map || t.second.gone; });
 }
 
+std::set<std::string, std::less<>> MapTracker::unconfirmed_for(base::Duration age) const {
+  std::set<std::string, std::less<>> names;
+  for (const auto& [name, table] : tables_)
+    if (table.follower && loop_.now() - table.follower->confirmed_at() > age) names.insert(name);
+  return names;
+}
+
 void MapTracker::set_observed(const std::string& table, model::TxnSeq txnseq) {
   tables_[table].observed_wanted = txnseq;
   publish_observed(table);

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/change_batcher.h"
@@ -47,6 +48,8 @@ class MapTracker {
   bool loading(const std::string& table) const {
     return follows(table) ? !tables_.at(table).had_map && !gone(table) : !tables_known_;
   }
+  // The tables whose maps have not been found current for this long.
+  std::set<std::string, std::less<>> unconfirmed_for(base::Duration age) const;
 
   void set_observed(const std::string& table, model::TxnSeq txnseq);
   // Neither is retried: the result shows in the map. Reports are batched.

@@ -103,7 +103,7 @@ coord::Active Membership::active() const {
   active.unix_socket = listening_.local;
   active.incarnation = storage_.identity().incarnation;
   active.instance = storage_.state().instance;
-  active.verdict.disk_full = storage_.read_only();
+  active.verdict = run_.verdict();
   return active;
 }
 

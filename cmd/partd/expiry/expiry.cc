@@ -10,21 +10,6 @@ using base::Code;
 
 constexpr uint16_t kExpiriesPerWrite = 4096;
 
-base::WallMs Expiry::now() {
-  constexpr base::Duration kUpdateEvery = std::chrono::milliseconds(20);
-  if (loop_.now() >= update_at_) {
-    std::vector<int64_t> offsets;
-    for (const auto& peer : tables_.partners()) {
-      auto offset = quorum_.clock_offset(peer);
-      if (!offset) offset = push_.machine().clock_offset(peer);
-      if (offset && links_.up(peer)) offsets.push_back(*offset);
-    }
-    clock_.update(loop_.refresh_now(), loop_.wall_ms(), std::move(offsets));
-    update_at_ = loop_.now() + kUpdateEvery;
-  }
-  return clock_.read(loop_.now());
-}
-
 void Expiry::remove(const std::string& table, model::Level level, const Rows& rows, Done done) {
   const auto count =
       static_cast<uint64_t>(std::count_if(rows.begin(), rows.end(), [](const auto& row) { return !row.deleted; }));

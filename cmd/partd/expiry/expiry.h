@@ -6,7 +6,6 @@
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/tables.h"
-#include "lib/proto/expiry/clock.h"
 
 namespace cantle::partd {
 
@@ -15,10 +14,10 @@ class Expiry {
   using Done = std::function<void(base::Status)>;
   using Rows = std::vector<model::RowVersion>;  // of one partition, with routing keys
 
-  Expiry(io::Loop& loop, const Links& links, const Tables& tables, PushHost& push, Quorum& quorum)
-      : loop_(loop), links_(links), tables_(tables), push_(push), quorum_(quorum) {}
+  Expiry(io::Loop& loop, const Links& /*unused*/, const Tables& tables, PushHost& push, Quorum& quorum)
+      : loop_(loop), tables_(tables), push_(push), quorum_(quorum) {}
 
-  base::WallMs now();
+  base::WallMs now() const { return push_.safe_time(); }
   bool has_expired(base::WallMs expires_ms) { return expires_ms != 0 && expires_ms <= now(); }
 
   // Deletes the rows that are still at these versions. `done` is never called from inside this call.
@@ -31,12 +30,9 @@ class Expiry {
 
  private:
   io::Loop& loop_;
-  const Links& links_;
   const Tables& tables_;
   PushHost& push_;
   Quorum& quorum_;
-  proto::expiry::Clock clock_;
-  base::Instant update_at_;
   uint64_t removed_ = 0;
   Alive alive_;
 };

@@ -55,7 +55,6 @@ base::WallMs ExpirySweeper::cutoff(const Job& job) {
 }
 
 void ExpirySweeper::tick() {
-  expiry_.now();  // lets the clock notice a step when it happens
   decltype(jobs_) jobs;
   const auto replicas = engine_.expiring();
   for (const auto& [partition, expiring] : replicas) {

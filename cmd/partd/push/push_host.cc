@@ -1,5 +1,7 @@
 #include "cmd/partd/push/push_host.h"
 
+#include <algorithm>
+
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/wire/codec.h"
@@ -16,10 +18,19 @@ void PushHost::input(const push::Input& in) {
   step_queued();
 }
 
+base::Status PushHost::check_ttl(const wire::WriteRequest& request) const {
+  const auto uses_ttl = [](const wire::WriteOp& op) { return op.op != model::Op::del && !op.expires_ms; };
+  if (request.ttl_ms.value_or(0) == 0 || run_.clock().time(now()) || std::ranges::none_of(request.ops, uses_ttl))
+    return base::ok();
+  return base::fail(Code::unavailable,
+                    "cannot set a TTL until a majority of the servers confirm this server's clock; see zkctl status");
+}
+
 // The machine answers in the same step where it refuses, passes on or gathers; the request's bytes are needed no
 // longer.
 void PushHost::write(const wire::WriteRequest& request, std::string_view method, model::Level level,
                      rpc::Responder responder) {
+  if (const auto allowed = check_ttl(request); !allowed) return responder.fail(allowed.error());
   const auto id = writes_.add(std::move(responder));
   if (run_.failed()) return;
   push::WriteAsked asked;
@@ -33,7 +44,7 @@ void PushHost::write(const wire::WriteRequest& request, std::string_view method,
   asked.hop = request.hop;
   asked.version = request.version;
   asked.after = request.after;
-  const PushWrites::Write origin{request, method};
+  const PushWrites::Write origin{request, method, run_.clock()};
   step(asked, &origin);
   step_queued();
   flush_soon();
@@ -58,7 +69,8 @@ void PushHost::dispatch(Effect& e, [[maybe_unused]] const PushWrites::Write* wri
 void PushHost::step(const push::Input& in, const PushWrites::Write* write) {
   CHECK(!stepping_);
   stepping_ = true;
-  machine_.step({loop_.now(), loop_.wall_ms()}, in, &effects_);
+  const auto at = now();
+  machine_.step({at.at, run_.clock().version_limit(at), run_.clock().version_time(at)}, in, &effects_);
   // Effects may be performed one after the other: what they lead to is queued.
   for (size_t i = 0; i < effects_.size() && !run_.failed(); i++) {
     if (hooks_.before_effect) hooks_.before_effect(effects_[i]);

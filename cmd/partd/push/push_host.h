@@ -38,10 +38,17 @@ class PushHost {
   void next_view(uint64_t since, model::MoverView* view) { machine_.next_view(since, view); }
   // Has the replica's stored state sent to replpush again.
   void replica_changed(const model::PartitionId& partition) { input(push::FillSeen{partition, peers_.self()}); }
+  // Refuses a write whose expiry time would come from an unconfirmed clock.
+  base::Status check_ttl(const wire::WriteRequest& request) const;
+  // Versions more than kSkewMaxMs after this time are refused.
+  base::WallMs version_limit() const { return run_.clock().version_limit(now()); }
+  // A time that has certainly passed, for decisions that delete data.
+  base::WallMs safe_time() const { return run_.clock().time_at_least(now()); }
   PushInbox& inbox() { return inbox_; }
   size_t unanswered() const { return writes_.unanswered(); }
 
  private:
+  proto::health::Now now() const { return {loop_.now(), loop_.wall_ms()}; }
   // `write` is the request that `in` describes, or null.
   void step(const push::Input& in, const PushWrites::Write* write);
   void step_queued();

@@ -41,7 +41,8 @@ void PushWrites::perform(push::Gather& e, const Write& write) {
   model::RecordView record;
   record.version = e.version;
   // Counted from the version, so that a retry on another server stores the same record.
-  const auto expires_ms = model::expiry_after(write.request.ttl_ms.value_or(0), e.version.ms());
+  const auto expires_ms =
+      model::expiry_after(write.request.ttl_ms.value_or(0), write.clock.time_of_version(e.version.ms()));
   for (const auto& op : write.request.ops) {
     record.op = op.op;
     record.key = op.key;

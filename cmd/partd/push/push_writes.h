@@ -5,6 +5,7 @@
 
 #include "cmd/partd/cluster/peers.h"
 #include "cmd/partd/push/feed.h"
+#include "lib/proto/health/cluster_clock.h"
 #include "lib/store/engine/engine.h"
 #include "lib/wire/client_request.h"
 
@@ -15,6 +16,7 @@ class PushWrites {
   struct Write {
     const wire::WriteRequest& request;
     std::string_view method;
+    const proto::health::ClusterClock& clock;
   };
   PushWrites(io::Loop& loop, store::Engine& engine, Peers& peers, PushFeed input)
       : loop_(loop), engine_(engine), peers_(peers), input_(std::move(input)) {}

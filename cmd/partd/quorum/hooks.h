@@ -12,6 +12,7 @@
 #include "lib/model/metadata.h"
 #include "lib/model/operation.h"
 #include "lib/rpc/server.h"
+#include "lib/wire/client_request.h"
 
 namespace cantle::partd {
 
@@ -36,6 +37,8 @@ struct QuorumHooks {
   std::function<void(const model::PartitionId&, std::string_view key, const rpc::Responder&,
                      std::function<void()> again)>
       repair;
+  std::function<model::ServerVerdict(const model::ServerId&)> verdict_of;  // of any server, this one included
+  std::function<base::Status(const wire::WriteRequest&)> check_ttl;
   // Expiry::now() and Expiry::confirm().
   std::function<base::WallMs()> expiry_time;
   std::function<void(const std::string& table, model::Level, const std::vector<model::RowVersion>&,

@@ -111,7 +111,7 @@ void ReplicaAccess::write(const repair::Replica& replica, const std::optional<mo
     newest = std::max(newest, r.version);
   }
   if (!replica.quorum) {
-    if (proto::too_far_ahead(newest, parts_.loop.wall_ms()))
+    if (proto::too_far_ahead(newest, parts_.version_limit()))
       return done(base::fail(Code::unavailable, "a peer's record is ahead of this server's clock"));
     parts_.version_seen(newest);
   }

@@ -28,6 +28,7 @@ struct RepairParts {
   Links& links;
   std::function<std::shared_ptr<const model::Metadata>(const model::TableUuid&)> map;  // null: unknown table
   std::function<void(const model::Version&)> version_seen;  // of a push record that bypasses the journal
+  std::function<base::WallMs()> version_limit;
 };
 
 struct PageSize {

@@ -173,7 +173,7 @@ void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc
     if (!tenure) return responder.fail({Code::unavailable, "no such replica"});
     if (seen->count > 0 && (!tenure->interval.contains(seen->first_key) || !tenure->interval.contains(seen->last_key)))
       return responder.fail({Code::invalid, "a key is outside the partition"});
-    if (proto::too_far_ahead(seen->newest, loop_.wall_ms()))
+    if (proto::too_far_ahead(seen->newest, push_.version_limit()))
       return responder.fail({Code::invalid, "a version is ahead of this server's clock"});
     push_.input(push::VersionSeen{seen->newest});
     const auto done = [this, alive = alive_.flag(), responder, log, from = message->envelope.from](base::Status s) {

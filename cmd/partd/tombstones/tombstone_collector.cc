@@ -70,7 +70,7 @@ TombstoneCollector::JobPtr TombstoneCollector::job_for(const model::PartitionId&
 tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
   const auto& state = engine_.tombstone_state(replica.partition);
   return {.now = loop_.now(),
-          .wall = loop_.wall_ms(),
+          .wall = push_.safe_time(),
           .grace = replica.grace,
           .has_tombstones = std::binary_search(with_tombstones_.begin(), with_tombstones_.end(), replica.partition),
           .floor = state.floor,
@@ -139,7 +139,7 @@ void TombstoneCollector::scan_next() {
   const bool erase = scan.purpose == tombstones::Scan::Purpose::erase;
   // The grace period of an expired record counts from its expiry, not from its version.
   const auto grace_ms = static_cast<uint64_t>(base::to_ms(job->replica.grace));
-  const auto select = [scan, grace_ms, wall = loop_.wall_ms()](std::string_view, const store::Found& f) {
+  const auto select = [scan, grace_ms, wall = push_.safe_time()](std::string_view, const store::Found& f) {
     if (scan.purpose != tombstones::Scan::Purpose::verify && f.expires_ms != 0 && f.expires_ms + grace_ms > wall)
       return false;
     return scan.selects(f.version, f.deleted);

@@ -78,6 +78,8 @@ class Beacons {
 
   // --- what happens ---
   void set_peers(std::set<model::ServerId> peers);  // whom beacons are sent to
+  // The servers, this one included, that should not lead while another can (lib/model/verdict.h).
+  void set_unfit(std::set<model::ServerId> servers) { unfit_ = std::move(servers); }
   std::vector<beacon::Send> turn(const beacon::Now& now);
   // Nothing: from an older life, no answer.
   std::optional<model::QuorumBeaconReply> heard(const beacon::Now& now, const model::QuorumBeacon& beacon);
@@ -104,6 +106,7 @@ class Beacons {
   // --- questions ---
   // What this server promised to `leader` of this partition, to earlier lives too.
   base::Instant promised_until(const model::ServerId& leader, const model::PartitionId& partition) const;
+  bool fit(const model::ServerId& server) const { return !unfit_.contains(server); }
   base::Instant may_seal_from() const { return may_seal_from_; }
   // Until when a majority of each of the voter sets has granted; self is one of them.
   base::Instant lease_until(const model::PartitionId& partition, model::Epoch epoch,
@@ -171,7 +174,7 @@ class Beacons {
   base::WallMs last_wall_ = 0;
   uint64_t stamp_ = 0, changes_ = 0;
   std::deque<Sent> sent_;
-  std::set<model::ServerId> peers_;
+  std::set<model::ServerId> peers_, unfit_;
   std::map<model::ServerId, Peer> known_;
   std::unordered_map<model::PartitionId, model::Epoch> floor_;
   std::unordered_map<model::PartitionId, std::map<model::ServerId, beacon::ReleaseHeard>> releases_;

@@ -292,6 +292,7 @@ class Election {
   model::Epoch follows() const { return leader_.epoch; }
   model::Epoch promise() const { return promise_; }
   bool can_lead(base::Instant now) const;
+  bool fit(const model::ServerId& server) const { return beacons_->fit(server); }
   // It does not know what it promised, and obeys nobody; then: what it promised instead.
   bool in_doubt() const { return doubt_; }
   const std::optional<model::Epoch>& doubted() const { return doubted_; }

@@ -1,5 +1,6 @@
 // Clock: the time by which a server expires records. Expiry deletes data, so one wrong wall clock must not cause it.
 //
+// partd uses health::ClusterClock instead; this class remains for programs that were written against it.
 // It follows the wall clock, except that
 //   * a clock more than kSkewMaxMs from the median of the servers, this one included, is replaced by that median;
 //   * a step of more than kSkewMaxMs is ignored for kStepHold, while the peers' offsets are measured again.

@@ -92,6 +92,8 @@ Where PushServer::where_scan(std::string_view name, const model::ScanStart& star
 base::Result<ReadPlan> PushServer::plan_read(const Where& where, std::string_view name, model::Level level) const {
   const Table* t = impl_->table(name);
   CHECK(t != nullptr && where.partition != nullptr);
+  if (level != model::Level::one && impl_->unconfirmed_maps.contains(name))
+    return base::fail(Code::unavailable, "this server cannot confirm that its partition map is current; retry");
   const auto& p = *where.partition;
   const Copy* own = impl_->live(p.id);
   ReadPlan plan;
@@ -256,7 +258,7 @@ ServerStatus PushServer::status() const {
   ServerStatus s;
   s.caught_up = caught_up();
   s.read_only = impl_->read_only();
-  s.clock_offset_ms = impl_->clocks.median(impl_->now.at);
+  s.clock_offset_ms = impl_->stamper.peers().median(impl_->now.at);
   s.batches = impl_->batches.size();
   s.requests = impl_->waiting_requests;
   s.bytes = impl_->waiting_bytes;
@@ -267,9 +269,9 @@ model::Incarnation PushServer::peer_incarnation(const ServerId& server) const {
   return impl_->peer_incarnation(server);
 }
 std::optional<int64_t> PushServer::clock_offset(const ServerId& peer) const {
-  return impl_->clocks.offset(peer, impl_->now.at);
+  return impl_->stamper.peers().offset(peer, impl_->now.at);
 }
-const model::Version& PushServer::newest_version() const { return impl_->hlc.last(); }
+const model::Version& PushServer::newest_version() const { return impl_->stamper.newest(); }
 std::set<ServerId> PushServer::partners() const { return impl_->partners; }
 
 std::vector<std::pair<AssignmentId, model::Lsn>> PushServer::needed() const {

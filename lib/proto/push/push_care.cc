@@ -23,7 +23,7 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
   const bool ask = now.at >= c.ask_next;
   for (const auto& a : p.assignments) {
     if (a.server == self.server || !model::answers_reads(a.state)) continue;
-    if (live_known && !live_servers.contains(a.server)) continue;
+    if (!reach.may_be_running(a.server)) continue;
     if (c.heal != 0 && !c.healed.contains(a.id)) {
       // A record that may be missing is never answered as not there (S62): no bound in time on this.
       unhealed = true;
@@ -57,7 +57,7 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
   if (c.held.emptied && c.heal != 0 &&
       (std::ranges::any_of(p.assignments, awaited) || std::ranges::none_of(p.assignments, refilled_by)))
     return;
-  if (missing.empty() && live_known) {
+  if (missing.empty() && reach.registrations_known()) {
     c.caught_up = true;
     return say(base::Level::info, "caught-up", "partition " + to_string(p.id));
   }
@@ -77,7 +77,7 @@ std::vector<ParentReplica> PushServer::Impl::unheard_parents(const Copy& c, cons
   for (const auto* e = model::find_parent(map, p.id); e != nullptr; e = model::find_parent(map, e->id))
     for (const auto& a : e->parent_assignments)
       if (model::find_assignment(p, a.server) == nullptr && !c.healed.contains(a.id) &&
-          (!live_known || live_servers.contains(a.server)))
+          reach.may_be_running(a.server))
         unheard.emplace_back(e->id, &a);
   return unheard;
 }

@@ -21,12 +21,13 @@
 #include <vector>
 
 #include "lib/base/check.h"
-#include "lib/proto/push/hlc.h"
 #include "lib/proto/push/push_claim.h"
 #include "lib/proto/push/push_fill.h"
 #include "lib/proto/push/push_plan.h"
 #include "lib/proto/push/push_server.h"
 #include "lib/proto/push/push_track.h"
+#include "lib/proto/push/reachability.h"
+#include "lib/proto/push/stamper.h"
 
 namespace cantle::proto {
 namespace push {
@@ -171,7 +172,6 @@ struct Receiving {
 using ParentReplica = std::pair<PartitionId, const model::Assignment*>;
 
 struct Link {
-  std::optional<bool> up;
   uint32_t under_way = 0;  // sends not answered
   base::Instant said;      // when something was last sent
 };
@@ -207,7 +207,9 @@ struct PushServer::Impl {
   void on(const push::DropAsked& in);
   void on(const push::PushedTo& in);
   void on(const push::StoreState& in) { store = in; }
-  void on(const push::VersionSeen& in) { hlc.observe(in.newest); }
+  void on(const push::HealthChanged& in);
+  void resend_all();
+  void on(const push::VersionSeen& in) { stamper.observe(in.newest); }
   void on(const push::DrainAsked& in) { draining = in.on; }
   void on(const push::Indexed& in);
   void on(const push::Tick& in);
@@ -238,6 +240,7 @@ struct PushServer::Impl {
                                              push::Side side);
   bool within_reach(const model::ServerId& server) const;
   uint64_t within_reach(const push::Plan& plan) const;  // bits of the own targets and of those within reach
+  std::string read_only(bool with_peers) const;
   std::string read_only() const;
   void send_beacons();
 
@@ -300,7 +303,7 @@ struct PushServer::Impl {
   void drop(push::Copy& c, std::string why);
 
   // push_writes.cc
-  std::optional<base::Error> refuse_write(const push::WriteAsked& in) const;
+  std::optional<base::Error> refuse_write(const push::WriteAsked& in, bool with_peers) const;
   void elsewhere(push::Table& t, const push::WriteAsked& in);
   const model::ServerId* forward_to(const model::Partition& p) const;
   void gather(push::Table& t, const model::Partition& p, push::Copy& c, push::Side side,
@@ -344,8 +347,7 @@ struct PushServer::Impl {
   push::Now now;
   push::Effects* out = nullptr;
   push::Self self;
-  Hlc hlc;
-  PeerClocks clocks;
+  push::Stamper stamper;
   push::StoreState store;
   bool draining = false, was_read_only = false;
 
@@ -365,8 +367,9 @@ struct PushServer::Impl {
   uint64_t view_serial = self.incarnation.value << 32;
   std::vector<model::AssignmentId> view_gone;  // listed in the last mover.view, and removed since
 
-  bool live_known = false;
-  std::set<model::ServerId> live_servers, partners;
+  push::Reachability reach;
+  std::set<model::ServerId> partners;
+  std::set<std::string, std::less<>> unconfirmed_maps;
   std::map<model::ServerId, push::Link> links;
   std::map<model::ServerId, model::Incarnation> incarnations;
 

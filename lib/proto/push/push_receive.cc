@@ -7,7 +7,7 @@ using namespace push;
 void PushServer::Impl::on(const WriteArrived& in) {
   const auto& m = *in.message;
   hear(m.envelope.from, m.envelope.incarnation);
-  clocks.heard(m.envelope.from, m.wall_ms, now.at, now.wall);
+  stamper.peers().heard(m.envelope.from, m.wall_ms, now.at, now.wall);
   receive(in.call, m.envelope, in.seen, Purpose::write,
           in.seen.one_stamper ? LogTrack::Entry::Kind::received : LogTrack::Entry::Kind::unknown);
   if (!receiving.contains(in.call)) return;  // refused
@@ -34,7 +34,7 @@ void PushServer::Impl::receive(CallId call, const model::Envelope& e, const Reco
   Table& t = *table(e.table_uuid);
   Copy& c = *live(admission.log);
   if (auto refused = refuse_records(c, seen)) return answer_error(call, *std::move(refused));
-  hlc.observe(seen.newest);
+  stamper.observe(seen.newest);
   if (purpose == Purpose::bulk) c.claim.renew(e.from, now.at);
   t.under_way[t.map->txnseq]++;
   receiving.emplace(
@@ -141,7 +141,7 @@ void PushServer::Impl::on(const FillSeen& in) {
   if (c == nullptr) return;
   c->view_stale = true;  // a snapshot chunk makes it hollow
   if (in.asks)
-    c->claim.ask(in.from, !live_known || live_servers.contains(c->claim.holder()), now.at);
+    c->claim.ask(in.from, reach.may_be_running(c->claim.holder()), now.at);
   else
     c->claim.renew(in.from, now.at);
 }
@@ -149,7 +149,7 @@ void PushServer::Impl::on(const FillSeen& in) {
 void PushServer::Impl::on(const BeaconArrived& in) {
   hear(in.beacon.from, in.beacon.incarnation);
   if (in.beacon.incarnation < peer_incarnation(in.beacon.from)) return;
-  clocks.heard(in.beacon.from, in.beacon.wall_ms, now.at, now.wall);
+  stamper.peers().heard(in.beacon.from, in.beacon.wall_ms, now.at, now.wall);
 }
 
 // What comes from an older life of a server is late, whoever it was meant for (S25, S34).

@@ -18,12 +18,12 @@ Effects PushServer::step(const Now& now, const Input& input) {
 void PushServer::step(const Now& now, const Input& input, Effects* out) {
   impl_->now = now;
   impl_->out = out;
-  impl_->clocks.tick(now.at, now.wall);
+  impl_->stamper.peers().tick(now.at, now.wall);
   std::visit([&](const auto& in) { impl_->on(in); }, input);
   impl_->out = nullptr;
 }
 
-PushServer::Impl::Impl(Self s) : self(std::move(s)), hlc(self.number, self.incarnation, self.newest) {
+PushServer::Impl::Impl(Self s) : self(std::move(s)), stamper(self) {
   for (const auto& held : self.held) {
     Copy& c = add(held);
     if (held.aside) c.role = Role::old;  // it was positively told so before
@@ -86,29 +86,35 @@ std::shared_ptr<const Plan> PushServer::Impl::plan_for(const Table& t, const mod
 // --- who is there --------------------------------------------------------------------------------------------
 
 void PushServer::Impl::on(const LiveRead& in) {
-  live_known = true;
-  live_servers.clear();
+  Reachability::Servers registered;
   for (const auto& [server, incarnation] : in.live) {
-    live_servers.insert(server);
+    registered.insert(server);
     hear(server, incarnation);
   }
+  reach.set_registered(std::move(registered));
   for (auto& [uuid, t] : tables)
     if (t->map && !t->map->dropped) look_after(*t);
 }
 
 void PushServer::Impl::on(const LinkChanged& in) {
-  links[in.server].up = in.up;
-  if (!in.up) return;
+  reach.set_connected(in.server, in.up);
+  if (in.up) resend_all();
+}
+
+void PushServer::Impl::on(const HealthChanged& in) {
+  stamper.set_clock(in.clock);
+  reach.set_silent(in.unreachable);
+  unconfirmed_maps = in.unconfirmed_maps;
+  resend_all();
+}
+
+void PushServer::Impl::resend_all() {
   for (auto& [id, b] : batches)
     if (b.closed && !b.waiting.empty())
       if (Table* t = table(b.table)) send_missing(*t, b);
 }
 
-// A link that works is believed before the coordination service, which may be away (S35).
-bool PushServer::Impl::within_reach(const ServerId& server) const {
-  if (auto it = links.find(server); it != links.end() && it->second.up) return *it->second.up;
-  return !live_known || live_servers.contains(server);
-}
+bool PushServer::Impl::within_reach(const ServerId& server) const { return reach.reachable(server); }
 
 uint64_t PushServer::Impl::within_reach(const Plan& plan) const {
   uint64_t mask = plan.own;
@@ -118,19 +124,14 @@ uint64_t PushServer::Impl::within_reach(const Plan& plan) const {
 }
 
 std::string PushServer::Impl::read_only() const {
+  return read_only(std::ranges::any_of(partners, [this](const auto& server) { return within_reach(server); }));
+}
+
+// With no other replica to send the write to, a doubtful clock is no reason to refuse it: Now::stamp is never ahead.
+std::string PushServer::Impl::read_only(bool with_peers) const {
   if (!store.read_only.empty()) return store.read_only;
   if (draining) return "draining";
-  bool peers = false;
-  for (const auto& server : partners) peers = peers || within_reach(server);
-  if (!peers) return {};
-  if (clocks.distrusted(now.at, true)) {
-    const auto off = clocks.median(now.at);
-    return off ? "the clock differs from the median of its peers by " + std::to_string(-*off) + " ms"
-               : "the clock jumped and no peer has responded since";
-  }
-  if (const auto ahead = hlc.ahead_ms(now.wall); ahead > kSkewMaxMs)
-    return "the newest version here is " + std::to_string(ahead) + " ms ahead of the clock";
-  return {};
+  return with_peers ? stamper.fault(now) : std::string();
 }
 
 // --- time ------------------------------------------------------------------------------------------------------
@@ -151,7 +152,7 @@ void PushServer::Impl::on(const Tick&) {
   tick_batches();
   send_beacons();
   publish_marks();
-  const bool refused = !read_only().empty();
+  const bool refused = !read_only().empty() && !stamper.starting();
   if (refused != std::exchange(was_read_only, refused))
     say(refused ? base::Level::error : base::Level::notice, refused ? "read-only" : "writable",
         refused ? read_only() : "accepting writes again");

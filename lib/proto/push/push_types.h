@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -33,6 +34,7 @@ using BatchId = uint64_t;    // drawn by the machine
 struct Now {
   base::Instant at;
   base::WallMs wall = 0;
+  std::optional<base::WallMs> stamp = {};  // for new versions, if `wall` cannot be trusted
 };
 
 // A copy as the store found or made it. Of one partition at most one tenure is live, others are aside.
@@ -185,6 +187,12 @@ struct StoreState {
   std::string read_only;    // the reason; empty: it takes writes
   bool overloaded = false;  // the overlay is full
 };
+struct HealthChanged {
+  model::ClockState clock = model::ClockState::confirmed;
+  std::set<model::ServerId> unreachable;
+  std::set<std::string, std::less<>> unconfirmed_maps;  // tables whose map may be out of date
+  bool operator==(const HealthChanged&) const = default;
+};
 struct VersionSeen {
   model::Version newest;
 };  // taken past the journal (a snapshot's chunk), or from the store
@@ -200,7 +208,7 @@ struct Tick {};
 using Input = std::variant<MapRead, LiveRead, LinkChanged, WriteAsked, Flush, Appended, SendAnswered, WriteArrived,
                            BulkArrived, ReceivedAppended, DeliveryTold, BulkEndArrived, BeaconArrived, EpochsAnswered,
                            Created, Divided, Merged, SetAsideDone, Dropped, DropAsked, PushedTo, StoreState,
-                           VersionSeen, DrainAsked, Indexed, TableDropped, Tick, FillSeen>;
+                           VersionSeen, DrainAsked, Indexed, TableDropped, Tick, FillSeen, HealthChanged>;
 
 // --- effects: what to do, in order -----------------------------------------------------------------
 // Encode the request's records with this version at the end of the batch's payload.

@@ -55,11 +55,12 @@ void PushServer::Impl::on(const WriteAsked& in) {
   for (const auto& key : in.keys)
     if (!p.interval.contains(key))
       return reply_error(in.request, {Code::invalid, "a batch must stay within one partition"});
-  if (auto refused = refuse_write(in)) return reply_error(in.request, *std::move(refused));
 
   const Side side = side_of(p, in);
   const auto plan = plan_for(*t, p, *s->copy, side);
   CHECK(plan != nullptr);
+  if (auto refused = refuse_write(in, within_reach(*plan) != plan->own))
+    return reply_error(in.request, *std::move(refused));
   if (plan->reached(within_reach(*plan)) < std::optional(in.level))  // known beforehand: nothing is appended
     return reply_error(in.request,
                        with_retry({Code::no_quorum, "too few replicas are reachable for consistency level " +
@@ -67,8 +68,8 @@ void PushServer::Impl::on(const WriteAsked& in) {
   gather(*t, p, *s->copy, side, plan, in);
 }
 
-std::optional<base::Error> PushServer::Impl::refuse_write(const WriteAsked& in) const {
-  if (const auto reason = read_only(); !reason.empty()) {
+std::optional<base::Error> PushServer::Impl::refuse_write(const WriteAsked& in, bool with_peers) const {
+  if (const auto reason = read_only(with_peers); !reason.empty()) {
     base::Error error{Code::read_only, "this server is read-only: " + reason};
     error.detail = reason;
     return with_retry(std::move(error), 10 * kRetryAfterMs);
@@ -127,9 +128,9 @@ void PushServer::Impl::gather(Table& t, const model::Partition& p, Copy& c, Side
   }
   Batch& b = batches.at(open);
   // A failover within one millisecond, or to a server whose clock is behind: the same client's next write still wins.
-  if (newest && in.after) hlc.observe(*in.after);
-  const auto version = newest ? hlc.stamp(now.wall) : *in.version;
-  if (!newest) hlc.observe(version);
+  if (newest && in.after) stamper.observe(*in.after);
+  const auto version = newest ? stamper.stamp(now) : *in.version;
+  if (!newest) stamper.observe(version);
   if (b.count == 0 || version < b.low) b.low = version;
   b.high = std::max(b.high, version);
   b.count += static_cast<uint32_t>(in.keys.size());
@@ -271,7 +272,7 @@ void PushServer::Impl::on(const SendAnswered& in) {
     b.resend_at = std::min(b.resend_at, now.at + kResendSoon);
   } else if (in.answer) {
     // A slow answer says little about the other clock.
-    if (now.at - b.sent_at < kClockAnswerWithin) clocks.heard(target.server, in.answer->wall_ms, now.at, now.wall);
+    if (now.at - b.sent_at < kClockAnswerWithin) stamper.peers().heard(target.server, in.answer->wall_ms, now.at, now.wall);
     b.acked |= bit(i);
     if (b.end) track_ack(b, in.to, target.assignment);
     answer_reached(b);

@@ -163,6 +163,7 @@ void QuorumReplica::tick(Instant now, Out& out) {
   elect_at_ = election_.next_look(now);
   at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.tick(now, effects); });
   reform_if_due(now, out);
+  yield_if_unfit(now, out);
   transfer_if_due(now, out);
   if (reform_wanted()) elect_at_ = std::min(elect_at_, now + kReformEvery);
   think_of_cut(now, out);
@@ -291,7 +292,21 @@ model::AssignmentId quorum::successor_of(const std::vector<Leader::PeerStatus>& 
 }
 
 model::AssignmentId QuorumReplica::successor() const {
+  if (const auto fit = fit_successor(); !fit.none()) return fit;
   return leader_ && members_ ? successor_of(leader_->peers(), *members_) : model::AssignmentId{};
+}
+
+model::AssignmentId QuorumReplica::fit_successor() const {
+  if (!leader_ || !members_) return {};
+  auto peers = leader_->peers();
+  std::erase_if(peers, [this](const auto& peer) { return !election_.fit(peer.hop.server); });
+  return successor_of(peers, *members_);
+}
+
+// Without a fit follower it keeps leading, so that reads and deletes still work.
+void QuorumReplica::yield_if_unfit(Instant now, Out& out) {
+  if (leading() == nullptr || election_.fit(self_.server) || parked() || !election_.may_reform()) return;
+  if (const auto to = fit_successor(); !to.none()) resign(now, to, "this server is not fit to lead", out);
 }
 
 // By the map, as far as this leader may act on it: whoever is to have a vote may be level at any time.
@@ -358,7 +373,8 @@ void QuorumReplica::transfer_if_due(Instant now, Out& out) {
   if (!members_ || members_->preferred_leader.none() || government == nullptr) return;
   if (government->leader == members_->preferred_leader) transfers_ = 0;
   const auto* to = model::find_voter(government->voters, members_->preferred_leader);
-  if (to == nullptr || !serving() || parked() || !election_.may_reform() || reform_wanted()) return;
+  if (to == nullptr || !election_.fit(to->server)) return;
+  if (!serving() || parked() || !election_.may_reform() || reform_wanted()) return;
   if (now < led_from_ + election::kRest * (1 << transfers_) || !leader_->level({to->server, to->assignment})) return;
   transfers_ = std::min(transfers_ + 1, kTransferDoublings);
   resign(now, to->assignment, "transferring leadership to the preferred leader " + to->server.name, out);

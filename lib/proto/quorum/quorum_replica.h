@@ -207,6 +207,8 @@ class QuorumReplica {
   std::vector<model::Hop> others() const;
   bool reform_wanted() const;
   void reform_if_due(base::Instant now, Out& out);
+  model::AssignmentId fit_successor() const;
+  void yield_if_unfit(base::Instant now, Out& out);
   void transfer_if_due(base::Instant now, Out& out);
   void leave(base::Instant now, const model::Voter& instead, const model::Voters& voters, Out& out);
   void think_of_cut(base::Instant now, Out& out);

@@ -87,11 +87,18 @@ TEST(Attempts, a_server_that_cannot_is_left_at_once_while_there_are_others) {
 TEST(Attempts, waits_as_long_as_it_was_told) {
   for (const Code code : {Code::no_quorum, Code::overloaded}) {
     Try t;
-    const auto next = t.failed(error(code, 700), t0, 2);
+    const auto next = t.failed(error(code, 700), t0, code == Code::overloaded ? 2 : 0);
     EXPECT_TRUE(next.retry);
-    EXPECT_FALSE(next.elsewhere);
+    EXPECT_EQ(next.elsewhere, code == Code::no_quorum);
     EXPECT_EQ(next.delay, 700ms);
   }
+}
+
+TEST(Attempts, leaves_a_server_without_a_majority_at_once) {
+  Try t;
+  const auto next = t.failed(error(Code::no_quorum, 700), t0, 2);
+  EXPECT_TRUE(next.retry && next.elsewhere);
+  EXPECT_EQ(next.delay, 0ms);
 }
 
 TEST(Attempts, backs_off_up_to_a_bound_and_never_past_the_deadline) {

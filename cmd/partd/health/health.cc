@@ -1,0 +1,130 @@
+#include "cmd/partd/health/health.h"
+
+#include <cstdlib>
+#include <vector>
+
+#include "lib/base/log.h"
+#include "lib/model/unknown_method.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+namespace {
+
+// Servers that start together need a moment to confirm each other's clocks.
+constexpr base::Duration kUnconfirmedReportedAfter = std::chrono::seconds(5);
+
+std::string names_of(const std::vector<model::ServerId>& servers) {
+  std::string names;
+  for (const auto& server : servers) names += (names.empty() ? "" : ", ") + server.name;
+  return names;
+}
+
+}  // namespace
+
+void Health::add_handlers(rpc::Server& server) { server.handle("health", std::bind_front(&Health::serve_probe, this)); }
+
+void Health::serve_probe(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::HealthProbe>(call.params);
+  if (!request) return responder.fail(request.error());
+  const auto at = now();
+  const auto& clock = monitor_.clock();
+  responder.ok(wire::encode(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
+                                               parts_.session.connected(), parts_.run.verdict()}));
+  monitor_.probed_by(at, request->from);
+  if (!clock.time(at)) tick();
+}
+
+void Health::tick() {
+  const auto at = now();
+  monitor_.set_disk_full(parts_.storage.read_only());
+  monitor_.saw_version(at, parts_.push.machine().newest_version().ms());
+  for (const auto& peer : monitor_.tick(at)) probe(peer);
+  publish();
+}
+
+void Health::probe(const model::ServerId& peer) {
+  const auto done = [this, peer, alive = alive_.flag()](const base::Result<std::string_view>& answer) {
+    if (!*alive) return;
+    const auto reply = answer.and_then(wire::decode<model::HealthReply>);
+    // With roles, a release that lacks the method denies it.
+    if (!answer && (model::is_unknown_method(answer.error()) || answer.error().code == base::Code::denied))
+      monitor_.answered(now(), peer, reply_of_old_release(peer));
+    else if (reply)
+      monitor_.answered(now(), peer, *reply);
+    else
+      monitor_.failed(peer);
+    if (monitor_.verdict(now()) != parts_.run.verdict()) tick();
+  };
+  parts_.peers.links().call(peer, "health", wire::encode(model::HealthProbe{parts_.peers.self()}),
+                            proto::health::kProbeTimeout, done);
+}
+
+// Such a server shows its clock only to those that share a partition with it.
+model::HealthReply Health::reply_of_old_release(const model::ServerId& peer) const {
+  model::HealthReply reply;
+  const auto at = now();
+  if (const auto offset = parts_.quorum.clock_offset(peer))
+    reply.wall_ms = at.wall + *offset;
+  else if (const auto push_offset = parts_.push.machine().clock_offset(peer))
+    reply.wall_ms = monitor_.clock().version_limit(at) + *push_offset;
+  return reply;
+}
+
+void Health::publish() {
+  const auto at = now();
+  const auto verdict = monitor_.verdict(at);
+  if (const auto before = parts_.run.verdict(); verdict != before) {
+    const bool starting = before.clock == model::ClockState::unconfirmed && verdict.fit();
+    if (verdict.clock != before.clock) clock_changed_at_ = at.at;
+    if (!starting)
+      base::log(verdict.fit() ? base::Level::notice : base::Level::warn, verdict.fit() ? "fit" : "unfit",
+                {{"clock", std::string(clock_state_name(verdict.clock))},
+                 {"disk", verdict.disk_full ? "full" : "ok"},
+                 {"peers", verdict.cut_off ? "unreachable" : "ok"}});
+    parts_.run.set_verdict(verdict);
+    if (!parts_.run.draining()) parts_.membership.update_active();
+  }
+
+  push::HealthChanged for_push{verdict.clock, monitor_.unreachable(), {}};
+  if (parts_.session.connected() || !monitor_.coordination_outage(at))
+    for_push.unconfirmed_maps = parts_.maps.unconfirmed_for(kMapTrustedFor);
+  if (told_push_ != for_push) parts_.push.input(*(told_push_ = std::move(for_push)));
+
+  auto unfit = monitor_.unfit_peers();
+  if (!verdict.fit()) unfit.insert(parts_.peers.self());
+  if (told_unfit_ != unfit) parts_.quorum.set_unfit(told_unfit_ = std::move(unfit));
+}
+
+void Health::report(model::StatusReply& r) const {
+  const auto at = now();
+  r.verdict = parts_.run.verdict();
+  r.unreachable.assign(monitor_.unreachable().begin(), monitor_.unreachable().end());
+  for (auto& peer : r.peers) peer.clock_offset_ms = monitor_.clock_offset_ms(at, peer.server);
+  r.clock_offset_ms = monitor_.median_offset_ms(at);
+
+  if (r.verdict.clock == model::ClockState::wrong) {
+    const auto ahead_ms = static_cast<int64_t>(at.wall - monitor_.clock().time_at_least(at));
+    r.problems.push_back({"clock",
+                          {},
+                          {},
+                          "its clock is " + std::to_string(std::abs(ahead_ms) / 1000) + " s " +
+                              (ahead_ms > 0 ? "ahead of" : "behind") + " the other servers",
+                          "correct the clock on the host of " + r.server.name + ", for example with chronyc makestep"});
+  } else if (r.verdict.clock == model::ClockState::unconfirmed &&
+             at.at - clock_changed_at_ > kUnconfirmedReportedAfter) {
+    r.problems.push_back({"clock",
+                          {},
+                          {},
+                          "no majority of the servers has confirmed its clock, so it refuses TTLs and most push writes",
+                          "start the other servers and synchronize their clocks; for a lost one, run zkctl node dead"});
+  }
+  if (r.verdict.cut_off)
+    r.problems.push_back({"cut-off",
+                          {},
+                          {},
+                          "it cannot reach " + names_of(r.unreachable),
+                          "repair the network between " + r.server.name + " and those servers"});
+}
+
+}  // namespace cantle::partd

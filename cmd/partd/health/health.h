@@ -1,0 +1,54 @@
+// Health: runs the health monitor (lib/proto/health/monitor.h) and passes its verdict to the parts that act on it.
+#pragma once
+
+#include "cmd/partd/cluster/membership.h"
+#include "cmd/partd/health/members.h"
+#include "cmd/partd/push/push_host.h"
+#include "cmd/partd/quorum.h"
+
+namespace cantle::partd {
+
+// A server that has not confirmed a table's map for this long refuses reads that promise a majority.
+constexpr base::Duration kMapTrustedFor = std::chrono::seconds(15);
+
+class Health {
+ public:
+  struct Parts {
+    io::Loop& loop;
+    RunState& run;
+    const Storage& storage;
+    coord::Session& session;
+    const coord::Layout& layout;
+    Peers& peers;
+    Membership& membership;
+    const MapTracker& maps;
+    PushHost& push;
+    Quorum& quorum;
+  };
+  explicit Health(const Parts& parts) : parts_(parts) {}
+
+  void add_handlers(rpc::Server& server);
+  void tick();
+  void live_read(const Peers::Live& live) { members_.live_read(live); }
+  void report(model::StatusReply& r) const;
+
+ private:
+  proto::health::Now now() const { return {parts_.loop.refresh_now(), parts_.loop.wall_ms()}; }
+  void serve_probe(const rpc::Call& call, const rpc::Responder& responder);
+  void probe(const model::ServerId& peer);
+  model::HealthReply reply_of_old_release(const model::ServerId& peer) const;
+  void publish();
+
+  Parts parts_;
+  proto::health::Monitor& monitor_ = parts_.run.health();
+  Members members_{parts_.session, parts_.layout, parts_.peers, [this](const auto& members, const auto& running) {
+                     monitor_.set_servers(now(), members, running);
+                     tick();
+                   }};
+  std::optional<push::HealthChanged> told_push_;
+  std::set<model::ServerId> told_unfit_;
+  base::Instant clock_changed_at_ = parts_.loop.now();
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

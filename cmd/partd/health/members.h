@@ -1,0 +1,38 @@
+// Members: reads which partition servers belong to the cluster, including those that are down but not marked dead.
+#pragma once
+
+#include <functional>
+#include <set>
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/cluster/peers.h"
+
+namespace cantle::partd {
+
+class Members {
+ public:
+  using Servers = std::set<model::ServerId>;
+  // Neither set contains this server.
+  using Changed = std::function<void(const Servers& members, const Servers& running)>;
+  Members(coord::Session& session, const coord::Layout& layout, Peers& peers, Changed changed)
+      : session_(session), layout_(layout), peers_(peers), changed_(std::move(changed)) {}
+
+  // Call whenever the registrations have been read. A failed read reports nothing.
+  void live_read(const Peers::Live& live);
+
+ private:
+  void read();
+  void read_one(const model::ServerId& id);
+  void finish_one(bool ok);
+
+  coord::Session& session_;
+  const coord::Layout& layout_;
+  Peers& peers_;
+  Changed changed_;
+  Servers running_, found_;
+  size_t reads_left_ = 0;
+  bool failed_ = false, again_ = false;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd
