@@ -41,6 +41,13 @@ base::Status repair_from_spare(store::Disk& disk, std::string& text) {
                     "the file 'partd' in the data directory is damaged; replace the server with `zkctl node replace`");
 }
 
+base::Result<uint64_t> parse_count(const std::string& text) {
+  uint64_t n = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), n).ec != std::errc())
+    return base::fail(base::Code::identity, "not a number: " + text);
+  return n;
+}
+
 base::Status parse_line(StateFile& file, const std::string& line) {
   std::istringstream in(line);
   std::string key, a, b, c;
@@ -51,10 +58,13 @@ base::Status parse_line(StateFile& file, const std::string& line) {
     file.restored = true;
   } else if (key == "seen:" || key == "quorum-seen:") {
     TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(a));
-    uint64_t txnseq = 0;
-    if (std::from_chars(b.data(), b.data() + b.size(), txnseq).ec != std::errc())
-      return base::fail(base::Code::identity, "not a number: " + b);
+    TRY_ASSIGN(const auto txnseq, parse_count(b));
     (key == "seen:" ? file.seen : file.quorum_seen)[table] = {txnseq};
+  } else if (key == "rolled-back:") {
+    TRY_ASSIGN(file.rolled_back_ms, parse_count(a));
+  } else if (key == "run:") {
+    TRY_ASSIGN(const auto incarnation, parse_count(a));
+    TRY_ASSIGN(file.runs[{incarnation}], parse_count(b));
   } else if (key == "child:") {
     TRY_ASSIGN(const auto child, model::parse_id<model::PartitionId>(a));
     TRY_ASSIGN(const auto parent, model::parse_id<model::PartitionId>(b));
@@ -93,6 +103,8 @@ base::Status StateFile::save(store::Disk& disk) const {
   for (const auto& c : children)
     text += "child: " + to_string(c.child) + " " + to_string(c.parent) + " " + to_string(c.attempt) + "\n";
   if (restored) text += "restored: yes\n";
+  if (rolled_back_ms != 0) text += "rolled-back: " + std::to_string(rolled_back_ms) + "\n";
+  for (const auto& [incarnation, ms] : runs) text += "run: " + to_string(incarnation) + " " + std::to_string(ms) + "\n";
   CRASH_POINT("state.before_write");
   TRY(write_with_spare(disk, text + crc_line(text)));
   CRASH_POINT("state.after_write");

@@ -42,6 +42,7 @@ base::Status Storage::open_store() {
              {"damaged", report.damaged.size()},
              {"left_bytes", report.left_bytes},
              {"ms", base::to_ms(host_.loop().refresh_now() - began)}});
+  store_read_only_ = engine_->status().read_only;
   engine_->on_fatal([this](const base::Error& error) { run_.fail(base::Error(error).wrap("the store failed")); });
   engine_->on_read_only([this](bool read_only, const std::string& reason) {
     base::log(read_only ? Level::error : Level::notice, read_only ? "store-read-only" : "store-writable",
@@ -83,6 +84,7 @@ void Storage::raise_incarnation(model::Incarnation used, std::function<void()> d
 
 base::Status Storage::set_restored(bool restored) {
   state_.restored = restored;
+  if (restored) state_.rolled_back_ms = host_.loop().wall_ms();
   return state_.save(host_.disk());
 }
 
@@ -95,6 +97,16 @@ void Storage::remember_push(const proto::push::Remember& e) {
 void Storage::remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen) {
   state_.quorum_seen = seen;
   remember();
+}
+
+uint64_t Storage::remember_run() {
+  const auto incarnation = identity().incarnation;
+  if (state_.runs.try_emplace(incarnation, host_.loop().wall_ms()).second) {
+    if (state_.runs.size() > StateFile::kRunsMax) state_.runs.erase(state_.runs.begin());
+    remember();
+  }
+  const auto run = state_.runs.find(incarnation);
+  return unremembered_ || run == state_.runs.end() ? 0 : run->second;
 }
 
 bool Storage::flush_state() {

@@ -24,7 +24,11 @@ struct WatchSource {
   uint64_t synced_ms = 0;   // the position was up to date at this time or later
   Horizon horizon;          // no tombstone up to here is needed any more
   bool rescan = false;      // the scan replaces a part of the log, so it must find every tombstone
-  CANTLE_FIELDS(server, incarnation, generation, since_ms, synced_ms, horizon, rescan)
+  // These are 0 if unknown.
+  uint64_t run_ms = 0;    // identifies the server's process, because incarnations repeat after a rollback
+  uint64_t began_ms = 0;  // when the watch began to follow that process
+  uint64_t grace_ms = 0;  // tombstone_grace at synced_ms
+  CANTLE_FIELDS(server, incarnation, generation, since_ms, synced_ms, horizon, rescan, run_ms, began_ms, grace_ms)
   bool operator==(const WatchSource&) const = default;
 };
 
@@ -35,7 +39,9 @@ struct WatchPosition {
   Epoch epoch;                        // quorum tables: of that LSN, to detect a rewritten log; 0: unknown
   std::optional<std::string> scan;    // the records from this routing key on come before the log
   std::optional<WatchSource> source;  // push tables
-  CANTLE_FIELDS(keys, lsn, epoch, scan, source)
+  // Quorum tables: the header checksum of the block that holds `lsn`, because epochs repeat after a rollback.
+  std::optional<uint64_t> crc{};
+  CANTLE_FIELDS(keys, lsn, epoch, scan, source, crc)
   bool operator==(const WatchPosition&) const = default;
 
   void narrow(const Interval& to) {
@@ -62,7 +68,8 @@ struct WatchChange {
   Lsn lsn;  // 0 in a scan
   std::optional<uint64_t> expires_ms;
   std::optional<bool> expired;
-  CANTLE_FIELDS(key, value, version, lsn, expires_ms, expired)
+  std::optional<uint64_t> crc{};  // WatchPosition::crc at `lsn`
+  CANTLE_FIELDS(key, value, version, lsn, expires_ms, expired, crc)
 };
 
 struct WatchResult {
@@ -72,7 +79,8 @@ struct WatchResult {
   WatchPosition position;
   std::optional<PartitionId> caught_up;    // the position is at the end of this partition's log
   std::optional<std::string> error, text;  // why this server cannot continue from the position
-  CANTLE_FIELDS(changes, position, caught_up, error, text)
+  std::optional<bool> final{};             // the error holds for every server
+  CANTLE_FIELDS(changes, position, caught_up, error, text, final)
 };
 
 struct WatchReply {

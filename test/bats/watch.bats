@@ -181,6 +181,102 @@ under_faults() {
   assert_output --partial FEED_LOST
 }
 
+@test "a push cursor that needs a collected expiry gets FEED_LOST, whatever tombstone_grace is now" {
+  single
+  create t push --option tombstone_grace=1
+  partc put t brief v --ttl 12s
+  partc delete t other # moves the horizon past the record
+  only_record() { [ "$(catch_up t --initial | changes)" = put:brief:v ]; }
+  wait_for 10 only_record
+  zkctl table set t tombstone_grace 86400
+  catch_up t --initial | last_cursor >cursor
+  zkctl table set t tombstone_grace 1
+  gone() { [ -z "$(catch_up t --initial | changes)" ]; }
+  wait_for 60 gone
+  zkctl table set t tombstone_grace 0
+  server stop p1
+  server start p1
+  run -1 catch_up t --from @cursor
+  assert_output --partial FEED_LOST
+}
+
+@test "the cursor of an idle quorum table outlives the journal, across a restart" {
+  single --partd-arg --retention-mib=1
+  for table in quiet busy; do create $table quorum; done
+  partc put quiet k v
+  catch_up quiet | last_cursor >cursor
+  server stop p1
+  server start p1
+  partc get quiet k
+  load_big busy
+  load_big busy
+  released() { partc put busy k v && [ ! -e "$CLUSTER_DIR/p1/journal/000000000001.seg" ]; }
+  wait_for 90 released
+  partc put quiet new v
+  assert_equal "$(catch_up quiet --from @cursor | changes)" put:new:v
+}
+
+# roll_back DIR...: restores these directories of a stopped cluster, after cursors of both tables have seen more writes.
+roll_back() {
+  local mode dir
+  for mode in quorum push; do
+    zkctl table create $mode --replication $mode --replicas "$SERVERS"
+    partc put $mode base v --level majority
+    catch_up $mode | last_cursor >$mode.old
+  done
+  server down
+  cp -a --sparse=always "$CLUSTER_DIR" copy
+  server up
+  for mode in quorum push; do
+    for n in 1 2; do partc put $mode "lost$n" v; done
+    catch_up $mode --initial | last_cursor >$mode.lost
+  done
+  server down
+  for dir in "$@"; do rm -r "${CLUSTER_DIR:?}/$dir" && mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
+}
+# The new log grows to the cursor's LSN and then past it.
+lost_cursors_fail() {
+  for n in 1 2 3; do
+    for mode in quorum push; do
+      partc put $mode "new$n" v
+      run -1 catch_up $mode --from @$mode.lost
+      assert_output --partial FEED_LOST
+      refute_output --partial '"key"'
+    done
+  done
+}
+
+@test "after the whole cluster is rolled back, only cursors from before the copy resume" {
+  [ "${COORD:-file}" = file ] || skip "copies the embedded coordination store"
+  SERVERS=3
+  cluster_up --servers 3 --mdservers 1
+  roll_back coord m1 p1 p2 p3
+  server up
+  lost_cursors_fail
+  server stop p1 p2 p3
+  server start p1 p2 p3
+  for mode in quorum push; do
+    run -1 catch_up $mode --from @$mode.lost
+    assert_output --partial FEED_LOST
+    catch_up $mode --from @$mode.old >events
+    assert_regex "$(changes <events)" 'put:new1:v put:new2:v put:new3:v'
+  done
+}
+
+@test "after a stale directory is accepted, cursors that saw lost writes get FEED_LOST" {
+  SERVERS=1
+  single
+  roll_back p1
+  server start m1 p1 r1 --no-wait
+  wait_for 60 zkctl node accept p1 --accept-loss
+  wait_for 60 zkctl status -x
+  lost_cursors_fail
+  catch_up push | last_cursor >cursor
+  server stop p1
+  server start p1
+  catch_up push --from @cursor
+}
+
 @test "any MessagePack client can watch, once the cluster is upgraded" {
   single
   rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" watch '{"table": "t", "positions": ['"$1"']}'; }

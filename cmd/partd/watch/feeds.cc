@@ -45,9 +45,10 @@ void Feeds::publish(const model::BlockHeader& header, std::string_view payload) 
   auto& feed = entry->second;
   if (header.prev_lsn != feed.end) restart(feed, header.prev_lsn);
   feed.end = header.last();
-  if (header.kind != model::BlockKind::data) return;
-  wake_matching(feed, payload);
-  feed.last_record = point_of(header);
+  if (header.kind == model::BlockKind::data) {
+    wake_matching(feed, payload);
+    feed.last_record = point_of(header);
+  }
   feed.blocks.push_back({header, std::string(payload)});
   bytes_ += sizeof(model::Block) + payload.size();
   while (bytes_ > kBytesMax)

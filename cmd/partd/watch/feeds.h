@@ -3,7 +3,7 @@
 // Waiters are indexed by prefix, so a record costs one lookup per distinct prefix length however many are waiting.
 //
 // Invariants
-//   * A feed has every data block in (after, end] of its log.
+//   * A feed has every block in (after, end] of its log.
 //   * No record up to Feed::last_record matches a waiter that was registered before that record arrived.
 //   * All feeds together cache at most kBytesMax.
 #pragma once

@@ -26,6 +26,10 @@ void refuse(WatchResult& result, const base::Error& error) {
   result.text = error.text;
 }
 
+base::Error rewritten(const WatchPosition& position) {
+  return {Code::feed_lost, "the log was rolled back and no longer has the change at LSN " + to_string(*position.lsn)};
+}
+
 void add_record(Page& page, WatchResult& result, const model::RecordView& record, model::Lsn lsn) {
   page.room -= std::min(page.room, record.key.size() + record.value.size());
   const auto name = record.key.substr(std::min(record.key.size(), name_offset(*page.map)));
@@ -37,16 +41,24 @@ void add_record(Page& page, WatchResult& result, const model::RecordView& record
   if (record.op == model::Op::put) change.value = record.value;
   change.version = record.version;
   change.lsn = lsn;
+  if (lsn.value != 0) change.crc = result.position.crc;
   if (record.expires_ms != 0 && change.value) change.expires_ms = record.expires_ms;
   if (record.expires_ms != 0 && !change.value) change.expired = true;
 }
 
-// False if the page filled up before the end of the block.
+// False if the page filled up before the end of the block, or the block does not continue the position.
 bool add_block(Page& page, WatchResult& result, const model::Block& block) {
   auto& position = result.position;
+  if (position.crc &&
+      *position.crc != (block.header.first <= position.lsn ? block.header.header_crc : block.header.prev_crc)) {
+    refuse(result, rewritten(position));
+    return false;
+  }
   const auto advance_to = [&](model::Lsn lsn) {
     position.lsn = lsn;
-    if (!position.source) position.epoch = block.header.epoch;
+    if (position.source) return;
+    position.epoch = block.header.epoch;
+    position.crc = block.header.header_crc;
   };
   if (block.header.kind == model::BlockKind::data) {
     wire::RecordReader records(block.payload);
@@ -54,8 +66,8 @@ bool add_block(Page& page, WatchResult& result, const model::Block& block) {
     for (auto lsn = block.header.first; records.next(record); lsn = lsn.next()) {
       if (lsn <= position.lsn) continue;
       if (page.room == 0) return false;
-      add_record(page, result, record, lsn);
       advance_to(lsn);
+      add_record(page, result, record, lsn);
     }
   }
   advance_to(block.header.last());
@@ -80,6 +92,11 @@ void add_rows(Page& page, WatchResult& result, const store::Engine::ScanRows& ro
 
 RangeReader::DiskRead RangeReader::advance(Page& page, WatchResult& result) {
   auto& position = result.position;
+  if (position.source && run_is_lost(*position.source)) {
+    refuse(result, {Code::feed_lost, "the cluster was rolled back to a time before the cursor"});
+    result.final = true;
+    return nullptr;
+  }
   const auto log = serves_(*page.map, position.keys.begin);
   if (log) {
     auto read = advance_served(page, result, *log);
@@ -116,7 +133,7 @@ base::Result<RangeReader::DiskRead> RangeReader::advance_served(Page& page, Watc
   if (position.scan && position.lsn <= tail.end) return read_index(page, result, log);
   if (!span) return base::fail(span.error());
   auto read = read_log(page, result, *span);
-  if (span->log != tail.log || position.lsn != tail.end) return read;
+  if (result.error || span->log != tail.log || position.lsn != tail.end) return read;
   result.caught_up = log;
   if (position.source) mark_synced(page, position, log);
   return nullptr;
@@ -142,9 +159,12 @@ base::Result<RangeReader::Span> RangeReader::locate(const Page& page, const Watc
 void RangeReader::start(const Page& page, WatchPosition& position, const Span& tail) {
   position.lsn = tail.end;
   position.epoch = tail.epoch_at(tail.end);
+  position.crc.reset();
+  if (tail.epochs != nullptr && tail.visible.lsn == tail.end) position.crc = tail.visible.crc;
   if (!is_push(page)) return;
   const uint64_t since_ms = position.scan ? 0 : std::max<uint64_t>(clock_.wall_ms(), kStartMarginMs) - kStartMarginMs;
-  position.source = {self_.server, self_.incarnation, 0, since_ms, 0, {}};
+  follow(position.source.emplace());
+  position.source->since_ms = since_ms;
   mark_synced(page, position, tail.log.partition);
 }
 
@@ -155,6 +175,34 @@ void RangeReader::mark_synced(const Page& page, WatchPosition& position, const m
   // Rounded down, so that the cursor of an idle watch rarely changes.
   const auto step = grace_ms(page) == 0 ? kSyncedStepMaxMs : std::min(kSyncedStepMaxMs, grace_ms(page) / 16);
   source.synced_ms = clock_.wall_ms() / step * step;
+  source.grace_ms = grace_ms(page);
+  if (source.run_ms == 0) source.run_ms = storage_.remember_run();
+}
+
+void RangeReader::follow(model::WatchSource& source) {
+  source.server = self_.server;
+  source.incarnation = self_.incarnation;
+  source.generation = changes_.generation();
+  source.run_ms = storage_.remember_run();
+  source.began_ms = clock_.wall_ms();
+}
+
+// This replica may have lost changes that the watch has delivered. Another replica may still have them.
+bool RangeReader::predates_rebuild(const model::WatchSource& source) const {
+  return std::max(source.began_ms, source.synced_ms) < storage_.state().rolled_back_ms;
+}
+
+// The directory does not know the process that the position came from, yet it was never found stale. So the
+// coordination service was rolled back with it.
+bool RangeReader::run_is_lost(const model::WatchSource& source) const {
+  const auto directory = [](model::Incarnation i) { return i.value / 1'000'000'000; };  // see data_dir.h
+  if (source.server != self_.server || directory(source.incarnation) < directory(self_.incarnation) ||
+      predates_rebuild(source))
+    return false;
+  if (source.run_ms == 0) return source.incarnation > self_.incarnation;
+  const auto& runs = storage_.state().runs;
+  if (const auto run = runs.find(source.incarnation); run != runs.end()) return run->second != source.run_ms;
+  return runs.size() < StateFile::kRunsMax || source.incarnation > runs.begin()->first;
 }
 
 bool RangeReader::continues(const Page& page, const WatchPosition& position) const {
@@ -168,9 +216,9 @@ base::Status RangeReader::start_rescan(const Page& page, WatchPosition& position
   if (!tail.keys.contains(position.keys)) return base::fail(Code::unavailable, "the partition is being split");
   TRY(check_tombstones(page, position, log));
   auto& source = *position.source;
-  source.server = self_.server;
-  source.incarnation = self_.incarnation;
-  source.generation = changes_.generation();
+  if (predates_rebuild(source))
+    return base::fail(Code::feed_lost, "the replica was restored from an older copy after the cursor was made");
+  follow(source);
   source.rescan = true;
   position.lsn = tail.end;
   position.scan = position.keys.begin;
@@ -182,8 +230,11 @@ base::Status RangeReader::check_tombstones(const Page& page, const WatchPosition
   TRY(changes_.tail(log));
   const auto& source = *position.source;
   // Expiry adds tombstones below the horizon, which last one grace period. Half of it allows for a delayed expiry.
-  const bool outdated = grace_ms(page) != 0 && clock_.wall_ms() > source.synced_ms + grace_ms(page) / 2;
-  for (const auto& range : engine_.tombstone_state(log).horizon.ranges) {
+  const auto past = [&](uint64_t grace) { return grace != 0 && clock_.wall_ms() > source.synced_ms + grace / 2; };
+  const auto& state = engine_.tombstone_state(log);
+  // mark_ms covers a grace period that was shorter in between, if this replica did the collecting.
+  const bool outdated = past(grace_ms(page)) || past(source.grace_ms) || source.synced_ms < state.mark_ms;
+  for (const auto& range : state.horizon.ranges) {
     const auto common = range.keys.intersect(position.keys);
     const bool advanced = range.version.ms() >= source.since_ms && range.version > source.horizon.at(common);
     if (!common.empty() && (advanced || outdated))
@@ -195,37 +246,53 @@ base::Status RangeReader::check_tombstones(const Page& page, const WatchPosition
 RangeReader::DiskRead RangeReader::read_log(Page& page, WatchResult& result, const Span& span) {
   auto& position = result.position;
   position.narrow(span.keys);
-  const auto advance_to = [&](model::Lsn lsn) {
-    position.lsn = lsn;
-    position.epoch = span.epoch_at(lsn);
-  };
-  if (span.after != position.lsn) advance_to(span.after);
-  if (span.after == span.end) return nullptr;
+  if (span.after != position.lsn) {
+    position.lsn = span.after;
+    position.epoch = span.epoch_at(span.after);
+  }
+  if (span.after == span.origin) position.crc.reset();  // a merged log does not chain to either parent
+  if (span.after == span.end) {
+    if (position.source || span.visible.lsn != span.end) return nullptr;
+    if (position.crc.value_or(span.visible.crc) == span.visible.crc)
+      position.crc = span.visible.crc;
+    else
+      refuse(result, rewritten(position));
+    return nullptr;
+  }
 
   if (const Feed* feed = feeds_.find(span.log.partition); feed && feed->after <= span.after && feed->end >= span.end) {
     auto block = std::partition_point(feed->blocks.begin(), feed->blocks.end(),
                                       [&](const auto& b) { return b.header.last() <= span.after; });
     for (; block != feed->blocks.end() && block->header.last() <= span.end; ++block)
-      if (!add_block(page, result, *block)) return nullptr;
-    advance_to(span.end);
+      if (!add_block(page, result, *block)) break;
     return nullptr;
   }
   return [this, &page, &result, span](const std::function<void()>& done) {
-    changes_.read(
-        span, page.room,
-        [this, alive = alive_.flag(), &page, &result, end = span.end, live = span.live, done](const auto& blocks) {
-          if (!*alive) return;
-          if (!blocks) journal_failed(page, result, blocks.error());
-          for (size_t i = 0; blocks && i < blocks->size(); i++)
-            if (!add_block(page, result, (*blocks)[i])) break;
-          if (live && result.position.lsn == end)
-            if (const auto log = serves_(*page.map, result.position.keys.begin); !log) refuse(result, log.error());
-          done();
-        });
+    changes_.read(span, page.room,
+                  [this, alive = alive_.flag(), &page, &result, id = span.log, end = span.end, live = span.live,
+                   done](const auto& blocks) {
+                    if (!*alive) return;
+                    if (!blocks) journal_failed(page, result, id, blocks.error());
+                    for (size_t i = 0; blocks && i < blocks->size(); i++)
+                      if (!add_block(page, result, (*blocks)[i])) break;
+                    if (live && result.position.lsn == end)
+                      if (const auto log = serves_(*page.map, result.position.keys.begin); !log)
+                        refuse(result, log.error());
+                    done();
+                  });
   };
 }
 
-void RangeReader::journal_failed(const Page& page, WatchResult& result, const base::Error& error) {
+void RangeReader::journal_failed(const Page& page, WatchResult& result, const store::TenureId& read,
+                                 const base::Error& error) {
+  if (auto& position = result.position; !position.source && error.code == Code::feed_lost) {
+    if (const auto past = changes_.skip_markers(read, *position.lsn, position.epoch); past.lsn > position.lsn) {
+      position.lsn = past.lsn;
+      position.epoch = past.epoch;
+      position.crc.reset();
+      return;
+    }
+  }
   const auto log = serves_(*page.map, result.position.keys.begin);
   if (!log) return refuse(result, log.error());
   if (!result.position.source) return refuse(result, error);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cmd/partd/alive.h"
+#include "cmd/partd/storage.h"
 #include "cmd/partd/watch/feeds.h"
 #include "lib/model/watch_messages.h"
 #include "lib/store/engine/change_log.h"
@@ -28,8 +29,8 @@ class RangeReader {
   // Disk work. Start it at once or drop it; the page must live until it calls back.
   using DiskRead = std::function<void(std::function<void()> done)>;
 
-  RangeReader(base::Clock& clock, store::Engine& engine, const store::Identity& self, Feeds& feeds, Serves serves)
-      : clock_(clock), engine_(engine), self_(self), feeds_(feeds), serves_(std::move(serves)) {}
+  RangeReader(base::Clock& clock, Storage& storage, Feeds& feeds, Serves serves)
+      : clock_(clock), storage_(storage), feeds_(feeds), serves_(std::move(serves)) {}
 
   // Advances result.position as far as memory allows. Returns the work that would advance it further, if any.
   DiskRead advance(Page& page, model::WatchResult& result);
@@ -40,18 +41,23 @@ class RangeReader {
   base::Result<Span> locate(const Page& page, const model::WatchPosition& position, const Span& tail) const;
   void start(const Page& page, model::WatchPosition& position, const Span& tail);
   void mark_synced(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
+  void follow(model::WatchSource& source);
+  bool predates_rebuild(const model::WatchSource& source) const;
+  bool run_is_lost(const model::WatchSource& source) const;
   bool continues(const Page& page, const model::WatchPosition& position) const;
   base::Status start_rescan(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
   base::Status check_tombstones(const Page& page, const model::WatchPosition& position,
                                 const model::PartitionId& log) const;
   DiskRead read_log(Page& page, model::WatchResult& result, const Span& span);
-  void journal_failed(const Page& page, model::WatchResult& result, const base::Error& error);
+  void journal_failed(const Page& page, model::WatchResult& result, const store::TenureId& read,
+                      const base::Error& error);
   DiskRead read_index(Page& page, model::WatchResult& result, const model::PartitionId& log);
 
   base::Clock& clock_;
-  store::Engine& engine_;
+  Storage& storage_;
+  store::Engine& engine_ = storage_.engine();
   store::ChangeLog& changes_ = engine_.changes();
-  const store::Identity& self_;
+  const store::Identity& self_ = storage_.identity();
   Feeds& feeds_;
   Serves serves_;
   Alive alive_;

@@ -1,6 +1,7 @@
 #include "cmd/partd/watch/watches.h"
 
 #include "cmd/partd/watch/range_reader.h"
+#include "lib/model/verdict.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -61,7 +62,7 @@ struct Watches::Impl : Parts {
 
   store::ChangeLog& changes = storage.engine().changes();
   watch::Feeds feeds{std::bind_front(&Impl::wake, this)};
-  watch::RangeReader reader{loop, storage.engine(), storage.identity(), feeds, std::bind_front(&Impl::serves, this)};
+  watch::RangeReader reader{loop, storage, feeds, std::bind_front(&Impl::serves, this)};
 
   std::map<uint64_t, Poll> polls;                                           // by number
   std::map<uint64_t, std::set<std::pair<uint64_t, uint64_t>>> connections;  // the (ID, number) of their polls
@@ -182,6 +183,7 @@ void Watches::Impl::wake(uint64_t number) {
     if (auto& position = result->position; feed->last_record.lsn > position.lsn) {
       position.lsn = feed->last_record.lsn;
       if (!position.source) position.epoch = feed->last_record.epoch;
+      if (!position.source) position.crc = feed->last_record.crc;
     }
     (result++)->caught_up.reset();
   }
@@ -210,6 +212,12 @@ base::Result<model::PartitionId> Watches::Impl::serves(const model::Metadata& ma
   if (map.replication == model::Replication::push) {
     const auto where = push.where(map.name, key, {}, false);
     if (where.kind != proto::push::Where::Kind::here) return base::fail(where.error);
+    // The other replicas may be accepting writes that this one does not get.
+    const auto* partition = current->find(key);
+    if (const model::ServerVerdict verdict{.disk_full = storage.read_only()};
+        !verdict.keeps_up() && partition != nullptr && partition->assignments.size() > 1)
+      return base::fail(Code::unavailable,
+                        "server " + storage.identity().server.name + " " + std::string(verdict.fault()));
     return where.log;
   }
   const auto* partition = current->find(key);

@@ -5,9 +5,13 @@
 namespace cantle::proto::watch {
 namespace {
 
-constexpr char kCursorFormat = 1;
+constexpr char kCursorFormat = 2;
 constexpr size_t kChecksumBytes = 4;
 constexpr uint64_t kElementsMax = uint64_t{1} << 17;
+
+bool in_format_1(std::string_view field) {
+  return field != "crc" && field != "run_ms" && field != "began_ms" && field != "grace_ms";
+}
 
 struct CursorWriter {
   std::string out;
@@ -46,6 +50,7 @@ struct CursorWriter {
 
 struct CursorReader {
   std::string_view rest;
+  char format = kCursorFormat;
   bool bad = false;
 
   std::string_view take(uint64_t size) {
@@ -86,7 +91,9 @@ struct CursorReader {
   }
   template <class T>
   void get(T& fields) {
-    fields.each_field([this](const char*, auto& field) { this->get(field); });
+    fields.each_field([this](const char* name, auto& field) {
+      if (format > 1 || in_format_1(name)) this->get(field);
+    });
   }
 };
 
@@ -118,9 +125,9 @@ base::Result<Cursor> parse_cursor(std::string_view text) {
   if (!bytes || bytes->size() <= kChecksumBytes) return invalid();
   const std::string_view body(bytes->data(), bytes->size() - kChecksumBytes);
   if (base::crc32c(body) != base::get_u32_be(body.data() + body.size())) return invalid();
-  if (body[0] != kCursorFormat)
+  if (body[0] < 1 || body[0] > kCursorFormat)
     return base::fail(base::Code::invalid, "the watch cursor comes from a newer version; upgrade this client");
-  CursorReader reader{body.substr(1)};
+  CursorReader reader{body.substr(1), body[0]};
   Cursor cursor;
   reader.get(cursor);
   if (reader.bad || !reader.rest.empty() || !well_formed(cursor)) return invalid();

@@ -42,8 +42,10 @@ bool join(model::WatchPosition& low, const model::WatchPosition& high) {
     auto& a = *low.source;
     const auto& b = *high.source;
     if (a.server != b.server || a.incarnation != b.incarnation || a.generation != b.generation) return false;
+    if (a.grace_ms != b.grace_ms) return false;
     a.since_ms = std::min(a.since_ms, b.since_ms);
     a.synced_ms = std::min(a.synced_ms, b.synced_ms);
+    a.began_ms = std::min(a.began_ms, b.began_ms);
     model::Horizon both;
     both.raise(a.horizon, low.keys);
     both.raise(b.horizon, high.keys);
@@ -248,6 +250,7 @@ std::optional<WatchEvent> Watcher::take_change(Range& range, model::WatchChange&
     position.scan = model::key_mapping(*map_).routing_key(change.key) + '\0';
   } else {
     position.lsn = change.lsn;
+    position.crc = change.crc;
     if (!position.source) position.epoch = model::quorum_epoch(change.version);
   }
   if (position.source && superseded(change)) return std::nullopt;
@@ -280,7 +283,10 @@ void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& 
   range.position = std::move(result.position);
   range.caught_up = result.caught_up;
   range.synced = range.synced || range.caught_up;
-  if (result.error) failed(range, {base::code_from_name(*result.error), result.text.value_or("")}, poll);
+  if (!result.error) return;
+  const base::Error error{base::code_from_name(*result.error), result.text.value_or("")};
+  if (!error_ && error.code == Code::feed_lost && result.final.value_or(false)) error_ = lost(range, error);
+  failed(range, error, poll);
 }
 
 // Joins the ranges of merged partitions, which keeps the cursor short.
@@ -331,16 +337,23 @@ void Watcher::failed(Range& range, const base::Error& error, const Poll& poll) {
   if (untried == servers.end()) end_round(range, error, poll.received);
 }
 
+std::string Watcher::place(const Range& range) const {
+  return "table " + table_ + ", keys " + model::key_mapping(*map_).describe(range.position.keys) + ": ";
+}
+
+base::Error Watcher::lost(const Range& range, const base::Error& cause) const {
+  return {Code::feed_lost, place(range) + cause.text + "; start a new watch with the current contents"};
+}
+
 void Watcher::end_round(Range& range, const base::Error& error, base::Instant now) {
   auto& retry = range.retry;
   const bool timed_out = retry.spent >= options_.timeout;
   // The first rounds may have used an outdated list of servers.
   const bool certain = !retry.unreachable && retry.spent > 2 * kMapInterval;
-  const auto place = "table " + table_ + ", keys " + model::key_mapping(*map_).describe(range.position.keys) + ": ";
   if (retry.lost && (certain || timed_out))
-    error_ = {Code::feed_lost, place + retry.lost->text + "; start a new watch with the current contents"};
+    error_ = lost(range, *retry.lost);
   else if (timed_out)
-    error_ = {Code::unavailable, place + "no replica has served the watch for " +
+    error_ = {Code::unavailable, place(range) + "no replica has served the watch for " +
                                      std::to_string(base::to_ms(options_.timeout)) + " ms (" + error.text +
                                      "); resume from the last cursor"};
   const auto backoff = std::clamp(retry.spent / 4, kBackoffMin, kBackoffMax);

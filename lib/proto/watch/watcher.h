@@ -93,6 +93,8 @@ class Watcher {
 
   std::vector<model::ServerId> candidates(const Range& range) const;
   void failed(Range& range, const base::Error& error, const Poll& poll);
+  std::string place(const Range& range) const;
+  base::Error lost(const Range& range, const base::Error& cause) const;
   void end_round(Range& range, const base::Error& error, base::Instant now);
 
   const uint64_t id_;

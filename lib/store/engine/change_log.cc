@@ -32,11 +32,13 @@ model::Epoch ChangeLog::Span::epoch_at(Lsn lsn) const {
 
 ChangeLog::Span ChangeLog::span_of(const TenureRow& row) const {
   Span span{{row.partition, row.assignment}, row.interval, row.log_start.lsn, row.applied.lsn};
+  span.origin = row.log_start.lsn;
   const Log* log = catalog_.find_log(row.partition);
   span.live = log != nullptr && &log->row == &row;
   if (span.live) {
     span.end = log->quorum ? up_to_marker(log->seen(), log->quorum->cuts.marks()) : log->seen();
     if (log->quorum) span.epochs = &log->quorum->epochs.starts();
+    if (log->quorum) span.visible = log->quorum->visible;
   } else if (row.quorum) {
     if (row.children.empty()) span.end = up_to_marker(span.end, row.quorum->cuts);
     span.epochs = &row.quorum->epochs;
@@ -109,6 +111,21 @@ const TenureRow* ChangeLog::parent_of(const TenureRow& row, std::string_view key
     if (other.children.size() > 1 || other.interval.contains(key)) parent = &other;
   }
   return end == row.log_start.lsn ? parent : nullptr;
+}
+
+model::LogPoint ChangeLog::skip_markers(const TenureId& log, Lsn after, model::Epoch epoch) const {
+  const TenureRow* row = catalog_.find_row(log);
+  if (row == nullptr || !row->quorum) return {{}, after};
+  const auto span = span_of(*row);
+  if (epoch.value == 0 || span.epoch_at(after) != epoch) return {epoch, after};  // the epochs may be incomplete
+  const auto& cuts = span.live ? catalog_.find_log(log.partition)->quorum->cuts.marks() : row->quorum->cuts;
+  const auto is_marker = [&](Lsn lsn) {
+    return (lsn == span.end && !row->children.empty()) ||
+           std::any_of(span.epochs->begin(), span.epochs->end(), [lsn](const auto& e) { return e.first == lsn; }) ||
+           std::any_of(cuts.begin(), cuts.end(), [lsn](const auto& mark) { return mark.at.lsn == lsn; });
+  };
+  while (after < span.end && is_marker(after.next())) after = after.next();
+  return {span.epoch_at(after), after};
 }
 
 struct ChangeLog::Read {

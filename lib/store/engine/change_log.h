@@ -31,6 +31,8 @@ class ChangeLog {
     model::Lsn after, end;
     bool live = false;                                       // false: a later log continues it
     const std::vector<model::EpochStart>* epochs = nullptr;  // quorum tables
+    model::Lsn origin{};                                     // the log's first block follows it
+    model::LogPoint visible{};                               // of a live quorum log
     model::Epoch epoch_at(model::Lsn lsn) const;             // 0: unknown
   };
   // The empty span at the end of a live log.
@@ -42,6 +44,9 @@ class ChangeLog {
   // Searches all replicas of a quorum table, including dropped ones.
   base::Result<Span> search(const model::TableUuid& table, std::string_view key, model::Lsn after,
                             model::Epoch epoch) const;
+  // Skips the epoch starts and the split and merge markers that directly follow `after` in a quorum log. They hold no
+  // records, and are known after their segments have been retired. The result has no checksum.
+  model::LogPoint skip_markers(const TenureId& log, model::Lsn after, model::Epoch epoch) const;
   // Reads the first blocks of a span on a read thread. No blocks: they have not been found yet; call it again.
   using Blocks = base::Result<std::vector<model::Block>>;
   void read(const Span& span, size_t bytes_max, std::function<void(Blocks)> done);

@@ -1,5 +1,6 @@
 #include "lib/store/engine/sweeper.h"
 
+#include <algorithm>
 #include <set>
 
 #include "lib/model/expiry.h"
@@ -19,6 +20,19 @@ struct Sweeper::Work {
   base::Status status = base::ok();
   Engine::SweepPage page;
   ExtentRow extent;
+  uint64_t lost_before_ms = 0;
+
+  // In a push replica, TombstoneState::mark_ms is the time before which a watch may have missed an expiry whose
+  // tombstone was erased. The delete is assumed to have arrived within the first half of the tombstone's life.
+  void note_expiries(uint64_t now_ms) {
+    for (const auto& row : page.rows)
+      if (row.deleted && row.expires_ms) lost_before_ms = std::max(lost_before_ms, (*row.expires_ms + now_ms) / 2);
+  }
+  bool mark(TenureRow& row) const {
+    if (row.quorum || !row.tombstones || row.tombstones->mark_ms >= lost_before_ms) return false;
+    row.tombstone_state().mark_ms = lost_before_ms;
+    return true;
+  }
 
   void select_rows() {
     size_t examined = 0;
@@ -43,6 +57,10 @@ struct Sweeper::Work {
       if (piece == nullptr || piece->partition != partition) continue;
       TRY_ASSIGN(const auto version, read_version(txn, keys, row.key));
       if (version == row.version) TRY(erase_record(txn, keys, row.key, piece->counts));
+    }
+    if (lost_before_ms != 0) {
+      TRY_ASSIGN(auto replica, read_live(txn, partition));
+      if (replica && mark(*replica)) TRY(write_tenure(txn, *replica));
     }
     return write_extent(txn, part.extent, extent);
   }
@@ -85,8 +103,15 @@ void Sweeper::select(const std::shared_ptr<Work>& work) {
 }
 
 void Sweeper::erase(const std::shared_ptr<Work>& work) {
-  const auto erased = [this, work](const base::Status& s) {
+  // Before a scan can see the rows missing, and again in case the state was reloaded meanwhile.
+  const auto mark = [this, work] {
+    if (Log* log = catalog_.find_log(work->partition)) work->mark(log->row);
+  };
+  work->note_expiries(env_.clock.wall_ms());
+  mark();
+  const auto erased = [this, work, mark](const base::Status& s) {
     work->status = s;
+    mark();
     if (s) catalog_.update_extent(work->part.extent, std::move(work->extent));
     // Until this turn ends, a get may still cache a row from the old snapshot.
     env_.executor.defer(env_.guarded([this, work] {

@@ -52,6 +52,7 @@ TenureRow child_row(const TenureRow& parent, const DivideNote& note, const Divid
   row.healed = parent.healed;
   row.begins = parent.begins;
   if (parent.tombstones) row.tombstone_state().inherit(*parent.tombstones, interval);
+  if (parent.tombstones && !parent.quorum) row.tombstone_state().mark_ms = parent.tombstones->mark_ms;
   if (parent.tombstones && parent.tombstones->unverified && !parent.whole) row.tombstone_state().unverified = true;
   // A parent that was still being filled leaves children that are: they are filled anew, what is there stays.
   row.fill_all = parent.fill_all;

@@ -112,6 +112,7 @@ MergedRows merge_rows(const TenureRow& low, const TenureRow& high, const MergeNo
   for (const auto* parent : {&low, &high}) {
     if (!parent->tombstones) continue;
     row.tombstone_state().inherit(*parent->tombstones, row.interval);
+    if (!parent->quorum) row.tombstone_state().mark_ms = std::max(row.tombstones->mark_ms, parent->tombstones->mark_ms);
     if (parent->tombstones->unverified && !parent->whole) row.tombstone_state().unverified = true;
   }
   row.fill_all = low.fill_all && high.fill_all;

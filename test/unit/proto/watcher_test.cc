@@ -91,6 +91,28 @@ TEST_F(WatcherTest, a_reply_for_other_keys_is_an_error) {
   EXPECT_EQ(event.error().code, base::Code::malformed);
 }
 
+TEST_F(WatcherTest, a_cursor_within_a_reply_has_the_checksum_of_its_block) {
+  sync();
+  model::WatchResult result;
+  result.position = polls.at(0).request.positions.at(0);
+  result.changes.push_back({"a", "v", model::quorum_version({1}, {6}), {6}, {}, {}, 77});
+  watcher.on_reply({"p1"}, model::WatchReply{{result}}, now);
+  EXPECT_EQ(next(), Type::put);
+  EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.at(0).crc, 77U);
+}
+
+TEST(WatchCursor, format_1_is_still_read) {
+  const auto quorum = parse_cursor("0182f9ca0ead503c67d6359821ca14d04c00010000010202000025e9c82c").value();
+  EXPECT_EQ(quorum.positions.at(0).lsn, model::Lsn{2});
+  EXPECT_FALSE(quorum.positions.at(0).crc);
+  const auto push = parse_cursor(
+                        "01ff1d1e36579ba8acfd87b732f78190830001000001010000010270318194ebdc0301d3c5f3feaa3480b5f2feaa34"
+                        "000000ea3dfdc2")
+                        .value();
+  EXPECT_EQ(push.positions.at(0).source.value().server.name, "p1");
+  EXPECT_EQ(parse_cursor(format_cursor(push)).value(), push);
+}
+
 TEST_F(WatcherTest, a_truncated_or_mistyped_cursor_is_refused) {
   sync();
   const auto text = watcher.cursor();
