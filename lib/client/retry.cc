@@ -14,7 +14,8 @@ Attempts::Attempts(const RetryOptions& options, base::Instant begun)
 
 Next Attempts::failed(const base::Error& error, base::Instant now, size_t others_left, base::Random& random) {
   ++failures_;
-  last_ = error;
+  // A follower that points to a read-only leader must not hide the cause.
+  if (error.code != Code::not_leader || last_.code != Code::read_only) last_ = error;
   const Duration told = std::chrono::milliseconds(error.retry_after_ms);
   // A server that cannot is left at once while there are others to ask; then everybody waits.
   const auto pause = [&] { return others_left > 0 ? Duration::zero() : std::max(told, backoff(random)); };
@@ -57,7 +58,8 @@ Duration Attempts::backoff(base::Random& random) {
   return whole / 2 + Duration(random.below(static_cast<uint64_t>(whole.count() / 2)));
 }
 
-base::Error Attempts::answer(const base::Error& last) const {
+base::Error Attempts::answer(const base::Error& ending) const {
+  const auto& last = ending.code == Code::not_leader && last_.code == Code::read_only ? last_ : ending;
   if (!maybe_happened_ || last.code == Code::outcome_unknown) return last;
   if (repeatable_ && last.code == Code::condition_failed) return last;
   base::Error unknown(Code::outcome_unknown,

@@ -23,14 +23,13 @@ base::Error overloaded(std::string text) {
 
 }  // namespace
 
-base::Status Appender::can_append(const Log* log, uint64_t payload_bytes) const {
+base::Status Appender::can_append(const Log* log, std::string_view payload) const {
+  const uint64_t payload_bytes = payload.size();
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
   if (health_.closing() || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
-  if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());
-  // The last of it is for what must be written though the disk is full.
-  if (!journal_.has_room(payload_bytes + catalog_.quorum_logs() * kLocalRoom))
-    return base::fail(Code::read_only, "no room for another journal segment");
+  TRY(admission_.check_space(payload));
+  TRY(admission_.check_backlog(payload_bytes));
   if (memtable_.overlay_bytes() + journal_.queued_bytes() + payload_bytes > env_.config.overlay_bytes)
     return base::fail(overloaded("the memtable is full; retry later"));
   if (memtable_.backlog() + journal_.queued_bytes() + payload_bytes > memtable_.backlog_max())
@@ -44,13 +43,13 @@ bool Appender::has_room(uint64_t payload_bytes) const {
   const uint64_t queued = journal_.queued_bytes() + payload_bytes;
   return memtable_.overlay_bytes() + queued <= env_.config.overlay_bytes - env_.config.overlay_bytes / kRoomShare &&
          memtable_.backlog() + queued <= memtable_.backlog_max() - memtable_.backlog_max() / kRoomShare &&
-         queued <= env_.config.queue_bytes_max / 2;
+         queued <= env_.config.queue_bytes_max / 2 && admission_.check_backlog(payload_bytes);
 }
 
 base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, std::string payload,
                                           Engine::Appended done) {
   Log* log = catalog_.find_log(partition);
-  TRY(can_append(log, payload.size()));
+  TRY(can_append(log, payload));
   if (log->quorum) return base::fail(Code::invalid, "cannot append push records to a quorum table's log");
   TRY_ASSIGN(const auto info, wire::check_records(payload, log->row.interval));
   if (info.records == 0) return base::fail(Code::invalid, "the append has no records");

@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "lib/store/engine/admission.h"
 #include "lib/store/engine/applier.h"
 #include "lib/store/engine/catalog.h"
 #include "lib/store/engine/environment.h"
@@ -18,17 +19,18 @@ namespace cantle::store {
 class Appender {
  public:
   Appender(const Environment& env, Catalog& catalog, Journal& journal, Health& health, JournalQueue& queue,
-           Memtable& memtable, QuorumTails& tails, Applier& applier)
+           Memtable& memtable, Admission& admission, QuorumTails& tails, Applier& applier)
       : env_(env),
         catalog_(catalog),
         journal_(journal),
         health_(health),
         queue_(queue),
         memtable_(memtable),
+        admission_(admission),
         tails_(tails),
         applier_(applier) {}
 
-  base::Status can_append(const Log* log, uint64_t payload_bytes) const;
+  base::Status can_append(const Log* log, std::string_view payload) const;
   bool has_room(uint64_t payload_bytes) const;
   base::Result<model::Lsn> append(const model::PartitionId& partition, std::string payload, Engine::Appended done);
   void on_durable(std::vector<JournalBlock> blocks, const std::shared_ptr<File>& file);
@@ -40,6 +42,7 @@ class Appender {
   Health& health_;
   JournalQueue& queue_;
   Memtable& memtable_;
+  Admission& admission_;
   QuorumTails& tails_;
   Applier& applier_;
 };

@@ -19,7 +19,7 @@ constexpr base::Duration kApplyGapMax = std::chrono::seconds(10);
 void Applier::maybe_seal() {
   if (health_.failed() || memtable_.overlay().sealed() || (memtable_.pending().empty() && !tails_.rows_due())) return;
   const bool full = memtable_.pending().empty() || memtable_.active_bytes() >= env_.config.overlay_bytes / 2 ||
-                    memtable_.backlog() >= memtable_.backlog_max() / 2;
+                    memtable_.backlog() >= backlog_max() / 2;
   // Under load each round is at least as long as the one before took: larger halves rewrite fewer pages for a record.
   const auto now = env_.clock.now();
   const bool old = now - memtable_.active_since() >= env_.config.overlay_age &&
@@ -60,6 +60,7 @@ void Applier::applied_step(const base::Result<bool>& result) {
   health_.set_index_full(!result);
   if (health_.index_full()) {  // the overlay keeps what it has; the tick tries again
     job_waits_ = true;
+    memtable_.job()->shrink_slices();
     health_.set_read_only();
     return;
   }
@@ -74,7 +75,7 @@ void Applier::applied_step(const base::Result<bool>& result) {
   // While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
   // off as soon as it pauses.
   const bool room =
-      memtable_.overlay_bytes() < env_.config.overlay_bytes / 2 && memtable_.backlog() < memtable_.backlog_max() / 2;
+      memtable_.overlay_bytes() < env_.config.overlay_bytes / 2 && memtable_.backlog() < backlog_max() / 2;
   const bool stream = journal_.streaming() && env_.clock.now() - queue_.last_block() < kStreamPause;
   job_waits_ = drains_.empty() && !health_.closing() && !health_.low_space() && room &&
                (stream || memtable_.backlog() < env_.config.overlay_bytes / 2);
@@ -85,6 +86,7 @@ void Applier::finish_apply() {
   readers_.end_turn();
   apply_ended_ = env_.clock.now();
   apply_took_ = apply_ended_ - apply_began_;
+  health_.check_space(true);  // the job no longer counts as backlog, so the space that it took must be known
   release_half();
   maybe_seal();
   check_drains();

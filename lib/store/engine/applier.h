@@ -1,6 +1,7 @@
 // Applier: decides when to flush the memtable to the index, and paces the flush.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 
 #include "lib/store/engine/catalog.h"
@@ -41,6 +42,7 @@ class Applier {
   uint64_t applied_records() const { return applied_records_; }
 
  private:
+  uint64_t backlog_max() const { return std::min(memtable_.backlog_max(), health_.backlog_limit()); }
   void seal();
   void run_apply();
   void applied_step(const base::Result<bool>& result);

@@ -10,9 +10,12 @@ using base::ok;
 
 void Checkpoints::maybe_checkpoint(base::Instant now) {
   const bool moved = catalog_.index_applied() != checkpointed_ || image_due();
-  if (moved && !superblock_.checkpointing() && !health_.closing() &&
-      now - last_checkpoint_ >= env_.config.checkpoint_interval)
-    checkpoint(false, nullptr);
+  // A segment can be reused only when both roots are past it.
+  const Root* older = superblock_.roots().older();
+  const bool frees_segment = health_.wants_space() && older != nullptr &&
+                             (older->applied.segment < catalog_.index_applied().segment || image_due());
+  const bool due = frees_segment || (moved && now - last_checkpoint_ >= env_.config.checkpoint_interval);
+  if (due && !superblock_.checkpointing() && !health_.closing()) checkpoint(false, nullptr);
 }
 
 void Checkpoints::final_checkpoint(const Done& done) {

@@ -32,6 +32,7 @@ void Engine::on_read_only(std::function<void(bool, const std::string&)> fn) {
   impl_->health.on_read_only(std::move(fn));
 }
 void Engine::tick() { impl_->tick(); }
+void Engine::set_clock_confirmed(bool confirmed) { impl_->health.set_clock_confirmed(confirmed); }
 void Engine::shutdown(std::function<void(base::Status)> done) { impl_->shutdown(std::move(done)); }
 
 std::vector<Tenure> Engine::tenures() const {
@@ -115,7 +116,7 @@ base::Result<model::Lsn> Engine::append(const model::PartitionId& partition, std
   return impl_->appender.append(partition, std::move(payload), std::move(done));
 }
 base::Status Engine::can_append(const model::PartitionId& partition) const {
-  return impl_->appender.can_append(impl_->catalog.find_log(partition), 0);
+  return impl_->appender.can_append(impl_->catalog.find_log(partition), {});
 }
 bool Engine::has_room(uint64_t payload_bytes) const { return impl_->appender.has_room(payload_bytes); }
 base::Status Engine::ingest(const TenureId& id, Chunk chunk, Done done) {

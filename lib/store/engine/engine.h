@@ -41,7 +41,7 @@
 //     goes to the trash.
 //
 // Errors of append: not_found (no such live tenure), overloaded (the overlay or the queue is full; retry),
-// read_only (no room on the disk), malformed and too_large (payload), faulted (after a fatal error).
+// read_only (no room on the disk; see admission.h), malformed and too_large (payload), faulted (after a fatal error).
 //
 // Ownership: owns none of its Parts; they must outlive it. Destroying it without shutdown() is a crash, and
 // recovery copes with it; callbacks not yet made are never made.
@@ -236,6 +236,8 @@ class Engine {
   void on_read_only(std::function<void(bool read_only, const std::string& reason)> fn);
   // Time passed: age of the overlay, checkpoints, space, retention, trash, freeing, scanning of unknown hashes.
   void tick();
+  // While false, neither the trash nor the journal is released because of its age. True at first.
+  void set_clock_confirmed(bool confirmed);
   // Applies everything, writes a clean root, calls back. Appends are refused from here on.
   void shutdown(std::function<void(base::Status)> done);
 

@@ -27,6 +27,7 @@ JournalHandlers Engine::Impl::journal_handlers() {
   };
   handlers.failed = [this](const base::Error& error) { health.fail(error); };
   handlers.changed = [this] { health.set_read_only(); };
+  handlers.keep_free = [this] { return health.keep_free(memtable.backlog()); };
   return handlers;
 }
 
@@ -78,6 +79,7 @@ void Engine::Impl::tick() {
   if (!health.failed()) integrity.tick();
   if (health.failed()) return;
   const auto now = env.clock.now();
+  health.check_space(now - last_second < kSecond || memtable.job() != nullptr);
   applier.maybe_seal();
   if (!health.index_full()) applier.resume();
   reclaimer.tick();
@@ -86,9 +88,10 @@ void Engine::Impl::tick() {
   last_second = now;
   if (health.index_full()) applier.resume();
   journal.tick();
+  if (health.wants_space()) journal.remove_retired();
+  if (health.index_needs_segment()) journal.remove_next();
   if (catalog.quorum_logs() > 0) log_trash.write_cut_offs();
   snapshots.expire_snapshots();
-  health.check_space(memtable.job() != nullptr);
   retention.expire_trash(health.low_space());
   if (catalog.quorum_logs() > 0) log_trash.expire_cut_offs(health.low_space());
   health.check_readers();

@@ -13,9 +13,14 @@ constexpr uint64_t kMapReserve = uint64_t{64} << 20;  // of the index's address 
 constexpr base::Duration kReaderNamed = std::chrono::seconds(5), kReaderReported = std::chrono::seconds(60);
 constexpr base::Duration kReadersEvery = std::chrono::seconds(10);
 
-bool map_nearly_full(const IndexSpace& s) {
-  return s.map_bytes > 0 && s.file_bytes + std::min(kMapReserve, s.map_bytes / 4) > s.map_bytes + s.free_bytes;
+constexpr uint64_t kIndexGrowth = 2;  // bytes of index per byte of journal, with half-empty pages
+
+uint64_t saturating_sub(uint64_t a, uint64_t b) { return a - std::min(a, b); }
+uint64_t map_reserve(const IndexSpace& s) { return std::min(kMapReserve, s.map_bytes / 4); }
+uint64_t map_room(const IndexSpace& s) {
+  return s.map_bytes == 0 ? UINT64_MAX : saturating_sub(s.map_bytes + s.free_bytes, s.file_bytes);
 }
+bool map_nearly_full(const IndexSpace& s) { return map_room(s) < map_reserve(s); }
 
 }  // namespace
 
@@ -29,11 +34,35 @@ void Health::fail(const base::Error& error) {
   if (fatal_fn_) fatal_fn_(error);
 }
 
+uint64_t Health::reserve(uint64_t total) const {
+  return env_.config.reserve_bytes != 0 ? env_.config.reserve_bytes : std::min(kReserveMax, total / 20);
+}
+
+Space Health::index_disk() const {
+  return index_space_.disk_total == 0 ? space_ : Space{index_space_.disk_total, index_space_.disk_free};
+}
+
+uint64_t Health::reusable_bytes() const {
+  const auto& s = index_space_;
+  return std::min(s.free_bytes, saturating_sub(s.allocated_bytes + s.free_bytes, s.file_bytes));
+}
+
+uint64_t Health::overrun_max() const { return (map_full() ? map_reserve(index_space_) : index_reserve()) / 4; }
+
+uint64_t Health::keep_free(uint64_t backlog) const {
+  if (!shares_disk()) return 0;
+  // A segment that was given up for the index must not be taken back before the index has used the space.
+  return kIndexGrowth * backlog + index_reserve() / 4 + (index_full_ ? env_.config.segment_bytes : 0);
+}
+
+bool Health::index_needs_segment() const {
+  return index_full_ && !map_full() && shares_disk() && space_.free < env_.config.segment_bytes;
+}
+
 bool Health::below_reserve(uint64_t free, uint64_t total) const {
-  const uint64_t reserve =
-      env_.config.reserve_bytes != 0 ? env_.config.reserve_bytes : std::min(kReserveMax, total / 20);
+  const uint64_t least = reserve(total);
   // Turns back only with a little more room than it turned read-only at.
-  return free < (read_only_ ? reserve + reserve / 8 : reserve);
+  return free < (read_only_ ? least + least / 8 : least);
 }
 
 bool Health::map_full() const {
@@ -41,15 +70,25 @@ bool Health::map_full() const {
   return map_nearly_full(s) || (index_full_ && s.map_bytes > 0 && s.file_bytes + kMapReserve > s.map_bytes);
 }
 
-void Health::check_space(bool applying) {
+void Health::measure() {
   if (auto s = env_.disk.space()) space_ = *s;
   if (auto s = catalog_.index()->space(false)) {
-    if (!map_nearly_full(*s))
+    const bool near_limit = map_room(*s) < std::max(s->map_bytes / 8, 2 * kMapReserve);
+    if (!near_limit && !wants_space())
       s->free_bytes = index_space_.free_bytes;  // counted now and then
     else if (const auto counted = catalog_.index()->space(true))
       s = counted;
     index_space_ = *s;
   }
+  // Half of each reserve is left for deletes. On a shared disk, the journal grows too, a segment at a time.
+  const uint64_t half = index_reserve() / 2, segment = shares_disk() ? env_.config.segment_bytes : 0;
+  const uint64_t on_disk = std::max(half, saturating_sub(index_disk().free, half + segment));
+  const uint64_t in_map = saturating_sub(map_room(index_space_), map_reserve(index_space_) / 2);
+  backlog_limit_ = std::min(on_disk / (kIndexGrowth + (shares_disk() ? 1 : 0)), in_map / kIndexGrowth);
+}
+
+void Health::check_space(bool applying) {
+  measure();
   low_space_ = below_reserve(space_.free, space_.total) || map_nearly_full(index_space_) ||
                (index_space_.disk_total > 0 && below_reserve(index_space_.disk_free, index_space_.disk_total));
   if (index_full_ && !applying && !low_space_) index_full_ = false;  // a job tries by itself

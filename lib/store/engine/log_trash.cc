@@ -106,7 +106,7 @@ void LogTrash::expire_cut_offs(bool all) {
   const auto now = env_.clock.now();
   if (!all && now - last_sweep_ < kSweepEvery) return;
   last_sweep_ = now;
-  const uint64_t kept = static_cast<uint64_t>(base::to_ms(env_.config.trash_time)), now_ms = env_.clock.wall_ms();
+  const uint64_t kept = static_cast<uint64_t>(base::to_ms(env_.config.trash_time)), now_ms = health_.expiry_ms();
   auto task = [all, kept, now_ms, &disk = env_.disk] {
     const auto names = disk.list(kTrashDir);
     if (!names) return;

@@ -1,6 +1,7 @@
 #include "lib/store/engine/maintenance.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "lib/store/index/content.h"
 
@@ -12,6 +13,7 @@ using base::ok;
 namespace {
 
 constexpr uint32_t kCountRecords = 5000;  // counted in one background transaction
+constexpr uint32_t kFreeRecordsLeast = 64;
 
 }  // namespace
 
@@ -33,8 +35,11 @@ void Maintenance::free_some(model::ExtentId extent, size_t piece) {
   background_busy_ = true;
   const auto interval = catalog_.extents().at(extent).pieces[piece].interval;
   auto row = std::make_shared<ExtentRow>();
+  // A transaction needs new pages before it releases the old ones.
+  const uint32_t max = std::exchange(free_failed_, false) ? std::min(env_.config.free_records, kFreeRecordsLeast)
+                                                          : env_.config.free_records;
   index_writer_.index_txn(
-      [extent, interval, row, max = env_.config.free_records](WriteTxn& txn) -> base::Status {
+      [extent, interval, row, max](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(*row, read_extent(txn, extent));
         const auto it = std::find_if(row->pieces.begin(), row->pieces.end(),
                                      [&](const Piece& p) { return p.interval == interval && p.freeing(); });
@@ -48,6 +53,7 @@ void Maintenance::free_some(model::ExtentId extent, size_t piece) {
       },
       [this, extent, row](const base::Status& s) {
         background_busy_ = false;
+        free_failed_ = !s;
         if (s) catalog_.update_extent(extent, *row);
       });
 }

@@ -37,7 +37,7 @@ class Maintenance {
   Deduplication& deduplication_;
   Applier& applier_;
 
-  bool background_busy_ = false;
+  bool background_busy_ = false, free_failed_ = false;
 };
 
 }  // namespace cantle::store

@@ -64,13 +64,8 @@ base::Status QuorumLogs::can_add(const Log& log, BlockKind kind, uint64_t payloa
     return base::fail(later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
   if (payload_bytes > std::min<uint64_t>(journal_.payload_max(), model::kBlockMax))
     return base::fail(Code::too_large, "block does not fit in a journal segment");
-  if (kind == BlockKind::data) {
-    if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());
-    if (!journal_.has_room(payload_bytes + catalog_.quorum_logs() * kLocalRoom))
-      return base::fail(Code::read_only, "no room for another journal segment");
-  } else if (!journal_.has_room(payload_bytes)) {
+  if (kind != BlockKind::data && !journal_.has_room(payload_bytes))
     return base::fail(Code::read_only, "no room for another journal segment");
-  }
   return ok();
 }
 
@@ -91,7 +86,8 @@ base::Status QuorumLogs::check_memtable(const QuorumState& q, uint64_t payload_b
 
 bool QuorumLogs::overloaded(const model::PartitionId& partition, uint64_t unbuilt_bytes) const {
   const Log* log = catalog_.find_log(partition);
-  if (log == nullptr || !log->quorum || health_.read_only()) return false;  // build() reports these at once
+  if (log == nullptr || !log->quorum || health_.index_full()) return false;  // build() reports these at once
+  if (!admission_.check_backlog(0, log->quorum->bytes + unbuilt_bytes)) return true;
   // Leave room for the next write, and for blocks from the leaders of other partitions.
   const uint64_t bytes = unbuilt_bytes + std::min(env_.config.overlay_bytes, env_.config.queue_bytes_max) / 8;
   return !check_queue(bytes) || !check_memtable(*log->quorum, bytes);
@@ -102,6 +98,7 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   auto& q = *log->quorum;
   TRY(can_add(*log, spec.kind, payload.size()));
+  if (spec.kind == BlockKind::data) TRY(admission_.check_space(payload));
   if (!is_log_block(spec.kind)) return base::fail(Code::invalid, "invalid block kind for a log");
   if (spec.epoch < log->end.epoch || spec.epoch.value == 0)
     return base::fail(Code::invalid, "epoch is zero or older than the last epoch in the log");
@@ -109,6 +106,7 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   if (!spec.throttled) {
     TRY(check_queue(payload.size()));
     if (spec.kind == BlockKind::data) TRY(check_memtable(q, payload.size()));
+    if (spec.kind == BlockKind::data) TRY(admission_.check_backlog(payload.size()));
   }
   const auto now = env_.clock.now();
   BlockHeader h;
@@ -167,6 +165,10 @@ base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, con
   if (log->quorum->tail.size() + log->quorum->flying.size() >= kTailBlocksMax)
     return base::fail(later(Code::overloaded,
                             "too many uncommitted blocks (limit " + std::to_string(kTailBlocksMax) + "); retry later"));
+  if (h.kind == BlockKind::data) {
+    TRY(admission_.check_backlog(payload.size()));
+    TRY(admission_.admit_replicated(payload));
+  }
   add_log_block(catalog_.live().find(partition)->second, h, std::move(payload), std::move(done), sync);
   return log->end;
 }

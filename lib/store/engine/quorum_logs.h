@@ -10,6 +10,7 @@
 #include <optional>
 #include <vector>
 
+#include "lib/store/engine/admission.h"
 #include "lib/store/engine/applier.h"
 #include "lib/store/engine/catalog.h"
 #include "lib/store/engine/environment.h"
@@ -26,7 +27,8 @@ namespace cantle::store {
 class QuorumLogs {
  public:
   QuorumLogs(const Environment& env, Catalog& catalog, Journal& journal, Health& health, Superblock& superblock,
-             JournalQueue& queue, Memtable& memtable, LogReader& log_reader, QuorumTails& tails, Applier& applier)
+             JournalQueue& queue, Memtable& memtable, Admission& admission, LogReader& log_reader, QuorumTails& tails,
+             Applier& applier)
       : env_(env),
         catalog_(catalog),
         journal_(journal),
@@ -34,6 +36,7 @@ class QuorumLogs {
         superblock_(superblock),
         queue_(queue),
         memtable_(memtable),
+        admission_(admission),
         log_reader_(log_reader),
         tails_(tails),
         applier_(applier) {}
@@ -69,6 +72,7 @@ class QuorumLogs {
   Superblock& superblock_;
   JournalQueue& queue_;
   Memtable& memtable_;
+  Admission& admission_;
   LogReader& log_reader_;
   QuorumTails& tails_;
   Applier& applier_;

@@ -76,10 +76,19 @@ bool Reclaimer::freeing() const {
   return false;
 }
 
+bool Reclaimer::compaction_helps() const {
+  const base::Duration pause = std::chrono::seconds(compact_error_.empty() ? 2 : 60);
+  return health_.wants_space() && !health_.map_full() && health_.reusable_bytes() > health_.index_reserve() / 8 &&
+         env_.clock.now() >= compacted_at_ + pause;
+}
+
 void Reclaimer::tick() {
+  if (compacting_) return;
   // Freeing cannot finish while the index has no room to grow.
-  if (!compaction_wanted_ || compacting_ || (freeing() && !health_.index_full())) return;
-  compaction_wanted_ = false;
+  if (compaction_wanted_ && (!freeing() || health_.index_full()))
+    compaction_wanted_ = false;
+  else if (!compaction_helps())
+    return;
   compacting_ = true;
   compact_step(std::make_shared<Compaction>());
 }
@@ -90,6 +99,7 @@ void Reclaimer::compact_step(const std::shared_ptr<Compaction>& progress) {
   auto stepped = [this, progress, finished] {
     if (*finished && !**finished) return compact_step(progress);
     compacting_ = false;
+    compacted_at_ = env_.clock.now();
     compact_error_ = *finished ? "" : finished->error().text;
     if (!*finished && finished->error().code == base::Code::io_error) health_.fail(finished->error());
   };

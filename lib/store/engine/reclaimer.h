@@ -1,4 +1,5 @@
-// Reclaimer: reports what uses disk space, purges the trash on request and compacts the index.
+// Reclaimer: reports what uses disk space, purges the trash on request and compacts the index, on request or
+// when its free pages are needed on a nearly full disk.
 #pragma once
 
 #include "lib/model/storage_messages.h"
@@ -21,6 +22,7 @@ class Reclaimer {
 
  private:
   bool freeing() const;
+  bool compaction_helps() const;
   void add_replica(model::TableUsage& usage, const TenureRow& row) const;
   void compact_step(const std::shared_ptr<Compaction>& progress);
 
@@ -31,6 +33,7 @@ class Reclaimer {
   Retention& retention_;
 
   bool compaction_wanted_ = false, compacting_ = false;
+  base::Instant compacted_at_{};
   std::string compact_error_;
 };
 

@@ -17,14 +17,14 @@ void Retention::retire() {
   if (older == nullptr || health_.closing()) return;
   const uint64_t bytes_max = env_.config.retention_bytes != 0 ? env_.config.retention_bytes
                                                               : std::min(kRetentionMax, health_.space().total / 10);
-  const uint64_t now_ms = env_.clock.wall_ms();
+  const uint64_t now_ms = health_.expiry_ms();
   const auto age_max = static_cast<uint64_t>(base::to_ms(env_.config.retention_time));
   // Recovery starts at the older root; a lost index is rebuilt from the newest list of tenures.
   const uint64_t bound = std::min({older->applied.segment, catalog_.index_applied().segment,
                                    checkpoints_.image_segment(), journal_.durable().segment, pinned_segment()});
   while (!segments_.all().empty() && segments_.all().begin()->first < bound) {
     const auto& [number, info] = *segments_.all().begin();
-    const bool too_many = segments_.all().size() * env_.config.segment_bytes > bytes_max || health_.low_space();
+    const bool too_many = segments_.all().size() * env_.config.segment_bytes > bytes_max || health_.wants_space();
     if (!too_many) {
       if (!info.known) return segments_.learn(number);
       const bool too_old = info.newest_ms + age_max < now_ms;
@@ -46,7 +46,7 @@ uint64_t Retention::pinned_segment() const {
 }
 
 void Retention::expire_trash(bool all, const model::TableUuid& table) {
-  const uint64_t now_ms = env_.clock.wall_ms();
+  const uint64_t now_ms = health_.expiry_ms();
   for (const auto& [id, row] : catalog_.others()) {
     if (row.state != RowState::trash || catalog_.busy().contains(id.partition) || (!all && row.trash_until_ms > now_ms))
       continue;

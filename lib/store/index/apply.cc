@@ -1,5 +1,7 @@
 #include "lib/store/index/apply.h"
 
+#include <algorithm>
+
 #include "lib/base/testing.h"
 #include "lib/store/index/content.h"
 
@@ -64,6 +66,12 @@ base::Result<bool> ApplyJob::step() {
     }
   }
   return last;
+}
+
+void ApplyJob::shrink_slices() {
+  constexpr ApplyLimits kLeast{uint64_t{256} << 10, 128};
+  limits_.bytes = std::max(limits_.bytes / 8, std::min(limits_.bytes, kLeast.bytes));
+  limits_.records = std::max(limits_.records / 8, std::min(limits_.records, kLeast.records));
 }
 
 base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {

@@ -64,6 +64,8 @@ class ApplyJob {
            model::Version highest, ApplyLimits limits);
   // One transaction. no_space: nothing happened, step() again later. True: that was the last.
   base::Result<bool> step();
+  // After no_space: a smaller transaction needs fewer new pages before it releases the old ones.
+  void shrink_slices();
 
   const Pending& pending() const { return pending_; }
   uint64_t records() const { return records_; }                                     // applied so far

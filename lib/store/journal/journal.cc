@@ -133,10 +133,15 @@ bool Journal::has_room(uint64_t payload_bytes) const {
   return need <= here || (ready_ != nullptr && need <= options_.segment_bytes / 2);
 }
 
+// The next block needs a new segment.
+bool Journal::blocked() const {
+  return !queue_.empty() && head_.offset + framed_size(queue_.front().payload.size()) > options_.segment_bytes;
+}
+
 void Journal::pump() {
   if (writing_ || failed_ || queue_.empty()) return;
   if (!urgent_) return wait_for_more();
-  if (head_.offset + framed_size(queue_.front().payload.size()) > options_.segment_bytes && !next_segment()) return;
+  if (blocked() && !next_segment()) return;
   auto group = std::make_shared<Group>();
   group->file = file_;
   const uint64_t first = head_.sequence;
@@ -221,7 +226,13 @@ void Journal::make_ready() {
     made->from = retired_.front();
     retired_.pop_front();
   }
-  auto task = [made, &disk = disk_, bytes = options_.segment_bytes, fill = fill_] {
+  const uint64_t keep_free = handlers_.keep_free && !blocked() ? handlers_.keep_free() : 0;
+  auto task = [made, &disk = disk_, bytes = options_.segment_bytes, fill = fill_, keep_free] {
+    const auto allocate = [&]() -> base::Result<std::shared_ptr<File>> {
+      if (const auto space = disk.space(); keep_free > 0 && space && space->free < bytes + keep_free)
+        return base::fail(Code::no_space, "the index needs the remaining space");
+      return make_segment(disk, made->segment, bytes, fill);
+    };
     const auto recycle = [&]() -> base::Result<std::shared_ptr<File>> {
       TRY_ASSIGN(auto file, disk.open(segment_path(made->from), OpenMode::write));
       TRY_ASSIGN(const auto size, file->size());
@@ -235,7 +246,7 @@ void Journal::make_ready() {
       return std::shared_ptr<File>(std::move(file));
     };
     for (const auto old : made->remove) (void)disk.remove(segment_path(old));
-    made->file = made->from != 0 ? recycle() : make_segment(disk, made->segment, bytes, fill);
+    made->file = made->from != 0 ? recycle() : allocate();
   };
   executor_.run(Lane::background, std::move(task), [this, made, alive = std::weak_ptr(alive_)] {
     if (alive.expired()) return;
@@ -252,9 +263,22 @@ void Journal::retire(uint64_t segment) { retired_.push_back(segment); }
 
 void Journal::tick() {
   if (no_room_) make_ready();
-  if (making_ || retired_.size() <= kRecycleMax) return;
+  remove_retired(kRecycleMax);
+}
+
+void Journal::remove_next() {
+  if (!ready_ || head_.offset + queued_bytes_ + options_.segment_bytes / 128 > options_.segment_bytes) return;
+  ready_.reset();
+  no_room_ = true;
+  executor_.run(
+      Lane::background, [next = head_.segment + 1, &disk = disk_] { (void)disk.remove(segment_path(next)); }, nullptr);
+  handlers_.changed();
+}
+
+void Journal::remove_retired(size_t keep) {
+  if (making_ || retired_.size() <= keep) return;
   std::vector<uint64_t> remove;
-  while (retired_.size() > kRecycleMax) {
+  while (retired_.size() > keep) {
     remove.push_back(retired_.front());
     retired_.pop_front();
   }

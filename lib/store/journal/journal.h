@@ -68,6 +68,8 @@ struct JournalHandlers {
   std::function<void(std::vector<JournalBlock>, const std::shared_ptr<File>&)> durable;
   std::function<void(const base::Error&)> failed;
   std::function<void()> changed;  // the next segment became ready, or could not be made for want of room
+  std::function<uint64_t()>
+      keep_free{};  // bytes that a new segment must leave on the disk, unless a block waits for it
 };
 
 class Journal {
@@ -82,6 +84,10 @@ class Journal {
   // No longer needed by anyone: will be used again, or removed. In order, oldest first.
   void retire(uint64_t segment);
   void tick();  // tries again what failed for want of room
+  // For a full disk: removes the retired segments that were kept for reuse.
+  void remove_retired() { remove_retired(0); }
+  // Also gives up the segment that is ready to be the next, unless the current one is almost used up.
+  void remove_next();
 
   JournalPosition head() const { return head_; }        // where the next block goes
   JournalPosition durable() const { return durable_; }  // the first byte not durable
@@ -103,6 +109,8 @@ class Journal {
   void write(std::shared_ptr<Group> group);
   void written(const std::shared_ptr<Group>& group);
   void make_ready();
+  void remove_retired(size_t keep);
+  bool blocked() const;
   void wait_for_more();
   void fail(const base::Error& error);
 

@@ -84,6 +84,15 @@ TEST(Attempts, a_server_that_cannot_is_left_at_once_while_there_are_others) {
   }
 }
 
+TEST(Attempts, a_redirect_to_a_read_only_leader_does_not_hide_the_cause) {
+  Try t;
+  t.failed(error(Code::read_only));
+  t.failed(error(Code::not_leader));
+  EXPECT_EQ(t.attempts.answer(error(Code::not_leader)).code, Code::read_only);
+  t.failed(error(Code::unavailable));
+  EXPECT_EQ(t.attempts.answer(error(Code::not_leader)).code, Code::not_leader);
+}
+
 TEST(Attempts, waits_as_long_as_it_was_told) {
   for (const Code code : {Code::no_quorum, Code::overloaded}) {
     Try t;

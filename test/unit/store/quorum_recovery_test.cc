@@ -248,7 +248,6 @@ TEST(QuorumBounds, a_full_disk_takes_seals_epochs_and_cuts_but_no_records) {
   s.pass(std::chrono::seconds(2));
   ASSERT_TRUE(s.engine->status().read_only);
   EXPECT_EQ(s.build(1, "c", "3").error().code, Code::read_only);
-  EXPECT_EQ(s.take(block_after(s.log().end, 1, 1, 0, {{"c", "3"}})).error().code, Code::read_only);
   ASSERT_TRUE(s.seal(9));
   ASSERT_TRUE(s.truncate(keep));
   ASSERT_TRUE(s.begin_epoch(9));

@@ -1,0 +1,124 @@
+#!/usr/bin/env bats
+# Servers whose disks or index maps fill up: what still works, and how they become writable again.
+load ../lib/cluster
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+  MOUNTED=()
+}
+teardown() {
+  jobs -pr | xargs -r kill -KILL
+  own_cluster_down
+  for dir in "${MOUNTED[@]}"; do umount "$dir"; done
+}
+
+# small_disk SIZE SERVER...: moves each server to a file system of its own.
+small_disk() {
+  local p
+  for p in "${@:2}"; do
+    server stop "r${p#p}" "$p"
+    mv "$CLUSTER_DIR/$p" old
+    mkdir "$CLUSTER_DIR/$p"
+    mount -t tmpfs -o "size=$1" tmpfs "$CLUSTER_DIR/$p" || skip "cannot mount a tmpfs here"
+    MOUNTED+=("$CLUSTER_DIR/$p")
+    cp -a old/. "$CLUSTER_DIR/$p"
+    rm -r old
+    server start "$p" "r${p#p}"
+  done
+}
+read_only() { partc status --server "$1" | grep -q 'no space'; }
+# fill_disk KIB SERVER...: another program takes all but that much.
+fill_disk() {
+  local p
+  for p in "${@:2}"; do
+    fallocate -l "$(($(df -k --output=avail "$CLUSTER_DIR/$p" | tail -n 1) - $1))K" "$CLUSTER_DIR/$p/other"
+  done
+  for p in "${@:2}"; do wait_for 30 read_only "$p"; done
+}
+rows() { awk -v n="$1" 'BEGIN { v = sprintf("%4000s", "x"); for (i = 0; i < n; i++) print "key" i "\t" v }'; }
+applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = "$2" ]; }
+
+@test "with every disk full, puts name the cause, and reads and deletes work in both kinds of table" {
+  cluster_up --servers 3 --mdservers 1
+  small_disk 200m p1 p2 p3
+  for kind in quorum push; do
+    zkctl table create $kind --replication $kind
+    partc put $kind k v
+  done
+  fill_disk 2048 p1 p2 p3
+  for kind in quorum push; do
+    for _ in 1 2 3; do
+      run -75 partc put $kind other v --timeout 2s
+      assert_output --regexp 'read-only: no space.*READ_ONLY'
+    done
+    assert_equal "$(partc get $kind k)" v
+    partc delete $kind k
+    run -3 partc get $kind k
+  done
+  rm "$CLUSTER_DIR"/p?/other
+  for kind in quorum push; do wait_for 30 partc put $kind other v; done
+}
+
+@test "expiry makes a full server writable again" {
+  cluster_up --servers 1 --mdservers 1
+  small_disk 260m p1
+  for kind in quorum push; do zkctl table create $kind --replicas 1 --replication $kind --option ttl=15s; done
+  for kind in quorum push; do rows 2500 | partc load $kind --format tsv; done
+  for kind in quorum push; do wait_for 10 applied $kind 2500; done
+  fill_disk 2048 p1
+  for kind in quorum push; do wait_for 60 applied $kind 0; done
+  wait_for 60 partc put quorum k v --timeout 1s
+}
+
+@test "a drop makes a server writable again when not one byte is free" {
+  cluster_up --servers 1 --mdservers 1
+  small_disk 260m p1
+  zkctl table create bulk --replicas 1 --replication quorum
+  zkctl table create small --replicas 1
+  rows 8000 | partc load bulk --format tsv
+  wait_for 30 applied bulk 8000
+  zkctl node compact
+  cat /dev/zero >"$CLUSTER_DIR/p1/other" || true
+  wait_for 30 read_only p1
+  zkctl table drop bulk --accept-loss
+  wait_for 60 partc put small k v --timeout 1s
+}
+
+@test "a load that fills the disk leaves room for the index, a restart and a drop" {
+  cluster_up --servers 1 --mdservers 1
+  small_disk 200m p1
+  zkctl table create bulk --replicas 1 --replication quorum
+  zkctl table create small --replicas 1
+  rows 25000 >in
+  run ! partc load bulk in --format tsv --timeout 5s
+  assert_output --partial "no space"
+  wait_for 30 applied bulk "$(partc count bulk -o name)"
+  server kill p1
+  server start p1
+  zkctl table drop bulk --accept-loss
+  zkctl trash purge --accept-loss
+  wait_for 60 partc put small k v --timeout 1s
+}
+
+@test "deletes make room in a full index map" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --index-map-mib=16
+  zkctl table create t --replicas 1 --replication quorum
+  printf 'k%s\t%0100000d\n' {1..400} >in
+  run ! partc load t in --format tsv --batch 1 --timeout 3s
+  assert_output --partial "the index map is full"
+  for key in k{1..99..2}; do partc delete t "$key"; done
+  wait_for 30 partc put t k v --timeout 1s
+}
+
+@test "a push watch leaves a replica with a full disk" {
+  cluster_up --servers 3 --mdservers 1
+  small_disk 200m p1
+  zkctl table create t --replication push
+  # Each watch picks a replica at random.
+  for n in {1..10}; do spawn "watch$n" partc watch t --json --timeout 60s; done
+  for n in {1..10}; do wait_for 30 grep -q '"synced"' "watch$n"; done
+  fill_disk 1024 p1
+  partc put t order 1
+  for n in {1..10}; do wait_for 30 grep -q '"order"' "watch$n"; done
+}
