@@ -23,6 +23,10 @@ generation() { sed -n '1s/^generation: //p'; }
 copy_is_behind() { (($(zkctl cat "$(marker "$1")" | generation) > $(generation <"$BATS_TEST_TMPDIR/p$1/generation"))); }
 conditions_are() { [ "$(zkctl status --json | jq -r '[.conditions[] | .server + ":" + .kind] | join(" ")')" = "$1" ]; }
 holds() { [ "$(partc scan "$2" --direct "$CLUSTER_DIR/p$1" --keys-only -o name | xargs)" = "$3" ]; }
+has_no_leader() {
+  "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" status |
+    jq -e '.tables[] | select(.name == "q").partitions[0].state == "seeking"'
+}
 # all_hold KEYS: the cluster becomes healthy, and every replica of both tables has exactly these keys.
 all_hold() {
   wait_for 60 zkctl status -x
@@ -135,7 +139,11 @@ all_hold() {
   cold_copy 2
   change t q
   all_hold "new old"
-  server stop r1 r2 p1 p2
+  # A p3 that still led would refill the others. Stop them one by one, so that no election is in progress either.
+  server stop r1 r2 p1
+  wait_for 30 partc get q new
+  server kill p2
+  wait_for 30 has_no_leader p3
   put_back 1
   put_back 2
   server start p1 p2 r1 r2 --no-wait
