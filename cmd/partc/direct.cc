@@ -1,5 +1,7 @@
 #include "cmd/partc/direct.h"
 
+#include <algorithm>
+
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
@@ -13,10 +15,12 @@ using base::Code;
 Direct::Direct() = default;
 Direct::~Direct() = default;
 
-base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string& table, const std::string& data_dir) {
+base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string& table, const std::string& data_dir,
+                                                   bool obsolete_ok) {
   TRY_ASSIGN(const auto map, tool.map(table, std::chrono::seconds(10)));
   std::unique_ptr<Direct> direct(new Direct());
   direct->map_ = map;
+  direct->obsolete_ok_ = obsolete_ok;
   direct->table_ = map->table;
   direct->mapping_ = &model::key_mapping(*map);
   TRY_ASSIGN(direct->reader_, store::DirectReader::open(data_dir));
@@ -38,11 +42,26 @@ tl::unexpected<base::Error> not_here(const std::string& what) {
 
 }  // namespace
 
+// A server that was down while its replica was moved still has that replica, with records that may be long deleted.
+base::Status Direct::check_current(const store::Tenure& replica) const {
+  const auto& id = replica.id.assignment;
+  if (obsolete_ok_ || map_->replication != model::Replication::quorum || replica.region >= map_->next_region ||
+      map_->partitions.by_assignment(id) != nullptr)
+    return base::ok();
+  const auto* ended = model::find_ended(*map_, replica.id.partition);
+  if (ended != nullptr && std::ranges::count(ended->parent_assignments, id, &model::Assignment::id) != 0)
+    return base::ok();
+  return base::fail(Code::unavailable, "this directory's replica of region " + to_string(replica.region) +
+                                           " is obsolete: it was moved, split or merged; to export its old records, "
+                                           "run partc scan --direct with --level any");
+}
+
 base::Result<model::GetReply> Direct::get(const std::string& key) {
   TRY(model::check_point_key(model::dimensions(map_->keyspace), key));
   const auto routing_key = mapping_->routing_key(key);
   TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
+  TRY(check_current(*tenure));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
   if (!found || !is_live(*found)) return base::fail(Code::not_found, "no such key: " + base::escape(key));
   model::GetReply reply;
@@ -56,6 +75,7 @@ base::Result<bool> Direct::peek(const std::string& key) {
   const auto routing_key = mapping_->routing_key(key);
   TRY_ASSIGN(const auto tenure, reader_->find(table_, routing_key));
   if (!tenure) return not_here("the partition of key " + base::escape(key));
+  TRY(check_current(*tenure));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
   return found && is_live(*found);
 }
@@ -76,6 +96,7 @@ base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
     if (start.below ? below : t.interval.contains(start.bound)) here = &t;
   }
   if (!here) return not_here("the partition at key " + base::escape(start.bound));
+  TRY(check_current(*here));
 
   store::ScanRange range;
   range.box = box;

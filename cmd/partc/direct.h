@@ -10,14 +10,16 @@
 
 namespace cantle::store {
 class DirectReader;
-}
+struct Tenure;
+}  // namespace cantle::store
 
 namespace cantle::partc {
 
 class Direct {
  public:
-  // Which table is meant is asked of the cluster once.
-  static base::Result<std::unique_ptr<Direct>> open(Tool& tool, const std::string& table, const std::string& data_dir);
+  // Which table is meant is asked of the cluster once. `obsolete_ok`: also read quorum replicas that have left the map.
+  static base::Result<std::unique_ptr<Direct>> open(Tool& tool, const std::string& table, const std::string& data_dir,
+                                                    bool obsolete_ok = false);
   ~Direct();
 
   // not_found: no such record; unavailable: this directory does not hold the key's partition.
@@ -30,10 +32,12 @@ class Direct {
 
  private:
   Direct();
+  base::Status check_current(const store::Tenure& replica) const;
   std::unique_ptr<store::DirectReader> reader_;
   client::MapPtr map_;
   model::TableUuid table_;
   const model::KeyMapping* mapping_ = nullptr;
+  bool obsolete_ok_ = false;
 };
 
 }  // namespace cantle::partc

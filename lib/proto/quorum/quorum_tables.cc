@@ -32,6 +32,15 @@ std::string_view word(model::AssignmentState state) {
   return "unknown";
 }
 
+// Region numbers only grow, so partitions with higher numbers over the same keys are the replica's descendants. A map
+// that is older than the replica has an ancestor there instead.
+bool superseded(const model::Metadata& map, const Held& held) {
+  return held.region.value != 0 &&
+         std::all_of(map.partitions.begin(), map.partitions.end(), [&](const model::Partition& p) {
+           return held.region < p.region || p.interval.intersect(held.interval).empty();
+         });
+}
+
 void refuse(Where& w, Code code, std::string text, uint32_t retry_after_ms = 0) {
   w.kind = Where::Kind::refuse;
   w.error = {code, std::move(text)};
@@ -146,6 +155,12 @@ void QuorumTables::arrange(Table& t, bool first, Out& out) {
     const auto* those = p != nullptr ? &p->assignments : ended != nullptr ? &ended->parent_assignments : nullptr;
     const bool replaced = those != nullptr && std::none_of(those->begin(), those->end(), is_own);
     if (replaced) drop(c, std::string(kReplaced), out);
+    c.orphan = those == nullptr;
+    if (c.orphan && superseded(*t.map, c.held)) {
+      // drop_filled() decides below whether it can go. Until then it must not serve direct reads.
+      if (!c.held.aside && !c.creating && awaits_successor(*t.map, c.held)) set_aside(c, true, out);
+      continue;
+    }
     if (p != nullptr || replaced || c.held.aside || std::exchange(c.told, true)) continue;
     out.emplace_back(Say{base::Level::warn, "copy-unknown",
                          place(c.held) + " of table " + t.name + " is not in METADATA; it is kept but not served"});
@@ -526,9 +541,26 @@ bool QuorumTables::has_children(const model::Metadata& map, const model::EndedPa
   return true;
 }
 
+// Whether this server is a voter for some of these keys and has no data for them yet. That happens after a restored
+// directory was accepted, and the old replica may then be the last one with any records.
+bool QuorumTables::awaits_successor(const model::Metadata& map, const Held& old) const {
+  return std::any_of(map.partitions.begin(), map.partitions.end(), [&](const model::Partition& p) {
+    const auto* a = model::find_assignment(p, self_.server);
+    if (a == nullptr || !model::answers_reads(a->state) || p.interval.intersect(old.interval).empty()) return false;
+    const auto* successor = live(p.id);
+    return successor == nullptr || !successor->begun || successor->empty;
+  });
+}
+
 // What stands aside since it was split or merged, and what came of it is all filled here, or not here any more.
 void QuorumTables::drop_filled(Out& out) {
   for (auto& [own, c] : copies_) {
+    if (c.orphan && !c.dropping) {
+      const auto& map = *tables_.at(c.held.table).map;
+      if (superseded(map, c.held) && !awaits_successor(map, c.held))
+        drop(c, "its partition was split or merged without this replica", out);
+      continue;
+    }
     const auto* e = c.held.aside && !c.dropping ? ended_of(c) : nullptr;
     if (e == nullptr) continue;
     const auto& map = *tables_.at(c.held.table).map;
@@ -813,6 +845,7 @@ std::vector<CopyStatus> QuorumTables::copies() const {
     }
     if (c.held.aside) s.role = "kept";
     s.state = c.dropping ? "dropping" : c.creating ? "creating" : c.begun ? "serving" : "kept";
+    s.orphan = c.orphan && !c.dropping;
     all.push_back(std::move(s));
   }
   return all;

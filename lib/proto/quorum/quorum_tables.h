@@ -32,6 +32,8 @@
 //   * Copies go with their table (S52), and when the map has their partition without their assignment: that was taken
 //     out only after the government had said that it does not vote. What the map does not explain is kept, takes no
 //     part, and is told of.
+//   * The map forgets a split or merged partition without waiting for replicas that were replaced earlier. Such an
+//     orphan is dropped once newer regions cover its keys and this server's own replicas of them, if any, have data.
 // Units: Instant CLOCK_BOOTTIME. Threads: one.
 #pragma once
 
@@ -171,6 +173,7 @@ struct CopyStatus {
   std::string table;
   std::string role;   // as of the map: available, leaving …; kept, unknown
   std::string state;  // serving (its replica takes part), creating, dropping, kept
+  bool orphan = false;  // the map has no record of its partition, and it cannot be dropped yet
 };
 
 }  // namespace quorum_tables
@@ -223,6 +226,7 @@ class QuorumTables {
   struct Copy {
     quorum_tables::Held held;
     bool creating = false, begun = false, dropping = false, told = false;
+    bool orphan = false;   // the map has no record of its partition
     bool ending = false;   // its partition was split or merged
     bool merging = false;  // the lower one of two, with its neighbour here, too
     bool empty = false;    // a child that was begun without its parent's log, and is not filled yet
@@ -279,6 +283,7 @@ class QuorumTables {
     return !aside_of(table, partition, a).empty();
   }
   bool came_with_table(const Table& table, const model::PartitionId& partition, const model::Assignment& a) const;
+  bool awaits_successor(const model::Metadata& map, const quorum_tables::Held& old) const;
   void drop_filled(Out& out);
   void remember(Out& out);
   void observe(Table& table, Out& out);

@@ -764,6 +764,53 @@ TEST(QuorumTables, a_copy_that_was_replaced_before_its_partition_was_split_is_dr
   EXPECT_TRUE(rig.of<Say>().empty());
 }
 
+TEST(QuorumTables, a_replaced_replica_is_dropped_after_the_map_has_forgotten_its_partition) {
+  for (const bool aside : {false, true}) {
+    SplitRig rig;
+    const auto first = rig.copy_of(*rig.map.find("a"), aside), other = rig.copy_of(*rig.map.find("z"));
+    rig.take_out(first.partition);
+    rig.split_all("a", "f");
+    rig.map.ended.clear();
+    rig.start_with({first, other}, {1});
+    rig.install();
+    const auto drops = rig.of<Drop>();
+    ASSERT_EQ(drops.size(), 1u);
+    EXPECT_EQ(drops[0].assignment, first.assignment);
+  }
+}
+
+TEST(QuorumTables, an_orphan_is_set_aside_until_its_successors_on_this_server_have_data) {
+  SplitRig rig;
+  const auto old = rig.copy_of(*rig.map.find("a")), other = rig.copy_of(*rig.map.find("z"));
+  rig.split_all("a", "f");
+  rig.map.ended.clear();
+  auto low = rig.copy_of(*rig.map.find("a")), high = rig.copy_of(*rig.map.find("g"));
+  low.blank = high.blank = true;
+  rig.start_with({old, low, high, other}, {1});
+  rig.install();
+  EXPECT_EQ(rig.of<SetAside>().size(), 1u);
+  rig.take(rig.tables->filled(low.partition));
+  EXPECT_TRUE(rig.of<Drop>().empty());
+  EXPECT_EQ(std::ranges::count_if(rig.tables->copies(), &CopyStatus::orphan), 1);
+  rig.take(rig.tables->filled(high.partition));
+  const auto drops = rig.of<Drop>();
+  ASSERT_EQ(drops.size(), 1u);
+  EXPECT_EQ(drops[0].assignment, old.assignment);
+  EXPECT_EQ(std::ranges::count_if(rig.tables->copies(), &CopyStatus::orphan), 0);
+}
+
+TEST(QuorumTables, a_replica_that_is_newer_than_the_map_is_not_dropped) {
+  SplitRig rig;
+  rig.take_out(rig.map.find("a")->id);
+  rig.begin_split("a", "f");
+  const auto& pending = rig.map.find("a")->split->low;
+  const Held child{pending.id, AssignmentId::draw(rig.random), pending.region, rig.map.table, {"", "f"}};
+  rig.start_with({child, rig.copy_of(*rig.map.find("z"))}, {1});
+  rig.install();
+  EXPECT_TRUE(rig.of<Drop>().empty());
+  EXPECT_EQ(std::ranges::count_if(rig.tables->copies(), &CopyStatus::orphan), 1);
+}
+
 // S6: a child whose parent's copy was never here has lost its log.
 TEST(QuorumTables, a_child_of_which_nothing_is_here_is_lost) {
   SplitRig rig;
