@@ -1,56 +1,79 @@
 #include "cmd/partd/cluster/log_ends.h"
 
+#include <utility>
+
+#include "lib/base/log.h"
+
 namespace cantle::partd {
 
 using base::Code;
 
 namespace {
 
-constexpr size_t kSystemWritesMax = 128;  // in flight; the coordination service syncs them together
+constexpr size_t kSystemWritesMax = 32;  // in flight; elections share the session and must not wait for long
+constexpr base::Duration kSystemsEvery = std::chrono::seconds(1);
 
 }  // namespace
 
-// regions/<n>/systems/<server>: tenure and log end, for people and for a rebuild. Written at start, fill, split and
-// stop.
 void LogEnds::publish_systems() {
-  systems_stale_ = !run_.draining() && loop_.now() < systems_at_;
-  if (systems_stale_) return;
+  if (!run_.draining() && (loop_.now() < next_at_ || writing_ + queue_.size() > 0)) return next_system();
   const auto all = tables_.copies();
-  systems_at_ = loop_.now() + kSweepPausePerReplica * std::ssize(all);
+  next_at_ = loop_.now() + kSystemsEvery + kSweepPausePerReplica * std::ssize(all);
+  auto gone = std::exchange(published_, {});
   for (const auto& c : all) {
-    if (c.copy.aside || c.role == "unknown" || c.role == "child") continue;
     const auto map = tables_.installed(c.table);
-    const auto* p = map ? map->partitions.find(c.copy.partition) : nullptr;
+    if (!map || map->table != c.copy.table) continue;
+    const auto parent = layout_.systems(coord::table_directory(c.table), c.copy.region);
+    published_.insert(gone.extract(parent));
+    auto& published = published_[parent];
+    const auto* p = map->dropped || c.copy.aside ? nullptr : map->partitions.find(c.copy.partition);
     const auto* a = p == nullptr ? nullptr : model::find_assignment(*p, c.copy.assignment);
     const auto end = storage_.engine().durable(c.copy.partition);
     if (a == nullptr || !end) continue;
-    const auto done = systems_done_.find(a->id);
-    if (!run_.draining() &&
-        (!model::answers_reads(a->state) || (done != systems_done_.end() && done->second == a->slot)))
-      continue;
-    systems_done_[a->id] = a->slot;
-    const auto path = layout_.system(coord::table_directory(c.table), c.copy.region, storage_.identity().server);
-    systems_.emplace_back(path, coord::system_text({.slot = a->slot, .assignment = a->id, .version = end->lsn}));
+    if (!run_.draining() && (!model::answers_reads(a->state) || published == std::pair(a->id, a->slot))) continue;
+    published = {a->id, a->slot};
+    queue_.push_back({parent, coord::system_text({.slot = a->slot, .assignment = a->id, .version = end->lsn})});
   }
+  for (const auto& entry : gone) queue_.push_back({entry.first, std::nullopt});
   next_system();
 }
 
 void LogEnds::next_system() {
-  for (; writing_systems_ < kSystemWritesMax && !systems_.empty() && session_.connected(); systems_.pop_front())
-    write_system(systems_.front().first, systems_.front().second);
+  while (writing_ < kSystemWritesMax && !queue_.empty() && session_.connected()) {
+    const auto write = std::move(queue_.front());
+    queue_.pop_front();
+    writing_++;
+    write_system(write, false);
+  }
 }
 
-void LogEnds::write_system(const std::string& path, const std::string& text) {
-  writing_systems_++;
-  const auto next = [this, alive = alive_.flag()] {
-    if (!*alive) return;
-    writing_systems_--;
-    next_system();
+// Requests of one session run in order, so the two creations need only one round trip.
+void LogEnds::write_system(const Write& write, bool missing) {
+  const auto done = [this, alive = alive_.flag(), write](const auto& result) {
+    if (*alive) finish(write, result ? base::ok() : base::Status(base::fail(result.error())));
   };
-  session_.set(path, text, coord::kAnyVersion, [this, path, text, next](base::Result<coord::Stat> r) {
-    if (r || r.error().code != Code::not_found) return next();
-    session_.create(path, text, coord::CreateMode::persistent, [next](base::Result<std::string>) { next(); });
-  });
+  if (!write.text) return session_.remove(path(write), coord::kAnyVersion, done);
+  if (missing) {
+    session_.create(write.parent, "", coord::CreateMode::persistent, [](const auto&) {});
+    return session_.create(path(write), *write.text, coord::CreateMode::persistent, done);
+  }
+  session_.set(path(write), *write.text, coord::kAnyVersion,
+               [this, alive = alive_.flag(), write, done](const base::Result<coord::Stat>& set) {
+                 if (*alive && !set && set.error().code == Code::not_found) return write_system(write, true);
+                 done(set);
+               });
+}
+
+void LogEnds::finish(const Write& write, const base::Status& status) {
+  writing_--;
+  // not_found: the region's znode has been removed, or the metadata servers have not created it yet.
+  const bool missing = !status && status.error().code == Code::not_found;
+  if (!status && (write.text || !missing)) published_[write.parent].reset();
+  if (!status && !missing && session_.connected() && !std::exchange(warned_, true))
+    base::log(base::Level::warn, "log-end-not-published",
+              {{"path", path(write)}, {"error", to_string(status.error())}});
+  if (status) warned_ = false;
+  next_system();
 }
 
 }  // namespace cantle::partd

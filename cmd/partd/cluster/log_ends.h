@@ -1,8 +1,13 @@
-// LogEnds: publishes each replica's assignment and log position in the coordination service.
+// LogEnds: publishes each replica's assignment and log position as regions/<n>/systems/<server>.
+//
+// The znode is written when the replica becomes available, at startup and at shutdown, and is removed with the replica.
+// It is informational: no protocol reads it. A write that fails is repeated.
 #pragma once
 
 #include <deque>
 #include <map>
+#include <optional>
+#include <string>
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/tables.h"
@@ -17,12 +22,18 @@ class LogEnds {
 
   void publish_systems();
   void tick() {
-    if (systems_stale_) publish_systems();
+    if (!run_.draining()) publish_systems();
   }
 
  private:
+  struct Write {
+    std::string parent;               // regions/<n>/systems
+    std::optional<std::string> text;  // empty: remove the znode
+  };
   void next_system();
-  void write_system(const std::string& path, const std::string& text);
+  void write_system(const Write& write, bool missing);
+  void finish(const Write& write, const base::Status& status);
+  std::string path(const Write& write) const { return write.parent + "/" + storage_.identity().server.name; }
 
   io::Loop& loop_;
   const RunState& run_;
@@ -30,11 +41,12 @@ class LogEnds {
   coord::Session& session_;
   const coord::Layout& layout_;
   const Tables& tables_;
-  std::deque<std::pair<std::string, std::string>> systems_;  // path and text to write
-  std::map<model::AssignmentId, uint32_t> systems_done_;     // and the slot that was written
-  size_t writing_systems_ = 0;
-  bool systems_stale_ = false;
-  base::Instant systems_at_;  // not published again before this
+  std::deque<Write> queue_;  // at most one entry per replica, or two during shutdown
+  // By parent: the assignment and slot that were written. Empty: unknown, or the write failed.
+  std::map<std::string, std::optional<std::pair<model::AssignmentId, uint32_t>>> published_;
+  size_t writing_ = 0;
+  bool warned_ = false;
+  base::Instant next_at_;  // not published again before this
 
   Alive alive_;
 };
