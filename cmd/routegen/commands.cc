@@ -43,8 +43,15 @@ daemon::Cell names_cell(daemon::Format format, const route::ServerIds& servers) 
 
 client::Groups groups(Connection& c) { return {*c.session, *c.md}; }
 
-base::Result<Proposal> propose(Connection& c, const std::string& table, const route::PlanOptions& options) {
+// `measure`: replace options.background by the current one.
+base::Result<Proposal> propose(Connection& c, const std::string& table, route::PlanOptions options, bool measure) {
+  std::optional<route::ClusterLoad> load;
+  if (measure) {
+    TRY(c.cluster->map(table));
+    TRY_ASSIGN(load, c.load());
+  }
   TRY_ASSIGN(const auto map, groups(c).primary(table));
+  if (load) options.background = load->background(map->table);
   if (options.replicas != 0) TRY(groups(c).check_replicas(*map, options.replicas));
   TRY_ASSIGN(auto servers, c.cluster->servers());
   TRY_ASSIGN(auto planned, route::plan_table(*map, std::move(servers), options));
@@ -55,7 +62,7 @@ base::Result<Proposal> propose(Connection& c, const std::string& table, const ro
 base::Result<Proposal> open_plan(Connection& c, const daemon::GlobalFlags& global, const Flags& flags) {
   if (flags.file.empty()) {
     TRY(c.open(global));
-    return propose(c, flags.table, {flags.replicas, flags.repair, flags.leaders});
+    return propose(c, flags.table, {flags.replicas, flags.repair, flags.leaders}, true);
   }
   if (flags.replicas != 0 || flags.repair || flags.leaders)
     return base::fail(Code::usage,
@@ -68,7 +75,7 @@ base::Result<Proposal> open_plan(Connection& c, const daemon::GlobalFlags& globa
   if (!text) return base::fail(text.error());
   TRY_ASSIGN(const auto header, parse_plan(*text).map_error(in_file));
   TRY(c.open(global));
-  TRY_ASSIGN(auto proposal, propose(c, header.table, header.options).map_error(in_file));
+  TRY_ASSIGN(auto proposal, propose(c, header.table, header.options, false).map_error(in_file));
   TRY(check_current(header, proposal).map_error(in_file));
   return proposal;
 }
@@ -244,6 +251,7 @@ base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) 
     TRY_ASSIGN(maps, read());
   }
   TRY_ASSIGN(const auto servers, c.cluster->servers());
+  TRY_ASSIGN(const auto load, c.load());
   const auto who = watcher(c);
   daemon::Printer out(global.format,
                       {"table", "state", "partitions", "pending", "copies_left", "moving", "down", "watch"});
@@ -254,7 +262,8 @@ base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) 
     route::ServerIds down;
     for (const auto& s : servers)
       if (!s.live && route::partitions_on(*map, s.id) > 0) down.push_back(s.id);
-    TRY_ASSIGN(const auto next, route::plan_table(primary != nullptr ? *primary : *map, servers));
+    const auto& planned = primary != nullptr ? *primary : *map;
+    TRY_ASSIGN(const auto next, route::plan_table(planned, servers, {.background = load.background(planned.table)}));
     const char* state = next.changes.empty() ? "balanced" : "unbalanced";
     if (!down.empty() || !next.blocked.empty() || !next.deferred.empty()) state = "degraded";
     out.row({map->name, left.partitions > 0 ? "moving" : state, map->partitions.size(), left.partitions, left.copies,

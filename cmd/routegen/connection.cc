@@ -8,7 +8,6 @@ base::Status Connection::open(const daemon::GlobalFlags& flags) {
   if (auto valid = coord::validate_cluster_name(flags.cluster); !valid)
     return base::fail(base::Code::usage, valid.error().text);
   const coord::Layout layout(flags.cluster);
-  rpc::Identity identity;
   identity.role = "routegen";
   TRY_ASSIGN(identity.token, daemon::read_token(flags));
   TRY_ASSIGN(const auto options, daemon::tool_coord_options(flags));
@@ -25,6 +24,19 @@ base::Status Connection::open(const daemon::GlobalFlags& flags) {
   cluster.emplace(*session, *md);
   return client::wait_for<base::Nothing>(loop, std::chrono::seconds(10),
                                          [&](auto done) { addresses->refresh([done] { done(base::ok()); }); });
+}
+
+base::Result<route::ClusterLoad> Connection::load() {
+  TRY_ASSIGN(const auto names, cluster->table_names());
+  route::Maps maps;
+  bool complete = true;
+  for (const auto& name : names) {
+    if (auto map = cluster->map(name))
+      maps.push_back(std::move(*map));
+    else if (map.error().code != base::Code::no_such_table)
+      complete = false;
+  }
+  return route::ClusterLoad(maps, sizes(), complete);
 }
 
 }  // namespace cantle::routegen

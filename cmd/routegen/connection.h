@@ -2,6 +2,7 @@
 #pragma once
 
 #include "lib/client/rebalancer.h"
+#include "lib/client/sizes.h"
 #include "lib/daemon/app.h"
 #include "lib/io/loop.h"
 
@@ -11,7 +12,12 @@ constexpr const char* kWatchTask = "routegen-watch";  // the ephemeral znode of 
 
 struct Connection {
   base::Status open(const daemon::GlobalFlags& flags);
+  // Asks the running partition servers.
+  route::Sizes sizes() { return client::read_sizes(loop, *addresses, identity); }
+  // The load of all tables now. Tables whose map cannot be read are left out.
+  base::Result<route::ClusterLoad> load();
 
+  rpc::Identity identity;
   io::Loop loop;
   std::unique_ptr<coord::SyncSession> session;
   std::optional<client::CoordServers> addresses;

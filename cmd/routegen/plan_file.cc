@@ -72,6 +72,49 @@ void add_server(daemon::Json& j, const route::Server& s) {
   j.member("rack", s.rack).member("host", s.host);
 }
 
+// Sizes change all the time, so a plan carries the ones it was made from. Each load is [replicas, leaders, KiB].
+void add_background(daemon::Json& j, const route::Background& background) {
+  const auto add_load = [&](const std::string& key, const route::Load& load) {
+    j.key(key).array().number(load.replicas).number(load.leaders).number(load.kib).end();
+  };
+  j.key("background").object().member("complete", background.complete).key("servers").object();
+  for (const auto& [id, load] : background.servers) add_load(id.name, load);
+  j.end().key("totals").object();
+  for (const auto& [replicas, load] : background.totals) add_load(std::to_string(replicas), load);
+  j.end().key("room").object();
+  for (const auto& [id, kib] : background.room) j.member(id.name, kib);
+  j.end().key("sizes").array();
+  for (const auto kib : background.sizes) j.number(kib);
+  j.end().end();
+}
+
+// What is malformed or out of range is read as 0, so the recomputed plan differs from the file and is refused.
+route::Background parse_background(const Value& v) {
+  constexpr uint64_t kCountMax = uint64_t{1} << 24, kKibMax = uint64_t{1} << 44;
+  const auto number = [](const Value& n, uint64_t most) {
+    const auto value = whole_number(n).value_or(0);
+    return static_cast<int64_t>(value <= most ? value : 0);
+  };
+  const auto load = [&](const Value& l) {
+    if (!l.IsArray() || l.Size() != 3) return route::Load{};
+    return route::Load{number(l[0], kCountMax), number(l[1], kCountMax), number(l[2], kKibMax)};
+  };
+  const Value none(rapidjson::kObjectType);
+  const auto field = [&](const char* name) -> const Value& {
+    return v.IsObject() && v.HasMember(name) ? v[name] : none;
+  };
+  const auto members = [&](const char* name) { return (field(name).IsObject() ? field(name) : none).GetObject(); };
+  route::Background background{.complete = field("complete").IsTrue()};
+  for (const auto& m : members("servers")) background.servers[{string_of(m.name)}] = load(m.value);
+  for (const auto& m : members("room")) background.room[{string_of(m.name)}] = number(m.value, kKibMax);
+  for (const auto& m : members("totals"))
+    for (uint32_t replicas = 1; replicas <= model::kReplicasMax; ++replicas)
+      if (string_of(m.name) == std::to_string(replicas)) background.totals[replicas] = load(m.value);
+  if (field("sizes").IsArray())
+    for (const auto& kib : field("sizes").GetArray()) background.sizes.push_back(number(kib, kKibMax));
+  return background;
+}
+
 std::string input_hash(const Proposal& p) {
   daemon::Json j;
   j.array().text(to_string(p.map->txnid));
@@ -105,8 +148,9 @@ rapidjson::Document document_of(const Proposal& p) {
     if (!change.to_leader.name.empty()) j.member("leader", change.to_leader.name);
     j.end();
   }
+  add_background(j.end(), p.options.background);
   rapidjson::Document document;
-  document.Parse(j.end().end().str().c_str());
+  document.Parse(j.end().str().c_str());
   return document;
 }
 
@@ -119,6 +163,7 @@ std::string_view state_name(const route::Server& s) {
   if (s.drain) return "draining";
   if (!s.live) return "down";
   if (s.readonly) return "readonly";
+  if (s.unfit()) return "unfit";
   return s.reserve ? "reserve" : "live";
 }
 
@@ -171,7 +216,7 @@ base::Result<PlanHeader> parse_plan(std::string_view text) {
                     .checksum = word("checksum"),
                     .base_txnseq = number("base_txnseq"),
                     .options = {static_cast<uint32_t>(number("replicas")), field("repair_only").IsTrue(),
-                                field("store_leaders").IsTrue()}};
+                                field("store_leaders").IsTrue(), parse_background(field("background"))}};
 }
 
 base::Status check_current(const PlanHeader& header, const Proposal& recomputed) {

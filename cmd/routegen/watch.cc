@@ -16,6 +16,7 @@ using route::Watch;
 
 constexpr base::Duration kIntervalMin = std::chrono::milliseconds(10), kIntervalMax = Watch::kGapMax / 2;
 constexpr base::Duration kRepeatWarning = std::chrono::minutes(1);
+constexpr base::Duration kMeasureEveryMin = std::chrono::seconds(1), kMeasureEveryMax = std::chrono::minutes(1);
 
 struct WatchSettings {
   route::WatchOptions options;
@@ -68,11 +69,18 @@ class Watcher {
     Watch::Observed seen;
     TRY_ASSIGN(const auto names, c_.cluster->table_names());
     for (const auto& name : names) {
-      if (auto map = c_.cluster->map(name))
+      if (auto map = c_.cluster->map(name)) {
         seen.tables.push_back(std::move(*map));
-      else if (map.error().code != base::Code::no_such_table)
+      } else if (map.error().code != base::Code::no_such_table) {
         warn("table " + name + ": " + map.error().text);
+        seen.complete = false;
+      }
     }
+    if (settings_.options.level != route::Level::off && c_.loop.refresh_now() >= measure_at_) {
+      sizes_ = c_.sizes();
+      measure_at_ = c_.loop.refresh_now() + std::clamp(settings_.options.settle, kMeasureEveryMin, kMeasureEveryMax);
+    }
+    seen.sizes = sizes_;
     seen.now = c_.loop.refresh_now();
     TRY_ASSIGN(seen.servers, c_.cluster->servers());
     if (!machine_ || machine_->options() != settings_.options) machine_.emplace(settings_.options);
@@ -99,6 +107,10 @@ class Watcher {
     }
     if (!stat) return base::fail(stat.error());
     const bool active = stat->ephemeral_owner == c_.session->session().session_id();
+    // Tells zkctl status to report it if this task has no holder.
+    if (active && role_ != "active")
+      TRY(c_.session->set(c_.md->layout().tasks(), coord::Lines().add("expected", kWatchTask).text(),
+                          coord::kAnyVersion));
     if (const char* role = active ? "active" : "standby"; role_ != role) {
       role_ = role;
       base::log(base::Level::notice, role_, {{"level", settings_.level}});
@@ -130,6 +142,8 @@ class Watcher {
     auto txnseq = c_.cluster->commit(e.table, {e.goals});
     if (!txnseq) return base::fail(std::move(txnseq).error().wrap("table " + e.table));
     (e.repair ? repair_moves_ : rebalance_moves_) += e.moves;
+    if (!e.relieves.name.empty())
+      base::log(base::Level::warn, "relieving-full-server", {{"server", e.relieves.name}, {"table", e.table}});
     base::log(base::Level::notice, e.repair ? "repair" : "rebalance",
               {{"table", e.table}, {"moves", e.moves}, {"txnseq", txnseq->value}});
     return base::ok();
@@ -150,6 +164,8 @@ class Watcher {
   const WatchSettings& settings_;  // changed by SIGHUP
   std::string role_ = "starting";
   std::optional<Watch> machine_;
+  route::Sizes sizes_;
+  base::Instant measure_at_;
   std::map<std::string, base::Instant> warned_;
   uint64_t rounds_ = 0, failures_ = 0, repair_moves_ = 0, rebalance_moves_ = 0, marked_dead_ = 0;
 };

@@ -50,6 +50,7 @@ base::Result<std::vector<route::Server>> Rebalancer::servers() {
     if (info->role != coord::Role::partd) continue;
     const auto active = coord_.get(at.active(id));
     if (!active && active.error().code != Code::not_found) return base::fail(active.error());
+    const auto state = active ? coord::parse_active(active->value).value_or(coord::Active{}) : coord::Active{};
     list.push_back({.id = id,
                     .rack = info->rack,
                     .host = info->host,
@@ -60,7 +61,8 @@ base::Result<std::vector<route::Server>> Rebalancer::servers() {
                     .dead = info->dead,
                     .reserve = info->reserve,
                     .timed_out = info->timed_out,
-                    .readonly = active && coord::parse_active(active->value).value_or(coord::Active{}).readonly});
+                    .readonly = state.readonly,
+                    .verdict = state.verdict});
   }
   return list;
 }

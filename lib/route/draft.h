@@ -31,7 +31,10 @@ struct Draft {
 // Turns a legal draft into an optimal one: best balance first, then fewest copies.
 void refine(Draft& draft);
 
-// Gives every partition a leader from its row. Keeps the leaders in `table` unless `balance` needs a change.
-void choose_leaders(Table& table, const std::vector<Share>& replica_shares, bool balance);
+inline Share leader_share(const Share& replicas, uint32_t width) {
+  return {replicas.low / width, (replicas.high + width - 1) / width};
+}
+// Gives every partition a leader from its row. Keeps the draft's leaders unless `balance` needs a change.
+void choose_leaders(Draft& draft, bool balance);
 
 }  // namespace cantle::route

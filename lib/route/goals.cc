@@ -1,11 +1,13 @@
 #include "lib/route/goals.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
 
 #include "lib/base/bytes.h"
 #include "lib/model/table_config.h"
+#include "lib/route/cluster_balance.h"
 
 namespace cantle::route {
 namespace {
@@ -26,6 +28,15 @@ void sort_by_arrival(std::vector<Server>& servers) {
             [](const Server& a, const Server& b) { return std::tie(a.number, a.id) < std::tie(b.number, b.id); });
 }
 
+// The servers that have or are receiving the partition's data.
+ServerIds holding_servers(const model::Partition& p) {
+  auto list = model::settled_servers(p);
+  for (const auto& move : p.moves)
+    if (const auto* a = model::find_assignment(p, move.to); a && move.cancelled.value == 0)
+      if (!lists(list, a->server)) list.push_back(a->server);
+  return list;
+}
+
 // Translates between METADATA and the planner's tables.
 class TablePlanner {
  public:
@@ -33,25 +44,20 @@ class TablePlanner {
     sort_by_arrival(servers_);
     for (Index i = 0; i < servers_.size(); ++i) index_[servers_[i].id] = i;
     stored_ = table_of(target_servers);
-    holders_ = table_of([](const model::Partition& p) {
-      auto list = model::settled_servers(p);
-      for (const auto& move : p.moves)
-        if (const auto* a = model::find_assignment(p, move.to); a && move.cancelled.value == 0)
-          if (!lists(list, a->server)) list.push_back(a->server);
-      return list;
-    });
+    holders_ = table_of(holding_servers);
     for (const auto& s : servers_) out_.servers.push_back({s});
   }
 
   TablePlan describe_stored() && {
     for (const auto& p : map_.partitions) {
       const auto target = target_servers(p);
-      record(p, target, preferred_among(map_, p, target));
+      record(p, target, preferred_among(map_, p, target), 0);
     }
     return finish();
   }
 
   TablePlan run(const PlanOptions& options) && {
+    room_ = options.background.room;
     Policy policy{.replicas = options.replicas != 0 ? options.replicas : map_.replicas,
                   .placement = model::option(map_, "placement") == "ring" ? Placement::ring : Placement::spread,
                   .repair_only = options.repair_only,
@@ -59,13 +65,16 @@ class TablePlanner {
                   .seed = base::crc32c(map_.name)};
     // Every partition is named when the count changes.
     if (policy.replicas != map_.replicas) out_.goals.replicas = policy.replicas;
-    Plan next = plan(stored_, servers_, policy);
-    if ((next.copies > 0 || out_.goals.replicas != 0) && holders_ != stored_) next = plan(holders_, servers_, policy);
+    sizes_ = options.background.sizes;
+    sizes_.resize(stored_.size());
+    avoid_unfit();
+    if (!options.relieve.name.empty()) vacate(index(options.relieve), options.relieve_kib);
+    const Plan next = plan_within_room(policy, options);
 
     bool needed = options.store_leaders;
     size_t i = 0;
     for (const auto& p : map_.partitions) {
-      needed |= adopt(p, next.table.row(i), next.table.leaders[i]);
+      needed |= adopt(p, next.table.row(i), next.table.leaders[i], sizes_[i]);
       ++i;
     }
     if (!needed) out_.goals.goals.clear();
@@ -76,6 +85,110 @@ class TablePlanner {
   }
 
  private:
+  // Takes the moves towards unfit servers out of the starting point. The replicas that they would replace may stay.
+  void avoid_unfit() {
+    const auto unfit = [&](const ServerId& id) { return servers_[index(id)].unfit(); };
+    if (std::none_of(servers_.begin(), servers_.end(), [](const Server& s) { return s.unfit(); })) return;
+    const auto without_unfit = [&](const model::Partition& p, ServerIds row) {
+      const auto settled = model::settled_servers(p);
+      if (std::erase_if(row, [&](const ServerId& id) { return unfit(id) && !lists(settled, id); }) == 0) return row;
+      for (const auto& id : settled)
+        if (!lists(row, id)) row.push_back(id);
+      return row;
+    };
+    stored_ = table_of([&](const auto& p) { return without_unfit(p, target_servers(p)); });
+    holders_ = table_of([&](const auto& p) { return without_unfit(p, holding_servers(p)); });
+    size_t i = 0;
+    for (const auto& p : map_.partitions) {
+      const auto row = stored_.row(i);
+      if (!p.preferred_leader.name.empty() && unfit(p.preferred_leader) &&
+          std::any_of(row.begin(), row.end(), [&](Index s) { return s != kNone && servers_[s].receives(); }))
+        stored_.leaders[i] = holders_.leaders[i] = kNone;
+      ++i;
+    }
+  }
+
+  // Empties the slots of the server's largest replicas that have somewhere to go.
+  void vacate(Index server, int64_t kib) {
+    const Topology topology(servers_, map_.replicas);
+    std::vector<size_t> movable;
+    size_t i = 0;
+    for (const auto& p : map_.partitions) {
+      const auto row = stored_.row(i);
+      const size_t slot = std::find(row.begin(), row.end(), server) - row.begin();
+      bool has_target = false;
+      for (Index to = 0; to < topology.size() && slot < row.size() && !has_target; ++to)
+        has_target = to != server && topology.receives(to) && topology.fits(row, slot, to) && sizes_[i] <= room(to);
+      if (has_target && !in_transition(p) && !model::being_reshaped(p) && has_source(p)) movable.push_back(i);
+      ++i;
+    }
+    std::stable_sort(movable.begin(), movable.end(), [&](size_t a, size_t b) { return sizes_[a] > sizes_[b]; });
+    for (const size_t p : movable) {
+      for (auto* table : {&stored_, &holders_}) std::ranges::replace(table->row(p), server, kNone);
+      if ((kib -= std::max<int64_t>(sizes_[p], 1)) <= 0) break;
+    }
+  }
+
+  int64_t room(Index s) const {
+    const auto it = room_.find(servers_[s].id);
+    return it == room_.end() ? INT64_MAX : it->second;
+  }
+
+  // Closes each server that the plan would overfill, and plans again.
+  Plan plan_within_room(Policy policy, const PlanOptions& options) {
+    const auto open = servers_;
+    Plan next = plan_once(policy, options.background);
+    const auto unplaced = std::ranges::count(next.table.cells, kNone);
+    for (Index full = overfilled(next); full != kNone; full = overfilled(next)) {
+      servers_[full].readonly = true;
+      std::erase(policy.heirs, full);
+      out_.deferred = servers_[full].id.name + " is low on disk space";
+      next = plan_once(policy, options.background);
+    }
+    if (std::ranges::count(next.table.cells, kNone) == unplaced || !options.relieve.name.empty()) return next;
+    servers_ = open;
+    policy.repair_only = true;
+    return plan_once(policy, options.background);
+  }
+
+  Index overfilled(const Plan& next) const {
+    std::vector<int64_t> gain(servers_.size());
+    for (size_t p = 0; p < stored_.size(); ++p) {
+      for (const Index s : next.table.row(p))
+        if (s != kNone) gain[s] += sizes_[p];
+      for (const Index s : stored_.row(p))
+        if (s != kNone) gain[s] -= sizes_[p];
+    }
+    for (Index s = 0; s < servers_.size(); ++s)
+      if (gain[s] > room(s) && servers_[s].receives()) return s;
+    return kNone;
+  }
+
+  Plan plan_once(const Policy& policy, const Background& background) const {
+    const Table* before = &stored_;
+    Plan next = plan(*before, servers_, policy);
+    if ((next.copies > 0 || out_.goals.replicas != 0) && holders_ != stored_) {
+      before = &holders_;
+      next = plan(*before, servers_, policy);
+    }
+    if (policy.placement == Placement::ring || !policy.heirs.empty()) return next;
+    const bool any = !next.repair_only && out_.goals.replicas == 0 && may_move_for_others(background);
+    if (any || next.copies > 0)
+      balance_cluster(next, *before, servers_, background, any ? Freedom::any : Freedom::new_copies,
+                      map_.replication == model::Replication::quorum);
+    return next;
+  }
+
+  // All tables must see the same servers and sizes, or they would undo each other's moves.
+  bool may_move_for_others(const Background& background) const {
+    const auto unsettled = [&](const Server& s) {
+      const auto load = background.servers.find(s.id);
+      return load != background.servers.end() && load->second.replicas > 0 && !s.dead && !s.drain && !s.receives();
+    };
+    return background.complete && std::none_of(servers_.begin(), servers_.end(), unsettled) &&
+           std::none_of(map_.partitions.begin(), map_.partitions.end(), in_transition);
+  }
+
   TablePlan finish() {
     const auto key = [](const ServerLoad& s) {
       return std::pair(s.server.id.name.size(), std::string_view(s.server.id.name));
@@ -92,7 +205,7 @@ class TablePlanner {
     return it->second;
   }
 
-  Table table_of(ServerIds (*servers_of)(const model::Partition&)) {
+  Table table_of(const std::function<ServerIds(const model::Partition&)>& servers_of) {
     std::vector<ServerIds> rows;
     size_t width = 0;
     for (const auto& p : map_.partitions) width = std::max(width, rows.emplace_back(servers_of(p)).size());
@@ -116,7 +229,10 @@ class TablePlanner {
       if (planned[i] + held[i] == 0)
         s.weight = 0;
       else
-        out_.deferred = s.id.name + (s.live ? " is read-only" : " is down");
+        out_.deferred = s.id.name + " " +
+                        std::string(s.unfit() ? s.verdict.fault()
+                                    : s.live  ? "is read-only"
+                                              : "is down");
     }
     std::vector<Index> heirs;
     for (Index lost = 0; lost < servers_.size(); ++lost) {
@@ -167,7 +283,7 @@ class TablePlanner {
   }
 
   // Adds the partition's goal. Returns whether it differs from the stored target.
-  bool adopt(const model::Partition& p, std::span<const Index> row, Index leader_index) {
+  bool adopt(const model::Partition& p, std::span<const Index> row, Index leader_index, int64_t kib) {
     ServerIds chosen;
     for (const Index s : row)
       if (s != kNone) chosen.push_back(servers_[s].id);
@@ -184,17 +300,21 @@ class TablePlanner {
     auto leader = preferred_among(map_, p, target);
     if (can_copy && !leader.name.empty() && leader_index != kNone && lists(target, servers_[leader_index].id))
       leader = servers_[leader_index].id;
-    record(p, target, leader);
+    record(p, target, leader, kib);
     const bool differs = target != stored || leader != preferred_among(map_, p, stored) || out_.goals.replicas != 0;
     if (differs || leader != p.preferred_leader) out_.goals.goals.push_back({p.id, target, leader});
     return differs;
   }
 
-  void record(const model::Partition& p, const ServerIds& target, const ServerId& leader) {
+  void record(const model::Partition& p, const ServerIds& target, const ServerId& leader, int64_t kib) {
     const auto now = model::settled_servers(p);
     const auto old_leader = preferred_among(map_, p, now);
-    for (const auto& id : now) ++out_.servers[index(id)].replicas;
+    for (const auto& id : now) {
+      ++out_.servers[index(id)].replicas;
+      out_.servers[index(id)].kib += kib;
+    }
     for (const auto& id : target) {
+      out_.servers[index(id)].planned_kib += kib;
       ++out_.servers[index(id)].planned_replicas;
       out_.moves += lists(now, id) ? 0 : 1;
     }
@@ -211,6 +331,8 @@ class TablePlanner {
   std::vector<Server> servers_;
   std::map<ServerId, Index> index_;
   Table stored_, holders_;  // the stored target; the servers that have or are receiving the data
+  std::vector<int64_t> sizes_;
+  std::map<ServerId, int64_t> room_;
   size_t blocked_ = 0;
   TablePlan out_;
 };
@@ -296,7 +418,7 @@ model::ops::SetGoals keep_on(const model::Metadata& map, const ServerId& server)
 }
 
 base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers, size_t partitions,
-                                                     const Policy& policy) {
+                                                     const Policy& policy, const Background& background) {
   std::erase_if(servers, [](const Server& s) { return !s.receives(); });
   TRY(check_server_count(servers.size()));
   if (policy.replicas == 0) return base::fail(Code::invalid, "a table needs at least one replica");
@@ -304,7 +426,11 @@ base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers
     return base::fail(Code::unavailable, std::to_string(policy.replicas) + " servers are needed, " +
                                              std::to_string(servers.size()) + " can take a replica");
   sort_by_arrival(servers);
-  const Table table = plan(Table(partitions, 0), servers, policy).table;
+  const Table empty(partitions, 0);
+  Plan next = plan(empty, servers, policy);
+  if (policy.placement == Placement::spread)
+    balance_cluster(next, empty, servers, background, Freedom::new_copies, true);
+  const Table& table = next.table;
   std::vector<ServerIds> rows(partitions);
   for (size_t p = 0; p < partitions; ++p)
     for (const Index s : table.row(p))

@@ -5,12 +5,15 @@
 //   * A stored target that is still good is kept. Otherwise the transition is abandoned: planning starts from the
 //     replicas that exist, and copies in progress are reused where they fit.
 //   * A partition with too few live replicas to copy from is never given a new goal.
+//   * An unfit server keeps its replicas, but moves towards it and its stored preferences as a leader are redirected.
+//   * Balancing gives no server more bytes than it has room for. A repair does so only if there is no other server.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "lib/model/operation.h"
+#include "lib/route/cluster_load.h"
 #include "lib/route/planner.h"
 
 namespace cantle::route {
@@ -21,6 +24,9 @@ struct PlanOptions {
   uint32_t replicas = 0;       // 0: unchanged
   bool repair_only = false;    // move only the replicas of dead and draining servers
   bool store_leaders = false;  // store missing preferred leaders even if nothing else changes
+  Background background = {};
+  model::ServerId relieve = {};  // also move this server's largest replicas elsewhere: at least one, and `relieve_kib`
+  int64_t relieve_kib = 0;
 };
 
 // A partition that differs from its planned state. Leaders are empty in push tables.
@@ -33,6 +39,7 @@ struct Change {
 struct ServerLoad {
   Server server;
   int64_t replicas = 0, planned_replicas = 0, leaders = 0, planned_leaders = 0;
+  int64_t kib = 0, planned_kib = 0;
 };
 
 struct TablePlan {
@@ -55,7 +62,7 @@ base::Result<model::ops::SetGoals> cancel_goals(const model::Metadata& map);
 model::ops::SetGoals keep_on(const model::Metadata& map, const model::ServerId& server);
 // The servers of each partition of a new table, leader first. unavailable: too few servers.
 base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers, size_t partitions,
-                                                     const Policy& policy);
+                                                     const Policy& policy, const Background& background = {});
 
 // Where the partition will be once its goal and moves are complete.
 ServerIds target_servers(const model::Partition& partition);

@@ -10,18 +10,19 @@ namespace {
 class LeaderBalancer {
  public:
   LeaderBalancer(Table& table, std::vector<Share> shares) : table_(table), shares_(std::move(shares)) {
-    for (auto& share : shares_) share = {share.low / table.width, (share.high + table.width - 1) / table.width};
+    for (auto& share : shares_) share = leader_share(share, table.width);
     for (size_t p = 0; p < table.size(); ++p)
       if (!table.holds(p, table.leaders[p])) table.leaders[p] = kNone;
     load_ = tally(table.leaders, shares_.size());
   }
 
-  void fill() {
+  void fill(const Topology& topology) {
+    const auto rank = [&](Index s) { return std::pair(!topology.receives(s), load_[s] - shares_[s].low); };
     for (size_t p = 0; p < table_.size(); ++p) {
       if (table_.leaders[p] != kNone) continue;
       Index best = kNone;
       for (const Index s : table_.row(p))
-        if (s != kNone && (best == kNone || load_[s] - shares_[s].low < load_[best] - shares_[best].low)) best = s;
+        if (s != kNone && (best == kNone || rank(s) < rank(best))) best = s;
       if (best != kNone) transfer(p, best);
     }
   }
@@ -104,9 +105,9 @@ class LeaderBalancer {
 
 }  // namespace
 
-void choose_leaders(Table& table, const std::vector<Share>& replica_shares, bool balance) {
-  LeaderBalancer balancer(table, replica_shares);
-  balancer.fill();
+void choose_leaders(Draft& draft, bool balance) {
+  LeaderBalancer balancer(draft.plan.table, draft.shares);
+  balancer.fill(draft.topology);
   if (balance) balancer.balance();
 }
 

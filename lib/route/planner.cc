@@ -126,7 +126,7 @@ Plan plan_spread(Draft d, const Policy& policy) {
   if (balance) hand_out(d, random, may_give, &Share::low);
   if (policy.heirs.empty()) refine(d);
   d.plan.table.leaders = d.before.leaders;
-  choose_leaders(d.plan.table, d.shares, balance || (d.plan.copies > 0 && d.topology.can_balance()));
+  choose_leaders(d, balance || (d.plan.copies > 0 && d.topology.can_balance()));
   return std::move(d.plan);
 }
 

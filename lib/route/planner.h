@@ -16,7 +16,7 @@
 
 namespace cantle::route {
 
-constexpr uint32_t kAlgorithm = 1;
+constexpr uint32_t kAlgorithm = 2;
 
 // One row of servers per partition. kNone is an empty slot or an unknown leader.
 struct Table {

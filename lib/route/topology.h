@@ -10,11 +10,17 @@
 #include <vector>
 
 #include "lib/model/ids.h"
+#include "lib/model/verdict.h"
 
 namespace cantle::route {
 
 constexpr uint32_t kWeightMax = 100000;
 constexpr size_t kServersMax = 4096;  // refine() keeps a matrix of server pairs
+
+// An unconfirmed clock does not count. Every server starts with one, and if no majority agrees on a time, all have one.
+inline bool unfit_for_placement(const model::ServerVerdict& verdict) {
+  return !verdict.keeps_up() || verdict.clock == model::ClockState::wrong;
+}
 
 struct Server {
   model::ServerId id;
@@ -25,10 +31,12 @@ struct Server {
   bool drain = false, dead = false, reserve = false;
   bool timed_out = false;  // marked dead by `routegen watch` rather than by an operator
   bool readonly = false;   // serves as a source but receives nothing
+  model::ServerVerdict verdict = {};
   friend bool operator==(const Server&, const Server&) = default;
 
   bool member() const { return !drain && !dead && !reserve && weight > 0; }
-  bool receives() const { return member() && live && !readonly; }
+  bool unfit() const { return live && unfit_for_placement(verdict); }
+  bool receives() const { return member() && live && !readonly && !unfit(); }
 };
 
 using Index = uint32_t;  // position in the server list

@@ -1,6 +1,7 @@
 #include "lib/route/watch.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "lib/route/group.h"
 
@@ -15,17 +16,23 @@ Watch::Effects Watch::step(const Observed& seen) {
   auto planned = seen.tables;            // secondary tables follow their group's primary
   std::erase_if(planned, [&](const auto& map) { return primary_of(*map, seen.tables) != nullptr; });
   for (const auto& map : planned)
-    if (!map->dropped) replan(*map, true, effects);
+    if (!map->dropped) replan(seen, *map, true, effects);
+  for (const auto& s : servers_)
+    if (s.unfit() && s.verdict.disk_full && s.member()) relieve(seen, planned, s.id, effects);
   for (const auto& map : planned)
-    if (!map->dropped && may_balance(tables_.at(map->table))) replan(*map, false, effects);
+    if (!map->dropped && may_balance(tables_.at(map->table))) replan(seen, *map, false, effects);
   return effects;
 }
 
 void Watch::observe(const Observed& seen) {
   if (seen.now - now_ > kGapMax) *this = Watch(options_);
   now_ = seen.now;
-  const bool servers_changed = servers_ != seen.servers;
-  servers_ = seen.servers;
+  load_.reset();
+  auto servers = mask_recent_faults(seen.servers);
+  const bool servers_changed = servers_ != servers;
+  servers_ = std::move(servers);
+  bool load_changed = sizes_ != seen.sizes;
+  if (load_changed) sizes_ = seen.sizes;
 
   std::map<model::ServerId, Liveness> liveness;
   std::set<model::ServerId> leaving;
@@ -41,6 +48,7 @@ void Watch::observe(const Observed& seen) {
     if (map->dropped) continue;
     auto& t = tables[map->table] = tables_[map->table];
     if (t.txnseq == map->txnseq && !servers_changed) continue;
+    load_changed = true;
     t.txnseq = map->txnseq;
     t.changed = now_;
     if (!t.waiting_since) t.waiting_since = now_;
@@ -51,7 +59,31 @@ void Watch::observe(const Observed& seen) {
       for (const auto& a : p.assignments) t.degraded |= leaving.contains(a.server);
     }
   }
+  load_changed |= tables.size() != tables_.size();
   tables_ = std::move(tables);
+  if (load_changed)
+    for (auto& [id, t] : tables_) t.balance_checked = false;
+}
+
+// A server with a recent fault receives nothing new, but what was planned for it stays.
+std::vector<Server> Watch::mask_recent_faults(std::vector<Server> servers) {
+  std::map<model::ServerId, Fault> faults;
+  for (auto& s : servers) {
+    if (s.unfit()) {
+      const auto old = faults_.find(s.id);
+      const auto& fault = faults[s.id] = old != faults_.end() ? old->second : Fault{now_, now_};
+      if (now_ - fault.since >= options_.settle) continue;
+      s.readonly = true;
+    }
+    s.verdict = {};
+  }
+  faults_ = std::move(faults);
+  return servers;
+}
+
+ClusterLoad& Watch::load(const Observed& seen) {
+  if (!load_) load_.emplace(seen.tables, seen.sizes, seen.complete);
+  return *load_;
 }
 
 void Watch::check_servers(const Observed& seen, Effects& effects) {
@@ -90,11 +122,12 @@ bool Watch::may_balance(const TableState& table) const {
                          now_ - table.waiting_since.value_or(now_) >= kSettlePeriodsMax * options_.settle);
 }
 
-void Watch::replan(const model::Metadata& map, bool repair, Effects& effects) {
+void Watch::replan(const Observed& seen, const model::Metadata& map, bool repair, Effects& effects) {
   auto& t = tables_.at(map.table);
   bool& checked = repair ? t.repair_checked : t.balance_checked;
   if (checked || now_ < t.retry_at) return;
-  auto next = plan_table(map, servers_, {.repair_only = repair, .store_leaders = !repair});
+  auto next = plan_table(
+      map, servers_, {.repair_only = repair, .store_leaders = !repair, .background = load(seen).background(map.table)});
   if (repair) {
     const auto problem = next ? next->blocked : next.error().text;
     if (!problem.empty() && t.problem.empty()) effects.emplace_back(Warn{problem});
@@ -103,11 +136,54 @@ void Watch::replan(const model::Metadata& map, bool repair, Effects& effects) {
     t.waiting_since.reset();
   }
   if (!next || next->goals.goals.empty()) {
-    checked = true;
+    checked = repair || seen.complete;
     if (!repair) t.servers_changed = false;
     return;
   }
-  effects.emplace_back(Commit{map.name, std::move(next->goals), next->moves, repair});
+  commit(map, std::move(*next), repair, {}, effects);
+}
+
+// One batch at a time, from the table with the most bytes there. The server then has `settle` to free the space.
+void Watch::relieve(const Observed& seen, const Maps& planned, const model::ServerId& server, Effects& effects) {
+  constexpr int64_t kBatchDivisor = 10;
+  auto& fault = faults_.at(server);
+  Maps sources;
+  for (const auto& map : planned) {
+    if (map->dropped) continue;
+    const auto holds = static_cast<int64_t>(partitions_on(*map, server));
+    const auto stays = load(seen).on(server, map->table).replicas;
+    const auto& t = tables_.at(map->table);
+    // A table that is stuck must not hold up the others.
+    if (holds > stays && now_ - t.changed < options_.dead_timeout) fault.relief_at = now_ + options_.settle;
+    if (stays > 0 && now_ >= t.retry_at) sources.push_back(map);
+  }
+  if (now_ < fault.relief_at || sources.empty()) return;
+  fault.relief_at = now_ + std::max(options_.settle, kRetry);
+  std::stable_sort(sources.begin(), sources.end(), [&](const auto& a, const auto& b) {
+    return load_->on(server, a->table).kib > load_->on(server, b->table).kib;
+  });
+  const auto all = load_->on(server);
+  for (const auto& map : sources) {
+    auto next = plan_table(*map, servers_,
+                           {.repair_only = true,
+                            .background = load_->background(map->table),
+                            .relieve = server,
+                            .relieve_kib = std::max(all.kib, all.replicas) / kBatchDivisor});
+    if (next && !next->goals.goals.empty()) return commit(*map, std::move(*next), true, server, effects);
+  }
+  if (!std::exchange(fault.warned, true))
+    effects.emplace_back(
+        Warn{server.name + " has a full disk and no other server can take its replicas; free space or add a server"});
+}
+
+void Watch::commit(const model::Metadata& map, TablePlan plan, bool repair, const model::ServerId& relieves,
+                   Effects& effects) {
+  std::map<model::ServerId, Load> servers;
+  for (const auto& s : plan.servers) servers[s.server.id] = {s.planned_replicas, s.planned_leaders, s.planned_kib};
+  load_->replace(map.table, std::move(servers));
+  effects.emplace_back(Commit{map.name, std::move(plan.goals), plan.moves, repair, relieves});
+  auto& t = tables_.at(map.table);
+  t.changed = now_;
   t.retry_at = now_ + kRetry;
   t.busy = true;
   t.txnseq = {};  // look at the map again even if the commit fails

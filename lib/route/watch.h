@@ -9,6 +9,8 @@
 //     never while more than half of the servers are down.
 //   * A server that timed out receives nothing until it has been up for `hold_down`.
 //   * Repair never waits for balancing, and no table starts balancing while another is being repaired.
+//   * A server's fault redirects moves and leaders only once it has lasted for `settle`.
+//   * A server whose disk stays full loses a tenth of its bytes at a time, until it has space again.
 #pragma once
 
 #include <map>
@@ -46,6 +48,8 @@ class Watch {
     base::Instant now;
     std::vector<Server> servers;  // partition servers, in a stable order
     std::vector<std::shared_ptr<const model::Metadata>> tables;
+    std::optional<Sizes> sizes = {};  // as last reported
+    bool complete = true;             // false: the map of some table could not be read
   };
 
   struct MarkDead {  // set `dead` and `timed_out`
@@ -62,6 +66,7 @@ class Watch {
     model::ops::SetGoals goals;
     int64_t moves = 0;
     bool repair = false;
+    model::ServerId relieves = {};  // the full server that the moves take replicas from
   };
   struct Warn {  // emitted once when the problem appears
     std::string text;
@@ -77,6 +82,11 @@ class Watch {
     bool live;
     base::Instant since;
   };
+  struct Fault {
+    base::Instant since;      // when the server became unfit
+    base::Instant relief_at;  // when replicas may next be moved off it
+    bool warned = false;
+  };
   struct TableState {
     model::TxnSeq txnseq;
     base::Instant changed, retry_at;
@@ -89,15 +99,23 @@ class Watch {
   };
 
   void observe(const Observed& seen);
+  std::vector<Server> mask_recent_faults(std::vector<Server> servers);
   void check_servers(const Observed& seen, Effects& effects);
   bool may_balance(const TableState& table) const;
-  void replan(const model::Metadata& map, bool repair, Effects& effects);
+  void replan(const Observed& seen, const model::Metadata& map, bool repair, Effects& effects);
+  void relieve(const Observed& seen, const Maps& planned, const model::ServerId& server, Effects& effects);
+  void commit(const model::Metadata& map, TablePlan plan, bool repair, const model::ServerId& relieves,
+              Effects& effects);
+  ClusterLoad& load(const Observed& seen);
 
   WatchOptions options_;
   base::Instant now_;
   std::vector<Server> servers_;
   std::map<model::ServerId, Liveness> liveness_;
+  std::map<model::ServerId, Fault> faults_;
   std::map<model::TableUuid, TableState> tables_;
+  std::optional<Sizes> sizes_;
+  std::optional<ClusterLoad> load_;  // computed at most once per step
   bool outage_ = false;
 };
 
