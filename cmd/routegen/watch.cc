@@ -7,6 +7,7 @@
 #include "lib/client/op_driver.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/io/held_signal.h"
 #include "lib/metrics/endpoint.h"
 
 namespace cantle::routegen {
@@ -179,6 +180,7 @@ base::Result<int> watch(const daemon::GlobalFlags& global, const WatchFlags& fla
     TRY_ASSIGN(settings, parse_settings(flags));
     return base::ok();
   };
+  io::hold_signal(SIGHUP);
   Connection c;
   TRY(c.open(global));
   Watcher watcher(c, settings);

@@ -16,7 +16,10 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/reload.h"
+#include "lib/io/held_signal.h"
+#include "lib/io/standard_descriptors.h"
 #include "lib/io/tls.h"
+#include "lib/model/metadata.h"
 
 namespace cantle::daemon {
 namespace {
@@ -29,6 +32,7 @@ std::string base_name(const char* path) {
 }
 
 void prepare_process() {
+  io::reserve_standard_descriptors();
   // A peer that closes is an error of that one write, never the end of the process.
   std::signal(SIGPIPE, SIG_IGN);
   rlimit files{};
@@ -167,7 +171,9 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   };
 
   app.name(program);
-  app.set_version_flag("-V,--version", program + " " + CANTLE_VERSION);
+  app.set_version_flag("-V,--version", program + " " + CANTLE_VERSION + " (cluster formats " +
+                                           std::to_string(model::kFormatMin) + " to " +
+                                           std::to_string(model::kFormatMax) + ")");
   bool crash_points = false;
   auto* list = app.add_flag("--list-crash-points", crash_points, "List the crash points in this build");
   list->configurable(false);
@@ -214,6 +220,9 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     print_config(app, *file, arguments, flags.format);
     return kExitDone;
   }
+  // A daemon may take minutes to recover before it handles reload requests.
+  for (const auto* sub : app.get_subcommands())
+    if (sub->get_name() == "run") io::hold_signal(SIGHUP);
   const auto tls = io::Tls::load(flags.tls);
   if (!tls) return refuse(tls.error());
   io::set_default_tls(*tls);

@@ -1,17 +1,22 @@
 #include "lib/io/loop.h"
 
+#include <fcntl.h>
 #include <signal.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <mutex>
 #include <optional>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
+#include "lib/io/standard_descriptors.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
 
@@ -27,6 +32,22 @@ using Functions = std::vector<std::function<void()>>;
 void ignore_broken_pipes() {
   struct sigaction now {};
   if (sigaction(SIGPIPE, nullptr, &now) == 0 && now.sa_handler == SIG_DFL) signal(SIGPIPE, SIG_IGN);
+}
+
+// Returns 0 or an errno value. libuv aborts if it cannot create its process-wide signal pipe, so this first checks
+// that there are enough free descriptors.
+int init_loop(uv_loop_t& loop) {
+  constexpr size_t kDescriptorsNeeded = 8;
+  reserve_standard_descriptors();
+  std::vector<int> probes;
+  int error = 0;
+  while (error == 0 && probes.size() < kDescriptorsNeeded) {
+    const int fd = ::open("/", O_PATH | O_CLOEXEC);
+    if (fd < 0) error = errno;
+    if (fd >= 0) probes.push_back(fd);
+  }
+  for (const int fd : probes) ::close(fd);
+  return error == EMFILE || error == ENFILE ? error : -uv_loop_init(&loop);
 }
 
 }  // namespace
@@ -136,10 +157,12 @@ void Loop::Impl::turn(uv_run_mode mode) {
   turning = false;
 }
 
+// Throws std::system_error if the process has too few free descriptors.
 Loop::Loop() : impl_(std::make_unique<Impl>()) {
   auto& m = *impl_;
   ignore_broken_pipes();
-  CHECK(uv_loop_init(&m.loop) == 0);
+  if (const int error = init_loop(m.loop); error != 0)
+    throw std::system_error(error, std::generic_category(), "cannot create an event loop");
   m.loop.data = this;
   CHECK(uv_prepare_init(&m.loop, &m.prepare) == 0);
   CHECK(uv_check_init(&m.loop, &m.check) == 0);

@@ -2,6 +2,8 @@
 
 #include <uv.h>
 
+#include <csignal>
+
 #include "lib/base/check.h"
 #include "lib/io/loop.h"
 
@@ -11,6 +13,7 @@ struct Signal::State {
   uv_signal_t handle{};
   std::function<void()> fn;
   bool owned = true;
+  bool was_held = false;  // see held_signal.h
 };
 
 Signal::Signal(Loop& loop, int number, std::function<void()> fn) : state_(new State) {
@@ -22,12 +25,19 @@ Signal::Signal(Loop& loop, int number, std::function<void()> fn) : state_(new St
     if (state->owned) state->fn();
   };
   CHECK(uv_signal_start(&state_->handle, fire, number) == 0);
+  sigset_t own, before;
+  sigemptyset(&own);
+  sigaddset(&own, number);
+  pthread_sigmask(SIG_UNBLOCK, &own, &before);
+  state_->was_held = sigismember(&before, number) == 1;
 }
 
 Signal::~Signal() {
   state_->owned = false;
+  const int number = state_->handle.signum;
   uv_close(reinterpret_cast<uv_handle_t*>(&state_->handle),
            [](uv_handle_t* h) { delete static_cast<State*>(h->data); });
+  if (state_->was_held) std::signal(number, SIG_IGN);
 }
 
 }  // namespace cantle::io

@@ -18,7 +18,7 @@ teardown() {
   local program
   for program in "${PROGRAMS[@]}"; do
     run -0 "$program" --version
-    assert_output --regexp "^$program [0-9]+\.[0-9]+"
+    assert_output --regexp "^$program [0-9]+\.[0-9]+\.[0-9]+ \(cluster formats 1 to [0-9]+\)$"
     run -0 "$program" --help
     assert_output --partial config
     run -0 "$program" --list-crash-points
@@ -129,6 +129,32 @@ END
   assert_exists "$DIR/shared.sock"
   start m2
   wait_for 20 grep -Eq '^<5>20[0-9-]{8}T[0-9:.]{12}Z ready' "$DIR/m2.log"
+}
+
+@test "booting does not wait for a server that is not ready" {
+  command -v systemd-analyze >/dev/null || skip "no systemd-analyze"
+  mkdir -p "$DIR/units/multi-user.target.wants"
+  cp "$BATS_TEST_DIRNAME/../../systemd/cantle.target" "$DIR/units"
+  ln -s ../cantle.target "$DIR/units/multi-user.target.wants"
+  printf '[Unit]\nDescription=Boot\n' >"$DIR/units/multi-user.target"
+  SYSTEMD_UNIT_PATH=$DIR/units: SYSTEMD_LOG_LEVEL=debug systemd-analyze verify --man=no \
+    "$DIR/units/multi-user.target" >"$DIR/dump" 2>&1
+  grep 'Wants: cantle.target' "$DIR/dump"
+  run -1 grep 'After: cantle.target' "$DIR/dump"
+}
+
+@test "a SIGHUP during startup is handled once the daemon runs" {
+  zkctl init --coord "file://$DIR/coord" >/dev/null
+  mkfifo "$DIR/token"
+  spawn "$DIR/log" partd run --id p1 --data-dir "$DIR/p1" --coord "file://$DIR/coord" --listen 127.0.0.1:0 \
+    --socket "$DIR/p1.sock" --token-file "$DIR/token"
+  STARTED=$SPAWN_PID
+  # partd has opened the token file, and waits for its end.
+  # shellcheck disable=SC2016  # expanded by the inner shell
+  timeout 30 bash -c '{ kill -HUP "$1" && echo secret >"$2.new" && mv "$2.new" "$2" && echo secret; } >"$2"' - \
+    "$STARTED" "$DIR/token"
+  wait_for 30 grep -q ' reloaded' "$DIR/log"
+  wait_for 30 grep -q ' ready' "$DIR/log"
 }
 
 @test "the unit files are good and hardened" {
