@@ -1,0 +1,14 @@
+// partc lock: runs a command while holding a lock.
+#pragma once
+
+#include "cmd/partc/tool.h"
+
+namespace cantle::partc {
+
+struct LockFlags : CommonFlags {
+  std::string key, lock_ttl = "15s", wait, owner;
+  std::vector<std::string> command;
+};
+base::Result<int> run_locked(Tool& tool, const LockFlags& flags);
+
+}  // namespace cantle::partc
