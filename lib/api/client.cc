@@ -34,9 +34,7 @@ Result<Changes> Watch::next(Duration wait) {
 
 struct Client::Impl {
   std::shared_ptr<api::IoThread> thread;
-  io::TlsSettings tls_settings;
-  std::shared_ptr<io::Tls> tls;
-  std::atomic<uint64_t> last_watch = 0;
+  std::atomic<uint64_t> last_watch = 0, last_lock = 0;
 };
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -59,12 +57,10 @@ Result<Client> Client::connect(const ClientOptions& options) {
   if (options.max_pending == 0) return Error{ErrorCode::invalid, "max_pending must be at least 1"};
   auto addresses = client::parse_endpoints(options.endpoints);
   if (!addresses) return api::to_public(addresses.error());
+  const auto started = api::IoThread::start(std::move(*addresses), options);
+  if (!started) return started.error();
   auto impl = std::make_unique<Impl>();
-  impl->tls_settings = {.ca = options.tls.ca, .cert = options.tls.cert, .key = options.tls.key};
-  const auto tls = io::Tls::load(impl->tls_settings);
-  if (!tls) return api::to_public(tls.error());
-  impl->tls = *tls;
-  const auto thread = impl->thread = api::IoThread::start(std::move(*addresses), options, *tls);
+  const auto thread = impl->thread = started.value();
   Client result(std::move(impl));
   const auto status =
       thread->wait<std::monostate>([&](auto done) { thread->request<std::monostate>(done, &api::Session::connect); });
@@ -72,10 +68,54 @@ Result<Client> Client::connect(const ClientOptions& options) {
   return result;
 }
 
-Status Client::reload_tls() {
-  if (!impl_->tls) return Error{ErrorCode::invalid, "this client does not use TLS"};
-  if (const auto status = impl_->tls->reload(impl_->tls_settings); !status) return api::to_public(status.error());
-  return std::monostate();
+Status Client::reload_tls() { return impl_->thread->reload_tls(); }
+
+struct Lock::Impl {
+  Impl(std::shared_ptr<api::IoThread> io, uint64_t number, api::Grant granted)
+      : thread(std::move(io)), id(number), grant(std::move(granted)) {}
+  ~Impl() {
+    if (thread->inherited()) return;
+    grant.holder->forget_callback();
+    thread->post([lock = id](api::Session& session) { session.locks().drop(lock); });
+  }
+  std::shared_ptr<api::IoThread> thread;
+  uint64_t id;
+  api::Grant grant;
+};
+
+Lock::Lock(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Lock::Lock(Lock&&) noexcept = default;
+Lock& Lock::operator=(Lock&&) noexcept = default;
+Lock::~Lock() = default;
+
+const Version& Lock::token() const { return impl_->grant.token; }
+
+bool Lock::held() const {
+  return impl_ && !impl_->thread->inherited() && base::SystemClock().now() < impl_->grant.held_until->load();
+}
+
+void Lock::release_async(Callback<std::monostate> done) {
+  impl_->thread->request(std::move(done), [id = impl_->id](api::Session& session, Callback<std::monostate> reply) {
+    session.locks().release(id, std::move(reply));
+  });
+}
+
+Status Lock::release() {
+  return impl_->thread->wait<std::monostate>([&](auto done) { release_async(done); });
+}
+
+void Client::lock_async(std::string table, Key key, const LockOptions& options, Callback<Lock> done) {
+  const uint64_t id = ++impl_->last_lock;
+  Callback<api::Grant> granted = [thread = impl_->thread, id, done = std::move(done)](Result<api::Grant> grant) {
+    Result<Lock> lock = grant ? Result<Lock>(Lock(std::make_unique<Lock::Impl>(thread, id, std::move(grant).value())))
+                              : Result<Lock>(grant.error());
+    if (done) done(std::move(lock));
+  };
+  impl_->thread->request(std::move(granted), &api::Session::lock, id, std::move(table), std::move(key), options);
+}
+
+Result<Lock> Client::lock(std::string table, Key key, const LockOptions& options) {
+  return impl_->thread->wait<Lock>([&](auto done) { lock_async(std::move(table), std::move(key), options, done); });
 }
 
 Watch Client::watch(std::string table, const WatchOptions& options) {

@@ -1,7 +1,12 @@
 #include "lib/api/io_thread.h"
 
-#include <csignal>
+#include <openssl/crypto.h>
 
+#include <csignal>
+#include <system_error>
+
+#include "lib/api/convert.h"
+#include "lib/api/exit_hook.h"
 #include "lib/io/loop.h"
 
 namespace cantle::api {
@@ -17,50 +22,105 @@ void block_signals() {
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
 }
 
+Error forked() {
+  return {ErrorCode::cancelled, "the client belongs to the parent process; call Client::connect again after fork"};
+}
+
+Error out_of_resources(const std::system_error& error) {
+  return {ErrorCode::overloaded,
+          std::string(error.what()) + "; check the process's limits on open files, threads and memory"};
+}
+
 }  // namespace
 
-std::shared_ptr<IoThread> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options,
-                                          std::shared_ptr<io::Tls> tls) {
+Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options) {
   auto self = std::make_shared<IoThread>();
   self->max_pending_ = options.max_pending;
-  std::promise<void> promise;
-  const auto started = promise.get_future();
-  self->thread_ = std::thread([&, self, ready = std::move(promise)]() mutable {
-    block_signals();
-    current_thread = self.get();
-    io::Loop loop;
-    loop.set_tls(std::move(tls));
-    Session session(loop, std::move(addresses), options);
-    self->loop_ = &loop;
-    self->session_ = &session;
-    ready.set_value();
-    loop.run();
-  });
-  started.wait();
+  self->tls_settings_ = {.ca = options.tls.ca, .cert = options.tls.cert, .key = options.tls.key};
+  const bool secure = !options.tls.ca.empty();
+  if (secure && !install_exit_hook())
+    return Error{ErrorCode::cancelled, "cannot use TLS: the process is exiting, or OpenSSL cannot be initialized"};
+  auto tls = io::Tls::load(self->tls_settings_);
+  if (!tls) return to_public(tls.error());
+  self->tls_ = std::move(*tls);
+  std::promise<Status> ready;
+  std::promise<void> end;
+  auto started = ready.get_future();
+  self->ended_ = end.get_future();
+  try {
+    self->thread_ = std::thread([&, self, ready = std::move(ready), end = std::move(end)]() mutable {
+      self->run(std::move(addresses), options, std::move(ready));
+      if (!self->tls_settings_.ca.empty()) OPENSSL_thread_stop();
+      end.set_value();
+    });
+  } catch (const std::system_error& error) {
+    return out_of_resources(std::system_error(error.code(), "cannot start a thread"));
+  }
+  if (const auto status = started.get(); !status) {
+    self->thread_.join();
+    return status.error();
+  }
+  if (secure) close_at_exit(self);
   return self;
+}
+
+void IoThread::run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started) {
+  block_signals();
+  current_thread = this;
+  std::optional<io::Loop> loop;
+  try {
+    loop.emplace();
+  } catch (const std::system_error& error) {
+    return started.set_value(out_of_resources(error));
+  }
+  loop->set_tls(tls_);
+  Session session(*loop, std::move(addresses), options);
+  loop_ = &*loop;
+  session_ = &session;
+  started.set_value(std::monostate());
+  loop->run();
 }
 
 bool IoThread::is_current() const { return current_thread == this; }
 
 void IoThread::close() {
+  if (inherited()) return;
+  std::thread thread;
   {
     const std::lock_guard lock(mutex_);
-    closed_ = true;
-    ++pending_;
-    loop_->post([this] {
-      session_->close_watches();
-      release();
-    });
+    if (!std::exchange(closed_, true)) {
+      thread = std::move(thread_);
+      tls_.reset();
+      ++pending_;
+      loop_->post([this] {
+        session_->cancel_waits();
+        release();
+      });
+    }
   }
-  is_current() ? thread_.detach() : thread_.join();
+  if (thread.joinable()) is_current() ? thread.detach() : thread.join();
+  if (!is_current()) ended_.wait();
+}
+
+Status IoThread::reload_tls() {
+  if (inherited()) return forked();
+  if (tls_settings_.ca.empty()) return Error{ErrorCode::invalid, "this client does not use TLS"};
+  std::unique_lock lock(mutex_);
+  const auto tls = tls_;
+  lock.unlock();
+  if (!tls) return Error{ErrorCode::cancelled, "the client is closed"};
+  if (const auto status = tls->reload(tls_settings_); !status) return to_public(status.error());
+  return std::monostate();
 }
 
 void IoThread::post(Task task) {
+  if (inherited()) return;
   const std::lock_guard lock(mutex_);
   if (!closed_) loop_->post([this, task = std::move(task)] { task(*session_); });
 }
 
 std::optional<Error> IoThread::admit(Task task) {
+  if (inherited()) return forked();
   const std::lock_guard lock(mutex_);
   if (closed_) return Error{ErrorCode::cancelled, "the client is closed"};
   if (pending_ >= max_pending_)
@@ -73,7 +133,7 @@ std::optional<Error> IoThread::admit(Task task) {
 
 void IoThread::release() {
   const std::lock_guard lock(mutex_);
-  if (--pending_ == 0 && closed_) loop_->stop();
+  if (--pending_ == 0 && closed_) loop_->post([this] { session_->locks().release_all([this] { loop_->stop(); }); });
 }
 
 }  // namespace cantle::api

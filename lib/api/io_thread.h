@@ -3,8 +3,12 @@
 // Invariants
 //   * Every request gets exactly one callback.
 //   * After close() nothing new is accepted, and the thread ends with the last pending request.
+//   * A thread that uses TLS is closed at exit, before OpenSSL frees its global state.
+//   * In a forked child, which has no such thread, requests fail and nothing else has an effect.
 // Threads: any.
 #pragma once
+
+#include <unistd.h>
 
 #include <future>
 #include <mutex>
@@ -19,10 +23,11 @@ class IoThread {
  public:
   using Task = std::function<void(Session&)>;
 
-  static std::shared_ptr<IoThread> start(std::vector<io::Address> addresses, const ClientOptions& options,
-                                         std::shared_ptr<io::Tls> tls);
+  static Result<std::shared_ptr<IoThread>> start(std::vector<io::Address> addresses, const ClientOptions& options);
   // Waits for the thread, unless called from it.
   void close();
+  Status reload_tls();
+  bool inherited() const { return ::getpid() != process_; }
   // Dropped after close().
   void post(Task task);
 
@@ -52,15 +57,20 @@ class IoThread {
   }
 
  private:
+  void run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started);
   bool is_current() const;
   std::optional<Error> admit(Task task);
   void release();
 
-  std::thread thread_;
+  const pid_t process_ = ::getpid();
   io::Loop* loop_ = nullptr;  // these two live on the thread's stack
   Session* session_ = nullptr;
   size_t max_pending_ = 0;
+  io::TlsSettings tls_settings_;
+  std::shared_future<void> ended_;
   std::mutex mutex_;  // guards the members below, and keeps the loop alive during a post
+  std::thread thread_;
+  std::shared_ptr<io::Tls> tls_;  // until close()
   size_t pending_ = 0;
   bool closed_ = false;
 };

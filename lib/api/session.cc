@@ -158,6 +158,20 @@ void Session::increment(const std::string& table, Key key, int64_t by, const Upd
   with_map(table, options.timeout, done, std::move(send));
 }
 
+void Session::lock(uint64_t id, const std::string& table, Key key, const LockOptions& options,
+                   const Callback<Grant>& done) {
+  auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration) -> base::Status {
+    TRY_ASSIGN(auto joined, wire_key(map, key));
+    client::LockOptions settings{.ttl = to_internal(options.ttl),
+                                 .timeout = to_internal(options.timeout.value_or(timeout_)),
+                                 .owner = options.owner};
+    if (options.wait) settings.wait = to_internal(*options.wait);
+    locks_.acquire(id, table, std::move(joined), settings, options.on_lost, done);
+    return base::ok();
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
 void Session::open_watch(uint64_t id, std::string table, const WatchOptions& options) {
   watches_.try_emplace(id, client_, std::move(table), options);
 }

@@ -2,6 +2,7 @@
 // Threads: the loop's.
 #pragma once
 
+#include "lib/api/lock_set.h"
 #include "lib/api/watch_reader.h"
 #include "lib/client/endpoints/endpoints.h"
 
@@ -26,7 +27,15 @@ class Session {
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }
   void close_watch(uint64_t id) { watches_.erase(id); }
-  void close_watches() { watches_.clear(); }
+
+  void lock(uint64_t id, const std::string& table, Key key, const LockOptions& options, const Callback<Grant>& done);
+  LockSet& locks() { return locks_; }
+
+  // The first step of closing: ends the requests that could wait without limit.
+  void cancel_waits() {
+    watches_.clear();
+    locks_.cancel_waits();
+  }
 
  private:
   // Sends a request, given its table's map and the time that is left. On an error it has consumed nothing.
@@ -44,6 +53,7 @@ class Session {
   client::Client client_;
   coord::LoopTimers timers_{loop_};
   std::map<uint64_t, WatchReader> watches_;
+  LockSet locks_{client_};
 };
 
 }  // namespace cantle::api

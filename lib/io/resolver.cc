@@ -1,6 +1,7 @@
 #include "lib/io/resolver.h"
 
 #include <netdb.h>
+#include <pthread.h>
 #include <uv.h>
 
 #include <algorithm>
@@ -58,9 +59,17 @@ struct Lookup::Pending {
   std::mutex mutex;
   std::map<std::string, std::set<const Lookup*>> waiting;  // one entry for each running thread
 
+  // Never destroyed, because a global client may need it at exit. A forked child has none of the threads, so it
+  // starts with a new one.
   static std::shared_ptr<Pending> instance() {
-    static const auto pending = std::make_shared<Pending>();
-    return pending;
+    static const std::shared_ptr<Pending>* current = nullptr;
+    static std::once_flag once;
+    std::call_once(once, [] {
+      const auto renew = [] { current = new std::shared_ptr<Pending>(std::make_shared<Pending>()); };
+      renew();
+      pthread_atfork(nullptr, nullptr, renew);
+    });
+    return *current;
   }
 
   void resolve(const std::string& host) {

@@ -26,11 +26,16 @@ const char* refusal_text(int reason) {
   }
 }
 
+// SSL_get_error() reports whatever is in the thread's error queue, including errors of an application's callbacks.
+void clear_foreign_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 }  // namespace
 
 TlsStream::TlsStream(const Tls& tls, std::string host) : ssl_(SSL_new(tls.context().get())), host_(std::move(host)) {
-  CHECK(ssl_ != nullptr);
-  auto* bio = make_bio();
+  auto* bio = ssl_ == nullptr ? nullptr : make_bio();
+  if (bio == nullptr) return;  // decrypt() reports it
   SSL_set_bio(ssl_, bio, bio);
   SSL_set_app_data(ssl_, this);
   SSL_set_verify(ssl_, host_.empty() ? SSL_get_verify_mode(ssl_) : SSL_VERIFY_PEER, [](int ok, X509_STORE_CTX* check) {
@@ -43,10 +48,11 @@ TlsStream::TlsStream(const Tls& tls, std::string host) : ssl_(SSL_new(tls.contex
   });
   if (host_.empty()) {
     SSL_set_accept_state(ssl_);
+    usable_ = true;
     return;
   }
   SSL_set_connect_state(ssl_);
-  CHECK(expect_host(SSL_get0_param(ssl_), host_));
+  usable_ = expect_host(SSL_get0_param(ssl_), host_);
   if (!is_numeric_host(host_)) SSL_set_tlsext_host_name(ssl_, host_.c_str());
 }
 
@@ -54,9 +60,9 @@ TlsStream::~TlsStream() { SSL_free(ssl_); }
 
 // Reads from input_ and appends to output_. A memory BIO would add a copy in each direction.
 BIO* TlsStream::make_bio() {
-  static BIO_METHOD* const method = [] {
+  static BIO_METHOD* const method = []() -> BIO_METHOD* {
     auto* m = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "cantle");
-    CHECK(m != nullptr);
+    if (m == nullptr) return nullptr;
     BIO_meth_set_read_ex(m, [](BIO* bio, char* data, size_t size, size_t* done) {
       auto& input = static_cast<TlsStream*>(BIO_get_data(bio))->input_;
       *done = input.copy(data, size);
@@ -74,17 +80,18 @@ BIO* TlsStream::make_bio() {
     BIO_meth_set_ctrl(m, [](BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1L : 0L; });
     return m;
   }();
-  auto* bio = BIO_new(method);
-  CHECK(bio != nullptr);
+  auto* bio = method == nullptr ? nullptr : BIO_new(method);
+  if (bio == nullptr) return nullptr;
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   return bio;
 }
 
 base::Result<std::string_view> TlsStream::decrypt(std::string_view input, std::span<char> buffer) {
+  if (!usable_) return base::fail(base::Code::unavailable, "cannot set up TLS: " + take_openssl_error());
+  clear_foreign_errors();
   input_ = input;
   if (!established_) {
-    ERR_clear_error();
     const int rc = SSL_do_handshake(ssl_);
     established_ = rc == 1;
     if (!established_ && SSL_get_error(ssl_, rc) != SSL_ERROR_WANT_READ) return base::fail(failure());
@@ -107,6 +114,7 @@ base::Result<std::string_view> TlsStream::decrypt(std::string_view input, std::s
 }
 
 base::Status TlsStream::encrypt(std::string_view plaintext) {
+  clear_foreign_errors();
   if (bytes_under_key_ >= kTlsRekeyBytes && SSL_is_init_finished(ssl_) == 1) {
     if (SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED) != 1) return base::fail(failure());
     bytes_under_key_ = 0;

@@ -49,7 +49,7 @@ class TlsStream {
   std::string output_;
   std::string certificate_problem_;
   uint64_t bytes_under_key_ = 0;
-  bool established_ = false, peer_closed_ = false, received_data_ = false;
+  bool usable_ = false, established_ = false, peer_closed_ = false, received_data_ = false;
 };
 
 // What to answer a client that sent `request` in plaintext where TLS is required.

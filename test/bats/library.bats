@@ -13,7 +13,8 @@ setup_file() {
   export PKG_CONFIG_LIBDIR=$PREFIX/lib/pkgconfig
   env -u MAKEFLAGS make -s -C "$BATS_TEST_DIRNAME/../.." install-library B="$CANTLE_BIN/.." PREFIX="$PREFIX"
   cd "$BATS_FILE_TMPDIR" || return
-  cp "$BATS_TEST_DIRNAME/../library/api_test.cc" .
+  cp "$BATS_TEST_DIRNAME/../library/"{api,host}_test.cc .
+  compile host_test.cc host_test -lssl -lcrypto
   compile api_test.cc api_test -lgtest_main -lgtest
 }
 
@@ -35,7 +36,7 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -I"$PREFIX/include" -x c++ - <<<'#include <cantle/client.h>'
   nm -DC --defined-only "$PREFIX/lib/libcantle.so" >symbols
   grep -q 'Client::connect' symbols
-  run -1 grep -vE ' cantle::v0::(Client|Watch)::| CANTLE_0$' symbols
+  run -1 grep -vE ' cantle::v0::(Client|Lock|Watch)::| CANTLE_0$' symbols
 }
 
 @test "the installed example builds and runs" {
@@ -61,4 +62,13 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   server reload
   wait_for 20 partc --endpoints "$ENDPOINTS" --token-file app.token count orders
   TOKEN=$(<app.token) api_test 'Secure.*'
+}
+
+@test "the host survives exit, fork, missing descriptors and its own OpenSSL errors" {
+  orders_up 1 --tls --tcp-only
+  for scenario in exit exit-own-openssl few-descriptors closed-descriptors fork openssl-errors; do
+    echo "$scenario"
+    timeout 120 "$BATS_FILE_TMPDIR/host_test" "$scenario" "$ENDPOINTS" "$CANTLE_TLS_CA" "$CANTLE_TLS_CERT" "$CANTLE_TLS_KEY"
+  done
+  assert_equal "$(partc count orders --prefix exit/)" 200
 }

@@ -150,6 +150,42 @@ TEST_F(Api, destruction_finishes_requests_and_cancels_watches) {
   EXPECT_EQ(code(watch.next(1h)), ErrorCode::cancelled);
 }
 
+TEST_F(Api, a_lock_excludes_others_until_it_is_released) {
+  auto first = client.lock("orders", "lock", {.owner = "first"}).value();
+  EXPECT_TRUE(first.held());
+  const auto refused = client.lock("orders", "lock", {.wait = 0s});
+  ASSERT_EQ(code(refused), ErrorCode::condition_failed);
+  EXPECT_NE(refused.error().message.find("first"), std::string::npos);
+  auto waiter = std::async([&] { return client.lock("orders", "lock").value().token(); });
+  EXPECT_TRUE(first.release());
+  EXPECT_FALSE(first.held());
+  EXPECT_EQ(code(first.release()), ErrorCode::condition_failed);
+  EXPECT_GT(waiter.get(), first.token());
+  EXPECT_TRUE(client.lock("orders", "lock", {.wait = 10s}));
+  EXPECT_EQ(code(client.lock("pushed", "lock")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.lock("orders", "lock", {.ttl = 0s})), ErrorCode::invalid);
+}
+
+TEST_F(Api, a_lock_reports_its_loss) {
+  std::promise<ErrorCode> lost;
+  auto lock = client.lock("orders", "lost", {.ttl = 6s, .on_lost = [&](const Error& e) { lost.set_value(e.code); }});
+  client.remove("orders", "lost").value();
+  EXPECT_EQ(lost.get_future().get(), ErrorCode::condition_failed);
+  EXPECT_FALSE(lock->held());
+  EXPECT_EQ(code(lock->release()), ErrorCode::condition_failed);
+}
+
+TEST_F(Api, destruction_releases_locks_and_cancels_waiters) {
+  std::optional other(Client::connect(options()).value());
+  const auto lock = other->lock("orders", "closing", {.ttl = 1h}).value();
+  std::optional<ErrorCode> waited;
+  other->lock_async("orders", "closing", {}, [&](const auto& result) { waited = code(result); });
+  other.reset();
+  EXPECT_EQ(waited, ErrorCode::cancelled);
+  EXPECT_FALSE(lock.held());
+  EXPECT_EQ(code(client.get("orders", "closing")), ErrorCode::not_found);
+}
+
 TEST_F(Api, limits_pending_requests) {
   auto limited = options();
   limited.max_pending = 1;

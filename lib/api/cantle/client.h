@@ -33,6 +33,29 @@ class Watch {
   std::unique_ptr<Impl> impl_;
 };
 
+// A lock that its client renews in the background; see cantle-ttl(7). Destroying it starts a release, and destroying
+// its client releases it.
+class Lock {
+ public:
+  Lock(Lock&&) noexcept;
+  Lock& operator=(Lock&&) noexcept;
+  ~Lock();
+
+  // The fencing token. It stays the same while the lock is held, and is greater for every later holder.
+  const Version& token() const;
+  // False once the lock is released or may be lost. Does not block.
+  bool held() const;
+  // condition_failed: the lock was lost or already released. After other errors it expires by itself.
+  Status release();
+  void release_async(Callback<std::monostate> done);
+
+ private:
+  friend class Client;
+  struct Impl;
+  explicit Lock(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
+};
+
 // Any number of threads may share a client.
 class Client {
  public:
@@ -63,6 +86,10 @@ class Client {
   void append_async(std::string table, Key key, std::string bytes, const UpdateOptions& options,
                     Callback<int64_t> done);
   void increment_async(std::string table, Key key, int64_t by, const UpdateOptions& options, Callback<int64_t> done);
+
+  // Needs a quorum table. condition_failed: another holder kept the lock for all of `options.wait`.
+  Result<Lock> lock(std::string table, Key key, const LockOptions& options = {});
+  void lock_async(std::string table, Key key, const LockOptions& options, Callback<Lock> done);
 
   // Does not block. Errors are reported by Watch::next().
   Watch watch(std::string table, const WatchOptions& options = {});

@@ -3,10 +3,13 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "result.h"
 
 namespace cantle {
 inline namespace v0 {
@@ -102,6 +105,15 @@ struct ScanOptions {
 struct Page {
   std::vector<Record> records;  // may be empty before the scan is complete
   std::string cursor;           // empty: the scan is complete
+};
+
+struct LockOptions {
+  Duration ttl = std::chrono::seconds(15);  // a dead holder keeps the lock this long; 1 second to 24 hours
+  std::optional<Duration> wait{};           // for another holder. Unset: without limit; zero: try once
+  std::string owner{};                      // stored in the record; empty: the host name and process ID
+  // Called at most once, on the client's thread, and never after the Lock is destroyed. It must not block or throw.
+  std::function<void(const Error&)> on_lost{};
+  std::optional<Duration> timeout{};  // for acquiring and releasing while the cluster does not answer
 };
 
 struct WatchOptions {

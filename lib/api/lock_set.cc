@@ -1,0 +1,71 @@
+#include "lib/api/lock_set.h"
+
+#include <utility>
+#include <vector>
+
+#include "lib/api/convert.h"
+
+namespace cantle::api {
+
+void LockHolder::report_loss(const Error& error) noexcept {
+  const std::lock_guard lock(mutex_);
+  if (const auto callback = std::exchange(on_lost_, nullptr)) callback(error);
+}
+
+void LockHolder::forget_callback() {
+  const std::lock_guard lock(mutex_);
+  on_lost_ = nullptr;
+}
+
+void LockSet::acquire(uint64_t id, std::string table, std::string key, const client::LockOptions& options,
+                      std::function<void(const Error&)> on_lost, Callback<Grant> done) {
+  if (closing_) return done(Error{ErrorCode::cancelled, "the client is closed"});
+  const auto holder = std::make_shared<LockHolder>(std::move(on_lost));
+  const auto lock = entries_[id].lock =
+      std::make_shared<client::Lock>(client_, std::move(table), std::move(key), options);
+  lock->acquire(
+      [this, id, holder, until = lock->held_until(),
+       done = std::move(done)](const base::Result<model::Version>& token) {
+        if (!token) {
+          drop(id);
+          return done(to_public(token.error()));
+        }
+        entries_.at(id).holder = holder;
+        done(Grant{to_string(*token), until, holder});
+      },
+      [holder](const base::Error& error) { holder->report_loss(to_public(error)); });
+}
+
+void LockSet::release(uint64_t id, Callback<std::monostate> done) {
+  auto node = entries_.extract(id);
+  if (node.empty()) return done(Error{ErrorCode::condition_failed, "the lock is already released"});
+  ++releasing_;
+  node.mapped().lock->release([this, done = std::move(done)](const base::Status& status) {
+    done(status ? Status(std::monostate()) : Status(to_public(status.error())));
+    if (--releasing_ == 0 && all_released_) all_released_();
+  });
+}
+
+void LockSet::drop(uint64_t id) {
+  release(id, [](const Status&) {});
+}
+
+void LockSet::cancel_waits() {
+  closing_ = true;
+  std::vector<uint64_t> waiting;
+  for (const auto& [id, entry] : entries_)
+    if (!entry.holder) waiting.push_back(id);
+  for (const uint64_t id : waiting) drop(id);
+}
+
+void LockSet::release_all(std::function<void()> done) {
+  while (!entries_.empty()) {
+    const auto [id, entry] = *entries_.begin();
+    if (entry.holder) entry.holder->report_loss({ErrorCode::cancelled, "the client is closed"});
+    drop(id);
+  }
+  if (releasing_ == 0) return done();
+  all_released_ = std::move(done);
+}
+
+}  // namespace cantle::api

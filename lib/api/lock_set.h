@@ -1,0 +1,57 @@
+// LockSet: the locks of one public Client, by ID.
+// Threads: the loop's, except for LockHolder and Grant.
+#pragma once
+
+#include <map>
+#include <mutex>
+
+#include "lib/api/cantle/types.h"
+#include "lib/client/lock/lock.h"
+
+namespace cantle::api {
+
+// The application's on_lost callback. After forget_callback() returns, it is not running and never will.
+class LockHolder {
+ public:
+  explicit LockHolder(std::function<void(const Error&)> on_lost) : on_lost_(std::move(on_lost)) {}
+  void report_loss(const Error& error) noexcept;
+  void forget_callback();
+
+ private:
+  std::recursive_mutex mutex_;  // the callback may destroy its Lock
+  std::function<void(const Error&)> on_lost_;
+};
+
+struct Grant {
+  Version token;
+  std::shared_ptr<const std::atomic<base::Instant>> held_until;
+  std::shared_ptr<LockHolder> holder;
+};
+
+class LockSet {
+ public:
+  explicit LockSet(client::Client& client) : client_(client) {}
+
+  void acquire(uint64_t id, std::string table, std::string key, const client::LockOptions& options,
+               std::function<void(const Error&)> on_lost, Callback<Grant> done);
+  void release(uint64_t id, Callback<std::monostate> done);
+  void drop(uint64_t id);
+  // Fails current and later calls of acquire().
+  void cancel_waits();
+  // Calls `done` when every release has ended.
+  void release_all(std::function<void()> done);
+
+ private:
+  struct Entry {
+    std::shared_ptr<client::Lock> lock;
+    std::shared_ptr<LockHolder> holder;  // null while the lock is being acquired
+  };
+
+  client::Client& client_;
+  std::map<uint64_t, Entry> entries_;
+  size_t releasing_ = 0;
+  bool closing_ = false;
+  std::function<void()> all_released_;
+};
+
+}  // namespace cantle::api
