@@ -7,6 +7,13 @@ namespace cantle::coord::zk {
 Acl open_acl() { return {{"world", "anyone", ZOO_PERM_ALL}}; }
 Acl creator_acl() { return {{"auth", "", ZOO_PERM_ALL}, {"world", "anyone", ZOO_PERM_READ}}; }
 
+Acl inherited_acl(Acl root, std::string_view path) {
+  const auto parent = [](std::string_view p) { return p.substr(0, std::min(p.rfind('/'), p.size())); };
+  const bool region = parent(path).ends_with("/regions") && parent(parent(parent(path))).ends_with("/distribution");
+  if (region && !is_world_writable(root)) std::erase_if(root, [](const AclEntry& e) { return e.scheme == "world"; });
+  return root;
+}
+
 Acl from_library(const ACL_vector& list) {
   Acl acl;
   for (int i = 0; i < list.count; ++i) acl.push_back({list.data[i].id.scheme, list.data[i].id.id, list.data[i].perms});
@@ -25,8 +32,8 @@ bool lists_own_credentials(const Acl& acl) {
                      [](const AclEntry& entry) { return entry.scheme == "digest" && !entry.id.ends_with(":x"); });
 }
 
-AclView::AclView(const Acl& acl) {
-  for (const auto& entry : acl)
+AclView::AclView(Acl acl) : acl_(std::move(acl)) {
+  for (const auto& entry : acl_)
     entries_.push_back(
         {entry.permissions, {const_cast<char*>(entry.scheme.c_str()), const_cast<char*>(entry.id.c_str())}});
 }

@@ -2,12 +2,14 @@
 //
 // A session with credentials gives each persistent znode the current ACL of the cluster's root. Credentials alone
 // therefore lock nobody out, and setting the root's ACL switches all sessions over without a restart. Its ephemeral
-// znodes always get creator_acl(), which lets zkctl see that their owner has authenticated.
+// znodes always get creator_acl(), which lets zkctl see that their owner has authenticated. Region znodes hold
+// split keys, which are users' keys, so only credentials give access to them in a secured cluster.
 #pragma once
 
 #include <zookeeper/zookeeper.h>
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "lib/base/time.h"
@@ -27,18 +29,23 @@ using Acl = std::vector<AclEntry>;  // sorted
 Acl open_acl();
 // All permissions for the session's credentials, and read permission for everyone.
 Acl creator_acl();
+// The ACL of the persistent znode at `path` in a cluster whose root has the ACL `root`.
+Acl inherited_acl(Acl root, std::string_view path);
 Acl from_library(const ACL_vector& list);
 bool is_world_writable(const Acl& acl);
 // Whether an ACL that a session has read lists that session's credentials. ZooKeeper masks the digests for others.
 bool lists_own_credentials(const Acl& acl);
 
-// An ACL in the library's form. `acl` must outlive it.
+// An ACL in the library's form.
 class AclView {
  public:
-  explicit AclView(const Acl& acl);
+  explicit AclView(Acl acl);
+  AclView(const AclView&) = delete;
+  AclView& operator=(const AclView&) = delete;
   ACL_vector* get();
 
  private:
+  Acl acl_;
   std::vector<::ACL> entries_;
   ACL_vector list_{};
 };

@@ -207,8 +207,9 @@ void ZkSession::adopt_root_acl() {
   });
 }
 
-const Acl& ZkSession::acl_for(CreateMode mode) const {
-  return mode == CreateMode::ephemeral || mode == CreateMode::ephemeral_sequential ? ephemeral_acl_ : persistent_acl_;
+Acl ZkSession::acl_for(std::string_view path, CreateMode mode) const {
+  if (mode == CreateMode::ephemeral || mode == CreateMode::ephemeral_sequential) return ephemeral_acl_;
+  return inherited_acl(persistent_acl_, path);
 }
 
 void ZkSession::go_online() {
@@ -468,7 +469,7 @@ void ZkSession::create(std::string path, std::string value, CreateMode mode, Don
   auto valid = validate_change(path, value);
   if (valid && path == "/") valid = fail(Code::exists, "/ exists");
   auto send = [this, p = full(path), value = std::move(value), mode](zhandle_t* zh, Call* call) {
-    return zoo_acreate(zh, p.c_str(), value.data(), static_cast<int>(value.size()), AclView(acl_for(mode)).get(),
+    return zoo_acreate(zh, p.c_str(), value.data(), static_cast<int>(value.size()), AclView(acl_for(p, mode)).get(),
                        mode_of(mode), on_string, call);
   };
   change<std::string>(
@@ -554,7 +555,8 @@ void ZkSession::multi(std::vector<Op> ops, Done<std::vector<OpResult>> done) {
   auto request = make<std::vector<OpResult>>(true, "multi", nullptr, done);
   request.send = [this, state](zhandle_t* zh, Call* call) {
     std::deque<AclView> acls;  // the library copies them when it encodes the request
-    for (size_t i = 0; i < state->ops.size(); i++) state->init(i, acls.emplace_back(acl_for(state->ops[i].mode)).get());
+    for (size_t i = 0; i < state->ops.size(); i++)
+      state->init(i, acls.emplace_back(acl_for(state->ops[i].path, state->ops[i].mode)).get());
     return zoo_amulti(zh, static_cast<int>(state->raw.size()), state->raw.data(), state->results.data(), on_void, call);
   };
   request.answer = [this, state, done](const Reply& reply) {

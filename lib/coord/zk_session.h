@@ -105,7 +105,7 @@ class ZkSession final : public Session, private LinkOwner {
   void greet();
   void make_chroot(size_t upto);
   void adopt_root_acl();
-  const Acl& acl_for(CreateMode mode) const;
+  Acl acl_for(std::string_view path, CreateMode mode) const;
   void go_online();
   void tick();
   void ping();

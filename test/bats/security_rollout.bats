@@ -97,8 +97,8 @@ turn_roles_on() { # PERMISSIVE_SECTION
   splitter split later key:k --at m
   restart p1
   stop_load app
-  unset CANTLE_COORD_AUTH_FILE
   run -0 zkctl acl check
+  unset CANTLE_COORD_AUTH_FILE
   run -0 partc get later k
   run -77 zkctl node set p1 weight 1
   assert_output --partial "check --coord-auth-file"

@@ -66,6 +66,29 @@ start() { # PROGRAM ID FLAG...
   zkctl node set p1 weight 5
 }
 
+@test "split keys need credentials in a secured cluster, and clients do not" {
+  echo cantle:secret >auth
+  trusted() { CANTLE_COORD_AUTH_FILE=auth "$@"; }
+  zkctl init
+  trusted start mdserver m1
+  trusted start partd p1
+  zkctl wait node:m1:active node:p1:ready
+  zkctl table create before --replication quorum --replicas 1
+  splitter split before 1 --at alice
+  trusted zkctl acl secure
+  trusted zkctl table create after --replication quorum --replicas 1
+  trusted splitter split after 1 --at alice
+  trusted zkctl acl check
+  for table in before after; do
+    run -77 zkctl cat "distribution/1_$table/regions/1"
+    trusted zkctl cat "distribution/1_$table/regions/1" | grep alice
+    partc put "$table" k v --timeout 60s
+  done
+  zkctl table list
+  trusted zkctl acl open
+  zkctl cat distribution/1_after/regions/1 | grep alice
+}
+
 @test "a malformed credentials file is refused without showing it" {
   echo hunter2 >auth
   run -78 zkctl init --coord-auth-file auth

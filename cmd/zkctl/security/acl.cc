@@ -74,8 +74,9 @@ class AclTree {
     TRY_ASSIGN(const auto znodes, read());
     size_t count = 0;
     for (const auto& znode : znodes) {
-      if (znode.acl == znodes[0].acl || (znode.ephemeral && !zk::is_world_writable(znode.acl))) continue;
-      set(znode.path, znodes[0].acl);
+      const auto wanted = zk::inherited_acl(znodes[0].acl, znode.path);
+      if (znode.acl == wanted || (znode.ephemeral && !zk::is_world_writable(znode.acl))) continue;
+      set(znode.path, wanted);
       if (++count % kZnodesInFlight == 0) TRY(wait());
     }
     TRY(wait());
@@ -151,8 +152,9 @@ base::Result<int> acl_check(Tool& tool, const SecurityFlags&) {
   for (const auto& znode : znodes) {
     if (zk::is_world_writable(znode.acl))
       out.row({znode.path, "anyone can change it"});
-    else if (!znode.ephemeral && znode.acl != znodes[0].acl)
-      out.row({znode.path, "its ACL differs from the root's"});
+    else if (!znode.ephemeral && znode.acl != zk::inherited_acl(znodes[0].acl, znode.path))
+      out.row({znode.path,
+               znode.acl == znodes[0].acl ? "anyone can read its split key" : "its ACL differs from the root's"});
   }
   return out.rows() == 0 ? daemon::kExitDone : daemon::kExitFindings;
 }
