@@ -23,7 +23,8 @@ struct HelloReply {
   uint32_t protocol = 0;  // the highest that both speak
   model::ClusterUuid cluster;
   wire::Text role, id, software;
-  CANTLE_FIELDS(protocol, cluster, role, id, software)
+  std::optional<bool> anonymous{};  // true: roles are on, and the caller matches no principal
+  CANTLE_FIELDS(protocol, cluster, role, id, software, anonymous)
 };
 
 Hello hello_of(const Identity& identity);

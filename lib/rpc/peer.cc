@@ -12,6 +12,7 @@
 #include "lib/io/conn.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
+#include "lib/io/tls.h"
 #include "lib/rpc/hello.h"
 #include "lib/wire/frame.h"
 
@@ -44,7 +45,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done);
   void notify(std::string_view method, std::string_view params);
-  void begin();                       // connects
+  void begin(bool over_tcp = false);  // connects
   void rested();                      // the backoff is over
   void lost(const base::Error& why);  // the connection is over, or never came
   void close();                       // without a word
@@ -55,6 +56,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   void on_closed(io::Conn&, const base::Error& why) override { lost(why); }
 
   bool can_send() const { return state == State::ready; }
+  bool could_use_certificate() const;
   uint32_t draw_msgid();
   void enqueue(uint32_t msgid, std::string frame);
   void send_queue();
@@ -182,7 +184,7 @@ uint32_t Peer::Core::draw_msgid() {
   return next_msgid++;
 }
 
-void Peer::Core::begin() {
+void Peer::Core::begin(bool over_tcp) {
   state = State::connecting;
   ++connection;
   backoff_timer.stop();
@@ -190,7 +192,16 @@ void Peer::Core::begin() {
   std::string().swap(pending);
   stream = 0;
   connect_timer.start(options.connect_timeout);
-  conn = io::Conn::connect(loop, address, *this);
+  const io::Address tcp{.kind = io::Address::Kind::tcp, .host = address.host, .port = address.port, .path = {}};
+  conn = io::Conn::connect(loop, over_tcp ? tcp : address, *this);
+}
+
+// A Unix socket carries no certificate. ServerEntry::address() adds the server's TCP address for callers that need one.
+bool Peer::Core::could_use_certificate() const {
+  if (address.kind != io::Address::Kind::local || address.host.empty() || conn->credentials().tls) return false;
+  const auto& tls = loop.tls();
+  return options.identity.token.empty() && !options.identity.token_only && tls && tls->has_certificate() &&
+         tls->mode() != io::Tls::Mode::allow;
 }
 
 void Peer::Core::rested() {
@@ -202,7 +213,7 @@ void Peer::Core::on_connected(io::Conn&) {
   const bool must_greet =
       !options.identity.cluster.none() || !options.identity.token.empty() || options.identity.token_only;
   // With TLS, only a reply shows that the server has accepted our certificate.
-  if (!must_greet && !conn->credentials().tls) return set_ready();
+  if (!must_greet && !conn->credentials().tls && !could_use_certificate()) return set_ready();
   state = State::greeting;
   hello_msgid = draw_msgid();
   auto& out = conn->output();
@@ -213,6 +224,9 @@ void Peer::Core::on_connected(io::Conn&) {
 
 void Peer::Core::greeted(base::Result<std::string_view> reply) {
   if (!reply) return lost(reply.error());
+  if (could_use_certificate())
+    if (const auto hello = wire::decode<HelloReply>(*reply); hello && hello->anonymous.value_or(false))
+      return begin(true);
   set_ready();
 }
 

@@ -38,7 +38,9 @@ struct AddressPool::Search {
 };
 
 void AddressPool::assign(const std::vector<io::Address>& addresses) {
-  const auto has = [](const auto& list, const io::Address& a) { return std::count(list.begin(), list.end(), a) > 0; };
+  const auto has = [](const auto& list, const io::Address& a) {
+    return std::ranges::any_of(list, [&](const io::Address& b) { return a.path.empty() ? a == b : a.path == b.path; });
+  };
   std::erase_if(order_, [&](const auto& a) { return !has(addresses, a); });
   for (const auto& address : addresses)
     if (!has(order_, address)) order_.push_back(address);
