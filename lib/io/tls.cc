@@ -143,7 +143,15 @@ bool Tls::requires_client_certificate() const {
 
 bool Tls::has_certificate() const { return SSL_CTX_get0_certificate(context().get()) != nullptr; }
 
-std::optional<int64_t> Tls::expiry() const { return expiry_of(SSL_CTX_get0_certificate(context().get())); }
+std::optional<int64_t> Tls::expiry() const {
+  const auto current = context();
+  auto earliest = expiry_of(SSL_CTX_get0_certificate(current.get()));
+  STACK_OF(X509)* chain = nullptr;
+  if (!earliest || SSL_CTX_get0_chain_certs(current.get(), &chain) != 1) return earliest;
+  for (int i = 0; i < sk_X509_num(chain); ++i)
+    if (const auto at = expiry_of(sk_X509_value(chain, i)); at && *at < *earliest) earliest = at;
+  return earliest;
+}
 
 std::optional<int64_t> Tls::ca_expiry() const {
   auto* all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context().get()));
