@@ -8,6 +8,7 @@
 #include "lib/base/log.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb_index.h"
+#include "lib/rpc/access/guard.h"
 
 namespace cantle::mdserver {
 
@@ -275,7 +276,8 @@ void Daemon::collect(metrics::Scrape& scrape) {
   if (!monitor_) return;
   monitor_->collect(scrape);
   scrape.add("cantle_index_write_duration_seconds", executor_->task_times(store::Lane::apply));
-  collect_tables(scrape, *service_);
+  collect_tables(scrape, *service_, world_->node_watch().view());
+  if (config_.own.guard) scrape.add("cantle_roles_checksum", config_.own.guard->checksum_number());
 }
 
 void Daemon::chores() {

@@ -1,5 +1,9 @@
 #include "cmd/mdserver/table_metrics.h"
 
+#include <set>
+
+#include "lib/coord/map_copies.h"
+
 namespace cantle::mdserver {
 namespace {
 
@@ -21,11 +25,16 @@ void collect_map(metrics::Scrape& scrape, const model::Metadata& map) {
 
 }  // namespace
 
-void collect_tables(metrics::Scrape& scrape, const meta::Service& service) {
+void collect_tables(metrics::Scrape& scrape, const meta::Service& service, const meta::NodesView& nodes) {
+  std::set<model::ServerId> absent;
+  for (const auto& [id, info] : nodes.infos)
+    if (info.role == coord::Role::mdserver && !nodes.mdservers.contains(id)) absent.insert(id);
   for (const auto& [name, agent] : service.tables()) {
     const auto status = agent->status();
     if (agent->live() == nullptr || status.dropped || !(status.member || status.regressed)) continue;
     scrape.add("cantle_map_outdated", !status.current || status.regressed, {name});
+    if (const auto* config = agent->config())
+      scrape.add("cantle_map_copies_missing", coord::missing_map_copies(*config, absent), {name});
     if (const auto* file = agent->live()->last()) collect_map(scrape, *file->map);
   }
 }

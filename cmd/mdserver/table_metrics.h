@@ -6,6 +6,6 @@
 
 namespace cantle::mdserver {
 
-void collect_tables(metrics::Scrape& scrape, const meta::Service& service);
+void collect_tables(metrics::Scrape& scrape, const meta::Service& service, const meta::NodesView& nodes);
 
 }  // namespace cantle::mdserver

@@ -231,8 +231,8 @@ base::Result<int> tell_partition(Tool& tool, const Found& found, const std::stri
   story.say("Partition " + to_string(now->id) + " is region " + to_string(now->region) + " of table " +
             found.map->name + " and holds " + model::key_mapping(*found.map).describe(now->interval) + ".");
   const auto partds = ask_partds(tool, nodes, timeout);
-  const auto reach = reach_of(*world.map, *now, nodes, partds);
-  add_partition_fields(story.fields(), *world.map, *now, nodes, partds);
+  const auto reach = reach_of(tool, *world.map, *now, nodes, partds);
+  add_partition_fields(tool, story.fields(), *world.map, *now, nodes, partds);
   story.say(in_words(reach));
   story.say(what_state_allows(now->state) + " Requests routed with a map older than txnseq " +
             to_string(now->min_txnseq) + " are rejected.");
@@ -389,6 +389,8 @@ base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration 
   if (const auto text = pusher_trouble(*status); !text.empty())
     story.say("Note: " + text + ": lagging replicas cannot catch up from this server. Start replpush there.");
   if (!status->read_only.empty()) story.say("It is read-only: " + status->read_only + ".");
+  if (const auto fault = status->verdict.fault(); !fault.empty()) story.say("It " + std::string(fault) + ".");
+  if (!status->unreachable.empty()) story.say("It gets no answer from " + join(status->unreachable, ", ") + ".");
   for (const auto& t : status->tables)
     for (const auto& p : t.partitions)
       story.say("  " + t.name + ", region " + to_string(p.region) + ": " +
@@ -405,10 +407,10 @@ base::Status tell_reach(Tool& tool, Story& story, const model::Metadata& map, ba
   auto& json = story.fields().key("partitions").array();
   for (const auto& p : map.partitions) {
     if (tool.format() == daemon::Format::json) {
-      add_partition_fields(json.object(), map, p, nodes, partds);
+      add_partition_fields(tool, json.object(), map, p, nodes, partds);
       json.end();
     }
-    const auto reach = reach_of(map, p, nodes, partds);
+    const auto reach = reach_of(tool, map, p, nodes, partds);
     whole += reach.reads == model::Level::all && reach.writes == model::Level::all;
     none += reach.none();
     if (!reach.why.empty())

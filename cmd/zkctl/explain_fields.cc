@@ -41,9 +41,9 @@ void add_replica_fields(daemon::Json& json, const model::StatusPartition& replic
 
 }  // namespace
 
-void add_partition_fields(daemon::Json& json, const model::Metadata& map, const model::Partition& partition,
+void add_partition_fields(Tool& tool, daemon::Json& json, const model::Metadata& map, const model::Partition& partition,
                           const Nodes& nodes, const Partds& partds) {
-  const auto reach = reach_of(map, partition, nodes, partds);
+  const auto reach = reach_of(tool, map, partition, nodes, partds);
   const auto* leading = model::find_assignment(partition, reach.leader);
   const auto* leader = leading != nullptr ? reported_replica(partds, *leading) : nullptr;
   json.member("table", map.name).member("partition", to_string(partition.id)).member("region", partition.region.value);

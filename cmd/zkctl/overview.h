@@ -1,9 +1,12 @@
 // Overview: what zkctl status has learned about the cluster.
 #pragma once
 
+#include <set>
+
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/world.h"
+#include "lib/rpc/access/guard.h"
 
 namespace cantle::zkctl {
 
@@ -11,29 +14,43 @@ struct TableSummary {
   TableEntry entry;
   MapPtr map;
   std::string error;
-  std::vector<Reach> reach;      // of each partition, in map order
-  size_t short_of_replica = 0;   // partitions with a replica that is down or bootstrapping
-  size_t short_of_majority = 0;  // partitions that cannot be read or written at level majority
-  size_t unavailable = 0;        // of these, those that work at no level
-  bool unhealthy = false;        // a server reports a problem with one of its replicas
-  std::vector<std::string> why;  // what the first partition without a majority lacks
+  std::vector<Reach> reach;                  // of each partition, in map order
+  size_t short_of_replica = 0;               // partitions with fewer working replicas than they should have
+  size_t short_of_majority = 0;              // partitions that cannot be read or written at level majority
+  size_t unavailable = 0;                    // of these, those that work at no level
+  bool unhealthy = false;                    // a server reports a problem with one of its replicas
+  std::vector<std::string> why;              // what the first partition without a majority lacks
+  std::set<model::ServerId> majority_needs;  // down, with a replica of a partition that has no majority
+  std::set<model::ServerId> not_replaced;    // down, with a replica that no move is replacing
 };
 
-// A problem with stored data. Unlike the others, it sets the exit status without -x too.
+// A problem that a server reports about itself or its data. Unlike the others, it sets the exit status without -x too.
 struct DataCondition {
   model::ServerId server;
   model::StatusProblem problem;
 };
 
+// The text, JSON and HTML outputs all print the same list of these.
+struct Problem {
+  std::string kind;                                                      // a stable name, listed in zkctl(8)
+  std::string server, table;                                             // empty if it does not concern one
+  std::string text, fix;                                                 // one line each
+  bool text_has_fix() const { return text.ends_with("; fix: " + fix); }  // true for conditions
+};
+
 struct Overview {
+  base::WallMs now = 0;
   coord::Format format;
   Nodes nodes;
   Partds partds;
+  std::map<model::ServerId, base::Result<model::MdStatusReply>> mdservers;
+  std::map<model::ServerId, base::Result<rpc::AccessStatus>> access;
+  bool routegen_stopped = false;
   std::vector<TableSummary> tables;
   std::vector<OpEntry> operations;
   StaleNodes stale;
   std::vector<DataCondition> conditions;
-  std::vector<std::string> problems;
+  std::vector<Problem> problems;
 };
 
 // The states listed in zkctl(8).

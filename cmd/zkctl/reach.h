@@ -1,7 +1,7 @@
 // Reach: what of a partition works now, and why not more. The rules are those that the servers act on themselves
 // (lib/proto/push/push_plan.h), applied to who is registered and to what each says of itself.
 //
-//   const auto reach = reach_of(*map, partition, nodes, ask_partds(tool, nodes, timeout));
+//   const auto reach = reach_of(tool, *map, partition, nodes, ask_partds(tool, nodes, timeout));
 //   story.say(in_words(reach));        // "Reads work at one and majority, writes at …: p3 is down."
 #pragma once
 
@@ -19,9 +19,14 @@ using Partds = std::map<model::ServerId, base::Result<model::StatusReply>>;  // 
 
 bool is_partd(const NodeEntry& node);
 Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout, bool sizes = false);
+bool has_problem(const model::StatusReply& status, std::string_view kind);
+// The only cause of `read_only` that also stops writes to quorum tables.
+bool out_of_space(const model::StatusReply& status);
 
 struct Reach {
   size_t slots = 0, live = 0;                 // replicas that there should be; those that can answer a read
+  size_t missing = 0;   // replicas that are down, cut off or still bootstrapping, apart from planned new ones
+  size_t unplaced = 0;  // of these, those that have no server
   std::optional<model::Level> reads, writes;  // the highest level that works; nothing: none does
   std::vector<std::string> why;               // what is missing for all: "p2 is down"
   // Of a quorum table: `all` is what a leader gives, `one` what any replica does.
@@ -31,7 +36,8 @@ struct Reach {
   bool none() const { return !reads && !writes; }
   bool below_majority() const { return reads < model::Level::majority || writes < model::Level::majority; }
 };
-Reach reach_of(const model::Metadata& map, const model::Partition& p, const Nodes& nodes, const Partds& partds);
+Reach reach_of(Tool& tool, const model::Metadata& map, const model::Partition& p, const Nodes& nodes,
+               const Partds& partds);
 
 // "at no level", "at one", "at one and majority", "at every level".
 std::string level_words(const std::optional<model::Level>& highest);

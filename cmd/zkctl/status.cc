@@ -2,9 +2,10 @@
 #include <algorithm>
 
 #include "cmd/zkctl/page/status_page.h"
+#include "cmd/zkctl/poll.h"
+#include "cmd/zkctl/problems.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
-#include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 
@@ -12,16 +13,21 @@ namespace cantle::zkctl {
 
 namespace {
 
-void look_at_partitions(TableSummary& t, const Nodes& nodes, const Partds& partds) {
+// A planned change leaves a partition without a leader, or a server without the newest map, for a moment.
+constexpr int kRechecks = 4;
+constexpr base::Duration kRecheckAfter = std::chrono::milliseconds(300);
+constexpr const char* kRoutegenTask = "routegen-watch";
+
+void look_at_partitions(Tool& tool, TableSummary& t, const Nodes& nodes, const Partds& partds) {
   for (const auto& p : t.map->partitions) {
-    bool all = true;
+    const auto& reach = t.reach.emplace_back(reach_of(tool, *t.map, p, nodes, partds));
+    t.short_of_replica += reach.missing > 0;
     for (const auto& a : p.assignments) {
-      const auto it = nodes.find(a.server);
-      const bool works = it != nodes.end() && it->second.live() && model::answers_reads(a.state);
-      if (!works && a.state != model::AssignmentState::proposed) all = false;
+      if (const auto it = nodes.find(a.server); it != nodes.end() && it->second.live()) continue;
+      if (reach.below_majority()) t.majority_needs.insert(a.server);
+      if (std::none_of(p.moves.begin(), p.moves.end(), [&](const auto& m) { return m.from == a.id; }))
+        t.not_replaced.insert(a.server);
     }
-    if (!all) t.short_of_replica++;
-    const auto& reach = t.reach.emplace_back(reach_of(*t.map, p, nodes, partds));
     if (!reach.below_majority()) continue;
     if (t.why.empty()) t.why = reach.why;
     t.short_of_majority++;
@@ -29,92 +35,28 @@ void look_at_partitions(TableSummary& t, const Nodes& nodes, const Partds& partd
   }
 }
 
-std::string count_text(size_t n, const char* what) { return std::to_string(n) + " " + what + (n == 1 ? "" : "s"); }
-
-size_t live_metadata_servers(const model::TableConfig& config, const Nodes& nodes) {
-  return std::count_if(config.metadata_servers.begin(), config.metadata_servers.end(), [&](const auto& server) {
-    const auto it = nodes.find(server);
-    return it != nodes.end() && it->second.live();
-  });
+// routegen watch records in the value of the tasks directory that it has run.
+base::Result<bool> routegen_stopped(Tool& tool) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto tasks = session->get(tool.at().tasks());
+  if (!tasks && tasks.error().code != base::Code::not_found) return base::fail(tasks.error());
+  if (!tasks || coord::Lines::parse(tasks->value).get("expected") != kRoutegenTask) return false;
+  const auto task = session->exists(tool.at().task(kRoutegenTask));
+  if (!task && task.error().code != base::Code::not_found) return base::fail(task.error());
+  return !task;
 }
 
-// A follower does not know when its last block differs from the leader's; only the leader reports that.
-void add_faulted_followers(Overview& o, const model::StatusTable& table) {
-  for (const auto& p : table.partitions) {
-    if (!p.quorum) continue;
-    for (const auto& follower : p.quorum->replicas) {
-      const auto same = [&](const DataCondition& c) { return c.server == follower.server && c.problem.partition == p.id; };
-      if (follower.state != "faulted" || std::any_of(o.conditions.begin(), o.conditions.end(), same)) continue;
-      o.conditions.push_back(
-          {follower.server,
-           {"faulted", table.name, p.id, follower.why,
-            "stop " + follower.server.name + ", run rm DATA-DIR/generation and start it to rebuild its replicas"}});
-    }
+void ask_servers(Tool& tool, Overview& o, base::Duration timeout, bool sizes) {
+  Poll poll(tool, timeout);
+  for (const auto& [id, node] : o.nodes) {
+    if (!node.live()) continue;
+    if (is_partd(node))
+      poll.ask(node, "status", wire::encode(model::StatusRequest{"", sizes}), o.partds);
+    else
+      poll.ask(node, "status", "", o.mdservers);
+    poll.ask(node, "access.status", "", o.access);
   }
-}
-
-void find_conditions(Overview& o) {
-  for (const auto& [id, node] : o.stale)
-    if (const auto& info = o.nodes.at(id).info; info && !info->dead)
-      o.conditions.push_back({id, stale_problem(node.marker)});
-  for (const auto& [id, status] : o.partds)
-    if (status)
-      for (const auto& problem : status->problems) o.conditions.push_back({id, problem});
-  for (const auto& [id, status] : o.partds)
-    if (status)
-      for (const auto& table : status->tables) add_faulted_followers(o, table);
-  // One line for all replicas of a table that have the same kind of problem on one server.
-  std::map<std::tuple<model::ServerId, std::string, std::string>, std::vector<const DataCondition*>> groups;
-  for (const auto& c : o.conditions) groups[{c.server, c.problem.table, c.problem.kind}].push_back(&c);
-  for (const auto& [key, group] : groups) {
-    const auto& p = group.front()->problem;
-    auto line = group.front()->server.name;
-    if (!p.table.empty()) line += ", table " + p.table;
-    if (!p.partition.none()) line += ", partition " + to_string(p.partition);
-    if (group.size() > 1) line += " and " + std::to_string(group.size() - 1) + " more";
-    o.problems.push_back(base::printable(line + ": " + p.kind + ": " + p.text + "; fix: " + p.fix));
-    for (auto& t : o.tables) t.unhealthy = t.unhealthy || t.entry.name == p.table;
-  }
-}
-
-void find_problems(Overview& o) {
-  const auto problem = [&](std::string text) { o.problems.push_back(std::move(text)); };
-  for (const auto& [id, n] : o.nodes) {
-    if (!n.live() && n.info && !n.info->dead && !o.stale.contains(id)) problem(id.name + " is down");
-    if (n.live() && n.info && n.info->dead)
-      problem(id.name + " is marked dead but still registered: stop it, and add it again under a new ID");
-  }
-  for (const auto& [id, status] : o.partds) {
-    if (!status) {
-      problem(id.name + " does not answer: " + status.error().text);
-      continue;
-    }
-    if (!status->read_only.empty()) problem(id.name + " is read-only: " + status->read_only);
-    if (!status->ready) problem(id.name + " is not ready: it is catching up");
-    if (const auto text = pusher_trouble(*status); !text.empty())
-      problem(text + ": lagging replicas cannot catch up from this server");
-    if (status->coord != "connected") problem(id.name + " cannot reach the coordination service");
-  }
-  for (const auto& t : o.tables) {
-    const auto name = t.entry.name.empty() ? t.entry.distribution : t.entry.name;
-    if (!t.entry.config)
-      problem("table " + name + ": " + t.entry.damage);
-    else if (!t.map && !t.entry.config->dropped)
-      problem("table " + name + ": cannot fetch the partition map: " + t.error);
-    if (!t.entry.config) continue;
-    std::string why;
-    for (const auto& w : t.why) why += (why.empty() ? ": " : ", ") + w;
-    if (t.unavailable)
-      problem("table " + name + ": " + count_text(t.unavailable, "partition") + " unavailable at every level" + why);
-    if (t.short_of_majority > t.unavailable)
-      problem("table " + name + ": " + count_text(t.short_of_majority - t.unavailable, "partition") +
-              " without a majority of replicas" + why);
-    if (t.short_of_replica)
-      problem("table " + name + ": " + count_text(t.short_of_replica, "partition") + " missing a replica");
-    if (t.entry.config->dropped) continue;
-    if (live_metadata_servers(*t.entry.config, o.nodes) < model::majority(*t.entry.config))
-      problem("table " + name + ": fewer than a majority of its metadata servers are up");
-  }
+  poll.wait();
 }
 
 struct MapRequests {
@@ -153,7 +95,7 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   TRY_ASSIGN(o.format, tool.cluster());
   TRY_ASSIGN(o.nodes, tool.nodes());
   TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
-  o.partds = ask_partds(tool, o.nodes, timeout, sizes);
+  ask_servers(tool, o, timeout, sizes);
   tool.loop().run_for(timeout, [&] { return requests->pending == 0; });
   // Without any server's answer, healthy tables would be reported as unavailable.
   const auto denied = [](const auto& p) { return !p.second && p.second.error().code == base::Code::denied; };
@@ -163,14 +105,33 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   std::vector<MapPtr> maps;
   for (auto& t : o.tables) {
     if (!t.map) continue;
-    look_at_partitions(t, o.nodes, o.partds);
+    look_at_partitions(tool, t, o.nodes, o.partds);
     maps.push_back(t.map);
   }
   if (auto operations = operations_in(tool, maps)) o.operations = std::move(*operations);
   TRY_ASSIGN(o.stale, stale_nodes(tool, o.nodes));
-  find_conditions(o);
+  TRY_ASSIGN(o.routegen_stopped, routegen_stopped(tool));
+  o.now = tool.loop().wall_ms();
   find_problems(o);
   return o;
+}
+
+// Reports a partition's trouble at once if a server explains it, and otherwise only if it lasts.
+base::Result<Overview> look_until_steady(Tool& tool, base::Duration timeout, bool sizes) {
+  const auto may_pass = [](const Problem& p) { return p.kind == "unavailable" || p.kind == "no-majority"; };
+  for (int rechecks = 0;; ++rechecks) {
+    TRY_ASSIGN(auto o, look(tool, timeout, sizes));
+    if (rechecks == kRechecks || o.problems.empty() || !std::all_of(o.problems.begin(), o.problems.end(), may_pass))
+      return o;
+    tool.loop().run_for(kRecheckAfter, [] { return false; });
+  }
+}
+
+void print_problems(const Overview& o, const std::string& indent) {
+  for (const auto& p : o.problems) {
+    daemon::print_line(indent + p.text);
+    if (!p.text_has_fix()) daemon::print_line(indent + "  fix: " + p.fix);
+  }
 }
 
 void print_tables(const Overview& o) {
@@ -211,7 +172,16 @@ void print_json(const Overview& o, const std::string& cluster) {
       .member("uuid", to_string(o.format.cluster))
       .member("healthy", o.problems.empty());
   j.key("problems").array();
-  for (const auto& p : o.problems) j.text(p);
+  for (const auto& p : o.problems) j.text(p.text);
+  j.end().key("findings").array();
+  for (const auto& p : o.problems)
+    j.object()
+        .member("kind", p.kind)
+        .member("server", p.server)
+        .member("table", p.table)
+        .member("text", p.text)
+        .member("fix", p.fix)
+        .end();
   j.end().key("conditions").array();
   for (const auto& [server, p] : o.conditions)
     j.object()
@@ -224,7 +194,7 @@ void print_json(const Overview& o, const std::string& cluster) {
         .end();
   j.end().key("nodes").array();
   for (const auto& [id, n] : o.nodes) {
-    j.object().member("id", id.name).member("live", n.live());
+    j.object().member("id", id.name).member("live", n.live()).member("state", server_state(o, n));
     if (const auto it = o.partds.find(id); it != o.partds.end()) {
       j.member("answers", it->second.has_value());
       if (it->second)
@@ -277,19 +247,25 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
   if (!node.live()) return node.info && node.info->dead ? "dead" : o.stale.contains(node.id) ? "stale" : "down";
   const auto status = o.partds.find(node.id);
   if (status != o.partds.end() && !status->second) return "not answering";
-  if (status != o.partds.end() && !status->second->ready) return "catching up";
+  if (const auto md = o.mdservers.find(node.id); md != o.mdservers.end() && !md->second) return "not answering";
+  if (status != o.partds.end()) {
+    if (has_problem(*status->second, "cut-off")) return "cut off";
+    if (!status->second->ready) return "catching up";
+    if (has_problem(*status->second, "clock")) return "bad clock";
+  }
+  if (node.info && node.info->timed_out) return "rejoining";
   return node.active->readonly ? "read-only" : "live";
 }
 
 base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto o, look(tool, timeout, flags.html));
+  TRY_ASSIGN(const auto o, look_until_steady(tool, timeout, flags.html));
   const bool findings = flags.problems_only ? !o.problems.empty() : !o.conditions.empty();
   const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;
-  if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, tool.loop().wall_ms())), exit;
+  if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, o.now)), exit;
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
   if (flags.problems_only) {
-    for (const auto& p : o.problems) daemon::print_line(p);
+    print_problems(o, "");
     if (o.problems.empty()) daemon::print_line("all is well");
     return exit;
   }
@@ -301,7 +277,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
     daemon::print_line("  " + op.what + " " + op.table + " region " + to_string(op.region) + " " + op.detail + "  " +
                        op.phase + "  " + to_string(op.attempt) + (op.driver.empty() ? "" : "  run by " + op.driver));
   daemon::print_line(o.problems.empty() ? "all is well" : "problems");
-  for (const auto& p : o.problems) daemon::print_line("  " + p);
+  print_problems(o, "  ");
   return exit;
 }
 

@@ -26,8 +26,48 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the coordination service"
           description: "Elections and map changes need it. Check ZooKeeper and the network."
 
+      - alert: CantleCutOff
+        expr: cantle_unfit{reason="cut-off"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is cut off from the other servers"
+          description: "Check the network between the servers; zkctl status -x names the peers."
+
+      - alert: CantleBrokenLink
+        expr: cantle_unreachable_peers > 0 unless on () cantle_unfit{reason="cut-off"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach every running server"
+          description: "Run zkctl status -x to find the link, and check the network."
+
+      - alert: CantleClockUnfit
+        expr: sum without (reason) (cantle_unfit{reason=~"clock-.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is wrong or unconfirmed"
+          description: "Check time synchronization and run zkctl status -x."
+
+      - alert: CantleMapCopiesMissing
+        expr: max by (table) (cantle_map_copies_missing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The partition map of {{ $labels.table }} has lost a copy"
+          description: "Start or replace the mdserver that zkctl status -x names."
+
+      - alert: CantleRolesDiffer
+        expr: max by (job) (cantle_roles_checksum) != min by (job) (cantle_roles_checksum)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The servers have different roles files"
+          description: "Run zkctl roles status, copy one file to every server and reload."
+
       - alert: CantleNoLeader
-        expr: cantle_leaderless_replicas > 0
+        expr: cantle_leaderless_replicas > 0 unless on (instance) cantle_unfit{reason="cut-off"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -106,7 +146,8 @@ groups:
       - alert: CantleIndexSpaceLow
         expr: |
           cantle_index_limit_bytes - cantle_index_bytes + cantle_index_free_bytes < 0.1 * cantle_index_bytes
-          or cantle_index_disk_free_bytes + cantle_index_free_bytes < 0.1 * cantle_index_bytes
+          or cantle_index_disk_free_bytes + clamp_min(cantle_index_disk_bytes - (cantle_index_bytes - cantle_index_free_bytes), 0)
+            < 0.1 * (cantle_index_bytes - cantle_index_free_bytes)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -122,7 +163,7 @@ groups:
           description: "Run zkctl status -x for the reason."
 
       - alert: CantleDataCondition
-        expr: cantle_conditions{kind!="rebuilding"} > 0
+        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:

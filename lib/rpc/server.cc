@@ -1,6 +1,7 @@
 #include "lib/rpc/server.h"
 
 #include "lib/base/check.h"
+#include "lib/io/tls.h"
 #include "lib/rpc/server_core.h"
 #include "lib/wire/codec.h"
 
@@ -85,6 +86,10 @@ void Server::Core::policy_changed() {
 std::string Server::Core::access_status() const {
   auto status = guard->status();
   status.denied = counters.denied;
+  if (const auto& tls = loop.tls()) {
+    status.certificate_expiry = tls->expiry();
+    status.ca_expiry = tls->ca_expiry();
+  }
   for (const auto& [method, handler] : handlers) status.methods.push_back(method);
   for (const auto& [method, handler] : notify_handlers) status.notifications.push_back(method);
   return wire::encode(status);

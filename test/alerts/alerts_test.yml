@@ -42,7 +42,78 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cantle_unfit{instance="bad",reason="cut-off"}', values: 1x90}
+      - {series: 'cantle_unfit{instance="good",reason="cut-off"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleCutOff
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {reason: cut-off, instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad is cut off from the other servers
+              description: Check the network between the servers; zkctl status -x names the peers.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_unreachable_peers{instance="bad"}', values: 1x90}
+      - {series: 'cantle_unreachable_peers{instance="good"}', values: 0x90}
+      - {series: 'cantle_unfit{instance="good",reason="cut-off"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleBrokenLink
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad cannot reach every running server
+              description: Run zkctl status -x to find the link, and check the network.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_unfit{instance="bad",reason="clock-wrong"}', values: 1x90}
+      - {series: 'cantle_unfit{instance="good",reason="clock-unconfirmed"}', values: 0x32 1 0x50}
+      - {series: 'cantle_unfit{instance="good",reason="disk-full"}', values: 1x90}
+    alert_rule_test:
+      - alertname: CantleClockUnfit
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: critical}
+            exp_annotations:
+              summary: The clock of bad is wrong or unconfirmed
+              description: Check time synchronization and run zkctl status -x.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_map_copies_missing{instance="m1",table="bad"}', values: 1x90}
+      - {series: 'cantle_map_copies_missing{instance="m1",table="good"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleMapCopiesMissing
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {table: bad, severity: warning}
+            exp_annotations:
+              summary: The partition map of bad has lost a copy
+              description: Start or replace the mdserver that zkctl status -x names.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_roles_checksum{job="bad",instance="p1"}', values: 0x90}
+      - {series: 'cantle_roles_checksum{job="bad",instance="p2"}', values: 7x90}
+      - {series: 'cantle_roles_checksum{job="good",instance="p3"}', values: 7x90}
+      - {series: 'cantle_roles_checksum{job="good",instance="p4"}', values: 7x90}
+    alert_rule_test:
+      - alertname: CantleRolesDiffer
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: The servers have different roles files
+              description: Run zkctl roles status, copy one file to every server and reload.
+
+  - interval: 1m
+    input_series:
       - {series: 'cantle_leaderless_replicas{instance="bad",table="t"}', values: 1x90}
+      - {series: 'cantle_leaderless_replicas{instance="isolated",table="t"}', values: 1x90}
+      - {series: 'cantle_unfit{instance="isolated",reason="cut-off"}', values: 1x90}
       - {series: 'cantle_leaderless_replicas{instance="good",table="t"}', values: 0x90}
     alert_rule_test:
       - alertname: CantleNoLeader
@@ -179,10 +250,21 @@ tests:
       - {series: 'cantle_index_limit_bytes{instance="good"}', values: 100x90}
       - {series: 'cantle_index_bytes{instance="good"}', values: 95x90}
       - {series: 'cantle_index_free_bytes{instance="good"}', values: 50x90}
+      - {series: 'cantle_index_disk_bytes{instance="good"}', values: 95x90}
+      - {series: 'cantle_index_disk_free_bytes{instance="good"}', values: 1x90}
+      # Its free pages were returned to the file system, which is now full.
+      - {series: 'cantle_index_bytes{instance="compacted"}', values: 95x90}
+      - {series: 'cantle_index_free_bytes{instance="compacted"}', values: 50x90}
+      - {series: 'cantle_index_disk_bytes{instance="compacted"}', values: 45x90}
+      - {series: 'cantle_index_disk_free_bytes{instance="compacted"}', values: 1x90}
     alert_rule_test:
       - alertname: CantleIndexSpaceLow
         eval_time: 33m
         exp_alerts:
+          - exp_labels: {instance: compacted, severity: warning}
+            exp_annotations:
+              summary: The index of compacted can grow by less than 10%
+              description: Raise --index-map-mib or free space on the index disk.
           - exp_labels: {instance: bad, severity: warning}
             exp_annotations:
               summary: The index of bad can grow by less than 10%

@@ -14,22 +14,44 @@ constexpr size_t kKeyRangeCharactersMax = 120;
 
 bool is_leaderless(const model::StatusPartition& replica) {
   if (replica.role == "leader") return replica.quorum->lease_ms == 0;
+  if (replica.role == "learner") return false;  // it has no vote; the voters report a missing leader
   return replica.state == "seeking" || (replica.role == "follower" && replica.quorum->doing != "follows");
 }
 
-void collect_replica(metrics::Scrape& scrape, const std::string& table, const model::StatusPartition& replica) {
-  scrape.add("cantle_replicas", 1, {table, replica.state});
-  scrape.raise("cantle_replication_lag_entries", replica.lag.value_or(0), {table});
-  if (!replica.quorum) return;
-  const auto& followers = replica.quorum->replicas;
-  scrape.add("cantle_leaders", replica.role == "leader", {table});
-  scrape.add("cantle_leaderless_replicas", is_leaderless(replica), {table});
-  scrape.add("cantle_lagging_followers",
-             std::count_if(followers.begin(), followers.end(), [](const auto& f) { return f.state != "joined"; }),
-             {table});
+// The target of a move is expected to lag until it has been bootstrapped.
+bool is_move_target(const model::Metadata* map, const model::PartitionId& id, const model::ServerId& server) {
+  const auto* partition = map != nullptr ? map->partitions.find(id) : nullptr;
+  const auto* assignment = partition != nullptr ? model::find_assignment(*partition, server) : nullptr;
+  return assignment != nullptr && !model::answers_reads(assignment->state);
 }
 
-void collect_status(metrics::Scrape& scrape, const model::StatusReply& status) {
+void collect_replica(metrics::Scrape& scrape, const std::string& table, const model::Metadata* map,
+                     const model::StatusPartition& replica) {
+  scrape.add("cantle_replicas", 1, {table, replica.state});
+  if (!replica.quorum) return scrape.raise("cantle_replication_lag_entries", replica.lag.value_or(0), {table});
+  size_t lagging = 0;
+  auto slowest = replica.end.lsn;
+  for (const auto& follower : replica.quorum->replicas) {
+    if (is_move_target(map, replica.id, follower.server)) continue;
+    lagging += follower.state != "joined" ? 1 : 0;
+    slowest = std::min(slowest, follower.acked);
+  }
+  scrape.raise("cantle_replication_lag_entries", replica.end.lsn.value - slowest.value, {table});
+  scrape.add("cantle_leaders", replica.role == "leader", {table});
+  scrape.add("cantle_leaderless_replicas", is_leaderless(replica), {table});
+  scrape.add("cantle_lagging_followers", lagging, {table});
+}
+
+void collect_verdict(metrics::Scrape& scrape, const model::StatusReply& status) {
+  scrape.add("cantle_unfit", status.verdict.clock == model::ClockState::wrong, {"clock-wrong"});
+  scrape.add("cantle_unfit", status.verdict.clock == model::ClockState::unconfirmed, {"clock-unconfirmed"});
+  scrape.add("cantle_unfit", status.verdict.disk_full, {"disk-full"});
+  scrape.add("cantle_unfit", status.verdict.cut_off, {"cut-off"});
+  scrape.add("cantle_unreachable_peers", status.unreachable.size());
+}
+
+void collect_status(metrics::Scrape& scrape, const model::StatusReply& status, const Tables& tables) {
+  collect_verdict(scrape, status);
   scrape.add("cantle_ready", status.ready);
   scrape.add("cantle_read_only", !status.read_only.empty());
   scrape.add("cantle_coordination_connected", status.coord == "connected");
@@ -42,7 +64,7 @@ void collect_status(metrics::Scrape& scrape, const model::StatusReply& status) {
   bool has_push_replica = false;
   for (const auto& table : status.tables)
     for (const auto& replica : table.partitions) {
-      collect_replica(scrape, table.name, replica);
+      collect_replica(scrape, table.name, tables.installed(table.name).get(), replica);
       has_push_replica = has_push_replica || (replica.lag && !replica.quorum);
     }
   scrape.add("cantle_replpush_missing", has_push_replica && status.pusher == "missing");
@@ -86,7 +108,7 @@ void Monitor::collect(metrics::Scrape& scrape) {
   scrape.add("cantle_journal_sync_duration_seconds", service_.executor().task_times(store::Lane::journal));
   scrape.add("cantle_index_write_duration_seconds", service_.executor().task_times(store::Lane::apply));
   if (service_.serving() == nullptr) return scrape.add("cantle_ready", false);
-  collect_status(scrape, service_.serving()->status());
+  collect_status(scrape, service_.serving()->status(), service_.serving()->tables());
 }
 
 }  // namespace cantle::partd

@@ -1,6 +1,7 @@
 #include "cmd/partd/requests/status_report.h"
 
 #include "lib/model/server_list.h"
+#include "lib/rpc/access/guard.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -94,6 +95,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"coord_watches", session_.watch_count()},
               {"connections", server_.connections()},
               {"requests", rpc.requests},
+              {"roles_checksum", config_.own.guard ? config_.own.guard->checksum_number() : 0},
               {"malformed", rpc.malformed},
               {"unknown_methods", rpc.unknown_methods},
               {"journal_bytes", store.journal_bytes},
@@ -173,7 +175,7 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
       else if (machine_.heal(p.id) != 0)
         r.problems.push_back(
             {"rebuilding", t.name, p.id, "the replica is incomplete and is being copied from the others",
-             "wait; start every partd and replpush of the table; if a server is lost, run zkctl node replace OLD NEW"});
+             "wait; start every partd and replpush of the table; if a server is lost, run zkctl recover"});
     }
 }
 

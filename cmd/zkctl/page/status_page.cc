@@ -114,7 +114,9 @@ Html servers_section(const Overview& o) {
       6);
   for (const auto& [id, node] : o.nodes) {
     const std::string state = server_state(o, node);
-    const auto tone = state == "live" ? Tone::good : state == "catching up" || state == "dead" ? Tone::warn : Tone::bad;
+    const auto tone = state == "live"                                                     ? Tone::good
+                      : state == "catching up" || state == "rejoining" || state == "dead" ? Tone::warn
+                                                                                          : Tone::bad;
     std::vector<Html> cells{tag("b", id.name), is_partd(node) ? "partd" : "mdserver", badge(tone, state),
                             node.info ? node.info->rack : "", node.active ? node.active->tcp : ""};
     if (const auto it = o.partds.find(id); it != o.partds.end() && it->second) add_partd_cells(cells, *it->second);
@@ -125,7 +127,9 @@ Html servers_section(const Overview& o) {
 
 Html problems_section(const Overview& o) {
   Html items;
-  for (const auto& problem : o.problems) items += tag("li", problem);
+  for (const auto& problem : o.problems)
+    items += tag(
+        "li", problem.text_has_fix() ? Html(problem.text) : tag("p", problem.text) + tag("p", "fix: " + problem.fix));
   return o.problems.empty() ? Html() : section("Problems", tag("ul", items));
 }
 
@@ -178,7 +182,7 @@ struct PartitionRow {
 std::pair<Tone, std::string> partition_state(const model::Partition& p, const Reach& reach, const Reports& reports) {
   if (reach.none()) return {Tone::bad, "unavailable"};
   if (reach.below_majority()) return {Tone::bad, "no majority"};
-  if (reach.live < reach.slots) return {Tone::warn, "short of replicas"};
+  if (reach.missing > 0) return {Tone::warn, "short of replicas"};
   if (reports.with_condition.contains(p.id)) return {Tone::warn, "degraded"};
   if (p.state != model::PartitionState::active) return {Tone::busy, std::string(name_of(p.state))};
   if (!p.moves.empty()) return {Tone::busy, "moving"};
@@ -200,7 +204,8 @@ PartitionRow partition_row(const model::Partition& p, const Reach& reach, const 
     if (replica.state == "serving")
       row.replicas += badge(Tone::good, name + (assignment.server == reach.leader ? " leader" : "")) + " ";
     else
-      row.replicas += badge(Tone::warn, name + " " + replica.state) + " ";
+      row.replicas +=
+          badge(model::answers_reads(assignment.state) ? Tone::warn : Tone::busy, name + " " + replica.state) + " ";
     row.lag = std::max(row.lag, replica.lag);
     row.records = std::max(row.records, replica.records);
     row.bytes = std::max(row.bytes, replica.bytes);

@@ -23,6 +23,7 @@ h2 { margin: 0 0 .4rem; font-size: 1.05rem }
 p, ul { margin: .3rem 0 }
 ul { padding-left: 1.2rem }
 p, th, summary, dt { color: var(--muted) }
+li p:first-child { color: var(--text) }
 section, dl div { padding: .9rem 1.1rem; background: var(--card); border: 1px solid var(--line); border-radius: 8px }
 section { margin-top: 1rem }
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(9rem, 1fr)); gap: 1rem; margin: 1rem 0 0 }

@@ -6,6 +6,7 @@
 // Threads: the loop's.
 #pragma once
 
+#include <cstdlib>
 #include <functional>
 #include <map>
 #include <set>
@@ -30,7 +31,9 @@ struct AccessStatus {
   std::string policy;  // checksum; empty without roles
   uint64_t denied = 0, would_deny = 0;
   std::vector<std::string> methods, notifications;
-  CANTLE_FIELDS(policy, denied, would_deny, methods, notifications)
+  // Unix times: the earliest expiry in the server's certificate chain, and among its trusted CAs.
+  std::optional<int64_t> certificate_expiry{}, ca_expiry{};
+  CANTLE_FIELDS(policy, denied, would_deny, methods, notifications, certificate_expiry, ca_expiry)
 };
 
 class Guard {
@@ -45,6 +48,10 @@ class Guard {
   void set_audit(Audit audit) { audit_ = std::move(audit); }
   bool enforcing() const { return policy_.has_value(); }
   AccessStatus status() const;
+  // The start of the policy's checksum as a number that a metric can hold; 0 without roles.
+  uint64_t checksum_number() const {
+    return policy_ ? std::strtoull(policy_->checksum.substr(0, 12).c_str(), nullptr, 16) : 0;
+  }
 
   // Sets the credentials of a connection. Fails for an unknown token, or if a connection in use would lose a role.
   base::Status log_in(Login& login, model::access::Credentials credentials, const Caller& caller, base::Instant now);

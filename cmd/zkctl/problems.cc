@@ -1,0 +1,268 @@
+#include "cmd/zkctl/problems.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+
+#include "lib/base/printable.h"
+#include "lib/coord/map_copies.h"
+
+namespace cantle::zkctl {
+namespace {
+
+constexpr int64_t kSecondsPerDay = 86400;
+constexpr int64_t kExpiryWarningSeconds = 14 * kSecondsPerDay;  // as in the alert CantleCertificateExpiring
+constexpr const char* kRecoverAdvice =
+    "; if they are permanently lost, run zkctl recover to see what may be lost, then zkctl recover --accept-loss";
+
+std::string count_text(size_t n, const char* what) { return std::to_string(n) + " " + what + (n == 1 ? "" : "s"); }
+std::string server_names(const std::set<model::ServerId>& ids) { return join({ids.begin(), ids.end()}, ", "); }
+
+void report(Overview& o, Problem problem) {
+  problem.text = base::printable(problem.text);
+  problem.fix = base::printable(problem.fix);
+  o.problems.push_back(std::move(problem));
+}
+
+// A follower does not know when its last block differs from the leader's; only the leader reports that.
+void add_faulted_followers(Overview& o, const model::StatusTable& table) {
+  for (const auto& p : table.partitions) {
+    if (!p.quorum) continue;
+    for (const auto& follower : p.quorum->replicas) {
+      const auto same = [&](const DataCondition& c) {
+        return c.server == follower.server && c.problem.partition == p.id;
+      };
+      if (follower.state != "faulted" || std::any_of(o.conditions.begin(), o.conditions.end(), same)) continue;
+      o.conditions.push_back(
+          {follower.server,
+           {"faulted", table.name, p.id, follower.why,
+            "stop " + follower.server.name + ", run rm DATA-DIR/generation and start it to rebuild its replicas"}});
+    }
+  }
+}
+
+void find_conditions(Overview& o) {
+  for (const auto& [id, node] : o.stale)
+    if (const auto& info = o.nodes.at(id).info; info && !info->dead)
+      o.conditions.push_back({id, stale_problem(node.marker)});
+  for (const auto& [id, status] : o.partds)
+    if (status)
+      for (const auto& problem : status->problems) o.conditions.push_back({id, problem});
+  for (const auto& [id, status] : o.partds)
+    if (status)
+      for (const auto& table : status->tables) add_faulted_followers(o, table);
+  // One line for all replicas of a table that have the same kind of problem on one server.
+  std::map<std::tuple<model::ServerId, std::string, std::string>, std::vector<const DataCondition*>> groups;
+  for (const auto& c : o.conditions) groups[{c.server, c.problem.table, c.problem.kind}].push_back(&c);
+  for (const auto& [key, group] : groups) {
+    const auto& [server, p] = *group.front();
+    auto line = server.name;
+    if (!p.table.empty()) line += ", table " + p.table;
+    if (!p.partition.none()) line += ", partition " + to_string(p.partition);
+    if (group.size() > 1) line += " and " + std::to_string(group.size() - 1) + " more";
+    report(o, {p.kind, server.name, p.table, line + ": " + p.kind + ": " + p.text + "; fix: " + p.fix, p.fix});
+    for (auto& t : o.tables) t.unhealthy = t.unhealthy || t.entry.name == p.table;
+  }
+}
+
+void check_registration(Overview& o, const NodeEntry& node) {
+  if (!node.info) return;
+  const auto& name = node.id.name;
+  if (!node.live()) {
+    if (node.info->dead || o.stale.contains(node.id)) return;
+    return report(o, {"down", name, "", name + " is down",
+                      "start " + name + "; if it is permanently lost, run zkctl node dead " + name});
+  }
+  if (!node.info->dead) return;
+  const auto undrain = "run zkctl node undrain " + name;
+  if (node.info->timed_out)
+    report(o, {"rejoining", name, "", name + " is back after timing out and receives no new replicas yet",
+               "keep it running: routegen watch readmits it after --hold-down; to readmit it now, " + undrain});
+  else
+    report(o, {"marked-dead", name, "", name + " is marked dead but still registered",
+               is_partd(node) ? "to keep it, " + undrain + "; otherwise stop it once its replicas have moved"
+                              : "stop it, and add it again under a new ID"});
+}
+
+void report_silent(Overview& o, const std::string& name, const base::Error& error) {
+  report(o, {"not-answering", name, "", name + " does not answer: " + error.text,
+             "check the network between this host and " + name + "; if the process hangs, restart it"});
+}
+
+void report_no_coordination(Overview& o, const std::string& name) {
+  report(o, {"no-coordination", name, "", name + " cannot reach the coordination service",
+             "check ZooKeeper and the network between it and " + name});
+}
+
+bool has_push_replica(const model::StatusReply& status) {
+  for (const auto& table : status.tables)
+    for (const auto& replica : table.partitions)
+      if (replica.lag && !replica.quorum) return true;
+  return false;
+}
+
+void check_partd(Overview& o, const std::string& name, const model::StatusReply& status) {
+  // A clock problem makes only push tables read-only, and its own line says so.
+  const bool explained = has_problem(status, "clock") || has_problem(status, "versions-ahead");
+  if (!status.read_only.empty() && (out_of_space(status) || !explained))
+    report(o, {"read-only", name, "", name + " is read-only: " + status.read_only,
+               "remove that cause; the server then accepts writes again by itself"});
+  if (!status.ready)
+    report(o, {"not-ready", name, "", name + " is not ready: it is catching up",
+               "wait; zkctl explain " + name + " shows what it is waiting for"});
+  if (const auto text = pusher_trouble(status); !text.empty() && has_push_replica(status))
+    report(o, {"no-replpush", name, "", text + ": lagging replicas cannot catch up from this server",
+               "start replpush on " + name});
+  if (status.coord != "connected") report_no_coordination(o, name);
+}
+
+void check_mdserver(Overview& o, const std::string& name, const model::MdStatusReply& status) {
+  if (!status.coord_connected) report_no_coordination(o, name);
+  for (const auto& table : status.tables)
+    if (table.regressed)
+      report(o, {"map-regressed", name, table.name, name + " refuses to serve table " + table.name + ": " + table.alarm,
+                 "follow LOST COORDINATION DATA in cantle-operations(7)"});
+}
+
+// A server that is cut off or silent has its own problem, which covers all of its links.
+void check_links(Overview& o) {
+  const auto connected = [&](const model::ServerId& id) {
+    const auto it = o.partds.find(id);
+    return it != o.partds.end() && it->second && !has_problem(*it->second, "cut-off");
+  };
+  std::map<model::ServerId, std::set<model::ServerId>> broken;  // each link under the lower of its two IDs
+  for (const auto& [id, status] : o.partds) {
+    if (!connected(id)) continue;
+    for (const auto& peer : status->unreachable)
+      if (connected(peer)) broken[std::min(id, peer)].insert(std::max(id, peer));
+  }
+  for (const auto& [id, peers] : broken)
+    report(o, {"broken-link", id.name, "", id.name + " cannot exchange messages with " + server_names(peers),
+               "check the routes, firewalls and certificates between these servers, in both directions"});
+}
+
+void check_expiry(Overview& o, const std::string& name, const char* flag, std::optional<int64_t> expiry) {
+  if (!expiry) return;
+  const int64_t left = *expiry - static_cast<int64_t>(o.now / 1000);
+  if (left >= kExpiryWarningSeconds) return;
+  const auto when = left <= 0 ? "has expired" : "expires within " + count_text(left / kSecondsPerDay + 1, "day");
+  report(o, {"certificate", name, "", name + ": a certificate in " + flag + " " + when,
+             "renew it, replace the file and send SIGHUP to the daemons that use it; see cantle-security(7)"});
+}
+
+void check_access(Overview& o) {
+  std::map<std::string, std::set<model::ServerId>> by_policy;
+  for (const auto& [id, access] : o.access) {
+    if (!access) continue;
+    by_policy[access->policy].insert(id);
+    check_expiry(o, id.name, "--tls-cert", access->certificate_expiry);
+    check_expiry(o, id.name, "--tls-ca", access->ca_expiry);
+  }
+  if (by_policy.size() < 2) return;
+  std::string groups;
+  for (const auto& [policy, servers] : by_policy)
+    groups += (groups.empty() ? "" : "; ") + (policy.empty() ? "no roles" : policy) + " on " + server_names(servers);
+  report(o, {"roles-differ", "", "", "the servers have different roles files: " + groups,
+             "copy one roles file to every server and send SIGHUP; restart a server that has no --roles-file with it"});
+}
+
+std::string majority_fix(const TableSummary& t) {
+  if (t.majority_needs.empty())
+    return "fix the problems of its servers; zkctl explain " + t.entry.name + " shows what each partition lacks";
+  return "start " + server_names(t.majority_needs) + kRecoverAdvice;
+}
+
+std::string replica_fix(const TableSummary& t) {
+  if (std::any_of(t.reach.begin(), t.reach.end(), [](const auto& reach) { return reach.unplaced > 0; }))
+    return "start more servers, then run zkctl recover --accept-loss to place the missing replicas on them";
+  if (t.not_replaced.empty()) return "wait for the new replicas; zkctl explain " + t.entry.name + " shows the progress";
+  return "start " + server_names(t.not_replaced) + "; to replace a lost server, run zkctl node replace " +
+         (t.not_replaced.size() == 1 ? t.not_replaced.begin()->name : "OLD") + " NEW";
+}
+
+void check_partitions(Overview& o, const TableSummary& t) {
+  const auto add = [&](const char* kind, size_t partitions, const std::string& text, const std::string& fix) {
+    if (partitions == 0) return;
+    const auto& name = t.entry.name;
+    report(o, {kind, "", name, "table " + name + ": " + count_text(partitions, "partition") + text, fix});
+  };
+  std::string why;
+  for (const auto& w : t.why) why += (why.empty() ? ": " : ", ") + w;
+  add("unavailable", t.unavailable, " unavailable at every level" + why, majority_fix(t));
+  add("no-majority", t.short_of_majority - t.unavailable, " without a majority of replicas" + why, majority_fix(t));
+  add("missing-replica", t.short_of_replica, " missing a replica",
+      t.majority_needs.empty() ? replica_fix(t) : majority_fix(t));
+}
+
+void check_map(Overview& o, const TableSummary& t) {
+  const auto& name = t.entry.name;
+  const auto& config = *t.entry.config;
+  const auto add = [&](const char* kind, const std::string& text, const std::string& fix) {
+    report(o, {kind, "", name, "table " + name + ": " + text, fix});
+  };
+  std::set<model::ServerId> absent, absent_members;
+  for (const auto& [id, node] : o.nodes)
+    if (!node.live() && !is_partd(node)) absent.insert(id);
+  for (const auto& id : config.metadata_servers)
+    if (const auto it = o.nodes.find(id); it == o.nodes.end() || !it->second.live()) absent_members.insert(id);
+  absent.insert(absent_members.begin(), absent_members.end());
+  const size_t live = live_metadata_servers(config, o.nodes);
+  const bool has_majority = live >= model::majority(config);
+  const auto start = "start " + server_names(absent_members);
+  if (!t.map)
+    add("no-map", "cannot fetch the partition map: " + t.error,
+        has_majority ? "fix the problems of its metadata servers; zkctl md list shows their state"
+        : live > 0   ? start + kRecoverAdvice
+                     : start + "; if they are permanently lost, see LOST TABLE OR CLUSTER in cantle-operations(7)");
+  if (!has_majority)
+    return add("map-no-majority", "fewer than a majority of its metadata servers are up",
+               live > 0 ? start + kRecoverAdvice : start);
+  if (coord::missing_map_copies(config, absent) == 0) return;
+  const auto add_member = "zkctl md join " + name + " NEW";
+  if (absent_members.empty())
+    return add("map-copies", "its partition map has only one copy left, on " + join(config.metadata_servers),
+               "start another mdserver and run " + add_member);
+  add("map-copies",
+      "its partition map has " + std::to_string(live) + " of " + std::to_string(config.metadata_servers.size()) +
+          " copies",
+      start + "; to replace a lost mdserver, run zkctl md leave " + name + " " +
+          (absent_members.size() == 1 ? absent_members.begin()->name : "OLD") + " and " + add_member);
+}
+
+void check_table(Overview& o, const TableSummary& t) {
+  if (!t.entry.config) {
+    const auto name = t.entry.name.empty() ? t.entry.distribution : t.entry.name;
+    return report(o, {"table-config", "", name, "table " + name + ": " + t.entry.damage,
+                      "run zkctl fsck, and follow LOST COORDINATION DATA in cantle-operations(7)"});
+  }
+  if (t.entry.config->dropped) return;
+  check_partitions(o, t);
+  check_map(o, t);
+}
+
+}  // namespace
+
+size_t live_metadata_servers(const model::TableConfig& config, const Nodes& nodes) {
+  return std::count_if(config.metadata_servers.begin(), config.metadata_servers.end(), [&](const auto& server) {
+    const auto it = nodes.find(server);
+    return it != nodes.end() && it->second.live();
+  });
+}
+
+void find_problems(Overview& o) {
+  find_conditions(o);
+  for (const auto& [id, node] : o.nodes) check_registration(o, node);
+  for (const auto& [id, status] : o.partds)
+    status ? check_partd(o, id.name, *status) : report_silent(o, id.name, status.error());
+  for (const auto& [id, status] : o.mdservers)
+    status ? check_mdserver(o, id.name, *status) : report_silent(o, id.name, status.error());
+  check_links(o);
+  check_access(o);
+  if (o.routegen_stopped)
+    report(o, {"routegen-stopped", "", "", "routegen watch has stopped: lost servers are not replaced automatically",
+               "start routegen watch; if it is no longer wanted, run zkctl set tasks ''"});
+  for (const auto& t : o.tables) check_table(o, t);
+}
+
+}  // namespace cantle::zkctl

@@ -1,0 +1,20 @@
+// Whether a table's partition map has lost copies. zkctl status and mdserver's metrics share this rule.
+#pragma once
+
+#include <algorithm>
+#include <set>
+#include <vector>
+
+#include "lib/model/table_config.h"
+
+namespace cantle::coord {
+
+// `absent` holds the cluster's metadata servers that are down or dead. Each absent member is one missing copy. A map
+// with a single member lacks one if any server is absent, so that removing lost members does not hide the risk.
+inline size_t missing_map_copies(const model::TableConfig& config, const std::set<model::ServerId>& absent) {
+  const auto& members = config.metadata_servers;
+  if (members.size() == 1) return absent.empty() ? 0 : 1;
+  return std::count_if(members.begin(), members.end(), [&](const auto& id) { return absent.contains(id); });
+}
+
+}  // namespace cantle::coord

@@ -1,0 +1,156 @@
+#!/usr/bin/env bats
+# zkctl status reports each kind of problem with a fix that works, and nothing while the cluster is healthy.
+# Broken links, full disks and wrong clocks are in faults/half_working.bats.
+load ../lib/cluster
+load ../lib/tls
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c CANTLE_METRICS_LISTEN=127.0.0.1:0
+  cd "$BATS_TEST_TMPDIR" || return
+}
+teardown() { own_cluster_down; }
+
+kinds() { zkctl status --json | jq -r '[.findings[].kind] | unique | join(" ")'; }
+kinds_are() { [ "$(kinds)" = "$1" ]; }
+fix_of() { zkctl status --json | jq -r --arg kind "$1" 'first(.findings[] | select(.kind == $kind)).fix'; }
+scrape() {
+  local address
+  address=$(grep -oP 'metrics address=\K\S+' "$CLUSTER_DIR/run/$1.log" | tail -n 1)
+  curl -sSf --noproxy '*' ${CANTLE_TLS_CA:+--cacert "$CANTLE_TLS_CA" --cert "$CANTLE_TLS_CERT" --key "$CANTLE_TLS_KEY"} \
+    "http${CANTLE_TLS_CA:+s}://$address/metrics"
+}
+metric() { scrape "$1" | awk -v series="$2" '$1 == series { printf "%.0f\n", $2 }'; }
+metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
+
+@test "text, JSON and HTML list the same problems, each with a fix" {
+  quorum_up
+  server kill p2 p3
+  wait_for 30 kinds_are 'down missing-replica no-majority'
+  lists_agree() {
+    zkctl status --json | jq -r '.findings[] | .text, "fix: " + .fix' >json
+    zkctl status -x | sed 's/^ *//' | diff json - &&
+      zkctl status --html | "$BATS_TEST_DIRNAME/../lib/page_text.py" | grep . |
+      sed -n '/^Problems$/,/^Servers$/{//!p}' | diff json -
+  }
+  wait_for 30 lists_agree
+  zkctl status --json | jq -e '.problems == [.findings[].text] and all(.findings[]; .fix != "")'
+  assert_regex "$(fix_of no-majority)" '^start p2, p3; .*zkctl recover .*zkctl recover --accept-loss$'
+}
+
+@test "a partition that works after a recovery is only short of replicas" {
+  quorum_up
+  partc put q k v
+  server kill p2 r2 p3 r3
+  zkctl wait node:p2:gone node:p3:gone
+  plan() { zkctl quorum recover plan q '#1' --stay p1 >plan.txt; [ -s plan.txt ]; }
+  wait_for 30 plan
+  zkctl quorum recover apply --accept-loss plan.txt
+  partc put q k w
+  assert_equal "$(kinds)" 'down missing-replica'
+  zkctl explain q k --json | jq -e .writable
+  metric_is p1 'cantle_leaderless_replicas{table="q"}' 0
+}
+
+@test "planned moves and added replicas are not problems" {
+  cluster_up --servers 4 --mdservers 1
+  zkctl table create q --replication quorum --servers p1,p2,p3 --option move_rate=20K
+  zkctl table create t --replication push --servers p1,p2,p3 --option move_rate=20K
+  zkctl table create grows --replication quorum --replicas 1 --servers p1 --option move_rate=20K
+  records input 3000 1000
+  for table in q t grows; do partc load $table input --format tsv; done
+  zkctl node replace p2 p4 --detach
+  zkctl table set grows replicas 3 --no-wait
+  wait_for 30 metric_is p4 'cantle_leaders{table="q"}' 0
+  for _ in $(seq 10); do
+    partc put q k v
+    run -0 zkctl status -x
+    for name in p1 p2 p3 p4; do
+      assert_equal "$(scrape $name | grep -E '^cantle_(leaderless_replicas|conditions).* [1-9]')" ''
+    done
+  done
+  zkctl status --json | jq -e '.operations | length >= 3'
+  metric_is "$(leader)" 'cantle_lagging_followers{table="q"}' 0
+}
+
+@test "a server that timed out and is back is not to be discarded" {
+  cluster_up --mdservers 1 --routegen-arg=--dead-timeout=1s
+  zkctl table create q --replication quorum
+  server kill p1 r1
+  wait_for 30 grep -q marked-dead "$CLUSTER_DIR/run/routegen.log"
+  server start p1 r1
+  wait_for 30 kinds_are rejoining
+  assert_regex "$(fix_of rejoining)" '^keep it running: .*zkctl node undrain p1$'
+  zkctl node undrain p1
+  wait_for 30 zkctl status -x
+}
+
+@test "a partition map that has lost copies is reported until it has others" {
+  cluster_up --servers 1 --mdservers 3
+  zkctl table create q --replication quorum --replicas 1
+  server stop m3
+  zkctl node dead m3
+  run -2 zkctl status -x
+  assert_line 'table q: its partition map has 2 of 3 copies'
+  wait_for 30 metric_is m1 'cantle_map_copies_missing{table="q"}' 1
+  zkctl md leave q m3
+  run -0 zkctl status -x
+  zkctl md leave q m2
+  run -2 zkctl status -x
+  assert_line 'table q: its partition map has only one copy left, on m1'
+  wait_for 30 metric_is m1 'cantle_map_copies_missing{table="q"}' 1
+  zkctl md join q m2
+  run -0 zkctl status -x
+  wait_for 30 metric_is m1 'cantle_map_copies_missing{table="q"}' 0
+}
+
+@test "different roles files and an expiring intermediate certificate are reported" {
+  cluster_up --servers 1 --mdservers 1 --roles --tls
+  wait_for 30 zkctl status -x
+  echo '# edited' >>c/roles.conf
+  server kill p1 --signal HUP
+  wait_for 30 kinds_are roles-differ
+  assert_not_equal "$(metric p1 cantle_roles_checksum)" "$(metric m1 cantle_roles_checksum)"
+  server reload
+  wait_for 30 zkctl status -x
+  assert_equal "$(metric p1 cantle_roles_checksum)" "$(metric m1 cantle_roles_checksum)"
+
+  cp -a c/tls original
+  make_certificate "$PWD/issuer" -CA c/tls/ca.pem -CAkey c/tls/ca.key -addext keyUsage=keyCertSign \
+    -addext basicConstraints=critical,CA:TRUE
+  make_certificate "$PWD/p1" -days 365 -CA issuer.pem -CAkey issuer.key \
+    -addext extendedKeyUsage=serverAuth,clientAuth -addext subjectAltName=IP:127.0.0.1
+  cat p1.pem issuer.pem >c/tls/p1.pem
+  cp p1.key c/tls
+  server reload
+  wait_for 30 kinds_are certificate
+  run -2 zkctl status -x
+  assert_line 'p1: a certificate in --tls-cert expires within 2 days'
+  metric_is p1 'cantle_certificate_expiry_timestamp_seconds{certificate="own"}' \
+    "$(date -d "$(openssl x509 -in issuer.pem -noout -enddate | cut -d= -f2)" +%s)"
+  cp original/p1.* c/tls
+  server reload
+  wait_for 30 zkctl status -x
+}
+
+@test "a stopped routegen watch is reported until it is started or retired" {
+  cluster_up --servers 1 --mdservers 1 --auto
+  wait_for 30 zkctl status -x
+  server kill routegen
+  wait_for 30 kinds_are routegen-stopped
+  server start routegen
+  wait_for 30 zkctl status -x
+  server stop routegen
+  wait_for 30 kinds_are routegen-stopped
+  assert_regex "$(fix_of routegen-stopped)" "zkctl set tasks ''$"
+  zkctl set tasks ''
+  run -0 zkctl status -x
+}
+
+@test "a hung metadata server is reported" {
+  cluster_up --servers 1 --mdservers 1 --mdserver-arg --session-ms=30000
+  server kill m1 --signal STOP
+  run zkctl status -x --timeout 1s
+  server kill m1 --signal CONT
+  assert_failure 2
+  assert_line --regexp '^m1 does not answer'
+}
