@@ -1,8 +1,13 @@
 #include "cmd/partc/input.h"
 
+#include <utility>
+
 #include "cmd/partc/bulk/input_feed.h"
+#include "cmd/partc/points.h"
 #include "lib/base/printable.h"
+#include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partc {
@@ -10,6 +15,16 @@ namespace cantle::partc {
 constexpr size_t kKeyLineMax = 3 * model::kKeyMax;  // every byte as %XX
 constexpr size_t kListedKeysMax = 8'000'000;
 constexpr size_t kKeyListBytesMax = size_t{256} << 20;
+
+base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* input) {
+  TRY_ASSIGN(input->dimensions, table_dimensions(tool, flags));
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
+  // Without a default TTL the records are permanent anyway, and older servers would refuse an expiry time.
+  input->exports_are_permanent = !flags.ttl && model::default_ttl_ms(*map) != 0;
+  input->warn = [&tool](const std::string& text) { tool.report(base::Code::invalid, "warning: " + text); };
+  return base::ok();
+}
 
 base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   client::ParserOptions options{.key_field = flags.key_field,
@@ -20,6 +35,16 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
                                 .check_only = flags.check_only};
   options.dimensions = flags.dimensions;
   options.point_fields = flags.point_fields;
+  options.records = flags.records;
+  options.ttl_field = flags.ttl_field;
+  options.decimal_comma = flags.decimal_comma;
+  options.exports_are_permanent = flags.exports_are_permanent;
+  if (!flags.check_only) options.warn = flags.warn;
+  for (const auto& part : flags.base64) {
+    if (part != "key" && part != "value")
+      return base::fail(base::Code::usage, "--base64 must be key, value or key,value, not " + base::excerpt(part));
+    (part == "key" ? options.base64_key : options.base64_value) = true;
+  }
   const std::string delimiter = flags.delimiter == "tab" || flags.delimiter == "\\t" ? "\t" : flags.delimiter;
   if (delimiter.size() > 1 || delimiter.find_first_of("\"\r\n") != std::string::npos)
     return base::fail(base::Code::usage,
@@ -63,6 +88,26 @@ base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>&
   for (const auto& argument : arguments)
     TRY(argument == "-" ? daemon::read_lines("-", kKeyLineMax, add) : add(argument));
   return keys;
+}
+
+base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
+                             const std::function<base::Status(std::vector<std::string>)>& each) {
+  constexpr size_t kChunkKeys = 10'000;
+  std::vector<std::string> keys;
+  base::Status taken = base::ok();  // kept apart, so that it is not reported as an error in a line
+  const auto add = [&](std::string_view text) -> base::Status {
+    TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
+    TRY(wire::check_key(key));
+    keys.push_back(std::move(key));
+    if (keys.size() == kChunkKeys) taken = each(std::exchange(keys, {}));
+    return taken;
+  };
+  for (const auto& argument : arguments) {
+    const auto read = argument == "-" ? daemon::read_lines("-", kKeyLineMax, add) : add(argument);
+    TRY(taken);
+    TRY(read);
+  }
+  return each(std::move(keys));
 }
 
 }  // namespace cantle::partc

@@ -15,8 +15,17 @@ struct InputFlags {
   uint64_t skip_lines = 0;
   bool check_only = false;  // see client::ParserOptions
   std::vector<std::string> point_fields{};
-  size_t dimensions = 0;  // of the table; not a flag
+  std::string records{}, ttl_field{};
+  std::vector<std::string> base64{};
+  bool decimal_comma = false;
+  // Not flags; see prepare_input().
+  size_t dimensions = 0;
+  bool exports_are_permanent = false;
+  std::function<void(const std::string&)> warn{};
 };
+
+// Completes `input` with what the parser must know about the table, and with a way to warn.
+base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* input);
 
 base::Result<client::ParserOptions> parser_options(const InputFlags& flags);
 
@@ -27,5 +36,9 @@ base::Status read_records(const std::string& path, const InputFlags& flags, clie
 // Decodes and validates key arguments; "-" stands for the lines of stdin. All keys are read before any is used, so
 // a bad list deletes nothing.
 base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags);
+
+// The same for lists of any length: passes the keys on in chunks. Only a list of one key gives a first chunk of one.
+base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
+                             const std::function<base::Status(std::vector<std::string>)>& each);
 
 }  // namespace cantle::partc

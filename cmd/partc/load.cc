@@ -10,7 +10,6 @@
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/duplicates.h"
 #include "cmd/partc/gap_log.h"
-#include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -63,8 +62,7 @@ void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& 
 
 // Parses a regular file once without storing it, so that an ambiguous or truncated file stores nothing. A pipe cannot
 // be read twice. If the input starts with invalid records only, the loader will refuse it and say why.
-base::Status check_file(LoadFlags flags, size_t dimensions) {
-  flags.dimensions = dimensions;
+base::Status check_file(LoadFlags flags) {
   flags.check_only = true;
   struct stat file {};
   const bool from_stdin = flags.file == "-";
@@ -93,10 +91,12 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   options.rate = flags.rate;
   options.keep_going = flags.keep_going;
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
-  TRY_ASSIGN(auto input_options, parser_options(flags));
+  TRY(parser_options(flags));  // reports a usage error without a cluster
+  auto input = flags;
+  TRY(prepare_input(tool, flags, &input));
+  TRY_ASSIGN(auto input_options, parser_options(input));
   input_options.check_format = !flags.keep_going;
-  TRY_ASSIGN(input_options.dimensions, table_dimensions(tool, flags));
-  TRY(check_file(flags, input_options.dimensions));
+  TRY(check_file(input));
   tool.loop().refresh_now();  // the check may have taken long
   TRY_ASSIGN(auto gap_log, GapLog::open(flags.gap_log, tool.loop()));
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));

@@ -73,12 +73,19 @@ CLI::Option* add_show_ttl(CLI::App* sub, CommonFlags& f) {
 }
 void add_input(CLI::App* sub, InputFlags& f) {
   sub->add_option("--format", f.format, "Input format")
-      ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822}")
+      ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822,map,etcd,consul,geojson}")
       ->capture_default_str();
   sub->add_option("--key-field", f.key_field,
-                  "Field or column that holds the key; the whole object or row is the value");
+                  "Field (such as user.id) or column that holds the key; the whole object or row is the value");
   sub->add_option("--value-field", f.value_field, "With --key-field: store only this field or column");
   sub->add_option("--point-fields", f.point_fields, "With --key-field: fields or columns that hold the point (lon,lat)")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  sub->add_flag("--decimal-comma", f.decimal_comma, "Read a coordinate such as 1,234 as 1.234");
+  sub->add_option("--ttl-field", f.ttl_field, "Field or column that holds each record's TTL (seconds, or 30s, 5m, 7d)");
+  sub->add_option("--records", f.records, "Field that holds the array or map of records in a JSON file (data.items)");
+  sub->add_option("--base64", f.base64, "Decode these parts of each record from base64")
+      ->type_name("TEXT:{key,value}")
       ->delimiter(',')
       ->allow_extra_args(false);
   sub->add_option("--delimiter", f.delimiter, "CSV delimiter: one character, or tab (default: detect)");
@@ -238,7 +245,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   dump->add_option("--begin", f.dump.begin, "First key");
   dump->add_option("--end", f.dump.end, "End key (exclusive)");
   dump->add_option("--format", f.dump.format, "Output format")
-      ->type_name("TEXT:{jsonl,tsv,deb822}")
+      ->type_name("TEXT:{jsonl,csv,tsv,deb822}")
       ->capture_default_str();
   dump->add_flag("--progress", f.dump.progress, "Show progress even if stderr is not a terminal");
   dump->footer("example: partc dump packages packages.jsonl");

@@ -69,8 +69,8 @@ void say_version(Tool& tool, size_t dimensions, const std::string& key, const mo
 }
 
 // All or nothing: one invalid record fails the batch.
-base::Result<std::vector<model::BatchOp>> read_batch(BatchFlags flags, size_t dimensions) {
-  flags.dimensions = dimensions;
+base::Result<std::vector<model::BatchOp>> read_batch(Tool& tool, BatchFlags flags) {
+  TRY(prepare_input(tool, flags, &flags));
   std::vector<model::BatchOp> ops;
   size_t bytes = 0;
   base::Status status = base::ok();
@@ -86,7 +86,7 @@ base::Result<std::vector<model::BatchOp>> read_batch(BatchFlags flags, size_t di
     ops.push_back({.op = e.deleted ? model::Op::del : model::Op::put,
                    .key = std::move(e.key),
                    .value = std::move(e.value),
-                   .expires_ms = e.expires_ms});
+                   .expires_ms = e.expiry(tool.loop().wall_ms())});
   };
   const auto reject = [&](client::Rejected&& r) { refuse(Code::invalid, r.line, r.why); };
   const auto read = read_records(flags.file, flags, {.entry = add, .rejected = reject}, [&] { return status; });
@@ -96,42 +96,45 @@ base::Result<std::vector<model::BatchOp>> read_batch(BatchFlags flags, size_t di
   return ops;
 }
 
+base::Status get_value(Tool& tool, const GetFlags& flags, const Common& common, const std::string& key) {
+  return get_each(tool, flags, common, {key}, [&](size_t, const base::Result<model::GetReply>& reply) -> base::Status {
+    if (reply) return print_value(*reply, flags.raw);
+    const auto& error = reply.error();
+    return base::fail(error.code == Code::not_found ? key_not_found(error, flags, key) : error);
+  });
+}
+
 }  // namespace
 
 base::Result<int> get(Tool& tool, const GetFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(auto keys, read_keys(flags.keys, flags));
-  TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
-  if (keys.size() == 1 && !flags.show_ttl && (flags.raw || tool.flags().format == daemon::Format::table)) {
-    const auto print = [&](size_t, const base::Result<model::GetReply>& reply) -> base::Status {
-      if (reply) return print_value(*reply, flags.raw);
-      const auto& error = reply.error();
-      return base::fail(error.code == Code::not_found ? key_not_found(error, flags, keys.front()) : error);
-    };
-    TRY(get_each(tool, flags, common, keys, print));
-    return daemon::kExitDone;
-  }
   int status = daemon::kExitDone;
   // Not the leader's answer, perhaps: it says how old it may be.
   const bool aged = common.level == model::Level::session || common.level == model::Level::any;
   std::vector<std::string> columns{"value", "version"};
   if (aged) columns.insert(columns.end(), {"lsn", "lag_ms"});
-  const KeyColumns key_columns{dimensions, tool.flags().format};
-  RecordPrinter out(tool, key_columns.header(columns), flags.show_ttl);
-  const auto add_row = [&](size_t i, const base::Result<model::GetReply>& reply) -> base::Status {
-    const auto& key = keys[i];
-    if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
-    if (!reply) {
-      tool.report(Code::not_found, key_columns.describe(key) + ": " + to_string(reply.error()));
-      status = daemon::kExitNotThere;
+  std::optional<RecordPrinter> out;
+  const auto get_chunk = [&](std::vector<std::string> keys) -> base::Status {
+    tool.loop().refresh_now();  // the input may have been slow
+    TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
+    if (!out && keys.size() == 1 && !flags.show_ttl && (flags.raw || tool.flags().format == daemon::Format::table))
+      return get_value(tool, flags, common, keys.front());
+    const KeyColumns key_columns{dimensions, tool.flags().format};
+    if (!out) out.emplace(tool, key_columns.header(columns), flags.show_ttl);
+    return get_each(tool, flags, common, keys, [&](size_t i, const auto& reply) -> base::Status {
+      if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
+      if (!reply) {
+        tool.report(Code::not_found, key_columns.describe(keys[i]) + ": " + to_string(reply.error()));
+        status = daemon::kExitNotThere;
+        return base::ok();
+      }
+      std::vector<daemon::Cell> row{daemon::Bytes{reply->value}, to_string(reply->version)};
+      if (aged) row.insert(row.end(), {reply->lsn.value_or(0), reply->lag_ms.value_or(0)});
+      out->row(key_columns.row(keys[i], std::move(row)), reply->expires_ms);
       return base::ok();
-    }
-    std::vector<daemon::Cell> row{daemon::Bytes{reply->value}, to_string(reply->version)};
-    if (aged) row.insert(row.end(), {reply->lsn.value_or(0), reply->lag_ms.value_or(0)});
-    out.row(key_columns.row(key, std::move(row)), reply->expires_ms);
-    return base::ok();
+    });
   };
-  TRY(get_each(tool, flags, common, keys, add_row));
+  TRY(read_key_chunks(flags.keys, flags, get_chunk));
   return status;
 }
 
@@ -175,8 +178,7 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
 
 base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(const size_t dimensions, table_dimensions(tool, flags));
-  TRY_ASSIGN(auto ops, read_batch(flags, dimensions));
+  TRY_ASSIGN(auto ops, read_batch(tool, flags));
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   const size_t count = ops.size();

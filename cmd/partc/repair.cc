@@ -28,7 +28,12 @@ class TableCheck {
                  }));
       const auto* partition = map->find(from);
       if (partition == nullptr) return base::fail(Code::no_such_table, "no table '" + options_.table + "'");
-      if (!check_partition(*partition, from)) continue;
+      const bool checked = check_partition(*partition, from);
+      if (denied_) {
+        progress_.end();
+        return base::fail(*denied_);
+      }
+      if (!checked) continue;
       from = partition->interval.end;
       if (from.empty()) break;
     }
@@ -44,7 +49,7 @@ class TableCheck {
     for (const auto& a : partition.assignments) {
       if (!model::answers_reads(a.state) || model::given_up(partition, a.id)) continue;
       const auto sum = check_replica(partition, a.server, from);
-      if (!sum.skipped.empty() && changed(partition)) return false;
+      if (denied_ || (!sum.skipped.empty() && changed(partition))) return false;
       if (!sum.skipped.empty()) report(partition, a.server, "not compared: " + sum.skipped);
       skipped = skipped || !sum.skipped.empty();
       records = std::max(records, sum.records);
@@ -86,7 +91,7 @@ class TableCheck {
       totals_.sent += page.sent;
       totals_.repaired += page.repaired;
       totals_.lost += page.lost;
-      if (page.skipped.empty() || changed(partition)) return page;
+      if (page.skipped.empty() || denied_ || changed(partition)) return page;
       timed_out_ = timed_out_ || loop_.refresh_now() >= deadline;
       if (timed_out_) return page;
       client_.servers().refresh([] {});
@@ -104,6 +109,7 @@ class TableCheck {
                    });
     });
     if (reply) return *reply;
+    if (reply.error().code == Code::denied) denied_ = reply.error();
     Reply none;
     none.skipped = to_string(reply.error());
     return none;
@@ -126,6 +132,7 @@ class TableCheck {
   Progress progress_;
   CheckTotals totals_;
   bool timed_out_ = false;
+  std::optional<base::Error> denied_;  // retrying cannot help
 };
 
 }  // namespace

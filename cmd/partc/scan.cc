@@ -3,6 +3,7 @@
 
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/direct.h"
+#include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
@@ -10,7 +11,9 @@
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
+#include "lib/client/scan_release.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
@@ -87,12 +90,47 @@ client::PageSource naming(client::PageSource pages) {
   };
 }
 
+// Releases the snapshot of a consistent scan that ends early: at its limit, on an error, or when stdout is closed.
+class SnapshotGuard {
+ public:
+  SnapshotGuard(client::Client& client, std::string table) : client_(client), table_(std::move(table)) {
+    daemon::before_closed_output_exit([this] { release(); });
+  }
+  ~SnapshotGuard() {
+    daemon::before_closed_output_exit(nullptr);
+    release();
+  }
+  SnapshotGuard(const SnapshotGuard&) = delete;
+  SnapshotGuard& operator=(const SnapshotGuard&) = delete;
+
+  client::PageSource following(client::PageSource pages) {
+    return [this, pages = std::move(pages)](const model::ScanRequest& request) {
+      auto page = pages(request);
+      if (page) cursor_ = page->cursor;
+      return page;
+    };
+  }
+
+ private:
+  void release() {
+    client_.loop().refresh_now();  // the output may have been slow
+    static_cast<void>(client::await<base::Nothing>(client_.loop(), kSlack, [&](const auto& done) {
+      client::release_scan(client_, table_, cursor_, [done] { done(base::ok()); });
+    }));
+  }
+
+  client::Client& client_;
+  const std::string table_;
+  std::string cursor_;
+};
+
 // Calls `each` for every record until it says no or `limit` records were given (0: all).
 base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& each) {
   TRY_ASSIGN(auto request, request_of(flags));
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   client::PageSource pages;
   std::unique_ptr<Direct> direct;
+  std::optional<SnapshotGuard> snapshot;
   if (!flags.direct.empty() && flags.consistent)
     return base::fail(base::Code::usage, "--consistent cannot be combined with --direct");
   if (!flags.direct.empty()) {
@@ -105,7 +143,7 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
       request.level = model::default_read_level(*map, model::Level::majority);
     }
     pages = client::pages_of(*c, timeout);
-    if (flags.consistent) pages = naming(std::move(pages));
+    if (flags.consistent) pages = naming(snapshot.emplace(*c, flags.table).following(std::move(pages)));
   }
   if (!flags.after.empty()) {
     TRY_ASSIGN(auto key, parse_key(flags.after, flags));
@@ -209,8 +247,8 @@ base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
 }
 
 base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
-  if (flags.format != "jsonl" && flags.format != "tsv" && flags.format != "deb822")
-    return base::fail(base::Code::usage, "--format must be jsonl, tsv or deb822 for a dump");
+  if (flags.format != "jsonl" && flags.format != "csv" && flags.format != "tsv" && flags.format != "deb822")
+    return base::fail(base::Code::usage, "--format must be jsonl, csv, tsv or deb822 for a dump");
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
   TRY_ASSIGN(auto out, Stream::open(flags.file));
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));  // waits for the map, which tool.map() does not
@@ -239,10 +277,16 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     if (const auto now = tool.loop().now(); !out.terminal() && progress.due(now)) progress.show(line(now));
     return !out.gone();
   };
+  if (format == client::Format::csv) TRY(out.write(client::csv_dump_header(columns.dimensions != 0)));
   TRY(walk(tool, flags, each));
   TRY(out.flush());
   progress.end();
-  if (expiring > 0 && format != client::Format::jsonl)
+  const bool keeps_expiry = format == client::Format::jsonl || format == client::Format::csv;
+  if (never && records > expiring && !keeps_expiry)
+    warn("warning: " + flags.format +
+         " cannot mark records as permanent, so loading them applies the table's default "
+         "TTL; use --format jsonl, or load with --ttl never");
+  if (expiring > 0 && !keeps_expiry)
     warn("warning: " + flags.format + " does not keep expiry times (records with one: " + std::to_string(expiring) +
          "); use --format jsonl");
   if (flags.file != "-" || flags.progress) std::fprintf(stderr, "%s\n", line(tool.loop().refresh_now()).c_str());

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/base/printable.h"
+#include "lib/daemon/descriptor.h"
 
 namespace cantle::partc {
 
@@ -48,14 +49,9 @@ base::Status Stream::flush() {
 }
 
 base::Status Stream::drain() {
-  std::string_view left = buffer_;
-  while (!left.empty() && !gone_) {
-    const ssize_t n = ::write(fd_, left.data(), left.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0 && errno == EPIPE) gone_ = true;
-    if (n < 0 && errno != EPIPE) return base::fail(base::errno_error("cannot write the output", errno));
-    if (n > 0) left.remove_prefix(static_cast<size_t>(n));
-  }
+  const int error = gone_ ? 0 : daemon::write_fully(fd_, buffer_);
+  if (error != 0 && error != EPIPE) return base::fail(base::errno_error("cannot write the output", error));
+  gone_ = gone_ || error == EPIPE;
   buffer_.clear();
   return base::ok();
 }

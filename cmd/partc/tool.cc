@@ -14,6 +14,7 @@
 #include "lib/client/servers.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/sync_session.h"
+#include "lib/daemon/descriptor.h"
 #include "lib/io/loop.h"
 
 namespace cantle::partc {
@@ -171,8 +172,7 @@ base::Result<std::string> read_all(int fd, const std::string& what, size_t limit
   std::string all(size_t{64} << 10, '\0');
   size_t used = 0;
   while (true) {
-    const ssize_t n = ::read(fd, all.data() + used, all.size() - used);
-    if (n < 0 && errno == EINTR) continue;
+    const ssize_t n = daemon::read_waiting(fd, all.data() + used, all.size() - used);
     if (n < 0) return base::fail(base::errno_error("cannot read " + what, errno));
     if (n == 0) break;
     used += static_cast<size_t>(n);

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "cmd/partc/tool.h"
+#include "lib/daemon/output_stream.h"
 
 namespace cantle::partc {
 
@@ -20,7 +21,7 @@ class RecordPrinter {
  private:
   Tool& tool_;
   bool show_ttl_;
-  daemon::Printer plain_, with_expiry_;
+  daemon::StreamingPrinter plain_, with_expiry_;
 };
 
 }  // namespace cantle::partc

@@ -23,10 +23,10 @@ namespace {
 struct Findings {
   uint64_t partitions = 0, disagreeing = 0, not_compared = 0;
   uint64_t records = 0, expected = 0, rejected = 0;
-  uint64_t missing = 0, extra = 0, differing = 0;
+  uint64_t missing = 0, extra = 0, differing = 0, other_expiries = 0;
   uint64_t shown = 0, show = 20;
 
-  uint64_t all() const { return disagreeing + missing + extra + differing; }
+  uint64_t all() const { return disagreeing + missing + extra + differing + other_expiries; }
   void say(const std::string& text) {
     if (++shown <= show) warn(text);
   }
@@ -138,6 +138,7 @@ void count(const Difference& d, size_t dimensions, Findings* findings) {
     case Difference::Kind::missing: ++findings->missing; return findings->say("missing: " + key + line);
     case Difference::Kind::extra: ++findings->extra; return findings->say("not in the input: " + key);
     case Difference::Kind::value: ++findings->differing; return findings->say("different value: " + key + line);
+    case Difference::Kind::expiry: ++findings->other_expiries; return findings->say("different expiry: " + key + line);
   }
 }
 
@@ -154,11 +155,13 @@ base::Status check_values(client::Client& client, const VerifyFlags& flags, base
   uint64_t records = 0;
   const auto each = [&](const model::ScanRecord& r) -> base::Result<bool> {
     ++records;
-    if (const auto difference = expected.check(r.key, r.value)) count(*difference, flags.dimensions, findings);
+    if (const auto difference = expected.check(r.key, r.value, r.expires_ms.value_or(0)))
+      count(*difference, flags.dimensions, findings);
     return true;
   };
   TRY(client::walk(client::pages_of(client, timeout), request, 0, each));
-  for (const auto& difference : expected.missing()) count(difference, flags.dimensions, findings);
+  for (const auto& difference : expected.missing(client.loop().wall_ms()))
+    count(difference, flags.dimensions, findings);
   findings->records = records;
   return base::ok();
 }
@@ -173,7 +176,8 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
   TRY(flags.deep ? check_records(*c, flags, timeout, &findings) : check_replicas(tool, *c, flags, timeout, &findings));
   if (!flags.against.empty()) {
     auto input = flags;
-    TRY_ASSIGN(input.dimensions, table_dimensions(tool, flags));
+    TRY(prepare_input(tool, flags, &input));
+    input.exports_are_permanent = true;
     TRY(check_values(*c, input, timeout, &findings));
   }
   if (findings.shown > findings.show)
@@ -188,7 +192,8 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
                                    {"input_rejected", findings.rejected},
                                    {"missing", findings.missing},
                                    {"not_in_input", findings.extra},
-                                   {"other_values", findings.differing}});
+                                   {"other_values", findings.differing},
+                                   {"other_expiries", findings.other_expiries}});
   }
   members.emplace_back("verdict", findings.verdict());
   daemon::print_object(tool.flags().format, members);

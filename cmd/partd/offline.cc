@@ -6,6 +6,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/log.h"
+#include "lib/daemon/descriptor.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/store/engine/engine.h"
@@ -115,13 +116,8 @@ base::Result<int> hash(const Offline& what) {
 namespace {
 
 base::Status write_out(std::string& bytes) {
-  std::string_view rest = bytes;
-  while (!rest.empty()) {
-    const auto n = ::write(STDOUT_FILENO, rest.data(), rest.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return base::fail(base::errno_error("stdout", errno));
-    rest.remove_prefix(static_cast<size_t>(n));
-  }
+  if (const int error = daemon::write_fully(STDOUT_FILENO, bytes))
+    return base::fail(base::errno_error("stdout", error));
   bytes.clear();
   return base::ok();
 }
@@ -244,8 +240,7 @@ base::Status read_snapshot(Restoring& into) {
   wire::SnapshotParser::Item item;
   std::string buffer(kStdinBytes, '\0');
   for (;;) {
-    const auto n = ::read(STDIN_FILENO, buffer.data(), buffer.size());
-    if (n < 0 && errno == EINTR) continue;
+    const auto n = daemon::read_waiting(STDIN_FILENO, buffer.data(), buffer.size());
     if (n < 0) return base::fail(base::errno_error("stdin", errno));
     if (n == 0) break;
     parser.feed(std::string_view(buffer).substr(0, static_cast<size_t>(n)));

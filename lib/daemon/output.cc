@@ -8,19 +8,29 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cwchar>
+#include <utility>
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
+#include "lib/daemon/descriptor.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/output_stream.h"
 
 namespace cantle::daemon {
 namespace {
 
 std::string* g_capture = nullptr;
 
+std::function<void()>& closed_output_action() {
+  static std::function<void()> action;
+  return action;
+}
+
 constexpr size_t kValueCharactersShown = 60;
+constexpr size_t kBlockRows = 1000, kBlockBytes = size_t{1} << 20;
+constexpr size_t kColumnWidthMax = 200;  // a longer cell does not widen its column for the other rows
 
 bool on_terminal() {
   static const bool terminal = ::isatty(STDOUT_FILENO) == 1;
@@ -34,13 +44,12 @@ void write_stdout(std::string_view text) {
     g_capture->append(text);
     return;
   }
-  while (!text.empty()) {
-    const auto n = ::write(STDOUT_FILENO, text.data(), text.size());
-    if (n < 0 && errno == EINTR) continue;
-    // Whoever reads has seen enough: `| head` is no failure. Anything else is.
-    if (n < 0) std::_Exit(errno == EPIPE ? kExitDone : kExitFailed);
-    text.remove_prefix(static_cast<size_t>(n));
-  }
+  const int error = write_fully(STDOUT_FILENO, text);
+  if (error == 0) return;
+  if (const auto action = std::exchange(closed_output_action(), nullptr)) action();
+  // Whoever reads has seen enough: `| head` is no failure. Anything else is.
+  if (error != EPIPE) std::fprintf(stderr, "%s\n", base::errno_error("cannot write the output", error).text.c_str());
+  std::_Exit(error == EPIPE ? kExitDone : kExitFailed);
 }
 
 std::string shown(std::string_view bytes) {
@@ -131,6 +140,28 @@ std::string padded(const std::string& text, size_t to, bool right) {
   return right ? fill + text : text + fill;
 }
 
+// Prints the headings too if `widths` is empty.
+void print_table(const std::vector<std::string>& columns, const std::vector<std::vector<Cell>>& rows,
+                 std::vector<size_t>& widths) {
+  const bool headings = widths.empty();
+  for (size_t i = 0; headings && i < columns.size(); ++i) widths.push_back(width(columns[i]));
+  for (const auto& cells : rows)
+    for (size_t i = 0; i < cells.size(); ++i)
+      if (const size_t w = width(table_cell(cells[i])); w <= kColumnWidthMax) widths[i] = std::max(widths[i], w);
+  std::string text;
+  const auto add_line = [&](const auto& cell, const auto& is_right) {
+    std::string line;
+    for (size_t i = 0; i < columns.size(); ++i) line += (i == 0 ? "" : "  ") + padded(cell(i), widths[i], is_right(i));
+    line.erase(line.find_last_not_of(' ') + 1);
+    text += line + "\n";
+  };
+  const auto& first = rows.front();
+  if (headings) add_line([&](size_t i) { return columns[i]; }, [&](size_t i) { return first[i].numeric(); });
+  for (const auto& cells : rows)
+    add_line([&](size_t i) { return table_cell(cells[i]); }, [&](size_t i) { return cells[i].numeric(); });
+  write_stdout(text);
+}
+
 }  // namespace
 
 base::Result<Format> parse_format(std::string_view word) {
@@ -191,23 +222,31 @@ void Printer::row(std::vector<Cell> cells) {
 void Printer::flush() {
   if (waiting_.empty()) return;
   std::vector<size_t> widths;
-  for (const auto& name : columns_) widths.push_back(width(name));
-  for (const auto& cells : waiting_)
-    for (size_t i = 0; i < cells.size(); ++i) widths[i] = std::max(widths[i], width(table_cell(cells[i])));
-  std::string text;
-  const auto add_line = [&](const auto& cell, const auto& is_right) {
-    std::string line;
-    for (size_t i = 0; i < columns_.size(); ++i) line += (i == 0 ? "" : "  ") + padded(cell(i), widths[i], is_right(i));
-    line.erase(line.find_last_not_of(' ') + 1);
-    text += line + "\n";
-  };
-  const auto& first = waiting_.front();
-  add_line([&](size_t i) { return columns_[i]; }, [&](size_t i) { return first[i].numeric(); });
-  for (const auto& cells : waiting_)
-    add_line([&](size_t i) { return table_cell(cells[i]); }, [&](size_t i) { return cells[i].numeric(); });
-  waiting_.clear();
-  write_stdout(text);
+  print_table(columns_, std::exchange(waiting_, {}), widths);
 }
+
+StreamingPrinter::StreamingPrinter(Format format, std::vector<std::string> columns)
+    : format_(format), columns_(std::move(columns)), lines_(format, columns_) {}
+StreamingPrinter::~StreamingPrinter() { print_block(); }
+
+void StreamingPrinter::row(std::vector<Cell> cells) {
+  if (format_ != Format::table) return lines_.row(std::move(cells));
+  CHECK(cells.size() == columns_.size());
+  for (size_t i = 0; i < cells.size(); ++i) {
+    if (on_terminal() && columns_[i] == "value") shorten(cells[i]);
+    if (const auto* bytes = std::get_if<Bytes>(&cells[i].value())) block_bytes_ += bytes->value.size();
+  }
+  block_.push_back(std::move(cells));
+  if (block_.size() == kBlockRows || block_bytes_ >= kBlockBytes) print_block();
+}
+
+void StreamingPrinter::print_block() {
+  if (!block_.empty()) print_table(columns_, block_, widths_);
+  block_.clear();
+  block_bytes_ = 0;
+}
+
+void before_closed_output_exit(std::function<void()> action) { closed_output_action() = std::move(action); }
 
 void print_object(Format format, const std::vector<std::pair<std::string, Cell>>& members) {
   switch (format) {

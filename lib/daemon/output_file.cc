@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "lib/base/random.h"
+#include "lib/daemon/descriptor.h"
 
 namespace cantle::daemon {
 namespace {
@@ -29,7 +30,7 @@ std::filesystem::path follow_links(std::filesystem::path path) {
 
 }  // namespace
 
-base::Result<std::unique_ptr<OutputFile>> OutputFile::open(const std::string& path) {
+base::Result<std::unique_ptr<OutputFile>> OutputFile::open(const std::string& path, unsigned mode) {
   const auto failure = [&] { return base::fail(base::errno_error("cannot write " + path, errno)); };
   std::unique_ptr<OutputFile> file(new OutputFile());
   const auto target = follow_links(path);
@@ -44,7 +45,7 @@ base::Result<std::unique_ptr<OutputFile>> OutputFile::open(const std::string& pa
   file->target_ = target;
   file->directory_ = target.has_parent_path() ? target.parent_path() : ".";
   file->temporary_ = file->directory_ + "/.cantle-" + std::to_string(base::SystemRandom().below(UINT64_MAX));
-  const mode_t mode = exists ? 0600 : 0644;
+  if (exists) mode = 0600;
   // An unnamed file leaves nothing behind if the process is killed. Not every file system supports it.
   file->fd_ = ::open(file->directory_.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, mode);
   if (file->fd_ < 0) {
@@ -84,13 +85,10 @@ base::Status OutputFile::commit() {
   return status;
 }
 
-base::Status replace_file(const std::string& path, std::string_view content) {
-  TRY_ASSIGN(const auto file, OutputFile::open(path));
-  while (!content.empty()) {
-    const auto n = ::write(file->fd(), content.data(), content.size());
-    if (n < 0 && errno != EINTR) return base::fail(base::errno_error("cannot write " + path, errno));
-    if (n > 0) content.remove_prefix(static_cast<size_t>(n));
-  }
+base::Status replace_file(const std::string& path, std::string_view content, unsigned mode) {
+  TRY_ASSIGN(const auto file, OutputFile::open(path, mode));
+  if (const int error = write_fully(file->fd(), content))
+    return base::fail(base::errno_error("cannot write " + path, error));
   return file->commit();
 }
 

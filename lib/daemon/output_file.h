@@ -15,7 +15,8 @@ namespace cantle::daemon {
 
 class OutputFile {
  public:
-  static base::Result<std::unique_ptr<OutputFile>> open(const std::string& path);
+  // `mode`, less the umask, applies if the file does not exist yet.
+  static base::Result<std::unique_ptr<OutputFile>> open(const std::string& path, unsigned mode = 0644);
   ~OutputFile();
   OutputFile(const OutputFile&) = delete;
   OutputFile& operator=(const OutputFile&) = delete;
@@ -33,6 +34,6 @@ class OutputFile {
   bool temporary_exists_ = false;
 };
 
-base::Status replace_file(const std::string& path, std::string_view content);
+base::Status replace_file(const std::string& path, std::string_view content, unsigned mode = 0644);
 
 }  // namespace cantle::daemon

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
+#include <zstd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -84,6 +85,8 @@ class Gunzip : public DecodeStage {
 
  private:
   base::Result<std::string> inflate_some() {
+    // Tape and block devices pad the last member with zeros.
+    if (stream_.total_in == 0) pending_.erase(0, pending_.find_first_not_of('\0'));
     std::string out(kReadBytes, '\0');
     stream_.next_in = reinterpret_cast<Bytef*>(pending_.data());
     stream_.avail_in = static_cast<uInt>(pending_.size());
@@ -103,10 +106,54 @@ class Gunzip : public DecodeStage {
   z_stream stream_{};
 };
 
+class Unzstd : public DecodeStage {
+ public:
+  using DecodeStage::DecodeStage;
+
+  base::Result<std::string> read() {
+    if (!std::exchange(started_, true)) {
+      TRY(pull_line(4));
+      // pzstd starts with a skippable frame.
+      if (pending_.starts_with("\x28\xb5\x2f\xfd") || pending_.starts_with("\x50\x2a\x4d\x18")) {
+        context_.reset(ZSTD_createDCtx());
+        CHECK(context_ != nullptr);
+      }
+    }
+    if (!context_) return pass_through();
+    while (true) {
+      TRY_ASSIGN(auto out, decompress_some());
+      if (!out.empty()) return out;
+      if (!pending_.empty()) continue;
+      TRY(pull());
+      if (ended_ && in_frame_) return base::fail(Code::invalid, "the zstd data is truncated");
+      if (ended_) return out;
+    }
+  }
+
+ private:
+  base::Result<std::string> decompress_some() {
+    if (pending_.empty() && !in_frame_) return std::string();
+    std::string out(kReadBytes, '\0');
+    ZSTD_inBuffer from{pending_.data(), pending_.size(), 0};
+    ZSTD_outBuffer to{out.data(), out.size(), 0};
+    const size_t left = ZSTD_decompressStream(context_.get(), &to, &from);
+    if (ZSTD_isError(left) != 0)
+      return base::fail(Code::invalid, std::string("the zstd data is corrupt or needs over 128 MiB of memory: ") +
+                                           ZSTD_getErrorName(left));
+    in_frame_ = left != 0;
+    pending_.erase(0, from.pos);
+    out.resize(to.pos);
+    return out;
+  }
+
+  std::unique_ptr<ZSTD_DCtx, size_t (*)(ZSTD_DCtx*)> context_{nullptr, ZSTD_freeDCtx};
+  bool started_ = false, in_frame_ = false;
+};
+
 base::Status refuse_binary_formats(std::string_view head) {
   static constexpr std::pair<std::string_view, const char*> kSignatures[] = {
       {"\3757zXZ\0"sv, "xz data; pipe it through xzcat"},
-      {"\x28\xb5\x2f\xfd", "zstd data; pipe it through zstdcat"},
+      {"\x28\xb5\x2f\xfd", "zstd data inside another compressed format; decompress the outer one"},
       {"\x04\x22\x4d\x18", "lz4 data; pipe it through lz4cat"},
       {"BZh91AY&SY", "bzip2 data; pipe it through bzcat"},
       {"PK\x03\x04", "a ZIP archive or a spreadsheet; extract it or export it as CSV"},
@@ -260,7 +307,7 @@ TextInput::TextInput(Source source, const std::string& encoding) {
     return bytes;
   };
   if (encoding != "binary")
-    text_ = make_stage<NormalizeLines>(make_stage<Transcode>(make_stage<Gunzip>(text_), encoding));
+    text_ = make_stage<NormalizeLines>(make_stage<Transcode>(make_stage<Gunzip>(make_stage<Unzstd>(text_)), encoding));
 }
 
 base::Result<TextInput> TextInput::open(const std::string& path, const std::string& encoding, BeforeRead before_read) {

@@ -6,12 +6,12 @@
 //     if (text.empty()) break;
 //   }
 //
-// It decompresses gzip, converts UTF-16 and UTF-32 to UTF-8, drops a byte order mark, and turns CRLF or CR line
-// endings into LF. Other bytes pass unchanged, so keys and values need not be valid UTF-8.
+// It decompresses gzip and zstd, converts UTF-16 and UTF-32 to UTF-8, drops a byte order mark, and turns CRLF or CR
+// line endings into LF. Other bytes pass unchanged, so keys and values need not be valid UTF-8.
 //
 // Invariants
 //   * The text does not depend on how the source splits its bytes.
-//   * Memory use is constant, whatever the size or compression ratio of the input.
+//   * Memory use is bounded, whatever the size or compression ratio of the input. A zstd window may take 128 MiB.
 //   * Lines from a slow source are returned as they arrive.
 #pragma once
 

@@ -93,9 +93,12 @@ DataWriter::WriteAt file_writer(int fd, const std::string& path) {
   };
 }
 
+// As in a data directory. The manifest has keys too: the partition boundaries.
+constexpr unsigned kBackupFileMode = 0640;
+
 base::Status write_data(TableReader& table, ChainReader previous, const std::string& path, bool progress,
                         Manifest& manifest) {
-  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path));
+  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, kBackupFileMode));
   ChainWriter writer(std::move(previous), DataWriter(file_writer(file->fd(), path)));
   Meter meter(progress, "read", 0);
   const auto add = [&](const Record& record) {
@@ -162,7 +165,7 @@ base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags) {
   TableReader table(*client, cluster, map, level, timeout);
   TRY(write_data(table, std::move(previous), directory.data_path(manifest.number), flags.progress, manifest));
   if (flags.verify) TRY(verify_backup(directory, manifest, flags.progress));
-  TRY(daemon::replace_file(directory.manifest_path(manifest.number), manifest_text(manifest)));
+  TRY(daemon::replace_file(directory.manifest_path(manifest.number), manifest_text(manifest), kBackupFileMode));
   report_backup(tool, table, manifest);
   return daemon::kExitDone;
 }

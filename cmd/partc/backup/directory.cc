@@ -17,7 +17,7 @@ std::string file_stem(uint64_t number) {
 }
 
 base::Result<std::shared_ptr<const int>> open_descriptor(const std::string& path, int flags) {
-  const int fd = ::open(path.c_str(), flags | O_CLOEXEC | O_NONBLOCK, 0666);
+  const int fd = ::open(path.c_str(), flags | O_CLOEXEC | O_NONBLOCK, 0660);
   if (fd < 0) return base::fail(base::errno_error("cannot open " + path, errno));
   return std::shared_ptr<const int>(new int(fd), [](const int* owned) {
     ::close(*owned);
@@ -53,6 +53,10 @@ base::Result<Directory> Directory::open_for_writing(const std::string& path) {
   std::error_code error;
   const bool created = std::filesystem::create_directories(path, error);
   if (error) return base::fail(base::errno_error("cannot create directory " + path, error.value()));
+  // This fails only on file systems without modes. Each file is created with a restricted mode as well.
+  if (created)
+    std::filesystem::permissions(path, std::filesystem::perms::others_all | std::filesystem::perms::group_write,
+                                 std::filesystem::perm_options::remove, error);
   Directory directory(path);
   TRY_ASSIGN(directory.lock_, open_descriptor(path + "/.lock", O_RDWR | O_CREAT));
   if (::flock(*directory.lock_, LOCK_EX | LOCK_NB) != 0) {

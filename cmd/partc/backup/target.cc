@@ -46,6 +46,9 @@ model::ops::CreateTable define_table(const std::string& name, const model::Metad
   create.replication = source.replication;
   if (!flags.replication.empty())
     create.replication = flags.replication == "quorum" ? model::Replication::quorum : model::Replication::push;
+  // A quorum table always commits on a majority, and refuses this option.
+  if (create.replication == model::Replication::quorum && model::option(source, "write_level") == "all")
+    create.options.erase("write_level");
   return create;
 }
 

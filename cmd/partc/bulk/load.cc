@@ -128,7 +128,7 @@ void Loader::send(WriteQueue::Group&& group) {
     ops.push_back({.op = w.deleted ? model::Op::del : model::Op::put,
                    .key = w.key,
                    .value = w.value,
-                   .expires_ms = w.expires_ms});
+                   .expires_ms = w.expiry(client_.loop().wall_ms())});
   const auto now = client_.loop().refresh_now();
   gaps_.sent(now);
   ++figures_.requests;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/client/await.h"
+#include "lib/model/expiry.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -111,6 +112,11 @@ base::Result<std::vector<PartitionReplicas>> compare_replicas(Client& client, co
   servers.erase(std::unique(servers.begin(), servers.end()), servers.end());
 
   const auto hashes = ask_all(client, table, servers, timeout, silent);
+  const auto denied = [](const auto& entry) {
+    return !entry.second && entry.second.error().code == base::Code::denied;
+  };
+  if (!hashes.empty() && std::all_of(hashes.begin(), hashes.end(), denied))
+    return base::fail(hashes.begin()->second.error());
   std::vector<PartitionReplicas> result;
   model::TxnSeq newest = map->txnseq;
   for (const auto& [server, reply] : hashes)
@@ -192,21 +198,30 @@ void Expected::add(const Entry& entry) {
   if (entry.deleted)
     keys_.erase(entry.key);
   else
-    keys_[entry.key] = {.hash = base::hash128(entry.value), .line = entry.line, .seen = false};
+    keys_[entry.key] = {.hash = base::hash128(entry.value),
+                        .line = entry.line,
+                        .seen = false,
+                        .has_ttl = entry.ttl_ms.value_or(0) != 0,
+                        .expires_ms = entry.expires_ms || entry.ttl_ms != 0 ? entry.expires_ms : 0};
 }
 
-std::optional<Expected::Difference> Expected::check(const std::string& key, std::string_view value) {
+std::optional<Expected::Difference> Expected::check(const std::string& key, std::string_view value,
+                                                    uint64_t expires_ms) {
   const auto it = keys_.find(key);
   if (it == keys_.end()) return Difference{.kind = Difference::Kind::extra, .key = key};
   it->second.seen = true;
-  if (it->second.hash == base::hash128(value)) return std::nullopt;
-  return Difference{.kind = Difference::Kind::value, .key = key, .line = it->second.line};
+  const auto& want = it->second;
+  if (want.hash != base::hash128(value))
+    return Difference{.kind = Difference::Kind::value, .key = key, .line = want.line};
+  if (want.expires_ms ? *want.expires_ms == expires_ms : !want.has_ttl || expires_ms != 0) return std::nullopt;
+  return Difference{.kind = Difference::Kind::expiry, .key = key, .line = want.line};
 }
 
-std::vector<Expected::Difference> Expected::missing() const {
+std::vector<Expected::Difference> Expected::missing(uint64_t now_ms) const {
   std::vector<Difference> list;
   for (const auto& [key, value] : keys_)
-    if (!value.seen) list.push_back({.kind = Difference::Kind::missing, .key = key, .line = value.line});
+    if (!value.seen && !model::has_expired(value.expires_ms.value_or(0), now_ms))
+      list.push_back({.kind = Difference::Kind::missing, .key = key, .line = value.line});
   std::sort(list.begin(), list.end(), [](const auto& a, const auto& b) { return a.line < b.line; });
   return list;
 }

@@ -67,20 +67,23 @@ class Expected {
   size_t size() const { return keys_.size(); }
 
   struct Difference {
-    enum class Kind : uint8_t { missing, extra, value } kind = Kind::missing;
+    enum class Kind : uint8_t { missing, extra, value, expiry } kind = Kind::missing;
     std::string key;
     uint64_t line = 0;  // of the input; 0 for extra
   };
   // A record of the table; each key once.
-  std::optional<Difference> check(const std::string& key, std::string_view value);
-  // What check() has not seen, in the order of the input.
-  std::vector<Difference> missing() const;
+  // Its expiry time (0: never) is compared only if the input has one. For a TTL, it must be set.
+  std::optional<Difference> check(const std::string& key, std::string_view value, uint64_t expires_ms = 0);
+  // What check() has not seen, in the order of the input, except for records that have expired by `now_ms`.
+  std::vector<Difference> missing(uint64_t now_ms = 0) const;
 
  private:
   struct Value {
     base::Hash128 hash;
     uint64_t line = 0;
     bool seen = false;
+    bool has_ttl = false;
+    std::optional<uint64_t> expires_ms{};
   };
   std::unordered_map<std::string, Value> keys_;
 };

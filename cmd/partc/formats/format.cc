@@ -1,9 +1,16 @@
 #include "cmd/partc/formats/format.h"
 
+#include <algorithm>
+
+#include "cmd/partc/formats/csv_dump.h"
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
+#include "lib/client/json/json.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/text_input.h"
+#include "lib/model/expiry.h"
+#include "lib/model/series.h"
 #include "lib/model/space/point.h"
 
 namespace cantle::client {
@@ -14,9 +21,34 @@ base::Result<Format> parse_format(std::string_view name) {
   if (name == "deb822") return Format::deb822;
   if (name == "json") return Format::json;
   if (name == "csv") return Format::csv;
+  if (name == "map") return Format::map;
+  if (name == "etcd") return Format::etcd;
+  if (name == "consul") return Format::consul;
+  if (name == "geojson") return Format::geojson;
   if (name == "auto") return Format::automatic;
-  return base::fail(base::Code::usage,
-                    "unknown format " + base::excerpt(name) + "; use jsonl, json, csv, tsv or deb822");
+  return base::fail(base::Code::usage, "unknown format " + base::excerpt(name) +
+                                           "; use jsonl, json, csv, tsv, deb822, map, etcd, consul or geojson");
+}
+
+std::optional<uint64_t> Entry::expiry(uint64_t now_ms) const {
+  return expires_ms || !ttl_ms ? expires_ms : model::expiry_after(*ttl_ms, now_ms);
+}
+
+base::Result<uint64_t> parse_expiry(std::string_view text) {
+  const auto ms = model::parse_number(text).value_or(-1);
+  if (ms != 0 && (ms < model::kExpiresInputMinMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
+    return base::fail(base::Code::invalid, "field 'expires_ms' must be a Unix time in milliseconds, or 0 for never");
+  return static_cast<uint64_t>(ms);
+}
+
+base::Result<std::optional<uint64_t>> parse_ttl_field(std::string_view name, std::string_view text) {
+  std::string duration(daemon::trim_blanks(text));
+  if (duration.empty()) return std::nullopt;
+  if (duration == "-1") return 0;  // as Redis reports a permanent key
+  if (name.ends_with("_ms") && duration.find_first_not_of("0123456789.") == std::string::npos) duration += "ms";
+  const auto ms = model::parse_ttl(duration);
+  if (!ms) return base::fail(base::Code::invalid, "field " + base::excerpt(name) + ": " + ms.error().text);
+  return *ms;
 }
 
 void Parser::feed(std::string_view bytes) {
@@ -40,6 +72,8 @@ void Parser::feed(std::string_view bytes) {
 void Parser::finish() {
   if (!error_ && !part_.empty()) take_line(part_, false);
   if (!error_) end();
+  if (!error_ && emitted_ && !saw_ttl_ && !options_.ttl_field.empty() && options_.warn)
+    options_.warn("no record has a TTL in " + base::excerpt(options_.ttl_field) + "; check --ttl-field");
 }
 
 void Parser::take_line(std::string_view text, bool ended) {
@@ -60,7 +94,24 @@ base::Status set_point(Entry& entry, std::string_view point, size_t dimensions) 
   return base::ok();
 }
 
+static base::Status decode_base64(const char* what, std::string& text) {
+  auto bytes = from_base64(text);
+  if (!bytes) return base::fail(base::Code::invalid, std::string("the ") + what + " is " + bytes.error().text);
+  text = std::move(*bytes);
+  return base::ok();
+}
+
+void Parser::warn(uint64_t at, const std::string& text) {
+  if (!options_.warn || std::find(warned_.begin(), warned_.end(), text) != warned_.end()) return;
+  warned_.push_back(text);
+  options_.warn("line " + std::to_string(at) + ": " + text);
+}
+
 void Parser::emit_at(std::string_view point, Entry&& entry) {
+  if (options_.base64_key)
+    if (const auto s = decode_base64("key", entry.key); !s) return reject(entry.line, s.error().text);
+  if (options_.base64_value)
+    if (const auto s = decode_base64("value", entry.value); !s) return reject(entry.line, s.error().text);
   if (options_.dimensions != 0)
     if (const auto s = set_point(entry, point, options_.dimensions); !s) return reject(entry.line, s.error().text);
   emit(std::move(entry));
@@ -76,6 +127,9 @@ void Parser::emit(Entry&& entry) {
                                   std::to_string(model::kValueMax));
   at_start_ = false;
   emitted_ = true;
+  saw_ttl_ = saw_ttl_ || entry.ttl_ms;
+  if (options_.exports_are_permanent && entry.has_version && !entry.deleted && !entry.expires_ms && !entry.ttl_ms)
+    entry.expires_ms = 0;
   sink_.entry(std::move(entry));
 }
 
@@ -100,7 +154,10 @@ static base::Status check_point_fields(Format format, const ParserOptions& optio
   if (options.dimensions == 0)
     return fields == 0 ? base::ok() : base::fail(base::Code::usage, "--point-fields needs a spatial table");
   if (format == Format::deb822) return base::fail(base::Code::usage, "deb822 cannot be loaded into a spatial table");
-  if (options.key_field.empty() != (fields == 0))
+  if (format == Format::automatic) return base::ok();  // checked once the format is known
+  if (format == Format::map && fields == 0)
+    return base::fail(base::Code::usage, "a spatial table needs --point-fields");
+  if (format != Format::map && options.key_field.empty() != (fields == 0))
     return base::fail(base::Code::usage, "a spatial table needs --key-field and --point-fields together");
   if (fields > 1 && fields != options.dimensions)
     return base::fail(base::Code::usage, "--point-fields needs one field per dimension: " +
@@ -108,16 +165,59 @@ static base::Status check_point_fields(Format format, const ParserOptions& optio
   return base::ok();
 }
 
-base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink) {
-  const bool rows = format == Format::csv || format == Format::tsv || format == Format::automatic;
-  if (!rows && (options.delimiter != 0 || options.header || options.escapes))
-    return base::fail(base::Code::usage, "--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
-  if (!options.value_field.empty() && (options.key_field.empty() || format == Format::deb822))
-    return base::fail(base::Code::usage, "--value-field requires --key-field and does not apply to deb822");
-  TRY(check_point_fields(format, options));
+// Fills in the options that a format of another program implies.
+static ParserOptions with_presets(Format format, ParserOptions options) {
+  const auto preset = [](std::string& option, const char* value) {
+    if (option.empty()) option = value;
+  };
+  if (format == Format::etcd || format == Format::consul) {
+    preset(options.key_field, "key");
+    preset(options.value_field, "value");
+    options.base64_value = true;
+  }
+  if (format == Format::etcd) {
+    preset(options.records, "kvs");
+    options.base64_key = true;
+  }
+  if (format == Format::geojson) {
+    preset(options.records, "features");
+    preset(options.key_field, "id");
+    if (options.dimensions != 0 && options.point_fields.empty()) options.point_fields = {"geometry"};
+  }
+  return options;
+}
+
+static base::Status check_parser_options(Format format, const ParserOptions& options) {
+  const auto usage = [](const char* why) { return base::fail(base::Code::usage, why); };
+  const bool rows = format == Format::csv || format == Format::tsv, known = format != Format::automatic;
+  if (known && !rows && (options.delimiter != 0 || options.header || options.escapes))
+    return usage("--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
+  if (!options.value_field.empty() && format != Format::map && (options.key_field.empty() || format == Format::deb822))
+    return usage("--value-field requires --key-field and does not apply to deb822");
+  if (!options.records.empty() && (rows || format == Format::deb822)) return usage("--records applies only to JSON");
+  if (format == Format::deb822 && (options.base64_key || options.base64_value || !options.ttl_field.empty()))
+    return usage("--base64 and --ttl-field do not apply to deb822");
+  if (format == Format::map && !options.key_field.empty())
+    return usage("--key-field does not apply to a map, whose member names are the keys");
+  if (options.base64_value && !options.key_field.empty() && options.value_field.empty())
+    return usage("--base64 value needs --value-field together with --key-field");
+  if (options.decimal_comma && options.dimensions == 0)
+    return usage("--decimal-comma applies only to the points of a spatial table");
+  return check_point_fields(format, options);
+}
+
+base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& given, Sink sink) {
+  const auto options = with_presets(format, given);
+  TRY(check_parser_options(format, options));
   switch (format) {
-    case Format::jsonl: return detail::jsonl_parser(options, std::move(sink));
-    case Format::json: return detail::json_array_parser(options, std::move(sink));
+    case Format::jsonl:
+      if (options.records.empty()) return detail::jsonl_parser(options, std::move(sink));
+      return detail::json_array_parser(Format::json, options, std::move(sink));
+    case Format::json:
+    case Format::map:
+    case Format::etcd:
+    case Format::consul:
+    case Format::geojson: return detail::json_array_parser(format, options, std::move(sink));
     case Format::csv: return detail::csv_rows_parser(options, std::move(sink));
     case Format::deb822: return detail::deb822_parser(options, std::move(sink));
     case Format::automatic: return detail::detecting_parser(options, std::move(sink));
@@ -189,8 +289,12 @@ void write_entry(Format format, std::string_view key, std::string_view value, st
       if (!value.ends_with('\n')) *out += '\n';
       *out += '\n';
       return;
+    case Format::csv: write_csv_dump_row(name, model::format_point(point), value, expires_ms, out); return;
     case Format::json:
-    case Format::csv:
+    case Format::map:
+    case Format::etcd:
+    case Format::consul:
+    case Format::geojson:
     case Format::automatic: CHECK(!"an input-only format");
   }
 }

@@ -6,7 +6,9 @@
 //   tsv     key TAB value; \t \n \r \\ stand for a tab, a newline, a carriage return and a backslash
 //           With a key field: as csv, delimited by tabs.
 //   json    an array or a sequence of the objects of jsonl, in any layout (input only)
-//   csv     a header and rows; key = the key field's column, value = the row as a JSON object (input only)
+//   map     a JSON object whose members are the records (input only)
+//   etcd, consul, geojson   json with preset options (input only)
+//   csv     a header and rows; key = the key field's column, value = the row as a JSON object; see also csv_dump.h
 //   deb822  stanzas, parted by empty lines; key = the field Package (or the key field), value = the bytes of the
 //           stanza, each line with its newline
 // A record of a spatial table also has "point": [x, y] in JSON, and x,y between key and value in tsv.
@@ -36,7 +38,7 @@
 
 namespace cantle::client {
 
-enum class Format : uint8_t { jsonl, tsv, deb822, json, csv, automatic };
+enum class Format : uint8_t { jsonl, tsv, deb822, json, csv, automatic, map, etcd, consul, geojson };
 base::Result<Format> parse_format(std::string_view name);
 
 constexpr size_t kLineMax = 8 * model::kValueMax;  // a value of escapes only, and then some
@@ -46,6 +48,10 @@ struct Entry {
   bool deleted = false;
   uint64_t line = 0;                     // where it begins, from 1
   std::optional<uint64_t> expires_ms{};  // as in model::BatchOp
+  std::optional<uint64_t> ttl_ms{};      // from the TTL field; 0: never
+  bool has_version = false;              // as in the output of scan and get; the version itself is dropped
+  // The expiry time for a write at `now`; none if the input leaves it to --ttl or the table.
+  std::optional<uint64_t> expiry(uint64_t now_ms) const;
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 struct Rejected {
@@ -74,7 +80,18 @@ struct ParserOptions {
   bool check_only = false;    // only error() matters: records after the first valid one may be skipped
   size_t dimensions = 0;      // of a spatial table, whose entries have the point joined to the key
   std::vector<std::string> point_fields{};  // with key_field: one per coordinate, or one for the whole point
+  std::string records{};                    // JSON: the path of the array or map that holds the records
+  std::string ttl_field{};
+  bool base64_key = false, base64_value = false;
+  bool decimal_comma = false;                      // a comma in a coordinate never separates thousands
+  bool exports_are_permanent = false;              // a record with a version but no expiry time gets the expiry time 0
+  std::function<void(const std::string&)> warn{};  // told about input that is not stored and not rejected
 };
+
+// The text of an expires_ms field.
+base::Result<uint64_t> parse_expiry(std::string_view text);
+// The text of the TTL field called `name`; none if it is blank.
+base::Result<std::optional<uint64_t>> parse_ttl_field(std::string_view name, std::string_view text);
 
 // Joins `point`, such as "13.4,52.52", to the key of `entry`.
 base::Status set_point(Entry& entry, std::string_view point, size_t dimensions);
@@ -101,7 +118,9 @@ class Parser {
   uint64_t line_number() const { return line_; }
   // Hands the entry on, or rejects it for its sizes.
   void emit(Entry&& entry);
-  void emit_at(std::string_view point, Entry&& entry);  // `point` is ignored unless the table is spatial
+  // The same after decoding base64 and joining `point`, which is ignored unless the table is spatial.
+  void emit_at(std::string_view point, Entry&& entry);
+  void warn(uint64_t at, const std::string& text);  // once for each text
   void reject(uint64_t at, std::string why);
   // Rejects the current line because it belongs to another format; see ParserOptions::check_format.
   void reject_format(std::string why);
@@ -116,14 +135,15 @@ class Parser {
   std::optional<base::Error> error_;
   bool at_start_ = true;  // nothing was emitted or rejected yet
   std::string part_;      // of a line whose newline has not come
-  bool too_long_ = false, emitted_ = false;
+  bool too_long_ = false, emitted_ = false, saw_ttl_ = false;
+  std::vector<std::string> warned_;
   uint64_t line_ = 0;
 };
 
 // usage: the format does not take one of the options.
 base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink);
 
-// Only for jsonl, tsv and deb822.
+// Only for jsonl, tsv, deb822 and csv, which needs csv_dump_header() first.
 void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions = 0,
                  std::optional<uint64_t> expires_ms = {});
 
@@ -135,7 +155,7 @@ std::unique_ptr<Parser> make_deb822_parser(std::string key_field, Sink sink);
 // Each is defined in the file of its format.
 namespace detail {
 std::unique_ptr<Parser> jsonl_parser(const ParserOptions& options, Sink sink);
-std::unique_ptr<Parser> json_array_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> json_array_parser(Format format, const ParserOptions& options, Sink sink);
 std::unique_ptr<Parser> tsv_parser(const ParserOptions& options, Sink sink);
 std::unique_ptr<Parser> csv_rows_parser(const ParserOptions& options, Sink sink);
 std::unique_ptr<Parser> deb822_parser(const ParserOptions& options, Sink sink);

@@ -4,9 +4,12 @@
 #include <strings.h>
 
 #include <algorithm>
+#include <charconv>
 #include <set>
 
+#include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format_row.h"
+#include "cmd/partc/formats/input_point.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
 #include "lib/daemon/text_input.h"
@@ -30,6 +33,23 @@ std::optional<size_t> find_column(const Cells& names, const std::string& name) {
 
 size_t count_filled(const Cells& cells) { return cells.size() - std::count(cells.begin(), cells.end(), ""); }
 
+// Counts an unnamed first column too, so that the header ",city" is as wide as its rows.
+size_t row_width(const Cells& cells) {
+  const size_t filled = count_filled(cells);
+  return filled > 0 && filled + 1 == cells.size() && cells.front().empty() ? cells.size() : filled;
+}
+
+// 0 unless `name` is a column number.
+size_t column_number(std::string_view name) {
+  size_t number = 0;
+  const auto [end, error] = std::from_chars(name.begin(), name.end(), number);
+  return error == std::errc{} && end == name.end() && !name.starts_with('0') ? number : 0;
+}
+
+bool is_numeric_cell(const std::string& cell) {
+  return !cell.empty() && cell.find_first_not_of("0123456789+-.,") == std::string::npos;
+}
+
 class CsvParser final : public Parser {
  public:
   CsvParser(const ParserOptions& given, Sink sink)
@@ -37,7 +57,8 @@ class CsvParser final : public Parser {
         escapes_(given.escapes.value_or(Escapes::quotes)),
         has_header_(given.header.value_or(true)),
         pairs_(given.key_field.empty()),
-        key_name_(pairs_ ? "key" : given.key_field) {
+        key_name_(pairs_ ? "key" : given.key_field),
+        key_number_(column_number(key_name_)) {
     for (const char c : given.delimiter ? std::string(1, given.delimiter) : "\t,;|") candidates_.push_back({c});
   }
 
@@ -86,8 +107,9 @@ class CsvParser final : public Parser {
         best = &candidate;
     }
     if (best && (best->cells.size() > 1 || !continues)) return start_rows(*best, text);
+    if (!continues && !text.starts_with("sep=")) last_title_ = line_number();
     if (!text.starts_with('#'))
-      for (auto& c : candidates_) c.widest_title = std::max(c.widest_title, count_filled(c.cells));
+      for (auto& c : candidates_) c.widest_title = std::max(c.widest_title, row_width(c.cells));
     if (line_number() - begins_ >= kTitleLinesMax || (!has_header_ && !continues)) no_header();
   }
 
@@ -102,9 +124,39 @@ class CsvParser final : public Parser {
   }
 
   bool fits(const Cells& cells) const {
-    if (pairs_ && options().header) return cells.size() == 2;
+    if (is_dump(cells)) return true;
+    const bool ttl = !options().ttl_field.empty();
+    if (pairs_ && options().header && !ttl) return cells.size() == 2;
     if (!has_header_) return !cells.empty();
-    return find_column(cells, key_name_) && (!pairs_ || (count_filled(cells) == 2 && find_column(cells, "value")));
+    if (has_key_number(cells) && (cells.size() > 1 || options().header)) return true;
+    for (size_t i = 0; i < cells.size() && key_name_.starts_with('_'); ++i)
+      if (column_name(cells, i) == key_name_) return true;
+    return find_column(cells, key_name_) &&
+           (!pairs_ || (count_filled(cells) == (ttl ? 3U : 2U) && find_column(cells, "value")));
+  }
+
+  bool is_dump(const Cells& cells) const {
+    return pairs_ && has_header_ && is_csv_dump_header(cells, options().dimensions != 0);
+  }
+  bool has_key_number(const Cells& cells) const { return key_number_ != 0 && key_number_ <= cells.size(); }
+
+  // A column number fits any row, so only an unnamed key column, as R and pandas write it, shows that this is a header.
+  base::Status check_numbered_header(const Cells& cells) {
+    if (options().header || !has_key_number(cells)) return base::ok();
+    const auto named = [](const std::string& cell) { return !cell.empty(); };
+    const auto key = cells.begin() + static_cast<ptrdiff_t>(key_number_ - 1);
+    if (named(*key) || std::none_of(key, cells.end(), named))
+      return base::fail(base::Code::invalid, "--key-field " + key_name_ +
+                                                 " is a column number, and this line may be a header or data; use "
+                                                 "--header or --no-header, and --skip-lines for a title");
+    if (find_column(cells, key_name_))
+      return base::fail(base::Code::invalid, "column " + key_name_ + " has no heading, but another is headed " +
+                                                 base::excerpt(key_name_) + "; use --header with --key-field _" +
+                                                 key_name_ + " for the former or " + key_name_ + " for the latter");
+    if (std::any_of(cells.begin(), cells.end(), is_numeric_cell))
+      warn(line_number(),
+           "read as the header, although it contains numbers; confirm with --header, or use --no-header");
+    return base::ok();
   }
 
   void no_header() {
@@ -115,11 +167,17 @@ class CsvParser final : public Parser {
   }
 
   void start_rows(const Candidate& first, std::string_view text) {
-    if (has_header_ && first.widest_title >= count_filled(first.cells))
+    if (has_header_ && first.widest_title >= row_width(first.cells))
       return stop(line_number(), "this line has " + base::excerpt(key_name_) +
                                      ", but the lines above it look like data; if it is the header, use --skip-lines " +
                                      std::to_string(line_number() - 1) +
                                      ", otherwise check --key-field and --no-header");
+    if (const auto s = check_numbered_header(first.cells); !s) return stop(line_number(), s.error().text);
+    if (has_header_ && last_title_ != 0)
+      warn(begins_,
+           "skipped as a title, up to the header in line " + std::to_string(line_number()) + ": " + first_line_);
+    // Where semicolons separate the fields, the comma is the decimal separator.
+    decimal_comma_ = options().decimal_comma || first.delimiter == ';';
     if (const auto named = name_columns(first.cells); !named) return stop(line_number(), named.error().text);
     // Spaces are data, unless the header shows that the file is laid out as "a, b, c".
     const bool padded = has_header_ && is_padded(text, first.delimiter);
@@ -139,12 +197,25 @@ class CsvParser final : public Parser {
     return false;
   }
 
+  std::string column_name(const Cells& cells, size_t i) const {
+    if (has_header_ && !cells[i].empty()) return cells[i];
+    auto number = std::to_string(i + 1);
+    return has_header_ && find_column(cells, number) ? "_" + number : number;
+  }
+
+  // By name, otherwise by number.
+  std::optional<size_t> locate(const std::string& field) const {
+    if (const auto column = find_column(names_, field)) return column;
+    const size_t number = column_number(field);
+    return number != 0 && number <= names_.size() ? std::optional(number - 1) : std::nullopt;
+  }
+
   base::Status name_columns(const Cells& cells) {
     const auto refuse = [](const std::string& why) { return base::fail(base::Code::invalid, why); };
     if (has_header_) header_ = cells;
     std::set<std::string> seen;
     for (size_t i = 0; i < cells.size(); ++i) {
-      const auto& name = names_.emplace_back(has_header_ && !cells[i].empty() ? cells[i] : std::to_string(i + 1));
+      const auto& name = names_.emplace_back(column_name(cells, i));
       if (!has_header_ || !cells[i].empty()) columns_min_ = i + 1;
       if (!base::is_utf8(name)) return refuse(kNotUtf8);
       if (name.find('\r') != std::string::npos)
@@ -153,20 +224,27 @@ class CsvParser final : public Parser {
         return refuse("column " + base::excerpt(name) +
                       " appears twice; rename one, or use --skip-lines and --no-header");
     }
+    dump_ = is_dump(cells);
+    if (!options().ttl_field.empty()) {
+      ttl_ = locate(options().ttl_field);
+      if (!ttl_) return refuse("no column " + base::excerpt(options().ttl_field) + "; check --ttl-field");
+      columns_min_ = std::max(columns_min_, *ttl_ + 1);
+    }
+    if (pairs_ && ttl_ && !has_header_) return refuse("--ttl-field needs a header or --key-field");
     if (pairs_) {
       key_ = find_column(names_, "key").value_or(0);
       value_ = names_.size() == 2 ? 1 - key_ : find_column(names_, "value");
       return base::ok();
     }
-    const auto key = find_column(names_, key_name_);
+    const auto key = locate(key_name_);
     if (!key)
       return refuse("with --no-header, --key-field is a column number from 1 to " + std::to_string(cells.size()));
     key_ = *key;
-    value_ = find_column(names_, options().value_field);
+    value_ = locate(options().value_field);
     if (!value_ && !options().value_field.empty())
       return refuse("no column " + base::excerpt(options().value_field) + "; check --value-field");
     for (const auto& field : options().point_fields) {
-      const auto column = find_column(names_, field);
+      const auto column = locate(field);
       if (!column) return refuse("no column " + base::excerpt(field) + "; check --point-fields");
       point_.push_back(*column);
       columns_min_ = std::max(columns_min_, *column + 1);
@@ -177,25 +255,32 @@ class CsvParser final : public Parser {
   void take_row(const RowSplitter& row) {
     size_t filled = row.size();
     while (filled > 0 && daemon::trim_blanks(row[filled - 1]).empty()) --filled;
-    if (filled == 0 || repeats_header(row)) return;
+    if (filled == 0) return;
+    if (repeats_header(row)) return warn(begins_, "skipped a repeat of the header, and any later ones");
     if (row.size() < columns_min_ || filled > names_.size() || row.size() <= std::max(key_, value_.value_or(0)))
       return reject(begins_, "expected " + std::to_string(names_.size()) + " columns but found " +
                                  std::to_string(row.size()) + "; check the quoting and --delimiter");
-    if (value_ && options().delimiter == '\t')  // TSV may hold binary data
-      return emit_at(point_of(row),
-                     {.key = std::string(row[key_]), .value = std::string(row[*value_]), .line = begins_});
-    for (size_t i = 0; i < filled; ++i)
+    const bool binary = value_ && options().delimiter == '\t';  // TSV may hold binary data
+    for (size_t i = 0; i < filled && !binary; ++i)
       if (!base::is_utf8(row[i])) return stop(begins_, kNotUtf8);
     if (skips_records()) return;
-    emit_at(
-        point_of(row),
-        {.key = std::string(row[key_]), .value = value_ ? std::string(row[*value_]) : to_json(row), .line = begins_});
+    std::string point;
+    auto entry = dump_ ? read_csv_dump_row(row, options().dimensions != 0 ? &point : nullptr) : read_row(row, &point);
+    if (!entry) return reject(begins_, entry.error().text);
+    entry->line = begins_;
+    emit_at(point, std::move(*entry));
   }
 
-  std::string point_of(const RowSplitter& row) const {
-    std::string text;
-    for (size_t i = 0; i < point_.size(); ++i) text.append(i == 0 ? "" : ",").append(row[point_[i]]);
-    return text;
+  base::Result<Entry> read_row(const RowSplitter& row, std::string* point) {
+    Entry entry{.key = std::string(row[key_]), .value = value_ ? std::string(row[*value_]) : to_json(row)};
+    if (ttl_) {
+      TRY_ASSIGN(entry.ttl_ms, parse_ttl_field(names_[*ttl_], row[*ttl_]));
+    }
+    std::vector<std::string_view> fields;
+    fields.reserve(point_.size());
+    for (const size_t column : point_) fields.push_back(row[column]);
+    TRY_ASSIGN(*point, input_point(fields, options().dimensions, decimal_comma_));
+    return entry;
   }
 
   // Concatenated exports repeat the header, each time with its byte order mark.
@@ -223,6 +308,7 @@ class CsvParser final : public Parser {
   const bool has_header_;
   const bool pairs_;  // no key field: the two columns are key and value
   const std::string key_name_;
+  const size_t key_number_;  // 0 unless the key field could be a column number
   std::vector<Candidate> candidates_;
   std::string first_line_;  // quoted, for messages
   std::string first_row_;   // without a header it is data, and is split again once the delimiter is known
@@ -230,7 +316,9 @@ class CsvParser final : public Parser {
   std::unique_ptr<RowSplitter> rows_;  // null until the columns are known
   Cells header_, names_;               // a column without a heading is named by its number
   size_t key_ = 0, columns_min_ = 0;
-  std::optional<size_t> value_;
+  std::optional<size_t> value_, ttl_;
+  bool dump_ = false, decimal_comma_ = false;
+  uint64_t last_title_ = 0;  // its line
   std::vector<size_t> point_;
   uint64_t begins_ = 0;  // line of the current row
   rapidjson::StringBuffer json_;

@@ -5,7 +5,9 @@
 #include <cctype>
 #include <vector>
 
+#include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"
+#include "cmd/partc/formats/tsv_header.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/text_input.h"
 
@@ -23,6 +25,53 @@ std::optional<Format> json_format(std::string_view line, bool complete) {
   if (line.front() != '{' || !(rest.empty() || rest == "}" || rest.front() == '"')) return std::nullopt;
   const bool continues = complete && (line.back() == '{' || line.back() == '[' || line.back() == ',');
   return continues ? Format::json : Format::jsonl;
+}
+
+// The start of the first JSON object, with the names of its members and the values of "type" only.
+struct JsonOutline {
+  std::string text;  // such as {"type":"Feature","id":,"geometry":}
+  bool complete = false;
+};
+
+JsonOutline outline_of(const std::vector<std::string>& lines) {
+  JsonOutline outline;
+  auto& text = outline.text;
+  size_t depth = 0;
+  bool in_string = false, escaped = false, keep = true;
+  for (const auto& line : lines)
+    for (const char c : line) {
+      if (in_string) {
+        in_string = escaped || c != '"';
+        escaped = !escaped && c == '\\';
+        if (keep) text += c;
+      } else if (c == '"') {
+        in_string = true;
+        keep = depth == 1 && (!text.ends_with(':') || text.ends_with(R"("type":)"));
+        if (keep) text += c;
+      } else if (c == '{' || (c == '[' && depth > 0)) {
+        if (++depth == 1) text += c;
+      } else if ((c == '}' || c == ']') && depth > 0 && --depth == 0) {
+        return {text + c, true};
+      } else if (depth == 1 && (c == ':' || c == ',')) {
+        text += c;
+      }
+    }
+  return outline;
+}
+
+// Recognizes the exports of other programs, unless the options say how to read the objects.
+std::optional<Format> known_export(const std::string& outline, bool array, const ParserOptions& options) {
+  const auto has = [&](std::string_view part) { return outline.find(part) != std::string::npos; };
+  const bool spatial = options.dimensions != 0, unnamed = options.key_field.empty();
+  if (!options.records.empty()) return std::nullopt;
+  // With sorted members, the type of a long collection comes after the sample.
+  const bool collection = has(R"("type":"FeatureCollection")") || outline.ends_with(R"("features":)");
+  if (collection && !array && (spatial || unnamed)) return Format::geojson;
+  if (has(R"("type":"Feature")") && (unnamed || (spatial && options.point_fields.empty()))) return Format::geojson;
+  if (!unnamed) return std::nullopt;
+  if (!array && (outline.starts_with(R"({"header":,"kvs":)") || outline == R"({"header":})")) return Format::etcd;
+  if (array && outline.starts_with(R"({"key":,"flags":,"value":)")) return Format::consul;
+  return std::nullopt;
 }
 
 bool looks_like_deb822(const std::vector<std::string_view>& lines, const std::string& key_field) {
@@ -66,13 +115,19 @@ class DetectingParser final : public Parser {
     lines_.emplace_back(text);
     if (lines_.size() == 1) {
       first_line_ = line_number();
-      if (const auto json = json_format(text, ended); json && !has_row_options()) return choose(*json);
+      if (!has_row_options()) json_ = json_format(text, ended);
+      if (lines_.front() + "\n" == csv_dump_header(options().dimensions != 0)) return choose(Format::csv);
     }
+    if (json_ && (json_ == Format::jsonl || outline_of(lines_).complete)) return end();
     if (lines_.size() == kSampleLines) end();
   }
 
   void end() override {
     if (inner_) return;
+    if (json_) {
+      const bool array = daemon::trim_blanks(lines_.front()).starts_with('[');
+      return choose(known_export(outline_of(lines_).text, array, options()).value_or(*json_));
+    }
     if (lines_.empty()) return choose(has_row_options() ? Format::csv : Format::jsonl);
     const auto most = [&](auto test) {
       return 2 * static_cast<size_t>(std::count_if(lines_.begin(), lines_.end(), test)) >= lines_.size();
@@ -87,7 +142,11 @@ class DetectingParser final : public Parser {
       if (looks_like_deb822({lines_.begin(), lines_.end()}, options().key_field)) return choose(Format::deb822);
     }
     if (!options().key_field.empty() || options().delimiter != 0) return choose(Format::csv);
-    if (most(containing("\t"))) return choose(Format::tsv);
+    if (most(containing("\t"))) {
+      if (!options().header && options().ttl_field.empty() && starts_with_tsv_header(lines_))
+        return stop(first_line_, base::excerpt(lines_.front()) + " may be a header; use --header or --no-header");
+      return choose(Format::tsv);
+    }
     if (lines_.front().starts_with('[')) return choose(Format::json);  // reports that it expects objects
     if (most(containing(",;|"))) return choose(Format::csv);
     stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
@@ -109,6 +168,7 @@ class DetectingParser final : public Parser {
   std::string sample_;
   std::vector<std::string> lines_;  // the non-blank lines of the sample
   uint64_t first_line_ = 1;
+  std::optional<Format> json_;  // by the first line; the first object may show a more specific format
   std::unique_ptr<Parser> inner_;
 };
 

@@ -92,11 +92,11 @@ class TsvParser final : public Parser {
 }  // namespace
 
 std::unique_ptr<Parser> detail::tsv_parser(const ParserOptions& options, Sink sink) {
-  if (options.key_field.empty() && options.escapes != Escapes::quotes)
-    return std::make_unique<TsvParser>(options, std::move(sink));
+  const bool pairs = options.key_field.empty() && options.ttl_field.empty();
+  if (pairs && options.escapes != Escapes::quotes) return std::make_unique<TsvParser>(options, std::move(sink));
   auto rows = options;
   rows.delimiter = '\t';
-  if (rows.key_field.empty()) rows.header = rows.header.value_or(false);
+  if (pairs) rows.header = rows.header.value_or(false);
   return csv_rows_parser(rows, std::move(sink));
 }
 

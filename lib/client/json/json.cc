@@ -33,23 +33,26 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
   }
   bool StartObject() {
     if (++depth_ == 2) nested_begin_ = stream_.Tell() - 1;
-    return depth_ <= kJsonDepthMax + 1 || refuse("nesting is too deep");
+    return depth_ <= kJsonDepthMax + 1 || refuse("nesting is too deep (limit 64 levels)");
   }
   bool EndObject(rapidjson::SizeType) {
     if (--depth_ != 1) return true;
+    value(JsonMember::Kind::nested, "");
     members.back().json = text_.substr(nested_begin_, stream_.Tell() - nested_begin_);
-    return value(JsonMember::Kind::nested, "");
+    return true;
   }
   bool StartArray() { return StartObject(); }
   bool EndArray(rapidjson::SizeType count) { return EndObject(count); }
 
   std::vector<JsonMember> members;
   size_t members_max = 0;
+  bool array = false;  // the outermost value
   const char* problem = nullptr;
 
  private:
   bool value(JsonMember::Kind kind, std::string_view text) {
     if (depth_ != 1) return true;
+    if (array) members.push_back({.name = std::to_string(members.size()), .text = {}});
     members.back().kind = kind;
     members.back().text = text;
     return true;
@@ -95,20 +98,15 @@ tl::unexpected<base::Error> not_json(std::string what, size_t offset) {
   return base::fail(base::Code::invalid, "not JSON: " + what + " at byte " + std::to_string(offset + 1));
 }
 
-}  // namespace
-
-base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text) {
-  return parse_json_object(text, SIZE_MAX);
-}
-
-base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max) {
+base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char bracket, size_t members_max) {
   const size_t first = std::min(text.find_first_not_of(" \t\r\n"), text.size());
-  if (!text.substr(first).starts_with('{')) return not_json("'{' is missing", first);
+  if (!text.substr(first).starts_with(bracket)) return not_json(std::string("'") + bracket + "' is missing", first);
   std::string copy(text);
   shrink_numbers(copy);
   rapidjson::InsituStringStream stream(copy.data());
   MemberCollector collector(text, stream);
   collector.members_max = members_max;
+  collector.array = bracket == '[';
   collector.members.reserve(8);
   const auto result =
       rapidjson::Reader().Parse<rapidjson::kParseInsituFlag | rapidjson::kParseNumbersAsStringsFlag>(stream, collector);
@@ -117,6 +115,20 @@ base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, s
                     result.Offset());
   if (stream.Tell() != text.size()) return not_json("unexpected NUL", stream.Tell());
   return std::move(collector.members);
+}
+
+}  // namespace
+
+base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text) {
+  return parse_members(text, '{', SIZE_MAX);
+}
+
+base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max) {
+  return parse_members(text, '{', members_max);
+}
+
+base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text) {
+  return parse_members(text, '[', SIZE_MAX);
 }
 
 base::Result<std::string> from_base64(std::string_view text) {

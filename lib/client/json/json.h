@@ -21,6 +21,8 @@ constexpr int kJsonDepthMax = 64;
 // The members of the one object that `text` is, in order; invalid says what is wrong and at which byte.
 base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text);
 base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max);
+// The elements of an array, each named by its index.
+base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text);
 
 base::Result<std::string> from_base64(std::string_view text);  // with its padding; invalid: not base64
 

@@ -1,0 +1,223 @@
+#include "cmd/partc/formats/json_record.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "cmd/partc/formats/input_point.h"
+#include "lib/base/bytes.h"
+#include "lib/base/printable.h"
+#include "lib/base/utf8.h"
+#include "lib/client/json/json.h"
+
+namespace cantle::client {
+namespace {
+
+using Kind = JsonMember::Kind;
+using JsonMembers = std::vector<JsonMember>;
+
+tl::unexpected<base::Error> bad_field(std::string_view name, const std::string& problem) {
+  return base::fail(base::Code::invalid, "field " + base::excerpt(name) + " " + problem);
+}
+
+// Null if the object has no such field.
+base::Result<JsonMember*> find_field(JsonMembers& members, std::string_view name) {
+  JsonMember* found = nullptr;
+  for (auto& m : members) {
+    if (m.name != name) continue;
+    if (found) return bad_field(name, "appears twice");
+    found = &m;
+  }
+  return found;
+}
+
+// A string yields its content, any other type its JSON text.
+base::Result<std::string> take_field(JsonMember& m, bool is_key) {
+  if (is_key && m.kind != Kind::string && m.kind != Kind::number)
+    return bad_field(m.name, "must be a string or a number");
+  if (m.kind == Kind::null) return bad_field(m.name, "is null; use \"\" for an empty value");
+  return std::move(m.kind == Kind::nested ? m.json : m.text);
+}
+
+// Reads NAME or NAME_b64. --json prints both, with NAME in %XX form.
+base::Result<std::optional<std::string>> bytes_of(JsonMembers& members, const std::string& name) {
+  TRY_ASSIGN(auto* plain, find_field(members, name));
+  TRY_ASSIGN(const auto* encoded, find_field(members, name + "_b64"));
+  std::optional<std::string> text;
+  if (plain) {
+    TRY_ASSIGN(text, take_field(*plain, name == "key"));
+  }
+  if (!encoded) return text;
+  if (encoded->kind != Kind::string) return bad_field(encoded->name, "must be a string");
+  auto bytes = from_base64(encoded->text);
+  if (!bytes) return bad_field(encoded->name, "is " + bytes.error().text);
+  if (text && *text != *bytes && base::unescape(*text).value_or(*text) != *bytes)
+    return bad_field(name, "differs from '" + encoded->name + "'; remove one of them");
+  return std::optional(std::move(*bytes));
+}
+
+// Follows a path such as "user.emails.0". A member whose name contains the dots takes precedence.
+base::Result<std::optional<JsonMember>> find_path(JsonMembers& members, std::string_view path) {
+  TRY_ASSIGN(const auto* exact, find_field(members, path));
+  if (exact) return *exact;
+  if (path.starts_with('.')) return find_path(members, path.substr(1));
+  for (size_t dot = path.find('.'); dot != std::string_view::npos; dot = path.find('.', dot + 1)) {
+    TRY_ASSIGN(const auto* outer, find_field(members, path.substr(0, dot)));
+    if (!outer || outer->kind != Kind::nested) continue;
+    TRY_ASSIGN(auto inner,
+               outer->json.starts_with('[') ? parse_json_array(outer->json) : parse_json_object(outer->json));
+    TRY_ASSIGN(auto found, find_path(inner, path.substr(dot + 1)));
+    if (found) return found;
+  }
+  return std::nullopt;
+}
+
+class ObjectReader {
+ public:
+  ObjectReader(JsonMembers members, Format format, const ParserOptions& options)
+      : members_(std::move(members)), format_(format), options_(options) {}
+
+  base::Result<JsonRecord> read(std::string_view text) {
+    if (format_ == Format::map)
+      TRY(read_map_member());
+    else
+      TRY(options_.key_field.empty() ? read_pair() : read_named(text));
+    if (options_.dimensions != 0) TRY(read_point());
+    if (!options_.ttl_field.empty()) TRY(read_ttl());
+    if (format_ == Format::etcd && is_set("lease"))
+      record_.warning = "an etcd export has no lease times, so keys with a lease get --ttl or the table's default";
+    if (format_ == Format::consul && is_set("flags")) record_.warning = "the flags of Consul keys are not stored";
+    return std::move(record_);
+  }
+
+ private:
+  base::Result<std::optional<JsonMember>> field(const std::string& path) {
+    TRY_ASSIGN(auto found, find_path(members_, path));
+    if (!found && format_ == Format::geojson) return find_path(members_, "properties." + path);
+    return found;
+  }
+
+  bool is_set(std::string_view name) const {
+    return std::any_of(members_.begin(), members_.end(),
+                       [&](const auto& m) { return m.name == name && m.text != "0"; });
+  }
+
+  // Suggests --records if an array of objects is among the members.
+  std::string records_hint() const {
+    for (const auto& m : members_)
+      if (m.json.starts_with('[') && m.json.find('{') == m.json.find_first_not_of("[ "))
+        return "; if the array " + base::excerpt(m.name) + " holds the records, name it with --records";
+    return "";
+  }
+
+  // {"key": …, "value": …}, as dump, scan and get write it.
+  base::Status read_pair() {
+    auto& entry = record_.entry;
+    entry.has_version =
+        std::any_of(members_.begin(), members_.end(), [](const auto& m) { return m.name == "version"; });
+    for (const auto& m : members_) {
+      const std::string_view name = m.name;
+      if (name == "key" || name == "value" || name == "key_b64" || name == "value_b64" || name == "version") continue;
+      if ((name == "point" && options_.dimensions != 0) || (!name.empty() && name == options_.ttl_field)) continue;
+      if (entry.has_version && (name == "ttl_ms" || name == "lsn" || name == "lag_ms")) continue;
+      if (name == "expires_ms") {
+        TRY(find_field(members_, name));
+        if (m.kind == Kind::null) continue;
+        TRY_ASSIGN(entry.expires_ms, parse_expiry(m.text));
+        continue;
+      }
+      if (name != "deleted")
+        return base::fail(base::Code::invalid, "unknown field " + base::excerpt(name) +
+                                                   "; use --key-field NAME to store whole objects, or --format map "
+                                                   "if the names are the keys" +
+                                                   records_hint());
+      if (m.kind != Kind::boolean) return bad_field(name, "must be true or false");
+      entry.deleted = m.text == "true";
+    }
+    TRY_ASSIGN(auto key, bytes_of(members_, "key"));
+    TRY_ASSIGN(auto value, bytes_of(members_, "value"));
+    if (!key) return bad_field("key", "is missing");
+    if (!value && !entry.deleted) return bad_field("value", "is missing");
+    if (value && entry.deleted) return bad_field("value", "is not allowed when 'deleted' is true");
+    entry.key = std::move(*key);
+    if (value) entry.value = std::move(*value);
+    return base::ok();
+  }
+
+  base::Status read_named(std::string_view text) {
+    TRY_ASSIGN(auto key, field(options_.key_field));
+    if (!key && format_ == Format::geojson)
+      return bad_field(options_.key_field, "is missing from the GeoJSON feature; name a property with --key-field");
+    if (!key) {
+      std::string names;
+      for (const auto& m : members_) names.append(names.empty() ? "" : ", ").append(m.name);
+      return bad_field(options_.key_field,
+                       "is missing; --key-field must be one of " + base::excerpt(names) + records_hint());
+    }
+    TRY_ASSIGN(record_.entry.key, take_field(*key, true));
+    if (!options_.value_field.empty()) return read_value();
+    record_.entry.value = text;
+    return base::ok();
+  }
+
+  // Afterwards members_ are those of the member's value, which is where the field options apply.
+  base::Status read_map_member() {
+    auto member = std::move(members_.front());
+    record_.entry.key = member.name;
+    members_.clear();
+    if (!options_.value_field.empty() || !options_.ttl_field.empty() || options_.dimensions != 0) {
+      if (!member.json.starts_with('{')) return bad_field(member.name, "must be an object to have fields");
+      TRY_ASSIGN(members_, parse_json_object(member.json));
+    }
+    if (!options_.value_field.empty()) return read_value();
+    TRY_ASSIGN(record_.entry.value, take_field(member, false));
+    return base::ok();
+  }
+
+  base::Status read_value() {
+    TRY_ASSIGN(auto value, field(options_.value_field));
+    // etcd omits an empty value, and Consul's HTTP API writes null for it.
+    if (value ? value->kind == Kind::null && options_.base64_value : format_ == Format::etcd) return base::ok();
+    if (!value) return bad_field(options_.value_field, "is missing; check --value-field");
+    TRY_ASSIGN(record_.entry.value, take_field(*value, false));
+    return base::ok();
+  }
+
+  base::Status read_point() {
+    static const std::vector<std::string> kDumped{"point"};
+    std::vector<std::string> texts;
+    for (const auto& name : options_.point_fields.empty() ? kDumped : options_.point_fields) {
+      TRY_ASSIGN(auto found, field(name));
+      if (!found || found->kind == Kind::null)
+        return bad_field(name, std::string(found ? "is null" : "is missing") +
+                                   "; a spatial table needs a point, see --point-fields");
+      texts.push_back(std::move(found->kind == Kind::nested ? found->json : found->text));
+    }
+    TRY_ASSIGN(record_.point, input_point({texts.begin(), texts.end()}, options_.dimensions, options_.decimal_comma));
+    return base::ok();
+  }
+
+  base::Status read_ttl() {
+    TRY_ASSIGN(const auto ttl, field(options_.ttl_field));
+    if (!ttl || ttl->kind == Kind::null || record_.entry.deleted) return base::ok();
+    TRY_ASSIGN(record_.entry.ttl_ms,
+               parse_ttl_field(options_.ttl_field, ttl->kind == Kind::nested ? ttl->json : ttl->text));
+    return base::ok();
+  }
+
+  JsonMembers members_;
+  const Format format_;
+  const ParserOptions& options_;
+  JsonRecord record_;
+};
+
+}  // namespace
+
+base::Result<JsonRecord> read_json_record(std::string_view text, Format format, const ParserOptions& options) {
+  auto members = parse_json_object(text);
+  if (!members)
+    return base::fail(base::Code::invalid, base::is_utf8(text) ? members.error().text : std::string(kNotUtf8));
+  return ObjectReader(std::move(*members), format, options).read(text);
+}
+
+}  // namespace cantle::client

@@ -1,0 +1,37 @@
+// Support for output of unlimited length. Implemented in output.cc.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "lib/daemon/output.h"
+
+namespace cantle::daemon {
+
+// As Printer, but a table is printed in blocks of rows, so memory use is bounded. Columns only ever widen.
+class StreamingPrinter {
+ public:
+  StreamingPrinter(Format format, std::vector<std::string> columns);
+  ~StreamingPrinter();
+  StreamingPrinter(const StreamingPrinter&) = delete;
+  StreamingPrinter& operator=(const StreamingPrinter&) = delete;
+
+  void row(std::vector<Cell> cells);
+
+ private:
+  void print_block();
+
+  const Format format_;
+  const std::vector<std::string> columns_;
+  Printer lines_;               // for the formats that need no alignment
+  std::vector<size_t> widths_;  // empty until the headings are printed
+  std::vector<std::vector<Cell>> block_;
+  size_t block_bytes_ = 0;
+};
+
+// Sets what runs before the program exits because the reader of stdout has gone. Null: nothing.
+void before_closed_output_exit(std::function<void()> action);
+
+}  // namespace cantle::daemon
