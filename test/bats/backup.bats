@@ -35,6 +35,14 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   verified "$T" --against input --format tsv
 }
 
+@test "a backup is closed to other users, and write_level=all does not keep it from becoming a quorum table" {
+  fill --replication push --option write_level=all
+  (umask 000 && partc backup "$T" dir)
+  assert_equal "$(find dir -perm /o+rwx)" ""
+  partc restore dir --as "$T-quorum" --replication quorum
+  same "$T" "$T-quorum"
+}
+
 @test "options, partitions and extreme records survive in every keyspace and replication mode" {
   local mode layout
   echo k0000100 >points

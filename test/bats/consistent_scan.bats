@@ -113,3 +113,14 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   seeks() { rpc "$who" status '{"table":"q"}' | jq -e '.tables[0].partitions[0].quorum.run == "seek"'; }
   wait_for 20 seeks
 }
+
+@test "a scan that ends at its limit or loses its reader releases its snapshot" {
+  quorum_up
+  fill old
+  local command
+  for command in "scan q --limit 2" "scan q --limit 2 --reverse" "count q --limit 2" "scan q" "scan q --json" "dump q"; do
+    # shellcheck disable=SC2086
+    partc $command --consistent | head -c 10 >/dev/null
+    keeps "$(leader)" 0
+  done
+}

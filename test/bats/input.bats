@@ -163,3 +163,85 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   done
   assert_equal "$(partc get "$T" red)" $'\e[31m\r\xc2\x9b\x7f'
 }
+
+@test "the flags for nested JSON reach the parser, and skipped lines are reported" {
+  partc load "$T" --records d.rows --key-field k.id --value-field v --base64 key,value \
+    <<<'{"d": {"rows": [{"k": {"id": "YQ=="}, "v": "MQ=="}]}}'
+  partc batch "$T" --format map <<<'{"b": "2"}'
+  run -0 partc load "$T" --key-field id --value-field n <<<$'Stock\nid,n\nc,3'
+  assert_line --regexp "^partc: warning: line 1: .*'Stock'"
+  holds $'a\t1\nb\t2\nc\t3'
+  run -64 partc load "$T" /dev/null --base64 both
+  run -64 partc load "$T" /dev/null --format csv --records d
+  zkctl table create places --keyspace space:2 --replicas 1
+  partc load places --key-field n --value-field n --point-fields x,y --decimal-comma <<<$'n\tx\ty\na\t-1,250\t2'
+  partc dump places places.csv --format csv
+  assert_equal "$(tail -n 1 places.csv)" "a,\"'-1.25,2\",a,,,"
+  partc verify places --against places.csv
+}
+
+@test "every export keeps binary data and expiry times in a table with a default TTL" {
+  local source subcommand n=0
+  create source quorum --option ttl=12h
+  partc load source --ttl-field ttl <<<$'key,value,ttl\nforever,=1,never\nhour,x,1h\ndefault,y,'
+  partc put source %ff%0d $'\xfe\r\n' --ttl never
+  partc dump source want
+  assert_equal "$(jq -c --argjson now "$(date +%s)" '.expires_ms / 1000 - $now | [0, . / 3600 | round] | max' want | xargs)" "12 0 1 0"
+  for source in "scan source --json" "scan source --json --show-ttl" "dump source" "dump source --format csv" \
+    "get source forever hour default %ff%0d --json --level any"; do
+    # shellcheck disable=SC2086
+    partc $source >exported
+    for subcommand in load batch; do
+      create "copy$((++n))" quorum --option ttl=12h
+      partc "$subcommand" "copy$n" exported
+      assert_equal "$(partc dump "copy$n")" "$(cat want)"
+    done
+  done
+  partc verify "copy$n" --against exported
+  partc put "copy$n" forever =1
+  for source in want exported; do
+    run -2 partc verify "copy$n" --against "$source"
+    assert_line --partial 'different expiry: forever'
+  done
+  partc scan source --json | partc load "copy$n" --ttl 1h
+  assert [ "$(partc get "copy$n" forever --json | jq .expires_ms)" -gt 0 ]
+}
+
+@test "tables of records are streamed, and output waits for a non-blocking pipe" {
+  records all 2500 200
+  partc load "$T" all
+  assert_equal "$(partc scan "$T" | awk '{ print $1 }' | xargs)" "key $(cut -f1 all | xargs)"
+  # An endless key list ends when the reader has gone.
+  assert_equal "$(yes k0000001 | timeout 60 partc get "$T" - | head -n 2 | awk '{ print $1 }' | xargs)" "key k0000001"
+  local command
+  for command in "scan $T --json" "dump $T"; do
+    # shellcheck disable=SC2086
+    run -0 python3 - partc $command <<'END'
+import os, select, subprocess, sys, time
+r, w = os.pipe()
+os.set_blocking(w, False)
+child = subprocess.Popen(sys.argv[1:], stdout=w)
+while child.poll() is None and select.select([], [w], [], 0)[1]:  # until the pipe is full
+    time.sleep(0.01)
+os.close(w)
+print(os.fdopen(r, "rb").read().count(b"\n"), child.wait())
+END
+    assert_output "2500 0"
+  done
+}
+
+# bats test_tags=slow
+@test "the default output of a million records takes under 50 MiB" {
+  [ -z "${SAN_REPORTS:-}" ] || skip "needs a build without sanitizers"
+  records all 1000000 40
+  partc load "$T" all
+  cut -f1 all >keys
+  local command
+  for command in "scan $T" "get $T -"; do
+    # shellcheck disable=SC2086
+    run -0 python3 -c 'import resource, subprocess, sys
+subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, check=True)
+print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)' partc $command <keys
+    assert [ "$output" -lt 51200 ]
+  done
+}

@@ -1,25 +1,35 @@
 // Files as users save them, read through the same layers as partc load.
 #include <gtest/gtest.h>
 #include <zlib.h>
+#include <zstd.h>
 
 #include <algorithm>
 
 #include "cmd/partc/bulk/input_feed.h"
+#include "cmd/partc/formats/csv_dump.h"
 #include "lib/base/random.h"
 #include "lib/client/json/json.h"
+#include "lib/model/space/point.h"
 
 namespace cantle::client::input_test {
 
 using namespace std::string_literals;
 using Lines = std::vector<std::string>;
 
-// "KEY=VALUE" for each record, "rejected LINE: WHY" for each rejection, and a final "error: TEXT".
+// "KEY=VALUE", with the point and the lifetime if there are any.
+std::string shown(const Entry& e, size_t dimensions) {
+  return (dimensions != 0 ? model::describe_point_key(e.key) : e.key) + "=" + e.value +
+         (e.ttl_ms ? " ttl " + std::to_string(*e.ttl_ms) : "") +
+         (e.expires_ms ? " expires " + std::to_string(*e.expires_ms) : "");
+}
+
+// A line for each record, "rejected LINE: WHY" for each rejection, and a final "error: TEXT".
 Lines load_in_pieces(std::string_view bytes, ParserOptions options, Format format, size_t piece) {
   Lines out;
   options.check_format = true;
   const auto parser = make_parser(
       format, options,
-      {.entry = [&](Entry&& e) { out.push_back(e.key + "=" + e.value); },
+      {.entry = [&](Entry&& e) { out.push_back(shown(e, options.dimensions)); },
        .rejected = [&](Rejected&& r) { out.push_back("rejected " + std::to_string(r.line) + ": " + r.why); }});
   const auto source = [&]() -> base::Result<std::string> {
     std::string head(bytes.substr(0, piece));
@@ -71,6 +81,19 @@ std::string gzipped(std::string text) {
   return out;
 }
 
+std::string zstd_frame(std::string_view text) {
+  std::string out(ZSTD_compressBound(text.size()), '\0');
+  out.resize(ZSTD_compress(out.data(), out.size(), text.data(), text.size(), 1));
+  return out;
+}
+
+Lines warnings(std::string_view bytes, ParserOptions options) {
+  Lines out;
+  options.warn = [&](const std::string& text) { out.push_back(text); };
+  load_in_pieces(bytes, options, Format::automatic, SIZE_MAX);
+  return out;
+}
+
 const ParserOptions kById{.key_field = "id"};
 
 TEST(Input, encoding_line_endings_and_gzip_do_not_change_the_records) {
@@ -91,7 +114,8 @@ TEST(Input, encoding_line_endings_and_gzip_do_not_change_the_records) {
          {text, crlf, replaced(text, '\n', "\r"), "\xef\xbb\xbf" + text, "\n \n" + text + "\n\t\n\n",
           "\xff\xfe" + widened(crlf, 0, 1), "\xfe\xff" + widened(text, 1, 0), widened(text, 0, 1), widened(text, 1, 0),
           "\xff\xfe\0\0"s + widened(text, 0, 3), gzipped("\xff\xfe" + widened(crlf, 0, 1)),
-          gzipped(text.substr(0, 5)) + gzipped(text.substr(5))}) {
+          gzipped(text.substr(0, 5)) + gzipped(text.substr(5)), gzipped(text) + std::string(512, '\0'),
+          zstd_frame(crlf), zstd_frame(text.substr(0, 5)) + zstd_frame(text.substr(5))}) {
       EXPECT_EQ(load(bytes, options, format), want) << testing::PrintToString(bytes);
       EXPECT_EQ(load(bytes, options), want) << testing::PrintToString(bytes);
     }
@@ -102,6 +126,10 @@ TEST(Input, damaged_and_foreign_files_are_named) {
   const auto gzip = gzipped("a\t1\nb\t2\n");
   for (size_t n = 3; n < gzip.size(); ++n) EXPECT_TRUE(ends_in(load(gzip.substr(0, n)), "error", "truncated"));
   EXPECT_TRUE(ends_in(load(gzip + "junk"), "error", "corrupt"));
+  EXPECT_TRUE(ends_in(load(gzip + "\0\0junk"s), "error", "corrupt"));
+  const auto zstd = zstd_frame("a\t1\nb\t2\n");
+  for (size_t n = 4; n < zstd.size(); ++n) EXPECT_TRUE(ends_in(load(zstd.substr(0, n)), "error", "truncated"));
+  EXPECT_TRUE(ends_in(load(zstd + "junk junk junk"), "error", "corrupt"));
   EXPECT_TRUE(ends_in(load("\xff\xfe" + widened("a\t1\n", 0, 1) + "b"), "error: line 2", "UTF-16"));
   EXPECT_TRUE(ends_in(load("PK\3\4\t.."), "error", "export it as CSV"));
   EXPECT_TRUE(ends_in(load("some prose\n"), "error: line 1", "--format"));
@@ -168,6 +196,151 @@ TEST(Input, csv_errors_name_the_line_and_the_flag) {
   EXPECT_TRUE(ends_in(load("id,n\n1,\"x\n2,\"y\"\n", kById), "error: line 2", "closing quote"));
   EXPECT_TRUE(ends_in(load("id,n\n1,\"x\ny\"\n2,a,b\n", kById), "rejected 4", "expected 2 columns but found 3"));
   EXPECT_TRUE(ends_in(load("id,n\n1\n", kById), "rejected 2", "found 1"));
+}
+
+TEST(Input, a_column_number_never_promotes_a_data_row) {
+  const ParserOptions first{.key_field = "1"};
+  EXPECT_EQ(load("\"\",\"pop\"\n\"1\",700\n", first), Lines{R"(1={"1":"1","pop":"700"})"});
+  EXPECT_EQ(load(",pop\n0,7\n1,3\n", first), (Lines{R"(0={"1":"0","pop":"7"})", R"(1={"1":"1","pop":"3"})"}));
+  for (const char* text : {"1,alice\n2,bob\n", "5,alice\n1,bob\n", "id,name\n1,bob\n", "Report,,\n1,a,b\n", "1\n2\n"})
+    EXPECT_TRUE(ends_in(load(text, first), "error: line 1", "--no-header")) << text;
+  EXPECT_EQ(load("id,name\n1,bob\n", {.key_field = "1", .value_field = "2", .header = true}), Lines{"1=bob"});
+  EXPECT_EQ(load("n,2020\na,5\n", {.key_field = "2020", .value_field = "n"}), Lines{"5=a"});
+  EXPECT_TRUE(ends_in(load(",0,1\na,b,c\n", first), "error: line 1", "--key-field _1"));
+  EXPECT_EQ(load(",0,1\na,b,c\n", {.key_field = "_1", .value_field = "1", .header = true}), Lines{"a=c"});
+  EXPECT_TRUE(ends_in(load(",city\nid,Oslo\n", kById), "error: line 2", "look like data"));
+}
+
+TEST(Input, lines_that_are_not_stored_are_reported) {
+  EXPECT_TRUE(ends_in(warnings("Stock\n\nid,n\n1,2\n", kById), "line 1", "'Stock'"));
+  EXPECT_TRUE(ends_in(warnings("#7,x\nid,n\n1,2\n", kById), "line 1", "title"));
+  EXPECT_TRUE(ends_in(warnings("id,n\n1,2\nid,n\n", kById), "line 3", "repeat of the header"));
+  EXPECT_TRUE(ends_in(warnings(",alice,30\n2,bob,40\n", {.key_field = "1"}), "line 1", "read as the header"));
+  EXPECT_EQ(warnings("sep=;\nid;\"a\nb\"\n1;2\n", kById), Lines{});
+}
+
+TEST(Input, a_two_column_header_is_not_stored) {
+  for (const char* text : {"sku\tprice\nA1\t5\n", "Artikel\tPreis 2024\nApfel\t1,50\nBirne\t2\n",
+                           "login\tmail\nann\ta@x.org\nbob\tb@x.org\n", "land\tstad\nNorge\tOslo\nPeru\tLima\n",
+                           "jour\tnote\n2024-01-01\tgood\n2024-01-02\tbad\n"}) {
+    EXPECT_TRUE(ends_in(load(text), "error: line 1", "--header")) << text;
+    EXPECT_EQ(load(text, {.key_field = "", .header = true}).size() + 1,
+              load(text, {.key_field = "", .header = false}).size());
+  }
+  for (const char* text : {"A1\t5\nA2\t6\nA3\t7\n", "Norge\tOslo\nPeru\tLima\nChad\tNdjamena\n", "a\tx\nb\t1\nc\ty\n"})
+    EXPECT_EQ(load(text).size(), 3U) << text;
+}
+
+TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
+  const auto* nested = R"({"u":{"ids":[7,8],"n":"YQ=="},"u.n":"Yg==","t":"1m"})";
+  EXPECT_EQ(load(nested, {.key_field = "u.ids.1", .value_field = ".u.ids", .ttl_field = "t"}),
+            Lines{"8=[7,8] ttl 60000"});
+  EXPECT_EQ(load(nested, {.key_field = "u.ids.0", .value_field = "u.n", .base64_value = true}), Lines{"7=b"});
+  EXPECT_TRUE(ends_in(load(nested, {.key_field = "u.ids.2"}), "rejected 1", "is missing"));
+  EXPECT_TRUE(ends_in(load(nested, {.key_field = "t", .base64_key = true}), "rejected 1", "not base64"));
+  EXPECT_EQ(load("YQ==\tYg==\n", {.key_field = "", .base64_key = true, .base64_value = true}), Lines{"a=b"});
+  const ParserOptions ttl{.key_field = "", .ttl_field = "ttl"};
+  for (const char* text : {"key,value,ttl\na,1,30\nb,2,\nc,3,-1\n", "key\tvalue\tttl\na\t1\t30s\nb\t2\t\nc\t3\tnever\n",
+                           R"([{"key":"a","value":1,"ttl":30},{"key":"b","value":2},{"key":"c","value":3,"ttl":0}])"})
+    EXPECT_EQ(load(text, ttl), (Lines{"a=1 ttl 30000", "b=2", "c=3 ttl 0"})) << text;
+  EXPECT_EQ(load("key,value,ttl_ms\na,1,30\n", {.key_field = "", .ttl_field = "ttl_ms"}), Lines{"a=1 ttl 30"});
+  EXPECT_TRUE(ends_in(load("key,value,ttl\na,1,1800000000\n", ttl), "rejected 2", "invalid TTL"));
+  EXPECT_TRUE(ends_in(warnings(R"({"key":"a","value":1})", ttl), "no record", "--ttl-field"));
+}
+
+TEST(Input, records_are_found_in_maps_and_enclosing_objects) {
+  EXPECT_EQ(load("{\"a\": \"1,}\",\n \"b\": {\"x\": [1, 2]}, \"c\":3}", {}, Format::map),
+            (Lines{"a=1,}", R"(b={"x":[1,2]})", "c=3"}));
+  EXPECT_EQ(load("{}", {}, Format::map), Lines{});
+  EXPECT_TRUE(ends_in(load(R"({"a":"1"})"), "rejected 1", "--format map"));
+  EXPECT_TRUE(ends_in(load(R"({"a":"1",})", {}, Format::map), "error", "comma"));
+  EXPECT_EQ(load(R"({"m":{"a":{"v":1}},"z":0})", {.key_field = "", .value_field = "v", .records = "m"}, Format::map),
+            Lines{"a=1"});
+  const std::string page = R"({"x":{"rows":[{"id":0}]},"d":{"my\"rows":[],"rows":[{"id":1},{"id":2}]},"rows":[]})";
+  const ParserOptions rows{.key_field = "id", .value_field = "id", .records = "d.rows"};
+  EXPECT_EQ(load(page + "\n" + page, rows), (Lines{"1=1", "2=2", "1=1", "2=2"}));
+  for (size_t n = 1; n < page.size(); ++n)
+    EXPECT_TRUE(ends_in(load(page.substr(0, n), rows, Format::json), "error", "truncated")) << n;
+  EXPECT_TRUE(ends_in(load(R"({"d":{}})", rows), "error: line 1", "no field 'd.rows'"));
+  EXPECT_TRUE(ends_in(load(R"({"d":{"rows":[]} x})", rows), "error: line 1", "not JSON"));
+  EXPECT_TRUE(ends_in(load(R"({"rows":[{"id":1}]})", kById), "rejected 1", "--records"));
+}
+
+TEST(Input, etcd_and_consul_exports_need_no_flags) {
+  const auto* etcd =
+      R"({"header":{"cluster_id":14841639068965178418,"revision":4},"kvs":[)"
+      R"({"key":"L2E=","mod_revision":2,"version":1,"value":"MQ==","lease":7},{"key":"L2I="}],"count":2})";
+  const auto* consul =
+      "[\n\t{\n\t\t\"key\": \"/a\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"MQ==\"\n\t},\n"
+      "\t{\n\t\t\"key\": \"/b\",\n\t\t\"flags\": 4,\n\t\t\"value\": \"\"\n\t}\n]\n";
+  for (const char* text : {etcd, consul}) EXPECT_EQ(load(text), (Lines{"/a=1", "/b="}));
+  EXPECT_TRUE(ends_in(warnings(etcd, {}), "line 1", "lease"));
+  EXPECT_TRUE(ends_in(warnings(consul, {}), "line 7", "flags"));
+  EXPECT_EQ(load(R"({"header":{"revision":4}})"), Lines{});
+}
+
+TEST(Input, points_come_in_several_notations) {
+  const auto point = [](const std::string& rows, const Lines& fields, bool decimal_comma = false) {
+    return load(rows, {.key_field = "n",
+                       .value_field = "n",
+                       .dimensions = 2,
+                       .point_fields = fields,
+                       .decimal_comma = decimal_comma});
+  };
+  const Lines want{"(10.75,-59.5) a=a"};
+  for (const char* text : {"10.75,-59.5", "POINT(10.75 -59.5)", "SRID=4326;Point Z (10.75 -59.5 3)", "[10.75, -59.5]",
+                           "POINT M (10.75 -59.5 3)", R"({""type"":""Point"",""coordinates"":[10.75,-59.5]})"})
+    EXPECT_EQ(point("n,at\na,\""s + text + "\"\n", {"at"}), want) << text;
+  for (const char* text :
+       {"n;x;y\na;10,750;-59,5\n", "n,x,y\na,\"10,75\",\"-59,5\"\n", R"({"n":"a","x":"10,75","y":-59.5})"})
+    EXPECT_EQ(point(text, {"x", "y"}), want) << text;
+  EXPECT_TRUE(ends_in(point("n\tx\ty\na\t10,750\t-59,5\n", {"x", "y"}), "rejected 2", "--decimal-comma"));
+  EXPECT_EQ(point("n\tx\ty\na\t10,750\t-59,5\n", {"x", "y"}, true), want);
+  EXPECT_TRUE(ends_in(point("n;x;y\na;1.010,75;2\n", {"x", "y"}), "rejected 2", "several separators"));
+  EXPECT_TRUE(ends_in(point("n;at\na;LINESTRING (1 2)\n", {"at"}), "rejected 2", "not a WKT point"));
+}
+
+TEST(Input, geojson_features_become_records) {
+  const std::string feature =
+      R"({"type":"Feature","id":"a","properties":{"n":"b"},"geometry":{"type":"Point","coordinates":[1,2,30]}})";
+  const ParserOptions spatial{.key_field = "", .dimensions = 2};
+  const auto collection = "{\n\"type\": \"FeatureCollection\",\n\"features\": [\n" + feature + "\n]\n}\n";
+  for (const auto& text : {collection, feature + "\n", "[" + feature + "]"}) {
+    EXPECT_EQ(load(text, spatial), Lines{"(1,2) a=" + feature}) << text;
+    EXPECT_EQ(load(text, {.key_field = "n", .dimensions = 2}), Lines{"(1,2) b=" + feature}) << text;
+  }
+  EXPECT_TRUE(ends_in(load(R"({"type":"Feature","id":1,"geometry":{"type":"Polygon"}})", spatial), "rejected 1",
+                      "not a Point"));
+}
+
+TEST(Input, exported_records_stay_permanent) {
+  const ParserOptions options{.key_field = "", .exports_are_permanent = true};
+  EXPECT_EQ(
+      load(R"({"key":"a","value":"1","version":"0","lsn":1,"lag_ms":0,"expires_ms":null,"ttl_ms":null})", options),
+      Lines{"a=1 expires 0"});
+  EXPECT_EQ(load(R"({"key":"a","value":"1"})", options), Lines{"a=1"});
+}
+
+TEST(Input, a_csv_dump_is_read_back_and_has_no_formulas) {
+  base::SeededRandom random(5);
+  const auto bytes = [&](uint64_t size) {
+    std::string text;
+    while (text.size() < size) text += "a1 ,;\t\n\"'=+-@\r\0\xfb"[random.below(size % 2 == 0 ? 13 : 16)];
+    return text;
+  };
+  std::string dump = csv_dump_header(false);
+  Lines want;
+  for (int i = 0; i < 1000; ++i) {
+    const auto key = bytes(1 + random.below(4)), value = bytes(random.below(7));
+    write_entry(Format::csv, key, value, &dump, 0, i % 2 == 0 ? std::optional<uint64_t>(0) : std::nullopt);
+    want.push_back(shown({.key = key, .value = value}, 0) + (i % 2 == 0 ? " expires 0" : ""));
+  }
+  EXPECT_EQ(load(dump), want);
+  std::string row;
+  write_entry(Format::csv, "=A1", " @x;+y", &row);
+  write_entry(Format::csv, "-5", "'-1-1", &row);
+  write_entry(Format::csv, "\xfb", "-1-1", &row);
+  EXPECT_EQ(row, "'=A1,\"' @x;'+y\",,,\n-5,''-1-1,,,\n,'-1-1,,'+w==,\n");
 }
 
 TEST(Input, random_csv_cells_survive_quoting) {
