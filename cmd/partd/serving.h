@@ -113,7 +113,7 @@ class Serving {
   PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
-  Watches watches_{{loop_, storage_, session_, layout_, tables_, machine_, quorum_}};
+  Watches watches_{{loop_, run_, storage_, session_, layout_, tables_, machine_, quorum_}};
   StorageRequests storage_requests_{engine_, storage_.identity()};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
   Alive alive_;

@@ -42,6 +42,7 @@ base::Status Storage::open_store() {
              {"damaged", report.damaged.size()},
              {"left_bytes", report.left_bytes},
              {"ms", base::to_ms(host_.loop().refresh_now() - began)}});
+  engine_->set_clock_confirmed(false);
   store_read_only_ = engine_->status().read_only;
   engine_->on_fatal([this](const base::Error& error) { run_.fail(base::Error(error).wrap("the store failed")); });
   engine_->on_read_only([this](bool read_only, const std::string& reason) {

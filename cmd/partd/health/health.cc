@@ -83,6 +83,7 @@ void Health::publish() {
                  {"disk", verdict.disk_full ? "full" : "ok"},
                  {"peers", verdict.cut_off ? "unreachable" : "ok"}});
     parts_.run.set_verdict(verdict);
+    parts_.storage.engine().set_clock_confirmed(verdict.clock == model::ClockState::confirmed);
     if (!parts_.run.draining()) parts_.membership.update_active();
   }
 

@@ -24,7 +24,9 @@ base::Result<push::RecordsSeen> look_at(std::string_view records, uint32_t count
     if (seen.count++ == 0) {
       first = r.version;
       seen.first_key = seen.last_key = r.key;
+      seen.only_deletes = true;
     }
+    seen.only_deletes = seen.only_deletes && r.op == model::Op::del;
     seen.newest = std::max(seen.newest, r.version);
     seen.first_key = std::min(seen.first_key, r.key);
     seen.last_key = std::max(seen.last_key, r.key);

@@ -1,7 +1,6 @@
 #include "cmd/partd/watch/watches.h"
 
 #include "cmd/partd/watch/range_reader.h"
-#include "lib/model/verdict.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -214,7 +213,7 @@ base::Result<model::PartitionId> Watches::Impl::serves(const model::Metadata& ma
     if (where.kind != proto::push::Where::Kind::here) return base::fail(where.error);
     // The other replicas may be accepting writes that this one does not get.
     const auto* partition = current->find(key);
-    if (const model::ServerVerdict verdict{.disk_full = storage.read_only()};
+    if (const auto& verdict = run_state.verdict();
         !verdict.keeps_up() && partition != nullptr && partition->assignments.size() > 1)
       return base::fail(Code::unavailable,
                         "server " + storage.identity().server.name + " " + std::string(verdict.fault()));

@@ -12,6 +12,7 @@ class Watches {
  public:
   struct Parts {
     io::Loop& loop;
+    const RunState& run_state;
     Storage& storage;
     coord::Session& session;
     const coord::Layout& layout;

@@ -159,6 +159,7 @@ struct Batch {
   TxnSeq tag;                                         // of the map the append began under
   base::Instant sent_at, resend_at;
   base::Duration resend_after = kResendEvery;
+  std::string refusal;  // why a read-only replica did not store it
 };
 
 // A message whose records are being appended.
@@ -240,7 +241,7 @@ struct PushServer::Impl {
                                              push::Side side);
   bool within_reach(const model::ServerId& server) const;
   uint64_t within_reach(const push::Plan& plan) const;  // bits of the own targets and of those within reach
-  std::string read_only(bool with_peers) const;
+  std::string read_only(bool with_peers, bool only_deletes = false) const;
   std::string read_only() const;
   void send_beacons();
 

@@ -57,7 +57,7 @@ std::optional<base::Error> PushServer::Impl::refuse_records(const Copy& c, const
                                           " ms ahead of this server's clock"};
   base::Error error;
   error.retry_after_ms = kRetryAfterMs;
-  if (!store.read_only.empty()) {
+  if (!store.read_only.empty() && !seen.only_deletes) {
     error.code = Code::read_only;
     error.text = error.detail = store.read_only;
     return error;

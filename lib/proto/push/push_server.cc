@@ -128,8 +128,8 @@ std::string PushServer::Impl::read_only() const {
 }
 
 // With no other replica to send the write to, a doubtful clock is no reason to refuse it: Now::stamp is never ahead.
-std::string PushServer::Impl::read_only(bool with_peers) const {
-  if (!store.read_only.empty()) return store.read_only;
+std::string PushServer::Impl::read_only(bool with_peers, bool only_deletes) const {
+  if (!store.read_only.empty() && !only_deletes) return store.read_only;
   if (draining) return "draining";
   return with_peers ? stamper.fault(now) : std::string();
 }

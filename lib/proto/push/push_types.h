@@ -75,6 +75,7 @@ struct RecordsSeen {
   model::Version newest;
   std::string_view first_key, last_key;  // least and greatest
   bool one_stamper = true;               // all versions name one server number and incarnation
+  bool only_deletes = false;             // accepted although the disk is full
 };
 
 // --- inputs: what happened -----------------------------------------------------------------------
@@ -102,6 +103,7 @@ struct WriteAsked {
   bool hop = false;
   std::optional<model::Version> version;  // a repeat of an unknown outcome
   std::optional<model::Version> after;    // stamp it above this one: the client's own write before it
+  bool only_deletes = false;              // accepted although the disk is full
 };
 struct Flush {};  // the turn's requests are all there: blocks may be closed
 // The gathered block is durable and has these LSNs, or it is known not to be in the log.

@@ -69,7 +69,7 @@ void PushServer::Impl::on(const WriteAsked& in) {
 }
 
 std::optional<base::Error> PushServer::Impl::refuse_write(const WriteAsked& in, bool with_peers) const {
-  if (const auto reason = read_only(with_peers); !reason.empty()) {
+  if (const auto reason = read_only(with_peers, in.only_deletes); !reason.empty()) {
     base::Error error{Code::read_only, "this server is read-only: " + reason};
     error.detail = reason;
     return with_retry(std::move(error), 10 * kRetryAfterMs);
@@ -277,6 +277,8 @@ void PushServer::Impl::on(const SendAnswered& in) {
     if (b.end) track_ack(b, in.to, target.assignment);
     answer_reached(b);
   } else {
+    if (in.answer.error().code == Code::read_only)
+      b.refusal = "; server " + target.server.name + " is read-only: " + in.answer.error().text;
     refused(b, in.answer.error());
   }
   retire(b);
@@ -358,8 +360,8 @@ void PushServer::Impl::expire(Batch& b) {
       b.earliest = std::min(b.earliest, w.deadline);
       return false;
     }
-    reply_error(w.request,
-                unknown(w, b.end ? "too few replicas confirmed in time" : "the journal did not confirm in time"));
+    reply_error(w.request, unknown(w, b.end ? "too few replicas confirmed in time" + b.refusal
+                                            : "the journal did not confirm in time"));
     waiting_requests--;
     return true;
   });

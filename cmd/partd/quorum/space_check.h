@@ -1,0 +1,15 @@
+// Refuses a quorum write that needs disk space, before it gets a log position. A block that no majority can store
+// would stay uncommitted and block the deletes after it.
+#pragma once
+
+#include "cmd/partd/quorum/hooks.h"
+#include "lib/store/engine/engine.h"
+#include "lib/wire/client_request.h"
+
+namespace cantle::partd::quorum {
+
+// read_only, with the cause. Call it on the leader.
+base::Status check_space(const store::Engine& engine, const QuorumHooks& hooks, const model::Partition& partition,
+                         const wire::WriteRequest& request);
+
+}  // namespace cantle::partd::quorum
