@@ -44,6 +44,8 @@ void serve_methods(rpc::Server& server, meta::Service& service, std::function<mo
   });
   handle<MdDiscover, MdDiscoverReply>(server, "md.discover",
                                       [&](const auto& r, auto done) { service.discover(r, std::move(done)); });
+  handle<MdRestore, MdStoreReply>(server, "md.restore",
+                                  [&](const auto& r, auto done) { service.restore(r, std::move(done)); });
   handle<MdJoin, MdMembersReply>(server, "md.join",
                                  [&](const auto& r, auto done) { service.join(r, std::move(done)); });
   handle<MdLeave, MdMembersReply>(server, "md.leave",

@@ -48,7 +48,7 @@ void add_table_commands(CLI::App& app, Flags& f) {
   sub->add_option("--rate", f.rate, "Set table option move_rate: bytes per second per sending server (0: unlimited)");
   sub->add_option("--copies", f.copies, "Set table option move_copies: concurrent copies");
   sub->add_flag("--dry-run", f.dry_run, "Check and show the plan without committing it");
-  sub->add_flag("--no-wait", f.no_wait, "Return once the plan is committed");
+  sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the plan is committed");
   add_waiting(sub, f);
 
   sub = add_command(app, "status", "Show each table's balance and remaining moves", "pkgs --wait");
@@ -58,7 +58,7 @@ void add_table_commands(CLI::App& app, Flags& f) {
 
   sub = add_command(app, "cancel", "Stop a table's remaining moves; completed moves stay", "pkgs");
   sub->add_option("table", f.table, "Table name")->required();
-  sub->add_flag("--no-wait", f.no_wait, "Return once the cancellation is committed");
+  sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the cancellation is committed");
   add_waiting(sub, f);
 
   add_command(app, "table", "Print the routing table: servers and leader of each partition", "pkgs")

@@ -25,7 +25,7 @@ void add_choice(CLI::App* sub, SplitFlags& f) {
 }
 void add_following(CLI::App* sub, FollowFlags& f) {
   sub->add_flag("--dry-run", f.dry_run, "Print the plan without changing anything");
-  sub->add_flag("--no-wait", f.no_wait, "Start the operation and exit; the metadata servers finish it");
+  sub->add_flag("--no-wait,--detach", f.no_wait, "Start the operation and exit; the metadata servers finish it");
   sub->add_flag("--progress", f.progress, "Print progress even if stderr is not a terminal");
   sub->add_option("--timeout", f.timeout, "Time limit (5s, 2m); default: none");
 }

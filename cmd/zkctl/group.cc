@@ -95,6 +95,7 @@ base::Status await_secondaries(Tool& tool, const model::ServerId& server, const 
   for (const auto& group : list_groups(tables)) {
     if (!only_table.empty() && std::ranges::count(group.second, only_table) == 0) continue;
     const auto remaining = [&]() -> base::Result<std::string> {
+      if (tool.interrupted()) return base::fail(base::Code::cancelled, "detached; the moves continue");
       TRY_ASSIGN(const auto maps, client::Groups(*session, *md).members(group.first));
       for (size_t i = 1; i < maps.size(); i++) {
         TRY(route::check_fits(*maps.front(), *maps[i]));

@@ -3,6 +3,7 @@
 
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
+#include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"
@@ -63,6 +64,7 @@ struct AllFlags {
   SecurityFlags security;
   FsckFlags fsck;
   ExplainFlags explain;
+  recovery::RecoverFlags recover;
   rebuild::InventoryFlags inventory;
   rebuild::RebuildFlags rebuild;
 };
@@ -129,9 +131,11 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
                      "Share the keyspace, split points and servers of this distribution group");
   create->get_option("--keyspace")->each([&f](const std::string&) { f.create.has_keyspace = true; });
   create->get_option("--replicas")->each([&f](const std::string&) { f.create.has_replicas = true; });
+  create->get_option("--replication")->each([&f](const std::string&) { f.create.has_replication = true; });
+  create->add_flag("--if-not-exists", f.create.if_not_exists, "Succeed without changes if the table already exists");
   create->add_option("--option", f.create.options, "Table option as NAME=VALUE; repeatable");
   create->add_flag("--dry-run", f.create.dry_run, "Print the placement without creating the table");
-  create->add_flag("--no-wait", f.create.no_wait, "Do not wait until the table is available");
+  create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
   create->footer("example: zkctl table create orders --keyspace range --replication push --replicas 3");
 
@@ -147,7 +151,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   set->add_option("option", f.table_set.set.option, "Option name, as listed by zkctl table show")->required();
   set->add_option("value", f.table_set.set.value, "Value");
   set->add_flag("--default", f.table_set.set.fallback, "Reset the option to its default");
-  set->add_flag("--no-wait", f.table_set.no_wait, "replicas: return once the change is committed");
+  set->add_flag("--no-wait,--detach", f.table_set.no_wait, "replicas: return once the change is committed");
   set->add_flag("--progress", f.table_set.progress, "replicas: show progress even if stderr is not a terminal");
   set->add_option("--timeout", f.table_set.timeout, "How long to wait (default 15s; 24h for replicas)");
   set->footer("example: zkctl table set orders read_level majority");
@@ -166,7 +170,7 @@ void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
     return sub->footer(std::string("example: zkctl node ") + name + " p2");
   };
   auto* drain = add("drain", "Move all replicas off a server and keep it empty", f.drain, zkctl::node_drain);
-  drain->add_flag("--no-wait", f.drain.no_wait, "Return once the moves are committed");
+  drain->add_flag("--no-wait,--detach", f.drain.no_wait, "Return once the moves are committed");
   for (auto* sub : {drain, add("remove", "Drain a server, then forget it", f.drain, zkctl::node_remove)}) {
     sub->add_flag("--dry-run", f.drain.dry_run, "Check, and count the replicas that would move");
     sub->add_flag("--force", f.drain.force, "Proceed even if the server is down or replicas must share a rack");
@@ -183,6 +187,7 @@ void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
 }
 
 void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+  constexpr const char* kRebuildLoss = "Proceed even if another replica is being rebuilt and writes may be lost";
   auto* node = app.add_subcommand("node", "List, configure, compact, drain, replace and remove servers");
   node->require_subcommand(1);
   verbs.add(node, "list", "List the servers", f.none, zkctl::node_list)->footer("example: zkctl node list");
@@ -198,6 +203,8 @@ void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   dead->add_flag("--mark-only", f.dead.mark_only, "Mark the server without moving replicas");
   dead->add_flag("--dry-run", f.dead.dry_run, "Print the moves without changing anything");
   dead->add_flag("--force", f.dead.force, "Mark the server dead even if it is still registered as live");
+  dead->add_flag("--no-wait,--detach", f.dead.detach, "Return once the moves are committed");
+  dead->add_flag("--accept-loss", f.dead.accept_loss, kRebuildLoss);
   add_timeout(dead, f.dead.timeout);
   dead->footer("example: zkctl node dead p2");
 
@@ -207,13 +214,14 @@ void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   replace->add_option("new", f.replace.to, "Target server")->required();
   replace->add_option("--table", f.replace.table, "Move only replicas of this table");
   replace->add_flag("--dry-run", f.replace.dry_run, "Print the moves without changing anything");
-  replace->add_flag("--detach", f.replace.detach, "Start the operation and exit; the metadata servers finish it");
+  replace->add_flag("--detach,--no-wait", f.replace.detach, "Return once the moves are committed");
   auto* back = replace->add_flag("--cancel", f.replace.cancel, "Roll back moves that are not yet final");
   replace->get_option("--detach")->excludes(back);
   replace->add_flag("--progress", f.replace.progress, "Print progress even if stderr is not a terminal");
   replace->add_flag("--force", f.replace.force, "Allow a target that is marked dead or drain");
+  replace->add_flag("--accept-loss", f.replace.accept_loss, kRebuildLoss);
   add_timeout(replace, f.replace.timeout);
-  replace->footer("Ctrl-C detaches; zkctl wait op:ATTEMPT:done resumes waiting.\nexample: zkctl node replace p2 p4");
+  replace->footer("Ctrl-C detaches; the same command resumes waiting.\nexample: zkctl node replace p2 p4");
 
   auto* accept = verbs.add(node, "accept", "Use stale data directories where no current replica exists", f.accept,
                            zkctl::node_accept);
@@ -258,6 +266,19 @@ void add_quorum_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   apply->add_flag("--accept-loss", f.recover_apply.accept_loss, "Confirm the data loss described in the plan");
   add_timeout(apply, f.recover_apply.timeout);
   apply->footer("example: zkctl quorum recover apply FILE --accept-loss");
+}
+
+void add_recover_verb(CLI::App& app, Verbs& verbs, recovery::RecoverFlags& f) {
+  auto* sub = verbs.add(&app, "recover", "Recover all tables and partition maps after servers were permanently lost", f,
+                        recovery::run_recover);
+  sub->add_option("--lost", f.lost, "Servers that are lost, besides those marked dead; default: all that are down");
+  auto* accept = sub->add_flag("--accept-loss", f.accept_loss, "Recover, and confirm the loss shown by the dry run");
+  sub->add_flag("--dry-run", f.dry_run, "Report what may be lost and change nothing (the default)")->excludes(accept);
+  sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the tables take writes; the replicas are copied later")
+      ->needs(accept);
+  sub->add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
+  add_timeout(sub, f.timeout);
+  sub->footer("example: zkctl recover; zkctl recover --lost p2,p3 --accept-loss");
 }
 
 void add_md_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
@@ -399,6 +420,7 @@ int main(int argc, char** argv) {
   add_table_verbs(app, verbs, flags);
   add_node_verbs(app, verbs, flags);
   add_quorum_verbs(app, verbs, flags);
+  add_recover_verb(app, verbs, flags.recover);
   add_md_verbs(app, verbs, flags);
   add_storage_verbs(app, verbs, flags.storage);
   add_rebuild_verbs(app, verbs, flags);

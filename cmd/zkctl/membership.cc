@@ -61,6 +61,7 @@ class Evacuation {
       return counts.empty() ? daemon::kExitDone : daemon::kExitFindings;
     }
     const bool lost = !server.live && !counts.empty();
+    if (lost) TRY(check_survivors(tool_, id_, "", "--accept-loss to zkctl recover"));
     TRY(cluster_.edit_server(id_, [&](coord::NodeInfo& info) {
       info.drain = true;
       info.dead |= lost;
@@ -95,11 +96,13 @@ class Evacuation {
       const auto count = route::partitions_on(*map, id_);
       if (count == 0) continue;
       counts[map->name] = count;
-      if (route::primary_of(*map, maps) != nullptr) continue;
-      TRY_ASSIGN(const auto next, route::plan_table(*map, after, {.repair_only = true}));
-      for (const auto& load : next.servers)
-        if (load.server.id == id_ && load.planned_replicas > 0)
-          return fail(Code::conflict, "cannot move the replicas off " + id_.name + ": " + next.blocked);
+      if (route::primary_of(*map, maps) == nullptr) {  // a secondary goes where its primary does
+        TRY_ASSIGN(const auto next, route::plan_table(*map, after, {.repair_only = true}));
+        for (const auto& load : next.servers)
+          if (load.server.id == id_ && load.planned_replicas > 0)
+            return fail(Code::conflict, "cannot move the replicas off " + id_.name + ": " + next.blocked +
+                                            (server.live ? "" : "; if they are lost, run zkctl recover"));
+      }
       if (flags_.force) continue;
       if (!server.live && !server.dead)
         return fail(daemon::unsafe(

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "cmd/zkctl/recover/map_servers.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/daemon/duration.h"
@@ -236,7 +237,17 @@ base::Result<int> md_join(Tool& tool, const MdFlags& flags) {
 
 base::Result<int> md_leave(Tool& tool, const MdFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY(tool.table(flags.table));
+  TRY_ASSIGN(const auto table, tool.table(flags.table));
+  TRY_ASSIGN(auto nodes, tool.nodes());
+  // The metadata servers need a live majority of the remaining ones. Without it, removing a server that is down can
+  // only bring that majority closer.
+  const ServerId leaver{flags.server};
+  const auto& members = table.config->metadata_servers;
+  const size_t live = std::ranges::count_if(members, [&](const ServerId& id) { return nodes[id].live(); });
+  if (model::is_member(*table.config, leaver) && !nodes[leaver].live() && live > 0 && 2 * live < members.size()) {
+    TRY_ASSIGN(const auto config, recovery::remove_map_servers(tool, flags.table, {leaver}));
+    return print_members(tool, flags.table, model::MdMembersReply{config.metadata_servers, config.metadata_txnseq});
+  }
   TRY_ASSIGN(auto* md, tool.md());
   return print_members(
       tool, flags.table,

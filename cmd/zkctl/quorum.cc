@@ -4,6 +4,8 @@
 // Applying a plan is one multi: the government is swapped at the version that the plan names, and a note of the plan is
 // put beside it, by which a second run knows that the first one did it. Before it nothing has been changed, behind it
 // there is nothing left to do but to wait until a leader serves.
+#include "cmd/zkctl/quorum.h"
+
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -139,17 +141,22 @@ base::Status add_reports(const std::vector<std::string>& files, Seen& seen) {
   return base::ok();
 }
 
-base::Result<Seen> see(Tool& tool, const std::string& table, const std::string& partition,
-                       const std::vector<std::string>& reports, base::Duration timeout) {
+base::Result<Seen> see(Tool& tool, const model::Metadata& map, const model::Partition& p, base::Duration timeout) {
   Seen seen;
   TRY_ASSIGN(const auto format, tool.cluster());
-  TRY_ASSIGN(const auto map, tool.map(table, timeout));
-  TRY_ASSIGN(const auto* p, find_partition(*map, partition));
-  seen.view = proto::view_of(*map, *p);
+  seen.view = proto::view_of(map, p);
   seen.view.cluster = format.cluster;
-  seen.distribution = coord::table_directory(map->name);
+  seen.distribution = coord::table_directory(map.name);
   TRY(see_government(tool, seen));
   TRY(ask_servers(tool, timeout, seen));
+  return seen;
+}
+
+base::Result<Seen> see(Tool& tool, const std::string& table, const std::string& partition,
+                       const std::vector<std::string>& reports, base::Duration timeout) {
+  TRY_ASSIGN(const auto map, tool.map(table, timeout));
+  TRY_ASSIGN(const auto* p, find_partition(*map, partition));
+  TRY_ASSIGN(auto seen, see(tool, *map, *p, timeout));
   TRY(add_reports(reports, seen));
   return seen;
 }
@@ -166,7 +173,7 @@ std::string standing(const proto::RecoveryState& state, const model::Government&
          std::to_string(state.needed) +
          (state.majority()
               ? "."
-              : ": no leader can be elected. If the other voters are permanently lost, run zkctl quorum recover plan.");
+              : ": no leader can be elected. If the other voters are permanently lost, run zkctl recover.");
 }
 
 std::string recovered_words(const model::Recovered& r) {
@@ -320,7 +327,6 @@ base::Status write_government(Tool& tool, const model::RecoveryPlan& plan, const
 
 // Behind the swap: until a leader of the new lineage serves.
 base::Result<Seen> wait_for_leader(Tool& tool, const model::RecoveryPlan& plan, base::Duration timeout) {
-  TRY_ASSIGN(auto* session, tool.coord());
   const auto until = tool.loop().refresh_now() + timeout;
   for (;;) {
     TRY_ASSIGN(auto seen, see(tool, plan.table, to_string(plan.partition), {}, std::chrono::seconds(3)));
@@ -331,10 +337,10 @@ base::Result<Seen> wait_for_leader(Tool& tool, const model::RecoveryPlan& plan, 
                     "the leader's log does not continue from the position in the plan; see zkctl quorum show");
       case proto::RecoveryVerdict::waiting: break;
     }
-    if (tool.loop().refresh_now() >= until)
+    if (tool.loop().refresh_now() >= until || tool.interrupted())
       return fail(Code::no_quorum, "the leader record was written, but no leader is serving yet; see zkctl explain " +
                                        to_string(plan.partition) + ", or run this command again to keep waiting");
-    session->wait(kLookEvery, [] { return false; });
+    tool.pause(kLookEvery);
   }
 }
 
@@ -348,12 +354,25 @@ int print_recovered(Tool& tool, const model::RecoveryPlan& plan, const Seen& see
                                        {"loss", std::string(coord::loss_name(plan.loss.kind))}});
   if (!plan.gone.empty())
     std::cerr << "next: move the replicas of " << join(plan.gone, ", ")
-              << " to other servers (zkctl node dead, zkctl node replace); until then "
+              << " to other servers (zkctl recover); until then "
               << (plan.voters.size() == 1 ? "only one server has" : "too few servers have") << " this partition\n";
   return daemon::kExitDone;
 }
 
 }  // namespace
+
+base::Result<proto::RecoveryView> read_logs(Tool& tool, const model::Metadata& map, const model::Partition& partition) {
+  TRY_ASSIGN(auto seen, see(tool, map, partition, std::chrono::seconds(5)));
+  return std::move(seen.view);
+}
+
+base::Status apply_recovery_plan(Tool& tool, const model::RecoveryPlan& plan) {
+  Seen seen;
+  seen.view.region = plan.region;
+  seen.distribution = coord::table_directory(plan.table);
+  TRY(see_government(tool, seen));
+  return write_government(tool, plan, seen);
+}
 
 base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 #include <span>
 
 #include "cmd/zkctl/group.h"
@@ -13,6 +14,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/operation.h"
+#include "lib/proto/push/push_plan.h"
 
 namespace cantle::zkctl {
 
@@ -34,6 +36,7 @@ struct Step {
   model::Operation operation;
   model::AttemptId attempt;
   model::AssignmentId target;
+  bool begun = false;  // by an earlier command
 };
 
 struct Outcome {
@@ -96,7 +99,27 @@ bool is_planned(const TableEntry& t, const std::vector<TableEntry>& tables, cons
 struct Plan {
   std::vector<Step> steps;
   std::vector<std::string> impossible;  // why a replica stays where it is
+  std::vector<base::Error> busy = {};   // partitions that another operation is changing
 };
+
+// The move that already takes this replica to `to`, or if that is empty to any live server.
+const model::Move* move_in_progress(const model::Partition& p, const model::Assignment& from, const ServerId& to,
+                                    const std::map<ServerId, NodeEntry>& nodes) {
+  for (const auto& move : p.moves) {
+    if (move.from != from.id || move.removes() || move.cancelled.value != 0) continue;
+    const auto& target = model::find_assignment(p, move.to)->server;
+    if (to.name.empty() ? nodes.contains(target) && nodes.at(target).live() : target == to) return &move;
+  }
+  return nullptr;
+}
+
+// A move cannot finish while more than half of the replicas are down.
+bool mostly_down(const model::Partition& p, const std::map<ServerId, NodeEntry>& nodes) {
+  const size_t down = std::ranges::count_if(p.assignments, [&](const model::Assignment& a) {
+    return model::answers_reads(a.state) && (!nodes.contains(a.server) || !nodes.at(a.server).live());
+  });
+  return 2 * down > model::slot_count(p);
+}
 
 base::Result<Plan> plan_away(Tool& tool, const ServerId& from, const ServerId& to, const std::string& only_table,
                              bool from_dead, base::Duration timeout) {
@@ -110,10 +133,22 @@ base::Result<Plan> plan_away(Tool& tool, const ServerId& from, const ServerId& t
   for (const auto& t : tables) {
     if (!is_planned(t, tables, only_table)) continue;
     TRY_ASSIGN(const auto map, tool.map(t.name, timeout));
+    bool warned = false;
     for (const auto& p : map->partitions) {
       const auto* a = model::find_assignment(p, from);
       if (!a) continue;
-      TRY(refuse_busy(t.name, p, *a, from_dead));
+      if (mostly_down(p, nodes) && !std::exchange(warned, true))
+        std::fprintf(stderr, "%s, region %s: most replicas are down; if they are lost, run zkctl recover\n",
+                     t.name.c_str(), to_string(p.region).c_str());
+      if (const auto* move = move_in_progress(p, *a, to, nodes)) {
+        const auto& target = model::find_assignment(p, move->to)->server;
+        plan.steps.push_back({t.name, p.id, p.region, p.interval, from, target, {}, move->attempt, move->to, true});
+        continue;
+      }
+      if (const auto idle = refuse_busy(t.name, p, *a, from_dead); !idle) {
+        plan.busy.push_back(idle.error());
+        continue;
+      }
       // What was begun before and cancelled can only go on, to where it went.
       if (const auto* move = from_dead ? model::cancelled_move(p, a->id) : nullptr) {
         const auto op = model::draw_replace(p, *move, tool.random());
@@ -166,7 +201,14 @@ void commit_steps(Tool& tool, std::span<const Step> steps, std::vector<Outcome>&
 
 std::vector<Outcome> commit_plan(Tool& tool, const Plan& plan) {
   std::vector<Outcome> outcomes;
-  for (std::span rest(plan.steps); !rest.empty();) {
+  std::vector<Step> fresh;
+  for (const auto& step : plan.steps) {
+    if (step.begun)
+      outcomes.push_back({step, "begun", "", true});
+    else
+      fresh.push_back(step);
+  }
+  for (std::span rest(fresh); !rest.empty();) {
     size_t count = 1;
     while (count < std::min(rest.size(), model::kOperationsMax) && rest[count].table == rest.front().table) count++;
     commit_steps(tool, rest.first(count), outcomes);
@@ -215,7 +257,7 @@ void await_moves(Tool& tool, client::MdClient& md, const std::string& table, std
   const client::MapFollower follower(md, table, std::move(events));
   std::string shown;
   do {
-    tool.loop().run_for(kProgressEvery, [&] { return latest || gone; });
+    tool.loop().run_for(kProgressEvery, [&] { return latest || gone || tool.interrupted(); });
     if (const auto map = std::exchange(latest, nullptr)) {
       std::erase_if(running, [&](Outcome* o) {
         if (!conclude(*o, *map)) return false;
@@ -227,9 +269,10 @@ void await_moves(Tool& tool, client::MdClient& md, const std::string& table, std
       const auto why = reasons(tool, table, std::span(running).first(1)).front();
       if (std::exchange(shown, why) != why) say(running.front()->step, why);
     }
-  } while (!running.empty() && !gone && tool.loop().refresh_now() < deadline);
+  } while (!running.empty() && !gone && !tool.interrupted() && tool.loop().refresh_now() < deadline);
   if (running.empty()) return;
-  const auto why = reasons(tool, table, running);
+  const auto why =
+      tool.interrupted() ? std::vector<std::string>(running.size(), "detached") : reasons(tool, table, running);
   for (size_t i = 0; i < running.size(); i++) {
     running[i]->state = gone ? "failed" : "running";
     running[i]->reason = why[i];
@@ -245,6 +288,8 @@ int print_outcomes(Tool& tool, const std::vector<Outcome>& outcomes) {
     failed |= o.state == "failed";
     running |= o.state == "running";
   }
+  if (running && tool.interrupted())
+    std::fprintf(stderr, "detached; the moves continue; run this command again to wait for them\n");
   return failed ? daemon::kExitFailed : running ? daemon::kExitTemporary : daemon::kExitDone;
 }
 
@@ -269,17 +314,6 @@ base::Status forget_in_tables(Tool& tool, const ServerId& dead, base::Duration t
   return base::ok();
 }
 
-// Replaces a mark set by routegen watch, which would clear its own when the server returns.
-base::Status mark_dead(Tool& tool, const ServerId& id) {
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto marked = client::Rebalancer(*session, *md).edit_server(id, [](coord::NodeInfo& info) {
-    info.dead = true;
-    info.timed_out = false;
-  });
-  return !marked && marked.error().code == Code::not_found ? base::ok() : marked;  // not_found: it never enrolled
-}
-
 base::Result<NodeEntry> need_node(Tool& tool, const std::string& id) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   const auto it = nodes.find(ServerId{id});
@@ -290,6 +324,7 @@ base::Result<NodeEntry> need_node(Tool& tool, const std::string& id) {
 base::Result<std::vector<Outcome>> perform(Tool& tool, Plan plan, base::Duration timeout, bool progress) {
   TRY_ASSIGN(auto* md, tool.md());
   const auto deadline = tool.loop().refresh_now() + timeout;
+  tool.interrupted();  // from here on, Ctrl-C detaches
   auto outcomes = commit_plan(tool, plan);
   std::map<std::string, std::vector<Outcome*>> by_table;
   for (auto& o : outcomes)
@@ -297,6 +332,13 @@ base::Result<std::vector<Outcome>> perform(Tool& tool, Plan plan, base::Duration
   for (auto& [table, running] : by_table)
     await_moves(tool, *md, table, std::move(running), deadline, progress || ::isatty(STDERR_FILENO) != 0);
   return outcomes;
+}
+
+// The other partitions have been moved by now.
+base::Status report_busy(const std::vector<base::Error>& busy) {
+  if (busy.empty()) return base::ok();
+  const auto more = busy.size() == 1 ? "" : "; " + std::to_string(busy.size() - 1) + " more regions are busy";
+  return fail(Code::conflict, busy.front().text + more + "; if a lost server holds it up, run zkctl recover");
 }
 
 void name_impossible(const std::vector<std::string>& impossible) {
@@ -334,6 +376,49 @@ base::Result<int> cancel(Tool& tool, const NodeReplaceFlags& flags, base::Durati
 
 }  // namespace
 
+// Replaces a mark set by routegen watch, which would clear its own when the server returns.
+base::Status mark_dead(Tool& tool, const ServerId& id) {
+  TRY_ASSIGN(auto* md, tool.md());
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto marked = client::Rebalancer(*session, *md).edit_server(id, [](coord::NodeInfo& info) {
+    info.dead = true;
+    info.timed_out = false;
+  });
+  return !marked && marked.error().code == Code::not_found ? base::ok() : marked;  // not_found: it never enrolled
+}
+
+// A push replica that is being rebuilt stops waiting for a dead server, and then counts as complete.
+base::Status check_survivors(Tool& tool, const ServerId& id, const std::string& only_table, const std::string& flag) {
+  TRY_ASSIGN(const auto nodes, tool.nodes());
+  std::map<std::string, std::map<model::PartitionId, std::set<ServerId>>> rebuilding;
+  for (const auto& [server, node] : nodes) {
+    if (!node.live() || node.active->role != coord::Role::partd) continue;
+    const auto status = tool.status_of(server, "", std::chrono::seconds(2));
+    if (!status) continue;  // it cannot fill a new replica either
+    for (const auto& problem : status->problems)
+      if (problem.kind == "rebuilding") rebuilding[problem.table][problem.partition].insert(server);
+  }
+  TRY_ASSIGN(const auto tables, tool.tables());
+  for (const auto& [table, partitions] : rebuilding) {
+    if (!only_table.empty() && layout_owner(tables, table) != layout_owner(tables, only_table)) continue;
+    TRY_ASSIGN(const auto map, tool.map(table, kRequestTimeout));
+    if (map->replication != model::Replication::push) continue;
+    for (const auto& [partition, servers] : partitions) {
+      const auto* p = map->find(partition);
+      if (p == nullptr || model::find_assignment(*p, id) == nullptr) continue;
+      size_t intact = 0;
+      for (const auto& a : p->assignments)
+        intact += a.server != id && model::answers_reads(a.state) && !servers.contains(a.server) ? 1 : 0;
+      if (intact >= proto::push::read_quorum(model::slot_count(*p))) continue;
+      return fail(daemon::unsafe(table + ", region " + to_string(p->region) + ": the replica on " +
+                                     join({servers.begin(), servers.end()}) + " is being rebuilt, so giving up " +
+                                     id.name + " loses the writes that only these servers had",
+                                 flag));
+    }
+  }
+  return base::ok();
+}
+
 base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   const auto deadline = tool.loop().refresh_now() + timeout;
@@ -348,16 +433,20 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
     return fail(daemon::unsafe(flags.to + " is marked " + (target.info->dead ? "dead" : "drain"), "--force"));
   TRY_ASSIGN(auto plan, plan_away(tool, from, to, flags.table, !source.live(), std::chrono::seconds(10)));
   const auto impossible = plan.impossible;
+  const auto idle = report_busy(plan.busy);
   name_impossible(impossible);
+  if (!source.live() && !flags.accept_loss) TRY(check_survivors(tool, from, flags.table, "--accept-loss"));
   if (flags.dry_run) {
     print_plan(tool, plan);
+    TRY(idle);
     return plan.steps.empty() && impossible.empty() ? daemon::kExitDone : daemon::kExitFindings;
   }
   if (!source.live() && flags.table.empty()) TRY(mark_dead(tool, from));
-  if (flags.detach) return print_outcomes(tool, commit_plan(tool, plan));
-  TRY_ASSIGN(const auto outcomes, perform(tool, std::move(plan), timeout, flags.progress));
+  TRY_ASSIGN(const auto outcomes,
+             flags.detach ? commit_plan(tool, plan) : perform(tool, std::move(plan), timeout, flags.progress));
   const int status = print_outcomes(tool, outcomes);
-  if (status != daemon::kExitDone) return status;
+  TRY(idle);
+  if (status != daemon::kExitDone || flags.detach) return status;
   TRY(await_secondaries(tool, from, flags.table, deadline, flags.progress));
   if (!impossible.empty()) return daemon::kExitFindings;
   if (!source.live() && flags.table.empty()) TRY(forget_in_tables(tool, from, std::chrono::seconds(10)));
@@ -370,21 +459,26 @@ base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags) {
   const ServerId id{flags.id};
   TRY_ASSIGN(const auto node, need_node(tool, flags.id));
   if (node.live() && !flags.force) return fail(daemon::unsafe(flags.id + " is still registered as live", "--force"));
+  if (!node.live() && !flags.accept_loss) TRY(check_survivors(tool, id, "", "--accept-loss"));
   if (!flags.dry_run) TRY(mark_dead(tool, id));
   if (flags.mark_only) return daemon::kExitDone;
   TRY_ASSIGN(auto plan, plan_away(tool, id, {}, "", !node.live(), std::chrono::seconds(10)));
   const auto impossible = plan.impossible;
+  const auto idle = report_busy(plan.busy);
   int status = daemon::kExitDone;
   if (flags.dry_run) {
     print_plan(tool, plan);
     status = plan.steps.empty() ? daemon::kExitDone : daemon::kExitFindings;
+  } else if (flags.detach) {
+    status = print_outcomes(tool, commit_plan(tool, plan));
   } else {
     TRY_ASSIGN(const auto outcomes, perform(tool, std::move(plan), timeout, false));
     status = print_outcomes(tool, outcomes);
-    if (status == daemon::kExitDone) TRY(await_secondaries(tool, id, "", deadline, false));
+    if (status == daemon::kExitDone && idle) TRY(await_secondaries(tool, id, "", deadline, false));
   }
   name_impossible(impossible);
-  if (status == daemon::kExitDone && impossible.empty() && !flags.dry_run)
+  TRY(idle);
+  if (status == daemon::kExitDone && impossible.empty() && !flags.dry_run && !flags.detach)
     TRY(forget_in_tables(tool, id, std::chrono::seconds(10)));
   return status == daemon::kExitDone && !impossible.empty() ? daemon::kExitFindings : status;
 }

@@ -58,6 +58,8 @@ class StorageCommand {
     for (const auto& server : servers_) {
       auto status = each(server);
       if (status) continue;
+      if (status.error().code == Code::cancelled && tool_.interrupted())
+        return fail(std::move(status).error().wrap("server " + server.name));
       const auto error = std::move(status).error().wrap("server " + server.name);
       failed = failed ? base::Error(failed->code, failed->text + "; " + error.text) : error;
     }
@@ -82,7 +84,9 @@ class StorageCommand {
   base::Status pause(const std::string& work) const {
     if (tool_.loop().refresh_now() >= deadline_)
       return fail(Code::cancelled, work + " did not finish within --timeout; it continues in the background");
-    tool_.loop().run_for(kStoragePoll, [] { return false; });
+    tool_.pause(kStoragePoll);
+    if (tool_.interrupted())
+      return fail(Code::cancelled, "detached; " + work + " continues; run this command again to finish");
     return base::ok();
   }
 

@@ -8,6 +8,7 @@
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/log.h"
+#include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
@@ -37,6 +38,17 @@ base::Result<model::Replication> parse_replication(const std::string& word) {
   if (word == "push") return model::Replication::push;
   if (word == "quorum") return model::Replication::quorum;
   return fail(Code::usage, "replication '" + word + "' is neither push nor quorum");
+}
+
+// Options in seconds are stored as plain numbers, which every release can read.
+base::Result<std::string> stored_value(const std::string& option, const std::string& value) {
+  const bool seconds = option == "tombstone_grace" || option == "split_cooldown";
+  if (!seconds || model::validate_option(option, value)) return value;
+  const auto time = daemon::parse_duration(value);
+  if (!time || *time % std::chrono::seconds(1) != base::Duration::zero())
+    return fail(Code::invalid, "option " + option + " must be a whole number of seconds, such as 90, 5m or 2d, not " +
+                                   base::excerpt(value));
+  return std::to_string(*time / std::chrono::seconds(1));
 }
 
 uint64_t free_bytes(const model::StatusReply& status) {
@@ -144,7 +156,8 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
   for (const auto& word : flags.options) {
     const auto equals = word.find('=');
     if (equals == std::string::npos) return fail(Code::usage, "--option must be NAME=VALUE, not " + word);
-    op.options[word.substr(0, equals)] = word.substr(equals + 1);
+    const auto name = word.substr(0, equals);
+    TRY_ASSIGN(op.options[name], stored_value(name, word.substr(equals + 1)));
   }
   if (op.options.contains(route::kGroupOption) || op.options.contains(route::kGroupRankOption))
     return fail(Code::usage, "use --group to create a table in a distribution group");
@@ -245,12 +258,12 @@ base::Status wait_until_served(Tool& tool, const std::string& table, const std::
     const auto asked = tool.loop().refresh_now();
     const auto missing = not_serving(tool, table, servers);
     if (missing.empty()) return base::ok();
-    if (tool.loop().refresh_now() >= deadline)
+    if (tool.loop().refresh_now() >= deadline || tool.interrupted())
       return fail(Code::catching_up, "table " + table + " was created but is not yet served by " + join(missing, ", "));
     // The status of thousands of partitions is expensive, and the servers need the time for their elections.
     const auto pause = std::clamp<base::Duration>(4 * (tool.loop().now() - asked), std::chrono::milliseconds(20),
                                                   std::chrono::seconds(2));
-    tool.loop().run_for(pause, [] { return false; });
+    tool.pause(pause);
   }
 }
 
@@ -287,9 +300,7 @@ base::Status enough_metadata_servers(Tool& tool) {
   return base::ok();
 }
 
-}  // namespace
-
-base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
+base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags) {
   if (auto valid = model::validate_table_name(flags.name); !valid) return fail(Code::usage, valid.error().text);
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
@@ -314,6 +325,42 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
                                        {"txnseq", reply.txnseq.value}});
   if (!flags.no_wait) TRY(wait_until_served(tool, flags.name, servers, timeout));
   return daemon::kExitDone;
+}
+
+// Prints what `table create` would have, and waits for the table's live servers.
+base::Result<int> use_existing(Tool& tool, const TableCreateFlags& flags, const model::Metadata& map,
+                               base::Duration timeout) {
+  TRY_ASSIGN(const auto wanted, make_operation(tool, flags));
+  if ((flags.has_keyspace && wanted.keyspace != map.keyspace) ||
+      (flags.has_replication && wanted.replication != map.replication))
+    return fail(Code::exists, "table " + map.name + " already exists as a " + std::string(to_string(map.replication)) +
+                                  " table with keyspace " + std::string(to_string(map.keyspace)) +
+                                  ", which cannot be changed; use another name");
+  std::set<ServerId> used;
+  for (const auto& p : map.partitions)
+    for (const auto& a : p.assignments) used.insert(a.server);
+  std::vector servers(used.begin(), used.end());
+  daemon::print_object(
+      tool.format(),
+      {{"table", map.name}, {"uuid", to_string(map.table)}, {"servers", join(servers)}, {"txnseq", map.txnseq.value}});
+  // Only a table that another command has just created can be waiting for its servers.
+  if (flags.no_wait || flags.dry_run || map.txnseq.value > 1) return daemon::kExitDone;
+  TRY_ASSIGN(auto nodes, tool.nodes());
+  std::erase_if(servers, [&](const ServerId& id) { return !nodes[id].live(); });
+  TRY(wait_until_served(tool, map.name, servers, timeout));
+  return daemon::kExitDone;
+}
+
+}  // namespace
+
+base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
+  auto created = create_new(tool, flags);
+  if (created || !flags.if_not_exists) return created;
+  if (created.error().code != Code::exists && created.error().code != Code::conflict) return created;
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  const auto map = tool.map(flags.name, timeout);
+  if (!map && map.error().code != Code::no_such_table) return fail(map.error());
+  return map && !(*map)->dropped ? use_existing(tool, flags, **map, timeout) : created;
 }
 
 base::Result<int> table_list(Tool& tool, const NoFlags&) {
@@ -498,8 +545,11 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   if (flags.value.empty() != flags.fallback) return fail(Code::usage, "give either a value or --default");
   TRY(tool.table(flags.name));
-  if (!flags.fallback) TRY(model::validate_option(flags.option, flags.value));
-  model::ops::SetOption op{flags.option, flags.fallback ? std::nullopt : std::optional(flags.value)};
+  model::ops::SetOption op{flags.option, std::nullopt};
+  if (!flags.fallback) {
+    TRY_ASSIGN(op.value, stored_value(flags.option, flags.value));
+    TRY(model::validate_option(flags.option, *op.value));
+  }
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   daemon::print_object(tool.format(), {{"table", flags.name},

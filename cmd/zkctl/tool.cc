@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 
 #include "lib/daemon/access/access_control.h"
 #include "lib/rpc/peer.h"
@@ -185,6 +186,18 @@ base::Result<model::StatusReply> Tool::status_of(const ServerId& server, const s
   request.table = table;
   TRY_ASSIGN(const auto bytes, ask(server, "status", wire::encode(request), timeout));
   return wire::decode<model::StatusReply>(bytes);
+}
+
+bool Tool::interrupted() {
+  if (!interrupt_) {
+    interrupt_.emplace(loop_, SIGINT, [this] { interrupted_ = true; });
+    terminate_.emplace(loop_, SIGTERM, [this] { interrupted_ = true; });
+  }
+  return interrupted_;
+}
+
+void Tool::pause(base::Duration time) {
+  if (!interrupted()) loop_.run_for(time, [this] { return interrupted_; });
 }
 
 // --- Words -------------------------------------------------------------------------------------

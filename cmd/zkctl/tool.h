@@ -18,6 +18,7 @@
 #include "lib/coord/sync_session.h"
 #include "lib/daemon/app.h"
 #include "lib/io/loop.h"
+#include "lib/io/signal.h"
 #include "lib/model/client_messages.h"
 #include "lib/model/table_config.h"
 
@@ -77,6 +78,12 @@ class Tool {
   base::Result<model::StatusReply> status_of(const model::ServerId& server, const std::string& table,
                                              base::Duration timeout);
 
+  // Whether SIGINT or SIGTERM has arrived. From the first call on, they no longer end the process, so the caller must
+  // stop waiting.
+  bool interrupted();
+  // Runs the event loop for this long, or until interrupted().
+  void pause(base::Duration time);
+
  private:
   base::Status connect_servers();
   base::Status refresh_servers();
@@ -90,6 +97,8 @@ class Tool {
   std::unique_ptr<coord::SyncSession> coord_;
   std::unique_ptr<client::CoordServers> servers_;
   std::unique_ptr<client::MdClient> md_;
+  std::optional<io::Signal> interrupt_, terminate_;
+  bool interrupted_ = false;
 };
 
 std::vector<std::string> split_list(const std::string& text);  // "a,b , c"

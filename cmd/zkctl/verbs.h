@@ -11,6 +11,11 @@ namespace cantle::zkctl {
 
 // The partition servers that can take a new replica now.
 base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeout);
+// Records that the server is permanently lost.
+base::Status mark_dead(Tool& tool, const model::ServerId& id);
+// Fails as unsafe if replacing this server, which is down, could lose writes that a majority acknowledged.
+base::Status check_survivors(Tool& tool, const model::ServerId& id, const std::string& only_table,
+                             const std::string& flag);
 
 struct NoFlags {};
 struct InitFlags {
@@ -54,6 +59,7 @@ struct TableCreateFlags {
   uint32_t buckets = 0;  // 0: not given
   std::string group{};
   bool has_keyspace = false, has_replicas = false;  // given, and so not to be taken from the group
+  bool has_replication = false, if_not_exists = false;
 };
 struct TableFlags {
   std::string name, timeout = "15s";
@@ -71,11 +77,11 @@ struct NodeFlags {
 };
 struct NodeDeadFlags {
   std::string id, timeout = "60s";
-  bool force = false, mark_only = false, dry_run = false;
+  bool force = false, mark_only = false, dry_run = false, detach = false, accept_loss = false;
 };
 struct NodeReplaceFlags {
   std::string from, to, table, timeout = "10m";
-  bool dry_run = false, detach = false, progress = false, force = false, cancel = false;
+  bool dry_run = false, detach = false, progress = false, force = false, cancel = false, accept_loss = false;
 };
 struct QuorumShowFlags {
   std::string table, partition, timeout = "5s";

@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "lib/base/printable.h"
+#include "lib/daemon/duration.h"
 
 namespace cantle::daemon {
 namespace {
@@ -31,12 +32,37 @@ std::string normalize_integer(std::string& text) {
   return "";
 }
 
+// The unit of an option such as --session-ms; zero for other options.
+base::Duration unit_of(const CLI::Option& option) {
+  const auto name = option.get_name();
+  if (name.ends_with("-ms")) return std::chrono::milliseconds(1);
+  if (name.ends_with("-seconds")) return std::chrono::seconds(1);
+  return name.ends_with("-hours") ? std::chrono::hours(1) : base::Duration::zero();
+}
+
+// Rewrites a duration with units as a count of `unit`, and returns an error text, if any.
+std::string normalize_duration(std::string& text, base::Duration unit) {
+  if (text.starts_with("0x") || text.starts_with("0X") || text.find_first_of("smhd") == std::string::npos) return "";
+  const auto time = parse_duration(text);
+  if (!time) return time.error().text;
+  if (*time % unit != base::Duration::zero())
+    return base::excerpt(text) + " is not a whole number of " +
+           (unit == std::chrono::hours(1)     ? "hours"
+            : unit == std::chrono::seconds(1) ? "seconds"
+                                              : "milliseconds");
+  text = std::to_string(*time / unit);
+  return "";
+}
+
 void add_value_filters(CLI::App& app) {
   for (auto* option : app.get_options()) {
     if (option->get_items_expected_max() == 0) continue;
     const auto type = option->get_type_name();
-    const auto filter = [type = type.substr(0, type.find(':'))](std::string& value) -> std::string {
+    const auto filter = [type = type.substr(0, type.find(':')),
+                         unit = unit_of(*option)](std::string& value) -> std::string {
       if (value.starts_with(kDataMark)) value.erase(0, 1);
+      if (unit != base::Duration::zero())
+        if (auto error = normalize_duration(value, unit); !error.empty()) return error;
       if (type == "INT") return normalize_integer<int64_t>(value);
       if (type == "UINT") return normalize_integer<uint64_t>(value);
       if (type == "FLOAT" && (value.empty() || std::isnan(std::strtod(value.c_str(), nullptr))))

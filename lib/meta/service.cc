@@ -184,6 +184,12 @@ base::Result<model::MdFetchReply> Service::fetch_within_table(const model::MdFet
   return reply;
 }
 
+void Service::restore(const model::MdRestore& request, Done<model::MdStoreReply> done) {
+  auto agent = open(request.table);
+  if (!agent) return done(base::fail(std::move(agent).error()));
+  (*agent)->restore(request.map, std::move(done));
+}
+
 void Service::join(const model::MdJoin& request, Done<model::MdMembersReply> done) {
   auto agent = open(request.table);
   if (!agent) return done(base::fail(std::move(agent).error()));

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "lib/meta/table_agent.h"
+#include "lib/model/md_restore.h"
 
 namespace cantle::meta {
 
@@ -53,6 +54,7 @@ class Service {
   // For callers with per-table roles: nodes of other tables are reported as missing.
   base::Result<model::MdFetchReply> fetch_within_table(const model::MdFetch& request);
   void discover(const model::MdDiscover& request, Done<model::MdDiscoverReply> done);
+  void restore(const model::MdRestore& request, Done<model::MdStoreReply> done);
   void join(const model::MdJoin& request, Done<model::MdMembersReply> done);
   void leave(const model::MdLeave& request, Done<model::MdMembersReply> done);
   std::vector<model::MdTableStatus> status() const;

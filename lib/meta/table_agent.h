@@ -53,6 +53,8 @@ class TableAgent {
   void abort(const model::MdAbort& request);
   void outcome(const model::MdOutcome& request, Done<model::MdOutcomeReply> done);
   void join(Done<model::MdMembersReply> done);
+  // `map`: the whole current map, encoded.
+  void restore(std::string_view map, Done<model::MdStoreReply> done);
   void leave(const model::ServerId& server, Done<model::MdMembersReply> done);
   base::Result<model::MdFindReply> find(const model::MdFind& request);
   base::Result<model::MdGetReply> get(const model::MdGet& request);

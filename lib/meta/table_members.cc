@@ -18,6 +18,21 @@ void TableAgent::leave(const model::ServerId& server, Done<model::MdMembersReply
   start_member(Kind::leave, server, std::move(done));
 }
 
+void TableAgent::restore(std::string_view map, Done<model::MdStoreReply> done) {
+  auto decoded = wire::decode_whole_map(map);
+  if (!decoded) return done(base::fail(std::move(decoded).error()));
+  reader_.read([this, file = std::move(*decoded), done = std::move(done)](const proto::ConfigAnswer& answer) {
+    if (!answer) return done(base::fail(answer.error()));
+    if (!*answer || live_ == nullptr) return done(base::fail(base::Code::no_such_table, "no such table"));
+    if ((*answer)->config.metadata_hash != file.hash())
+      return done(base::fail(base::Code::conflict, "this is not the current map of table " + name_));
+    if (current() == nullptr) live_->supply(wire::encode_next(nullptr, file.map));
+    live_->load(file.map->txnid, kLoadWithin, [done](base::Result<wire::MetadataFile> loaded) {
+      done(loaded.map([](const wire::MetadataFile& f) { return model::MdStoreReply{f.map->txnid}; }));
+    });
+  });
+}
+
 void TableAgent::start_member(Kind kind, const model::ServerId& server, Done<model::MdMembersReply> done) {
   if (members_.size() >= kMembersAtOnce)
     return done(base::fail(base::Code::overloaded, "too many membership changes in progress (limit " +

@@ -132,6 +132,8 @@ void TableReplica::perform(const Build& e) {
 }
 
 void TableReplica::perform(const Fetch& e) {
+  if (auto file = std::exchange(supplied_, std::nullopt); file && file->file.hash() == e.hash)
+    return fetched(e.txnid, std::move(*file));
   const auto root = wire::node_hash(e.hash);
   if (!root) return feed(Fetched{now(), e.txnid, base::fail(root.error())});
   // The newest that is here shares most with it.

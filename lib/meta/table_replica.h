@@ -46,6 +46,8 @@ class TableReplica {
   void store(const model::MdStore& request, StoreDone done);
   // A file made here: a store() of it needs not make it again.
   void offer(const wire::EncodedFile& file);
+  // The current file, from outside: load() takes it instead of asking other servers.
+  void supply(wire::EncodedFile file) { supplied_ = FetchedFile{std::move(file.file), std::move(file.fresh)}; }
   void abort(const model::TxnId& txnid);
   // unavailable when `txnid` is not the current file, or did not come in time.
   void load(const model::TxnId& txnid, base::Duration limit, LoadDone done);
@@ -93,6 +95,7 @@ class TableReplica {
   std::deque<proto::replica::Input> inputs_;
   bool pumping_ = false;
   wire::MetadataFile last_;
+  std::optional<FetchedFile> supplied_;
   std::map<model::TxnId, Pending> pending_;
   std::deque<model::TxnId> pending_order_;
   std::deque<std::pair<model::TxnId, std::shared_ptr<const wire::MetadataTree>>> recent_;

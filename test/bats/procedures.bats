@@ -54,7 +54,12 @@ apply_fix() {
   server add server
   wait_for 30 reports rebuilding
 
-  zkctl node replace p2 p4 --timeout 60s
+  run -5 zkctl node replace p2 p4
+  run -5 zkctl node dead p2
+  run -5 zkctl node remove p2 --force
+  run -2 zkctl recover
+  assert_line --regexp '^orders .* p2 +force +possible '
+  zkctl node replace p2 p4 --accept-loss --timeout 60s
   wait_for 60 zkctl status -x
   verified orders --deep
   assert_equal "$(partc hash orders --json | jq -r .server | sort -u | xargs)" "p1 p3 p4"

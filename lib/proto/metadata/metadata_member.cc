@@ -48,9 +48,11 @@ void MetadataMember::overdue(base::Instant now, Effects& out) {
                  out);
   if (phase_ == Phase::storing)
     return reply(
-        base::fail(base::Code::unavailable,
-                   "only " + std::to_string(stored_.size()) + " of the " + std::to_string(wanted_list().size()) +
-                       " remaining servers have the current METADATA file; a majority is required"),
+        base::fail(
+            base::Code::unavailable,
+            "only " + std::to_string(stored_.size()) + " of the " + std::to_string(wanted_list().size()) +
+                " remaining servers have the current METADATA file; a majority is required; start the others, or "
+                "first add one with zkctl md join"),
         out);
   reply(base::fail(base::Code::unavailable, "the membership change timed out; retry"), out);
 }

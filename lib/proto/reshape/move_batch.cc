@@ -42,11 +42,12 @@ class MoveBatch {
     return seen != view_.world.governments.end() && find_voter(seen->second.government.voters, id) != nullptr;
   }
   // Enough replicas are up to copy from. A quorum table needs a leader for that.
-  bool has_source(const model::Partition& p) const {
+  // A push copy can start from one replica, but needs half of them to `finish`.
+  bool has_source(const model::Partition& p, bool finish = false) const {
     const size_t up = std::count_if(p.assignments.begin(), p.assignments.end(),
                                     [&](const auto& a) { return model::answers_reads(a.state) && live(a.server); });
     const size_t slots = model::slot_count(p) - (!p.moves.empty() && p.moves.front().adds() ? 1 : 0);
-    return up >= (map_.replication == model::Replication::quorum ? majority_of(slots) : 1);
+    return up >= (map_.replication == model::Replication::quorum ? majority_of(slots) : finish ? (slots + 1) / 2 : 1);
   }
 
   // Stalled copies have a limit of their own, so that a returning server does not receive all of them at once.
@@ -78,7 +79,7 @@ class MoveBatch {
 
   void advance(const model::Partition& p, const model::Move& move) {
     const auto* to = find_assignment(p, move.to);
-    const bool running = to != nullptr && live(to->server) && has_source(p);
+    const bool running = to != nullptr && live(to->server) && has_source(p, true);
     auto step = view_.driven_elsewhere.contains(move.attempt) ? MoveStep(driver::Waiting{}) : step_of(p, move);
     auto* operation = std::get_if<model::Operation>(&step);
     if (operation == nullptr) {
@@ -135,7 +136,7 @@ class MoveBatch {
     model::ops::StartMove op{p.id, model::AttemptId::draw(random_), {}, {}, gone(from)};
     if (from != nullptr) op.from = from->id;
     if (to != nullptr) op.to = {*to, model::AssignmentId::draw(random_)};
-    at_barrier_++;
+    if (has_source(p, true)) at_barrier_++;
     operations_.emplace_back(std::move(op));
   }
 

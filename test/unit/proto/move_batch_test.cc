@@ -100,6 +100,20 @@ TEST(MoveBatch, s58_a_dead_replica_is_replaced_first) {
   EXPECT_EQ(find_assignment(w.only(), w.only().moves[0].from)->server.name, "p3");
 }
 
+TEST(MoveBatch, a_copy_without_enough_sources_does_not_hold_up_other_repairs) {
+  GoalWorld w(2);
+  w.must(model::ops::SetOption{"move_copies", "1"});
+  const auto stuck = w.map->partitions[0].id, other = w.map->partitions[1].id;
+  w.must(model::ops::SetGoals{0, {{other, numbered_servers({1, 2, 5})}}});
+  w.converge();
+  w.dead = {{"p2"}, {"p3"}};
+  for (const auto& server : w.dead) w.live.erase(server);
+  w.must(model::ops::SetGoals{0, {{stuck, numbered_servers({1, 4, 5})}, {other, numbered_servers({1, 4, 5})}}});
+  w.converge();
+  EXPECT_FALSE(w.map->find(stuck)->moves.empty());
+  EXPECT_EQ(model::settled_servers(*w.map->find(other)), numbered_servers({1, 4, 5}));
+}
+
 TEST(MoveBatch, a_new_goal_keeps_the_copies_it_wants_and_cancels_the_others) {
   for (const int second : {4, 2}) {
     GoalWorld w(1);

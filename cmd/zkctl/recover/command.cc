@@ -1,0 +1,327 @@
+// A recovery is a series of rounds. Each reads the cluster, asks plan.h for the next step of every partition and
+// performs it; a dry run is one round that performs nothing. A table that fails does not hold up the others.
+#include "cmd/zkctl/recover/command.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdio>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "cmd/zkctl/group.h"
+#include "cmd/zkctl/quorum.h"
+#include "cmd/zkctl/recover/map_servers.h"
+#include "cmd/zkctl/recover/plan.h"
+#include "cmd/zkctl/recover/survey.h"
+#include "cmd/zkctl/stale.h"
+#include "cmd/zkctl/verbs.h"
+#include "lib/base/printable.h"
+#include "lib/client/rebalancer.h"
+#include "lib/daemon/duration.h"
+#include "lib/model/md_restore.h"
+#include "lib/route/goals.h"
+#include "lib/wire/codec.h"
+#include "lib/wire/metadata_codec.h"
+
+namespace cantle::recovery {
+namespace {
+
+using base::Code;
+using model::ServerId;
+using zkctl::join;
+using MapPtr = client::MdClient::MapPtr;
+
+constexpr base::Duration kRecoveryRequest = std::chrono::seconds(15);
+constexpr std::array kActionNames = {"none", "wait", "blocked", "copy", "force", "empty"};
+constexpr std::array kLossNames = {"none", "level-one", "possible", "certain", "all"};
+
+// One line of the report: a partition, or without a region the table's map.
+struct Finding {
+  std::string table;
+  std::optional<model::Region> region;
+  std::string keys;
+  std::vector<ServerId> lost;
+  Step step;
+
+  std::string name() const { return table + (region ? ", region " + to_string(*region) : ", map"); }
+  bool changes() const { return step.action >= Action::copy; }
+};
+
+class Recovery {
+ public:
+  Recovery(zkctl::Tool& tool, client::Rebalancer& cluster, const RecoverFlags& flags)
+      : tool_(tool), cluster_(cluster), flags_(flags) {}
+
+  base::Result<int> run() {
+    TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags_.timeout));
+    const auto deadline = tool_.loop().refresh_now() + timeout;
+    TRY(choose_lost());
+    TRY(round());
+    const bool work = print_findings();
+    if (!flags_.accept_loss) {
+      report_obstacles();
+      if (work)
+        std::fprintf(stderr, "nothing was changed; to proceed, run zkctl recover%s --accept-loss\n",
+                     lost_.empty() ? "" : (" --lost " + join(lost_)).c_str());
+      return work ? daemon::kExitFindings : daemon::kExitDone;
+    }
+    for (const auto& id : lost_) TRY(zkctl::mark_dead(tool_, id));
+    apply_ = true;
+    TRY(cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress).map_error([](base::Error e) {
+      if (e.code == Code::cancelled) e.text += "; run this command again to finish the recovery";
+      return e;
+    }));
+    return report_obstacles() ? daemon::kExitFindings : daemon::kExitDone;
+  }
+
+ private:
+  // Decided once: a server that goes down during the recovery is waited for.
+  base::Status choose_lost() {
+    TRY_ASSIGN(const auto named, zkctl::parse_servers(flags_.lost));
+    TRY_ASSIGN(nodes_, tool_.nodes());
+    TRY_ASSIGN(const auto stale, zkctl::stale_nodes(tool_, nodes_));
+    for (const auto& id : named) {
+      if (!nodes_.contains(id))
+        return base::fail(Code::not_found, "unknown server " + id.name + "; see zkctl node list");
+      if (nodes_[id].live())
+        return base::fail(Code::conflict, id.name + " is still registered as live; stop it, or leave it out of --lost");
+    }
+    for (const auto& [id, node] : nodes_) {
+      if (!node.info && !node.live()) continue;
+      const bool marked = node.info && node.info->dead && !node.info->timed_out;
+      const bool lost = std::ranges::count(named, id) != 0 || (!stale.contains(id) && (named.empty() || marked));
+      if (lost && !node.live())
+        lost_.push_back(id);
+      else
+        servers_.expected.insert(id);
+    }
+    return base::ok();
+  }
+
+  base::Status read_servers() {
+    TRY_ASSIGN(nodes_, tool_.nodes());
+    TRY_ASSIGN(const auto list, cluster_.servers());
+    servers_.live.clear();
+    servers_.spares.clear();
+    for (const auto& [id, node] : nodes_)
+      if (node.live()) servers_.live.insert(id);
+    servers_.expected.insert(servers_.live.begin(), servers_.live.end());
+    for (auto s : list) {
+      servers_.racks[s.id] = s.rack;
+      s.reserve = false;
+      if (s.receives()) servers_.spares.push_back({s.id, s.rack, s.weight, 0, 0, s.host});
+    }
+    return base::ok();
+  }
+
+  std::vector<ServerId> running(coord::Role role) const {
+    std::vector<ServerId> list;
+    for (const auto& [id, node] : nodes_)
+      if (node.live() && node.active->role == role) list.push_back(id);
+    return list;
+  }
+
+  void note_failure(Finding finding, const base::Error& error) {
+    const int status = daemon::exit_status(error);
+    const bool passes = status == daemon::kExitTemporary || status == daemon::kExitUnavailable ||
+                        error.code == Code::conflict || error.code == Code::outcome_unknown;
+    finding.step = {passes ? Action::wait : Action::blocked, error.text};
+    findings_.push_back(std::move(finding));
+  }
+
+  base::Status round() {
+    findings_.clear();
+    TRY(read_servers());
+    TRY_ASSIGN(auto tables, tool_.tables());
+    std::erase_if(tables, [](const auto& t) { return !t.config || t.config->dropped; });
+    std::ranges::sort(tables, {}, zkctl::member_of);  // each primary before its secondaries
+    route::Maps maps;
+    for (const auto& table : tables) {
+      auto map = recover_map(table);
+      if (map)
+        maps.push_back(std::move(*map));
+      else if (map.error().code != Code::no_such_table)
+        note_failure({table.name, {}, "", lost_among(table.config->metadata_servers), {}}, map.error());
+    }
+    for (auto& spare : servers_.spares)
+      for (const auto& map : maps) spare.assignments += route::partitions_on(*map, spare.id);
+    Survey survey(tool_, servers_);
+    for (auto& map : maps) {
+      const size_t first = findings_.size();
+      if (!recover_partitions(*map, route::primary_of(*map, maps), survey) && apply_) release_ended(*map);
+      if (!apply_ || first == findings_.size()) continue;
+      TRY_ASSIGN(map, cluster_.map(map->name));  // its secondaries follow the new goals
+    }
+    return base::ok();
+  }
+
+  std::vector<ServerId> lost_among(std::vector<ServerId> list) const {
+    std::erase_if(list, [&](const ServerId& id) { return !servers_.lost(id); });
+    return list;
+  }
+
+  // Replaces the table's lost metadata servers, and returns its map.
+  base::Result<MapPtr> recover_map(const zkctl::TableEntry& table) {
+    const auto& members = table.config->metadata_servers;
+    const auto lost = lost_among(members);
+    std::vector<ServerId> holders, spares;
+    for (const auto& id : running(coord::Role::mdserver)) {
+      if (model::is_member(*table.config, id))
+        holders.push_back(id);
+      else if (spares.size() < lost.size())
+        spares.push_back(id);
+    }
+    if (2 * (holders.size() + spares.size()) <= members.size() - lost.size() + spares.size())
+      return base::fail(Code::not_found, "too few of its metadata servers (" + join(members) +
+                                             ") are running; start them, or start a new one and add these to --lost");
+    if (lost.empty()) return cluster_.map(table.name);
+    const auto current = [&](const ServerId& id) { return has_current_map(tool_, id, *table.config); };
+    std::string copy;
+    if (std::ranges::none_of(holders, current)) {
+      TRY_ASSIGN(copy, map_from_partition_servers(tool_, table, running(coord::Role::partd)));
+    }
+    holders.insert(holders.end(), spares.begin(), spares.end());
+    Step step{Action::copy, "the map will be on " + join(holders)};
+    if (!copy.empty()) step.note += ", restored from a partition server";
+    if (spares.size() < lost.size()) step.note += "; add more servers with zkctl md join";
+    if (apply_) TRY(replace_map_servers(table.name, lost, spares, copy, holders));
+    findings_.push_back({table.name, {}, "", lost, std::move(step)});
+    if (apply_ || copy.empty()) return cluster_.map(table.name);
+    return wire::decode_whole_map(copy).map([](const wire::MetadataFile& file) { return file.map; });
+  }
+
+  base::Status replace_map_servers(const std::string& table, const std::vector<ServerId>& lost,
+                                   const std::vector<ServerId>& spares, const std::string& copy,
+                                   const std::vector<ServerId>& holders) {
+    if (!copy.empty())
+      for (const auto& id : holders)
+        TRY(tool_.ask(id, "md.restore", wire::encode(model::MdRestore{table, copy}), kRecoveryRequest));
+    for (const auto& id : spares) TRY(tool_.ask(id, "md.join", wire::encode(model::MdJoin{table}), kRecoveryRequest));
+    TRY(remove_map_servers(tool_, table, lost));
+    return base::ok();
+  }
+
+  // True if a partition needs anything.
+  bool recover_partitions(const model::Metadata& map, const model::Metadata* primary, Survey& survey) {
+    std::vector<Finding> found;
+    for (const auto& p : map.partitions) {
+      Finding finding{map.name, p.region, to_string(p.interval), lost_servers(p, servers_), {}};
+      auto observed = survey.observe(map, p);
+      if (!observed) {
+        note_failure(std::move(finding), observed.error());
+        continue;
+      }
+      if (apply_ && primary != nullptr) observed->group_goal = route::target_servers(*primary->find(p.interval.begin));
+      finding.step = next_step(map, p, *observed, servers_, tool_.random());
+      if (finding.step.action == Action::none && observed->logs && !serving(*observed->logs))
+        finding.step = {Action::wait, "a leader is being elected"};
+      if (finding.step.action != Action::none || finding.step.missing != 0) found.push_back(std::move(finding));
+    }
+    const bool busy = std::ranges::any_of(found, [](const Finding& f) { return f.step.action != Action::none; });
+    if (apply_) perform(found);
+    findings_.insert(findings_.end(), found.begin(), found.end());
+    return busy;
+  }
+
+  static bool serving(const proto::RecoveryView& logs) {
+    return std::ranges::count(logs.copies, "leader", &model::CopyReport::state) != 0;
+  }
+
+  // One transaction for many partitions. A refused one is halved, so that a conflict costs only its own partition.
+  void perform(std::span<Finding> found) {
+    std::vector<model::Operation> operations;
+    for (const auto& f : found) operations.insert(operations.end(), f.step.operations.begin(), f.step.operations.end());
+    base::Status status = base::ok();
+    if (operations.size() > model::kOperationsMax)
+      status = base::fail(Code::invalid, "too many operations for one transaction");
+    else if (!operations.empty())
+      status = cluster_.commit(found.front().table, std::move(operations)).map([](auto) { return base::Nothing{}; });
+    if (!status && found.size() > 1 &&
+        (status.error().code == Code::conflict || status.error().code == Code::invalid)) {
+      perform(found.first(found.size() / 2));
+      return perform(found.subspan(found.size() / 2));
+    }
+    for (auto& f : found) {
+      const auto done = f.step.leader_record ? zkctl::apply_recovery_plan(tool_, *f.step.leader_record) : status;
+      if (done || !f.changes()) continue;
+      note_failure(f, done.error());
+      f.step = {};
+    }
+  }
+
+  // Retired partitions otherwise stay in the map until the lost servers have seen them end.
+  void release_ended(const model::Metadata& map) {
+    std::set<ServerId> lost;
+    for (const auto& e : map.ended)
+      for (const auto& a : e.parent_assignments)
+        if (servers_.lost(a.server) && route::partitions_on(map, a.server) == 0) lost.insert(a.server);
+    for (const auto& id : lost)
+      if (const auto done = cluster_.commit(map.name, {model::ops::RemoveDead{id}}); !done)
+        note_failure({map.name, {}, "", {id}, {}}, done.error());
+  }
+
+  // Performs a round, and returns what is left.
+  base::Result<std::string> advance() {
+    TRY(round());
+    std::vector<const Finding*> left;
+    for (const auto& f : findings_)
+      if (f.changes() || (f.step.action == Action::wait && !(f.step.copying && flags_.no_wait))) left.push_back(&f);
+    if (left.empty()) return "";
+    return std::to_string(left.size()) + " left to recover (" + left.front()->name() + ": " +
+           base::printable(left.front()->step.note) + ")";
+  }
+
+  // True if there is anything to do.
+  bool print_findings() const {
+    daemon::Printer out(tool_.format(), {"table", "region", "keys", "lost", "action", "loss", "note"});
+    bool any = false;
+    for (const auto& f : findings_) {
+      if (f.step.action == Action::none) continue;
+      any = true;
+      out.row({f.table, f.region ? daemon::Cell(f.region->value) : daemon::Cell(daemon::Missing{}), f.keys,
+               join(f.lost), kActionNames.at(static_cast<size_t>(f.step.action)),
+               kLossNames.at(static_cast<size_t>(f.step.loss)), f.step.note});
+    }
+    return any;
+  }
+
+  // True if something could not be recovered.
+  bool report_obstacles() const {
+    std::map<std::string, size_t> missing;
+    bool blocked = false;
+    for (const auto& f : findings_) {
+      if (f.step.missing != 0) missing[f.table] += f.step.missing;
+      if (f.step.action != Action::blocked || !apply_) continue;
+      blocked = true;
+      std::fprintf(stderr, "not recovered: %s: %s\n", f.name().c_str(), base::printable(f.step.note).c_str());
+    }
+    for (const auto& [table, count] : missing)
+      std::fprintf(stderr, "table %s: no spare server for %zu replicas; add servers and run zkctl recover again\n",
+                   table.c_str(), count);
+    return blocked;
+  }
+
+  zkctl::Tool& tool_;
+  client::Rebalancer& cluster_;
+  const RecoverFlags& flags_;
+  bool apply_ = false;
+  std::map<ServerId, zkctl::NodeEntry> nodes_;
+  std::vector<ServerId> lost_;
+  Servers servers_;
+  std::vector<Finding> findings_;  // of the last round
+};
+
+}  // namespace
+
+base::Result<int> run_recover(zkctl::Tool& tool, const RecoverFlags& flags) {
+  TRY_ASSIGN(auto* md, tool.md());
+  TRY_ASSIGN(auto* session, tool.coord());
+  client::Rebalancer cluster(*session, *md);
+  return Recovery(tool, cluster, flags).run();
+}
+
+}  // namespace cantle::recovery

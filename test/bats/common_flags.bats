@@ -1,0 +1,60 @@
+#!/usr/bin/env bats
+# Conventions that all programs share: durations with units, --no-wait and --detach, and repeatable table creation.
+load ../lib/cluster
+
+setup_file() { cluster_up --servers 1 --mdservers 1; }
+teardown_file() { cluster_down; }
+teardown() { cluster_diagnose; }
+
+setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $name) | .value'; }
+
+@test "flags that name a unit also accept a duration, from any source" {
+  assert_equal "$(setting session-ms mdserver --session-ms 2.5s)" 2500
+  assert_equal "$(setting session-ms partd --session-ms 700)" 700
+  assert_equal "$(setting retention-hours partd --retention-hours 2d)" 48
+  assert_equal "$(setting scrub-interval-seconds partd --scrub-interval-seconds 365d)" 31536000
+  assert_equal "$(CANTLE_DRAIN_SECONDS=1m30s setting drain-seconds httpgate)" 90
+  printf '[partd]\nslow-request-ms = 2s\n' >"$BATS_TEST_TMPDIR/conf"
+  assert_equal "$(setting slow-request-ms partd -c "$BATS_TEST_TMPDIR/conf")" 2000
+  run -64 partd config --trash-hours 90m
+  assert_output --partial "is not a whole number of hours"
+  run -64 partd config --session-ms 2h
+}
+
+@test "table options in seconds accept units and are stored as numbers" {
+  zkctl table create units --replicas 1 --option split_cooldown=5m
+  zkctl table set units tombstone_grace 2d
+  assert_equal "$(zkctl table show units --json | jq -r '.options | .split_cooldown, .tombstone_grace' | xargs)" "300 172800"
+  run -1 zkctl table set units tombstone_grace 1500ms
+  assert_output --partial "whole number of seconds"
+  run -1 zkctl table set units split_cooldown 8d
+}
+
+@test "every subcommand with --no-wait or --detach has both" {
+  local command
+  for command in "zkctl table "{create,set} "zkctl node "{drain,dead,replace} "zkctl recover" \
+    "splitter "{split,apply,merge} "routegen "{apply,cancel}; do
+    # shellcheck disable=SC2086
+    run -0 $command --help
+    assert_line --regexp ' (--no-wait,--detach|--detach,--no-wait)'
+  done
+  zkctl table create detached --replicas 1 --detach
+  server stop r1
+  server start r1 --detach
+}
+
+@test "table create --if-not-exists keeps an existing table, also when several run at once" {
+  local i pids=()
+  for i in 1 2 3; do
+    zkctl table create once --replicas 1 --if-not-exists --json >"$BATS_TEST_TMPDIR/$i" &
+    pids+=($!)
+  done
+  for i in "${pids[@]}"; do wait "$i"; done
+  assert_equal "$(cat "$BATS_TEST_TMPDIR"/[123] | jq -r .uuid | sort -u)" "$(zkctl table show once --json | jq -r .uuid)"
+  partc put once k v
+  zkctl table create once --if-not-exists
+  run -0 partc get once k
+  run -4 zkctl table create once --replicas 1
+  run -4 zkctl table create once --if-not-exists --replication quorum
+  assert_output --partial "already exists as a push table"
+}

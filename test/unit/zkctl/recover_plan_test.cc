@@ -1,0 +1,125 @@
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "cmd/zkctl/recover/plan.h"
+#include "lib/proto/reshape/move_batch.h"
+#include "test/unit/proto/driver_world.h"
+
+namespace cantle::recovery {
+namespace {
+
+using model::ServerId;
+
+// One partition on up to 12 servers, with a metadata server that runs its moves and a leader that follows the map.
+class LossWorld : public proto::test::DriverWorld {
+ public:
+  LossWorld(uint64_t seed, uint32_t replicas, model::Replication replication)
+      : DriverWorld(seed, replicas, 12, replication) {
+    for (const auto& a : only().assignments) government().voters.push_back({a.slot, a.server, a.id});
+  }
+
+  bool quorum() const { return map->replication == model::Replication::quorum; }
+  model::Government& government() { return governments[only().id].government; }
+  size_t pick(size_t count) { return static_cast<uint8_t>(model::ChangeId::draw(random).view().back()) % count; }
+
+  // Leaves the partition in the middle of a split, a move or a change of the replica count.
+  void disturb() {
+    const size_t kind = pick(4);
+    if (kind == 0) return void(split());
+    std::vector<ServerId> goal;
+    const size_t count = kind == 1 ? map->replicas : 1 + 2 * pick(3), first = 1 + pick(3);
+    for (size_t i = 0; i < count; i++) goal.push_back({"p" + std::to_string(first + i)});
+    must(model::ops::SetGoals{static_cast<uint32_t>(count), {{only().id, goal}}});
+    for (size_t rounds = pick(6); rounds > 0; rounds--) tick();
+    if (!only().moves.empty() && pick(3) == 0) must(model::ops::CancelMove{only().id, only().moves.front().attempt});
+    if (pick(2) == 0) servers_work();
+  }
+
+  void lose_some() {
+    for (int i = 1; i <= 7; i++)
+      if (pick(2) == 0) dead.insert({"p" + std::to_string(i)});
+    for (const auto& id : dead) live.erase(id);
+  }
+
+  void tick() {
+    servers_work();
+    for (const auto& op : proto::next_move_batch({world(), dead}, random)) must(op);
+  }
+
+  Step recover() {
+    Servers servers{live, live};
+    for (const auto& id : live) servers.spares.push_back({id, ""});
+    Observed seen{{}, {}, government()};
+    if (quorum()) seen.logs = proto::view_of(*map, only());
+    for (const auto& a : only().assignments) {
+      if (!live.contains(a.server)) continue;
+      seen.stored.insert(a.id);
+      if (!seen.logs) continue;
+      auto& copy = seen.logs->copies.emplace_back();
+      copy.server = a.server;
+      copy.assignment = a.id;
+      copy.state = "voter";
+      copy.end.lsn.value = find_voter(government().voters, a.id) != nullptr ? 9 : 0;
+    }
+    if (seen.logs) seen.logs->government = government();
+    auto step = next_step(*map, only(), seen, servers, random);
+    if (step.leader_record) government() = proto::government_of(*step.leader_record);
+    if (step.operations.empty()) return step;
+    auto next = model::apply(map.get(), step.operations,
+                             {model::TxnId::draw(random), model::ChangeId::draw(random), std::string(32, 'h')});
+    EXPECT_TRUE(next) << base::to_string(next.error());
+    if (next) map = std::make_shared<const model::Metadata>(std::move(*next));
+    return step;
+  }
+
+  std::set<ServerId> dead;
+
+ private:
+  void servers_work() {
+    if (!quorum()) return servers_act();
+    auto& voters = government().voters;
+    const auto up = [&](const auto& replica) { return live.contains(replica.server); };
+    if (static_cast<size_t>(std::ranges::count_if(voters, up)) <= voters.size() / 2) return;
+    const auto wanted = model::should_vote(only());
+    std::erase_if(voters, [&](auto& v) { return std::ranges::count(wanted, v.slot, &model::Assignment::slot) == 0; });
+    bool settled = true;
+    for (const auto* a : wanted) {
+      if (find_voter(voters, a->id) != nullptr) continue;
+      settled &= up(*a);
+      if (!up(*a)) continue;
+      std::erase_if(voters, [&](const auto& v) { return v.slot == a->slot; });
+      voters.push_back({a->slot, a->server, a->id});
+      government().txnseq = only().min_txnseq;
+    }
+    if (settled) government().txnseq = only().min_txnseq;
+  }
+};
+
+TEST(RecoverPlan, any_loss_in_any_state_ends_with_all_replicas_on_live_servers) {
+  for (uint64_t seed = 1; seed <= 1500; seed++) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    const bool quorum = seed % 2 == 0;
+    LossWorld w(seed, quorum ? 1 + 2 * (seed / 2 % 3) : 1 + seed / 2 % 5,
+                quorum ? model::Replication::quorum : model::Replication::push);
+    w.disturb();
+    w.lose_some();
+    const bool survivor =
+        std::ranges::any_of(w.only().assignments, [&](const auto& a) { return w.live.contains(a.server); });
+    Step step;
+    for (int round = 0; round < 60; round++) {
+      step = w.recover();
+      ASSERT_FALSE(survivor && step.action == Action::empty);
+      if (step.action == Action::wait && w.only().split)  // no driver runs here
+        w.must(model::ops::AbortSplit{w.only().id, w.only().split->attempt});
+      w.tick();
+    }
+    ASSERT_FALSE(HasFailure());
+    ASSERT_EQ(step.action, Action::none) << step.note;
+    ASSERT_EQ(w.only().assignments.size(), w.map->replicas);
+    for (const auto& a : w.only().assignments) ASSERT_TRUE(w.live.contains(a.server) && answers_reads(a.state));
+  }
+}
+
+}  // namespace
+}  // namespace cantle::recovery
