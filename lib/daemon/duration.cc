@@ -1,21 +1,17 @@
 #include "lib/daemon/duration.h"
 
-#include <charconv>
+#include <cmath>
+
+#include "lib/base/duration_text.h"
 
 namespace cantle::daemon {
 
 base::Result<base::Duration> parse_duration(const std::string& text) {
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const std::string unit(end, text.data() + text.size());
-  const double seconds = unit == "ms"                  ? 1e-3
-                         : unit.empty() || unit == "s" ? 1
-                         : unit == "m"                 ? 60
-                         : unit == "h"                 ? 3600
-                                                       : -1;
-  if (error != std::errc{} || seconds < 0 || !(number >= 0) || number * seconds > 1e7)
-    return base::fail(base::Code::usage, "'" + text + "' is not a valid duration (examples: 250ms, 5s, 2m, 1h)");
-  return base::Duration(static_cast<int64_t>(number * seconds * 1e9));
+  const auto ms = base::parse_milliseconds(text, std::chars_format::general);
+  if (!ms || *ms > 3650 * 86400e3)
+    return base::fail(base::Code::usage,
+                      "'" + text + "' is not a valid duration (examples: 250ms, 5s, 2m, 1h, 1h30m; at most 3650d)");
+  return base::Duration(std::llround(*ms * 1e6));
 }
 
 }  // namespace cantle::daemon

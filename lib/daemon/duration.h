@@ -8,7 +8,7 @@
 
 namespace cantle::daemon {
 
-// 250ms, 5s, 2m, 1h; a bare number is seconds. usage: anything else, or more than some hundred days.
+// 250ms, 5s, 1h30m, 7d; a bare number is seconds. usage: anything else, or more than 3650 days.
 base::Result<base::Duration> parse_duration(const std::string& text);
 
 }  // namespace cantle::daemon

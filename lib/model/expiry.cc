@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "lib/base/duration_text.h"
 #include "lib/base/printable.h"
 #include "lib/model/metadata.h"
 
@@ -13,16 +14,9 @@ namespace cantle::model {
 constexpr uint64_t kExpiredBit = uint64_t{1} << 63;
 
 base::Result<uint64_t> parse_ttl(std::string_view text) {
-  constexpr std::pair<std::string_view, double> kTtlUnits[] = {{"ms", 1},   {"", 1e3},     {"s", 1e3},
-                                                               {"m", 60e3}, {"h", 3600e3}, {"d", 86400e3}};
   if (text == "never") return 0;
-  double number = 0;
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
-  for (const auto& [unit, scale] : kTtlUnits) {
-    if (error != std::errc{} || text.substr(static_cast<size_t>(rest - text.data())) != unit) continue;
-    const double ms = number * scale;
-    if (ms == 0 || (ms >= 1 && ms <= static_cast<double>(kTtlMaxMs))) return static_cast<uint64_t>(std::llround(ms));
-  }
+  const double ms = base::parse_milliseconds(text, std::chars_format::fixed).value_or(-1);
+  if (ms == 0 || (ms >= 1 && ms <= static_cast<double>(kTtlMaxMs))) return static_cast<uint64_t>(std::llround(ms));
   return base::fail(base::Code::invalid, "invalid TTL " + base::excerpt(text) +
                                              "; use a duration from 1ms to 3650d, such as 30s, 5m or 12h, or 'never'");
 }

@@ -193,6 +193,11 @@ std::optional<uint64_t> parse_scaled(std::string_view text) {
 
 base::Status validate_duration(const OptionRule& rule, std::string_view value) {
   auto ms = parse_ttl(value);
+  // The option is stored as text, and earlier releases read any other form as "never".
+  const auto unit = value.substr(std::min(value.find_first_not_of("0123456789."), value.size()));
+  if (ms && *ms > 0 && unit.size() > 1 && unit != "ms")
+    ms = base::fail(base::Code::invalid, "use a single unit: " + (*ms % 1000 == 0 ? std::to_string(*ms / 1000) + "s"
+                                                                                  : std::to_string(*ms) + "ms"));
   if (ms) return base::ok();
   auto error = std::move(ms).error().wrap("option " + std::string(rule.name));
   error.detail = "options";

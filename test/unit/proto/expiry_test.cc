@@ -21,11 +21,12 @@ TEST(Ttl, parses_units_and_refuses_what_would_round_to_never) {
                                                                 {"30", 30000},
                                                                 {"1.5m", 90000},
                                                                 {"2h", 2 * kHour},
+                                                                {"1h30m0s", 5400000},
                                                                 {"3650d", model::kTtlMaxMs},
                                                                 {"0", 0},
                                                                 {"never", 0}})
     EXPECT_EQ(model::parse_ttl(text).value(), ms) << text;
-  for (const auto* text : {"", "s", "-1s", "0.4ms", "3651d", "nan", "inf", "1e3", "5M", "1 s", "1h30m"})
+  for (const auto* text : {"", "s", "-1s", "0.4ms", "3651d", "nan", "inf", "1e3", "5M", "1 s", "30m1h"})
     EXPECT_FALSE(model::parse_ttl(text)) << text;
 }
 
