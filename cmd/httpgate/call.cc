@@ -61,7 +61,11 @@ void Call::respond(const http::Response& response) {
 void Call::stream(std::string_view lines) {
   if (!exchange_->streaming()) {
     observe(200);
-    exchange_->start_stream({.content_type = "application/x-ndjson"});
+    http::Response head{.content_type = "application/x-ndjson"};
+    // Otherwise nginx holds events back until its buffer is full.
+    if (command.operation == Operation::watch) head.add_header("X-Accel-Buffering", "no");
+    exchange_->start_stream(head, R"({"type":"error","code":"UNAVAILABLE","error":"the gateway is shutting down"})"
+                                  "\n");
   }
   exchange_->write(lines);
 }

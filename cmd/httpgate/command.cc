@@ -26,11 +26,11 @@ struct Route {
 constexpr std::string_view kScanParameters =
     "prefix begin end after point box limit reverse keys_only consistent level timeout";
 constexpr std::array<Route, 10> kRoutes{{
-    {"GET", "records/", Operation::get, "get", "point level timeout"},
-    {"PUT", "records/", Operation::put, "put", "point ttl level timeout"},
-    {"DELETE", "records/", Operation::del, "delete", "point level timeout"},
-    {"POST", "incr/", Operation::incr, "incr", "by point ttl timeout"},
-    {"POST", "append/", Operation::append, "append", "point ttl timeout"},
+    {"GET", "records/", Operation::get, "get", "key point level timeout"},
+    {"PUT", "records/", Operation::put, "put", "key point ttl level timeout"},
+    {"DELETE", "records/", Operation::del, "delete", "key point level timeout"},
+    {"POST", "incr/", Operation::incr, "incr", "key by point ttl timeout"},
+    {"POST", "append/", Operation::append, "append", "key point ttl timeout"},
     {"POST", "batch", Operation::batch, "batch", "per_partition ttl level timeout"},
     {"GET", "records", Operation::scan, "scan", kScanParameters},
     {"GET", "scan", Operation::scan, "scan", kScanParameters},
@@ -48,6 +48,12 @@ std::string_view take_until(std::string_view& text, char separator) {
 bool has_word(std::string_view words, std::string_view word) {
   while (!words.empty())
     if (take_until(words, ' ') == word) return true;
+  return false;
+}
+
+bool has_parameter(std::string_view query, std::string_view name) {
+  while (!query.empty())
+    if (auto pair = take_until(query, '&'); take_until(pair, '=') == name) return true;
   return false;
 }
 
@@ -106,6 +112,8 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "per_partition") return assign(c.per_partition, parse_boolean(value));
   // An empty cursor is usually an unset variable, and would silently skip changes.
   if (value.empty() && (name == "from" || name == "box")) return base::fail(Code::invalid, "it is empty");
+  if (name == "key" && !c.key.empty()) return base::fail(Code::invalid, "the path already has a key");
+  if (name == "key") c.key = value;
   if (name == "prefix") c.prefix = value;
   if (name == "begin") c.begin = value;
   if (name == "end") c.end = value;
@@ -200,7 +208,8 @@ base::Status read_sequence(const http::Request& request, Command& command) {
 base::Status read_body(const http::Request& request, Command& command) {
   if (!http::equals_ignoring_case(request.header("content-encoding").value_or("identity"), "identity") ||
       request.header("content-range"))
-    return base::fail(Code::invalid, "Content-Encoding and Content-Range are not supported; send the whole plain body");
+    return base::fail(Code::invalid,
+                      "send the whole body, plain or with Content-Encoding: gzip, without Content-Range");
   const auto operation = command.operation;
   if (operation == Operation::watch && request.method == "POST") {
     command.from = request.body.substr(0, request.body.find_last_not_of(" \r\n") + 1);
@@ -222,14 +231,16 @@ base::Result<Command> parse_command(const http::Request& request) {
   auto path = request.path();
   path.remove_prefix(path.starts_with(kTables) ? kTables.size() : path.size());
   const auto table = take_until(path, '/');
-  TRY_ASSIGN(const auto* route, find_route(request.method, path));
+  std::string resource(path);
+  if (has_parameter(request.query(), "key") && has_word("records incr append", resource)) resource += '/';
+  TRY_ASSIGN(const auto* route, find_route(request.method, resource));
 
   Command command;
   command.operation = route->operation;
   command.name = route->name;
   TRY_ASSIGN(command.table, percent_decode(table));
   TRY(model::validate_table_name(command.table));
-  TRY_ASSIGN(command.key, percent_decode(path.substr(route->resource.size())));
+  TRY_ASSIGN(command.key, percent_decode(resource.substr(route->resource.size())));
   TRY(read_query(request.query(), *route, command));
   TRY(read_body(request, command));
   if (command.is_write()) {

@@ -44,6 +44,7 @@ base::Result<GatewayOptions> gateway_options(const Flags& flags) {
   options.tokens_max = flags.max_tokens;
   options.http.connections_max = flags.max_connections;
   options.http.body_bytes_max = flags.max_body_kib << 10;
+  options.http.unsent_bytes_max = flags.max_output_mib << 20;
   TRY_ASSIGN(options.timeout, positive_duration("--timeout", flags.timeout));
   TRY_ASSIGN(options.http.read_timeout, positive_duration("--read-timeout", flags.read_timeout));
   TRY_ASSIGN(options.http.idle_timeout, positive_duration("--idle-timeout", flags.idle_timeout));

@@ -15,6 +15,7 @@ struct Flags {
   std::string timeout = "10s", read_timeout = "10s", idle_timeout = "60s";
   size_t max_connections = http::Options().connections_max;
   size_t max_body_kib = http::Options().body_bytes_max >> 10;
+  size_t max_output_mib = http::Options().unsent_bytes_max >> 20;
   size_t max_tokens = GatewayOptions().tokens_max;
   uint32_t drain_seconds = 30;
 };

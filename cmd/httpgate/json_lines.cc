@@ -1,6 +1,7 @@
 #include "cmd/httpgate/json_lines.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 
 #include "lib/base/bytes.h"
@@ -97,27 +98,64 @@ void add_key(daemon::Json& json, std::string_view name, const model::Point& poin
   if (!point.empty()) json.key("point").raw("[" + model::format_point(point) + "]");
 }
 
+// The size of the first element in the contents of a JSON array. The element's own parser checks its syntax.
+size_t element_size(std::string_view text) {
+  int depth = 0;
+  bool quoted = false;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '"') quoted = !quoted;
+    if (quoted && c == '\\') ++i;
+    if (quoted) continue;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '}' || c == ']') --depth;
+    if (c == ',' && depth == 0) return i;
+  }
+  return text.size();
+}
+
+std::string_view trim_json_space(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+}
+
+// Calls `each` for every non-blank line of the body or, if the body is a JSON array, for every element.
+base::Status for_each_item(std::string_view body, const std::function<base::Status(std::string_view)>& each) {
+  if (body.starts_with("\xef\xbb\xbf")) body.remove_prefix(3);
+  const auto trimmed = trim_json_space(body);
+  const bool array = trimmed.starts_with('[');
+  if (array && !trimmed.ends_with(']')) return base::fail(Code::invalid, "the JSON array does not end with ']'");
+  if (array) body = trim_json_space(trimmed.substr(1, trimmed.size() - 2));
+  bool more = !body.empty();
+  for (size_t number = 1; more; ++number) {
+    const auto item = body.substr(0, array ? element_size(body) : body.find('\n'));
+    more = item.size() < body.size();
+    body.remove_prefix(item.size() + (more ? 1 : 0));
+    if (!array && trim_json_space(item).empty()) continue;
+    auto status = each(item);
+    if (status) continue;
+    if (status.error().text.starts_with("not JSON"))
+      status.error().text += "; send a JSON array, or one UTF-8 JSON object per line (with curl, use --data-binary)";
+    return base::fail(std::move(status.error()).wrap((array ? "element " : "line ") + std::to_string(number)));
+  }
+  return base::ok();
+}
+
 }  // namespace
 
 base::Result<std::vector<model::BatchOp>> parse_batch(std::string_view body, size_t dimensions) {
-  if (body.starts_with("\xef\xbb\xbf")) body.remove_prefix(3);
   std::vector<model::BatchOp> ops;
   size_t bytes = 0;
-  for (size_t number = 1; !body.empty(); ++number) {
-    const auto line = body.substr(0, body.find('\n'));
-    body.remove_prefix(std::min(line.size() + 1, body.size()));
-    if (line.find_first_not_of(" \t\r") == std::string_view::npos) continue;
-    auto op = parse_batch_line(line, dimensions);
-    if (!op && op.error().text.starts_with("not JSON"))
-      op.error().text += "; send one UTF-8 JSON object per line (with curl, use --data-binary)";
-    if (!op) return base::fail(std::move(op.error()).wrap("line " + std::to_string(number)));
-    bytes += op->key.size() + op->value.size();
+  TRY(for_each_item(body, [&](std::string_view item) -> base::Status {
+    TRY_ASSIGN(auto op, parse_batch_line(item, dimensions));
+    bytes += op.key.size() + op.value.size();
     if (ops.size() == model::kBatchRecordsMax || bytes > model::kBatchBytesMax)
       return base::fail(Code::too_large, "the batch exceeds the limit of " + std::to_string(model::kBatchRecordsMax) +
                                              " records or " + std::to_string(model::kBatchBytesMax) +
                                              " bytes; send several batches");
-    ops.push_back(std::move(*op));
-  }
+    ops.push_back(std::move(op));
+    return base::ok();
+  }));
   return ops;
 }
 

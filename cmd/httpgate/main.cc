@@ -119,6 +119,8 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--max-connections", f.max_connections, "Maximum number of connections")->check(CLI::Range(1, 1000000));
   setting("--max-body-kib", f.max_body_kib, "Maximum size of a request body")
       ->check(CLI::Range(size_t{1}, http::Options().buffered_bytes_max >> 10));
+  setting("--max-output-mib", f.max_output_mib, "Maximum unsent output of all connections together")
+      ->check(CLI::Range(16, 1 << 20));
   setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(CLI::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for requests in progress on shutdown");
 }

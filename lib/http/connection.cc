@@ -1,8 +1,10 @@
 #include "lib/http/connection.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
+#include "lib/http/gzip.h"
 #include "lib/io/loop.h"
 
 namespace cantle::http {
@@ -11,6 +13,9 @@ namespace {
 
 // Bodies up to this size are always accepted, so that large uploads cannot lock out small requests.
 constexpr size_t kSmallBodyBytes = size_t{16} << 10;
+// A shutdown waits this long for a client that does not read the end of a stream that was cut short.
+constexpr base::Duration kCutOffWait = std::chrono::seconds(2);
+constexpr const char* kBusy = "too many requests or request bytes in progress; retry later";
 
 base::Code code_of(const Rejection& why) {
   if (why.status == 503) return base::Code::overloaded;
@@ -25,15 +30,18 @@ Connection::Connection(Context& context, std::unique_ptr<io::Conn> conn, std::fu
       closed_(std::move(closed)),
       parser_(context.options.body_bytes_max),
       active_(context.loop.now()) {
+  conn_->allow_slow_reader();
   conn_->start(*this);
 }
 
 Connection::~Connection() {
   if (exchange_) exchange_->on_closed_ = nullptr;  // the server is being destroyed
   detach();
+  context_.unsent_bytes -= unsent_;
 }
 
 void Connection::on_bytes(io::Conn&, std::string_view bytes) {
+  if (cut_off_) return;
   input_ += bytes;
   process();
 }
@@ -46,18 +54,13 @@ void Connection::on_eof(io::Conn&) {
 
 void Connection::on_drained(io::Conn&) {
   if (!exchange_) return process();
-  if (const auto resume = std::exchange(exchange_->resume_, nullptr)) resume();
+  if (const auto resume = std::exchange(exchange_->resume_, nullptr)) ExchangePtr(exchange_)->when_writable(resume);
 }
 
 void Connection::process() {
-  const auto ready = [this] { return !exchange_ && !congested() && !conn_->finishing(); };
+  const auto ready = [this] { return !exchange_ && !cut_off_ && !conn_->finishing() && !congested(); };
   processing_ = true;
-  while (ready() && read_request()) {
-    receiving_ = continued_ = false;
-    const auto exchange = std::make_shared<Exchange>(*this, parser_.take(), std::move(reservation_));
-    exchange_ = exchange;
-    context_.handler(exchange);
-  }
+  while (ready() && read_request()) start_request();
   processing_ = false;
   if (eof_ && ready()) return conn_->finish();
   const bool full = input_.size() >= kHeaderBytesMax;
@@ -74,12 +77,23 @@ bool Connection::read_request() {
   } else if (parser_.state() == Parser::State::rejected) {
     reject(parser_.rejection());
   } else if (!reserve(request.body.size())) {
-    reject({503, "too many requests or request bytes in progress; retry later"});
+    reject({503, kBusy});
   } else if (parser_.state() == Parser::State::body && !std::exchange(continued_, true)) {
     if (!request.http_1_0 && equals_ignoring_case(request.header("expect").value_or(""), "100-continue"))
       conn_->write("HTTP/1.1 100 Continue\r\n\r\n");
   }
   return parser_.state() == Parser::State::complete;
+}
+
+void Connection::start_request() {
+  auto request = parser_.take();
+  const size_t received = request.body.size();
+  if (const auto bad = decompress_body(request, context_.options.body_bytes_max)) return reject(*bad);
+  if (request.body.size() > received && !reserve(request.body.size())) return reject({503, kBusy});
+  receiving_ = continued_ = false;
+  const auto exchange = std::make_shared<Exchange>(*this, std::move(request), std::move(reservation_));
+  exchange_ = exchange;
+  context_.handler(exchange);
 }
 
 bool Connection::reserve(size_t body_bytes) {
@@ -99,7 +113,8 @@ void Connection::reject(const Rejection& why) {
   parser_.take();
   reservation_.reset();
   input_.clear();
-  end_exchange(false);
+  receiving_ = false;
+  end_exchange(true);
 }
 
 void Connection::write_response(const Response& response, bool stream) {
@@ -107,6 +122,9 @@ void Connection::write_response(const Response& response, bool stream) {
   const Request& request = exchange_ ? exchange_->request() : rejected;
   const bool has_body = response.status != 304;
   last_request_ = last_request_ || !request.keep_alive || (stream && request.http_1_0);
+  // HTTP/1.0 has no chunks, so only a reset can signal a failure. Unix sockets have no reset and always get chunks.
+  unframed_ = stream && request.http_1_0 && conn_->kind() == io::Address::Kind::tcp;
+  if (unframed_) conn_->reset_unless_finished();
 
   auto& out = conn_->output();
   out.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ").append(reason_phrase(response.status));
@@ -117,32 +135,57 @@ void Connection::write_response(const Response& response, bool stream) {
       "Cross-Origin-Resource-Policy: same-origin\r\n");
   if (has_body) out.append("Content-Type: ").append(response.content_type).append("\r\n");
   if (has_body && !stream) out.append("Content-Length: ").append(std::to_string(response.body.size())).append("\r\n");
-  if (stream && !request.http_1_0) out.append("Transfer-Encoding: chunked\r\n");
+  if (stream && !unframed_) out.append("Transfer-Encoding: chunked\r\n");
   if (last_request_)
     out.append("Connection: close\r\n");
   else if (request.http_1_0)
     out.append("Connection: keep-alive\r\n");
   out.append(response.headers).append("\r\n");
   if (has_body && !stream && request.method != "HEAD") out.append(response.body);
-  conn_->wrote();
+  wrote();
 
   active_ = context_.loop.now();
 }
 
 void Connection::write_chunk(std::string_view bytes) {
-  if (conn_->unsent() == 0) active_ = context_.loop.now();
-  if (exchange_->request().http_1_0) return conn_->write(bytes);
+  if (unframed_) {
+    conn_->output().append(bytes);
+    return wrote();
+  }
   std::array<char, 16> size{};
   char* end = std::to_chars(size.begin(), size.end(), bytes.size(), 16).ptr;
   auto& out = conn_->output();
   out.reserve(out.size() + size.size() + bytes.size() + 4);
   out.append(size.data(), end).append("\r\n").append(bytes).append("\r\n");
+  wrote();
+}
+
+void Connection::wrote() {
   conn_->wrote();
+  if (!std::exchange(delivering_, true)) active_ = context_.loop.now();
+  count_unsent();
+  if (context_.unsent_bytes > context_.options.unsent_bytes_max) context_.output_over_limit();
+}
+
+size_t Connection::count_unsent() {
+  context_.unsent_bytes -= std::exchange(unsent_, conn_->unsent());
+  context_.unsent_bytes += unsent_;
+  return unsent_;
+}
+
+bool Connection::congested() {
+  // Once half of the total is in use, each connection buffers only one write.
+  const bool scarce = context_.unsent_bytes > context_.options.unsent_bytes_max / 2;
+  if (count_unsent() < (scarce ? 1 : io::kOutputHigh)) return false;
+  conn_->request_drained();
+  return true;
 }
 
 void Connection::end_exchange(bool complete) {
   detach();
-  if (!complete || last_request_) return conn_->finish();
+  cut_off_ = !complete;
+  if (cut_off_ && unframed_) return;  // check_deadlines() resets the connection once the client has the output
+  if (cut_off_ || last_request_) return conn_->finish();
   if (processing_ || (input_.empty() && !eof_)) return;
   context_.loop.defer([weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->process();
@@ -163,23 +206,35 @@ void Connection::close() {
 }
 
 void Connection::check_deadlines() {
-  if (conn_->finishing()) return;  // which has its own deadline
   const auto now = context_.loop.now();
   const auto& options = context_.options;
-  if (std::exchange(sent_, conn_->bytes_out()) != conn_->bytes_out()) active_ = now;
+  if (delivering_) {
+    const auto delivered = conn_->bytes_delivered();
+    delivering_ = !conn_->all_delivered();
+    if (std::exchange(delivered_, delivered) < delivered || !delivering_) active_ = now;
+  }
+  if (cut_off_ && unframed_ && !delivering_) return close();
+  // The kernel delivers what it holds even after the process has exited.
+  if (draining_ && conn_->finishing() && conn_->unsent() == 0 && now - active_ > kCutOffWait) return close();
   if (conn_->held() > kSmallBodyBytes) conn_->trim();
   if (input_.capacity() > kSmallBodyBytes) input_.shrink_to_fit();
-  if (receiving_) {
+  if (receiving_ && !conn_->finishing()) {
     if (now - request_start_ > options.read_timeout)
       reject({408, "the request was not received within " + std::to_string(base::to_ms(options.read_timeout)) + " ms"});
-  } else if (!exchange_ || conn_->unsent() > 0) {
-    if (now - active_ > (refusal_ ? options.read_timeout : options.idle_timeout)) close();
+  } else if (!exchange_ || delivering_) {
+    const auto limit = refusal_ ? options.read_timeout : options.idle_timeout;
+    if (now - active_ > (draining_ && cut_off_ ? std::min(limit, kCutOffWait) : limit)) close();
   }
 }
 
 void Connection::drain() {
-  last_request_ = true;
-  if (exchange_ ? exchange_->streaming() : !receiving_) end_exchange(false);
+  last_request_ = draining_ = true;
+  if (exchange_ && exchange_->streaming()) {
+    exchange_->write(exchange_->shutdown_notice_);
+    end_exchange(false);
+  } else if (!exchange_ && !receiving_ && !cut_off_) {
+    conn_->finish();
+  }
 }
 
 }  // namespace cantle::http

@@ -4,6 +4,8 @@
 //   * One request is handled at a time, so pipelined requests take effect and are answered in order.
 //   * No request is started while the output is congested, and reading pauses once kHeaderBytesMax of input wait.
 //   * The handler is never called from inside a method of Exchange.
+//   * An incomplete response never looks complete: it lacks announced bytes or its final chunk, or ends with a reset.
+//   * A client may read as slowly as it likes, as long as it accepts some output within each idle timeout.
 #pragma once
 
 #include "lib/http/exchange.h"
@@ -19,7 +21,9 @@ struct Context {
   Options options;
   Handler handler;
   std::shared_ptr<Usage> usage = std::make_shared<Usage>();
-  std::string date{};  // for the Date header
+  std::string date{};       // for the Date header
+  size_t unsent_bytes = 0;  // of all connections, as last counted
+  std::function<void()> output_over_limit{};
 };
 
 class Connection final : public io::ConnHandler, public std::enable_shared_from_this<Connection> {
@@ -29,7 +33,10 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   ~Connection();
 
   void check_deadlines();
-  void drain();  // closes after the current response; cuts a stream short
+  void drain();           // closes after the current response; cuts a stream short
+  void close();           // at once
+  size_t count_unsent();  // also updates the total in the context
+  base::Instant last_active() const { return active_; }
   // Answers the first request with this error. Waiting for the request lets a TLS handshake finish.
   void refuse(Rejection why) { refusal_ = std::move(why); }
 
@@ -37,7 +44,7 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   void write_response(const Response& response, bool stream);
   void write_chunk(std::string_view bytes);
   void end_exchange(bool complete);
-  bool congested() const { return conn_->unsent() >= io::kOutputHigh; }
+  bool congested();  // if so, on_drained follows
 
  private:
   void on_bytes(io::Conn&, std::string_view bytes) override;
@@ -49,8 +56,9 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   bool read_request();
   bool reserve(size_t body_bytes);
   void reject(const Rejection& why);
+  void start_request();
+  void wrote();
   void detach();
-  void close();
 
   Context& context_;
   std::unique_ptr<io::Conn> conn_;
@@ -60,10 +68,14 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   ExchangePtr exchange_;
   std::optional<Rejection> refusal_;
   std::unique_ptr<Reservation> reservation_;  // of the request being received
-  uint64_t sent_ = 0;                         // bytes_out() at the last deadline check
+  int64_t delivered_ = 0;                     // bytes_delivered() at the last deadline check
+  size_t unsent_ = 0;                         // this connection's part of Context::unsent_bytes
   base::Instant request_start_, active_;
   bool receiving_ = false, continued_ = false, processing_ = false, paused_ = false;
-  bool eof_ = false, last_request_ = false;
+  bool eof_ = false, last_request_ = false, draining_ = false;
+  bool delivering_ = false;  // the client has not yet accepted all output
+  bool unframed_ = false;    // the response ends with the connection
+  bool cut_off_ = false;     // the last response is incomplete
 };
 
 }  // namespace cantle::http

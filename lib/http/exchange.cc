@@ -10,8 +10,9 @@ void Exchange::respond(const Response& response) {
   connection_->end_exchange(true);
 }
 
-void Exchange::start_stream(const Response& head) {
+void Exchange::start_stream(const Response& head, std::string_view shutdown_notice) {
   if (closed()) return;
+  shutdown_notice_ = shutdown_notice;
   streaming_ = true;
   connection_->write_response(head, true);
   if (request_.method == "HEAD") connection_->end_exchange(true);

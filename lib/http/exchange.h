@@ -24,11 +24,13 @@ class Exchange {
 
   void respond(const Response& response);
 
-  void start_stream(const Response& head);
+  // `shutdown_notice`, a literal, ends the stream if the server cuts it short to shut down.
+  void start_stream(const Response& head, std::string_view shutdown_notice = {});
   bool streaming() const { return streaming_; }
   void write(std::string_view bytes);
   void end_stream();
-  // Closes the connection without the final chunk, so that the client sees a truncated response.
+  // Closes the connection without the final chunk or, if the stream has no chunks, with a reset. Either way, the
+  // client sees a truncated response.
   void abort_stream();
   // Calls `resume` as soon as there is room for more output, which may be at once. Drops it if the exchange closes.
   void when_writable(std::function<void()> resume);
@@ -41,6 +43,7 @@ class Exchange {
   Request request_;
   std::unique_ptr<Reservation> reservation_;
   bool streaming_ = false;
+  std::string_view shutdown_notice_;
   std::function<void()> resume_, on_closed_;
 };
 

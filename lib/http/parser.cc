@@ -99,6 +99,22 @@ class Parser::Impl final : private beast::basic_parser<true> {
       reject(501, "the only supported Transfer-Encoding is chunked, with HTTP/1.1");
     if (!request.http_1_0 && !request.header("host")) reject(400, "the Host header is missing");
     expect_body(content_length().value_or(0));
+    convert_absolute_target();
+  }
+
+  // The authority in a target such as http://host/path replaces the Host header (RFC 9112, section 3.2.2).
+  void convert_absolute_target() {
+    auto& target = request.target;
+    const auto scheme = std::string_view(target).substr(0, target.find("://"));
+    if (scheme == target || (!equals_ignoring_case(scheme, "http") && !equals_ignoring_case(scheme, "https"))) return;
+    target.erase(0, scheme.size() + 3);
+    auto host = target.substr(0, target.find_first_of("/?"));
+    if (host.empty() || host.find('@') != std::string::npos)
+      return reject(400, "a URL in the request line must have a host and no user name");
+    target.erase(0, host.size());
+    if (!target.starts_with('/')) target.insert(0, 1, '/');
+    std::erase_if(request.headers, [](const auto& header) { return header.first == "host"; });
+    request.headers.emplace_back("host", std::move(host));
   }
 
   size_t on_body_impl(std::string_view bytes, ErrorCode&) override {

@@ -1,8 +1,10 @@
 #include "lib/http/server.h"
 
+#include <algorithm>
 #include <array>
 #include <ctime>
 
+#include "lib/base/log.h"
 #include "lib/http/connection.h"
 #include "lib/io/loop.h"
 
@@ -25,7 +27,13 @@ std::string http_date(base::WallMs wall_ms) {
 
 Server::Server(io::Loop& loop, Options options, Handler handler)
     : context_(std::make_unique<Context>(Context{loop, std::move(options), std::move(handler)})),
-      timer_(loop, [this] { tick(); }) {}
+      timer_(loop, [this] { tick(); }),
+      shed_timer_(loop, [this] { shed_output(); }) {
+  // The delay lets the kernel take this iteration's output first.
+  context_->output_over_limit = [this] {
+    if (!shed_timer_.active()) shed_timer_.start(std::chrono::milliseconds(1));
+  };
+}
 Server::~Server() = default;
 
 base::Status Server::listen(const io::Address& address) { return listen(address, context_->loop.tls()); }
@@ -63,7 +71,22 @@ void Server::tick() {
   for (auto next = connections_.begin(); next != connections_.end();) {
     const auto connection = (next++)->second;
     if (drained_) connection->drain();  // a request in progress may have become a stream
+    connection->count_unsent();
     connection->check_deadlines();
+  }
+}
+
+void Server::shed_output() {
+  std::vector<std::shared_ptr<Connection>> holders;
+  for (const auto& [id, connection] : connections_)
+    if (connection->count_unsent() > 0) holders.push_back(connection);
+  std::ranges::stable_sort(holders, std::greater(), &Connection::last_active);
+  const auto limit = context_->options.unsent_bytes_max;
+  for (; !holders.empty() && context_->unsent_bytes > limit; holders.pop_back()) {
+    holders.back()->close();
+    if (shed_log_.open(context_->loop.now()))
+      base::log(base::Level::warn, "stalled_reader_closed",
+                {{"unsent_bytes_max", limit}, {"missed", shed_log_.take_missed()}});
   }
 }
 

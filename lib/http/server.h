@@ -12,6 +12,7 @@
 #include "lib/http/exchange.h"
 #include "lib/http/options.h"
 #include "lib/io/listener.h"
+#include "lib/io/log_gate.h"
 #include "lib/io/timer.h"
 
 namespace cantle::http {
@@ -34,6 +35,7 @@ class Server {
   void accept(std::unique_ptr<io::Conn> conn);
   void remove(uint64_t id);
   void tick();
+  void shed_output();
 
   std::unique_ptr<Context> context_;
   std::map<uint64_t, std::shared_ptr<Connection>> connections_;
@@ -41,6 +43,8 @@ class Server {
   std::vector<std::unique_ptr<io::Listener>> listeners_;
   std::function<void()> drained_;
   io::Timer timer_;  // runs while there are connections
+  io::Timer shed_timer_;
+  io::LogGate shed_log_;
 };
 
 }  // namespace cantle::http

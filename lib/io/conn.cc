@@ -1,7 +1,9 @@
 #include "lib/io/conn.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <uv.h>
@@ -124,7 +126,9 @@ struct Conn::Core final : Flushable {
   bool wants_bytes = false, paused = false, throttled = false, reading = false;
   bool writing = false, above_high = false;
   bool finishing = false, shut = false, close_notified = false;
+  bool slow_reader = false, resets = false;
   uint64_t bytes_in = 0, bytes_out = 0;
+  uint64_t wire_bytes = 0;  // passed to libuv, after encryption
   uint64_t turn = 0;
   size_t turn_bytes = 0, discarded = 0;
 
@@ -150,6 +154,18 @@ struct Conn::Core final : Flushable {
   void end(const base::Error& why);
   void end_later(const base::Error& why);
   void release();
+  int descriptor() const {
+    uv_os_fd_t fd = -1;
+    return uv_fileno(&uv.handle, &fd) == 0 ? fd : -1;
+  }
+  int kernel_queue() const {
+    int bytes = 0;
+    return ioctl(descriptor(), SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+  }
+  void set_reset_on_close(bool on) {
+    const ::linger option{.l_onoff = on ? 1 : 0, .l_linger = 0};
+    if (std::exchange(resets, on) != on) (void)setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &option, sizeof option);
+  }
   bool has_output() const {
     return (!negotiating && (!out.empty() || !large.empty())) || (tls && !tls->output().empty());
   }
@@ -368,6 +384,7 @@ void Conn::Core::flush() {
   if (n == UV_EAGAIN) n = 0;
   if (n < 0) return end(broken("write", n));
   const auto done = static_cast<size_t>(n);
+  wire_bytes += whole;
   if (!tls) {
     bytes_out += whole;
     large_bytes = 0;
@@ -417,6 +434,7 @@ void Conn::Core::finish_if_sent() {
     tls->shutdown();
     if (has_output()) return loop.flush_soon(*this);
   }
+  set_reset_on_close(false);
   if (eof) return end_later({base::Code::cancelled, "closed locally"});
   if (shut) return;
   shut = true;
@@ -575,7 +593,10 @@ void Conn::finish() {
   auto& core = *core_;
   if (core.closed || core.finishing) return;
   core.finishing = true;
-  core.linger.emplace(core.loop, [&core] { core.end({base::Code::cancelled, "closed locally"}); });
+  core.linger.emplace(core.loop, [&core] {
+    if (core.slow_reader && !core.owner->all_delivered()) return core.linger->start(kLinger);
+    core.end({base::Code::cancelled, "closed locally"});
+  });
   core.linger->start(kUserTimeout);  // for a peer that does not read what is still to be sent
   if (core.connecting || (core.negotiating && !core.tls_error))
     return core.end_later({base::Code::cancelled, "closed locally"});
@@ -583,6 +604,19 @@ void Conn::finish() {
   core.finish_if_sent();
 }
 
+void Conn::allow_slow_reader() {
+  core_->slow_reader = true;
+  if (core_->kind == Address::Kind::tcp) set_option(core_->descriptor(), IPPROTO_TCP, TCP_USER_TIMEOUT, 0);
+}
+
+int64_t Conn::bytes_delivered() const {
+  return static_cast<int64_t>(core_->wire_bytes - uv_stream_get_write_queue_size(&core_->uv.stream)) -
+         core_->kernel_queue();
+}
+
+bool Conn::all_delivered() const { return !core_->writing && !core_->has_output() && core_->kernel_queue() == 0; }
+void Conn::request_drained() { core_->above_high = true; }
+void Conn::reset_unless_finished() { core_->set_reset_on_close(true); }
 bool Conn::finishing() const { return core_->finishing; }
 Address::Kind Conn::kind() const { return core_->kind; }
 const std::string& Conn::peer() const { return core_->peer; }

@@ -90,6 +90,15 @@ class Conn {
   void finish();
   bool finishing() const;
 
+  // Lifts kUserTimeout, also from finish(). The owner must then enforce its own deadline with bytes_delivered().
+  void allow_slow_reader();
+  // Grows as the peer accepts output, including output that waited in the kernel. Only differences are meaningful.
+  int64_t bytes_delivered() const;
+  bool all_delivered() const;
+  void request_drained();  // asks for on_drained although the output has not passed kOutputHigh
+  // TCP: unless finish() sends all output, the connection ends with a reset, even if the process is killed.
+  void reset_unless_finished();
+
   Address::Kind kind() const;
   const std::string& peer() const;  // "127.0.0.1:4711", "unix:pid=12,uid=0"
   // Final from on_connected or, on an accepted connection, from the first on_bytes.

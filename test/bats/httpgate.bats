@@ -124,9 +124,32 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   assert_json .value_b64 gAA=
 }
 
+@test "common client habits work: JSON arrays, gzip, absolute URLs and keys in the query" {
+  table
+  jq -n '[{key: "a\"],", value: {list: [1, 2]}}, {key: "b", value: "\\"}]' | gzip >array.gz
+  request 200 POST "$T/batch" --data-binary @array.gz -H 'Content-Encoding: gzip'
+  request 200 PUT "$T/records?key=.." --data-binary @<(printf x | gzip && printf y | gzip) -H 'Content-Encoding: gzip'
+  request 200 POST "$T/append/?key=.." -d z
+  request 200 GET "$T/records?key=.."
+  assert_output xyz
+  request 200 GET "$CANTLE_HTTP" --request-target "$T/scan?keys_only"
+  assert_json .key '.. a"], b'
+  request 403 GET "$CANTLE_HTTP" --request-target "http://db.example/v1/tables/$NAME/scan"
+
+  request 400 PUT "$T/records/a?key=b" -d v
+  request 400 POST "$T/batch" --data-binary @<(head -c -4 array.gz) -H 'Content-Encoding: gzip'
+  request 413 POST "$T/batch" --data-binary @<(head -c 9000000 /dev/zero | gzip) -H 'Content-Encoding: gzip'
+  for end in '' ',]' ',1]' '][]' '{"key":"d","value":""}]'; do
+    request 400 POST "$T/batch" -d "[{\"key\":\"c\",\"value\":\"\"}$end"
+  done
+  request 404 GET "$T/records/c"
+}
+
 @test "records expire" {
   table
-  request 200 PUT "$T/records/long?ttl=1h" -d v
+  run ! zkctl table set "$NAME" ttl 1h30m
+  assert_output --partial 'use a single unit: 5400s'
+  request 200 PUT "$T/records/long?ttl=1h30m0s&timeout=1m0s" -d v
   request 200 PUT "$T/records/short?ttl=200ms" -d v -H 'If-None-Match: *'
   wait_for 30 request 404 GET "$T/records/short"
   request 200 GET "$T/records/long"

@@ -43,6 +43,11 @@ uint64_t Conn::bytes_out() const { return core_->socket->bytes_out(); }
 size_t Conn::unsent() const { return 0; }
 size_t Conn::held() const { return 0; }
 void Conn::trim() {}
+void Conn::allow_slow_reader() {}
+int64_t Conn::bytes_delivered() const { return static_cast<int64_t>(bytes_out()); }
+bool Conn::all_delivered() const { return true; }
+void Conn::request_drained() {}
+void Conn::reset_unless_finished() {}
 // An rpc::Session buffers what arrives while it is paused.
 void Conn::pause() {}
 void Conn::resume() {}
