@@ -21,7 +21,8 @@ constexpr std::array kMethods = {
     "drop",          "drain",         "quorum.report",   "mover.view", "push.write", "push.read",
     "push.scan",     "bulk.begin",    "bulk.block",      "bulk.end",   "digest",     "epochs",
     "storage.usage", "storage.purge", "storage.compact", "watch",      "put.ttl",    "batch.ttl",
-    "cas.ttl",       "append.ttl",    "incr.ttl",        "servers"};
+    "cas.ttl",       "append.ttl",    "incr.ttl",        "servers",    "update",     "touch",
+    "tables"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

@@ -76,11 +76,22 @@ struct WriteOptions {
   bool may_divide = false;    // batch: a batch that spans partitions goes in parts, each atomic by itself
   std::optional<Sequence> sequence{};
   std::optional<uint64_t> ttl_ms{};  // of puts. Absent: the table's default; 0: never expires
+  // Puts and cas on quorum tables: an existing record keeps its expiry time, and ttl_ms applies only to a new one.
+  bool keep_ttl = false;
+  // The number of coordinates that the caller encoded in the keys (0: none). Default: as in the cached map. The write
+  // fails with conflict if the table has been recreated with another number.
+  std::optional<size_t> dimensions{};
 };
 struct UpdateOptions {
   base::Duration timeout{0};
   std::optional<Sequence> sequence{};
   std::optional<uint64_t> ttl_ms{};  // as above; append and incr use it only when they create the record
+  bool keep_ttl = false;             // as above
+  std::optional<size_t> dimensions{};
+};
+struct Removed {
+  bool existed = false;
+  model::WriteReply reply;  // empty if the key did not exist
 };
 struct ReadOptions {
   model::Level level = model::Level::unspecified;
@@ -104,15 +115,21 @@ class Client {
            Done<model::WriteReply> done);
   void remove(const std::string& table, std::string key, const WriteOptions& options, Done<model::WriteReply> done);
   // All or nothing within a partition; invalid when it spans partitions, unless may_divide. The reply of a divided
-  // one is that of a part; its error the first.
+  // one is that of a part; its error the first. `versions` always has the version of every operation.
   void batch(const std::string& table, std::vector<model::BatchOp> ops, const WriteOptions& options,
              Done<model::WriteReply> done);
   // Of quorum tables only; of others invalid. Repeated until the deadline as the same write, so it happens once; the
   // reply to a repeat is that to the write (`repeat` says so).
-  // Puts the value, or without one deletes the key, if that is as expected: one member of `expect`. condition_failed:
-  // it is not, and `detail` is the version that it has, in hex; empty: it is not there.
+  // Puts the value, or without one deletes the key, if that is as expected: one member of `expect`, or with
+  // keep_ttl at most one. condition_failed: it is not, and `detail` is its version, in hex; empty: it is not there.
   void cas(const std::string& table, std::string key, model::Expect expect, std::optional<std::string> value,
            const UpdateOptions& options, Done<model::WriteReply> done);
+  // Gives an existing record the TTL `options.ttl_ms` and a new version. `expect` may be empty, or name a version or a
+  // value. condition_failed as for cas, also if the key does not exist.
+  void touch(const std::string& table, std::string key, model::Expect expect, const UpdateOptions& options,
+             Done<model::WriteReply> done);
+  // Deletes the key and reports whether it existed.
+  void remove_existing(const std::string& table, std::string key, const UpdateOptions& options, Done<Removed> done);
   // The reply's `result` is the new length. too_large: it would be over kValueMax.
   void append(const std::string& table, std::string key, std::string bytes, const UpdateOptions& options,
               Done<model::WriteReply> done);
@@ -136,6 +153,10 @@ class Client {
     if (!version.none()) newest_ = std::max(newest_.value_or(version), version);
   }
 
+  // Calls `fn` after `delay`, unless the client is gone by then.
+  void after(base::Duration delay, std::function<void()> fn);
+  base::Duration default_timeout() const { return options_.retry.deadline; }
+
   const ClientCounts& counts() const { return counts_; }
   Servers& servers() { return servers_; }
   MapSource& maps() { return maps_; }
@@ -157,7 +178,6 @@ class Client {
   void fetch_map(const std::string& table, model::TxnSeq at_least);
   void got_map(const std::string& table, base::Result<MapPtr> map);
   base::Result<rpc::Peer*> peer(const model::ServerId& server);
-  void after(base::Duration delay, std::function<void()> fn);
 
   io::Loop& loop_;
   Servers& servers_;

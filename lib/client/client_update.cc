@@ -1,4 +1,4 @@
-// cas, append and incr of Client: writes that depend on what is there. Quorum tables only.
+// cas, touch, append and incr of Client: writes that depend on what is there. Quorum tables only.
 
 #include "lib/base/bytes.h"
 #include "lib/client/write_flow.h"
@@ -16,16 +16,28 @@ class UpdateFlow final : public WriteFlow {
  public:
   UpdateFlow(Client& client, const std::string& table, std::string_view method, Request request,
              const UpdateOptions& options, Done<model::WriteReply> done)
-      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence),
-        method_(std::string(method).append(options.ttl_ms.value_or(0) != 0 ? model::kTtlMethodSuffix : "")),
+      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence, options.dimensions),
+        method_(method),
         request_(std::move(request)) {
     request_.ttl_ms = options.ttl_ms;
+    if (!kIsUpdate && options.ttl_ms.value_or(0) != 0) method_ += model::kTtlMethodSuffix;
   }
 
  private:
+  static constexpr bool kIsUpdate = std::is_same_v<Request, model::UpdateRequest>;
+
+  std::string what_requires() const {
+    if constexpr (kIsUpdate) {
+      if (method_ == "touch") return "touch requires";
+      if (request_.keep_ttl) return "keeping a TTL requires";
+      return "checking whether a key exists requires";
+    }
+    return "cas, append and incr require";
+  }
   const model::Partition* locate(const model::Metadata& map) override {
+    if (!use_table(map)) return nullptr;
     if (map.replication != model::Replication::quorum) {
-      give_up({Code::invalid, "cas, append and incr require a quorum table; " + table_ + " is a push table"});
+      give_up({Code::invalid, what_requires() + " a quorum table; " + table_ + " is a push table"});
       return nullptr;
     }
     const auto* partition = model::find_by_key(map, request_.key);
@@ -38,14 +50,33 @@ class UpdateFlow final : public WriteFlow {
     return complete(request_, txnseq, deadline_ms);
   }
 
-  const std::string method_;
+  std::string method_;
   Request request_;
 };
+
+bool has_condition(const model::Expect& e) { return e.version || e.value || e.absent || e.present.value_or(false); }
+
+model::UpdateRequest update_request(std::string key, model::Expect expect, const UpdateOptions& options) {
+  model::UpdateRequest request;
+  request.key = std::move(key);
+  if (has_condition(expect)) request.expect = std::move(expect);
+  request.keep_ttl = options.keep_ttl;
+  return request;
+}
 
 }  // namespace
 
 void Client::cas(const std::string& table, std::string key, model::Expect expect, std::optional<std::string> value,
                  const UpdateOptions& options, Done<model::WriteReply> done) {
+  // An older server would ignore these fields in a cas, but refuses the method update.
+  if (options.keep_ttl || expect.present.value_or(false)) {
+    auto request = update_request(std::move(key), std::move(expect), options);
+    request.op = value ? model::Op::put : model::Op::del;
+    request.value = std::move(value);
+    return std::make_shared<UpdateFlow<model::UpdateRequest>>(*this, table, "update", std::move(request), options,
+                                                              std::move(done))
+        ->begin();
+  }
   model::CasRequest request;
   request.key = std::move(key);
   request.expect = std::move(expect);
@@ -53,6 +84,25 @@ void Client::cas(const std::string& table, std::string key, model::Expect expect
   request.value = std::move(value).value_or("");
   std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, "cas", std::move(request), options, std::move(done))
       ->begin();
+}
+
+void Client::touch(const std::string& table, std::string key, model::Expect expect, const UpdateOptions& options,
+                   Done<model::WriteReply> done) {
+  std::make_shared<UpdateFlow<model::UpdateRequest>>(
+      *this, table, "touch", update_request(std::move(key), std::move(expect), options), options, std::move(done))
+      ->begin();
+}
+
+void Client::remove_existing(const std::string& table, std::string key, const UpdateOptions& options,
+                             Done<Removed> done) {
+  model::Expect expect;
+  expect.present = true;
+  cas(table, std::move(key), std::move(expect), std::nullopt, options,
+      [done = std::move(done)](base::Result<model::WriteReply> reply) {
+        if (reply) return done(Removed{true, std::move(*reply)});
+        if (reply.error().code == Code::condition_failed) return done(Removed{});
+        done(base::fail(std::move(reply).error()));
+      });
 }
 
 void Client::append(const std::string& table, std::string key, std::string bytes, const UpdateOptions& options,

@@ -29,7 +29,7 @@ class BatchFlow final : public WriteFlow {
  public:
   BatchFlow(Client& client, const std::string& table, std::vector<model::BatchOp> ops, const WriteOptions& options,
             Done<model::WriteReply> done)
-      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence),
+      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence, options.dimensions),
         options_(options),
         ops_(std::move(ops)) {}
 
@@ -39,13 +39,30 @@ class BatchFlow final : public WriteFlow {
     size_t left = 0;
     base::Result<model::WriteReply> result = model::WriteReply{};
     Done<model::WriteReply> done;
-    void ended(base::Result<model::WriteReply> part) {
+    std::vector<model::Version> versions;
+    // `positions`: of the part's operations in the whole batch.
+    void ended(const std::vector<size_t>& positions, base::Result<model::WriteReply> part) {
+      for (size_t i = 0; part && i < positions.size(); i++) versions[positions[i]] = (*part->versions)[i];
       if (!part || result) result = std::move(part);
-      if (--left == 0) done(std::move(result));
+      if (--left > 0) return;
+      if (result) result->versions = std::move(versions);
+      done(std::move(result));
     }
   };
+  struct Part {
+    std::vector<model::BatchOp> ops;
+    std::vector<size_t> positions;
+  };
+
+  // Push tables and older servers do not list the versions.
+  void finish(model::WriteReply& reply) const override {
+    if (reply.versions && reply.versions->size() == ops_.size()) return;
+    reply.versions =
+        of_quorum() ? model::batch_versions(reply.version, ops_.size()) : std::vector(ops_.size(), reply.version);
+  }
 
   const model::Partition* locate(const model::Metadata& map) override {
+    if (!use_table(map)) return nullptr;
     if (options_.sequence && map.replication != model::Replication::quorum) {
       give_up({Code::invalid, "sequence numbers require a quorum table; " + table_ + " is a push table"});
       return nullptr;
@@ -80,15 +97,23 @@ class BatchFlow final : public WriteFlow {
     if (!may_be_new_writes())
       return give_up(
           {Code::invalid, "a batch must stay within one partition, but its partition was split during the request"});
-    std::map<const model::Partition*, std::vector<model::BatchOp>> parts;
-    for (auto& op : ops_) parts[model::find_by_key(map, op.key)].push_back(std::move(op));
+    std::map<const model::Partition*, Part> parts;
+    for (size_t i = 0; i < ops_.size(); i++) {
+      auto& part = parts[model::find_by_key(map, ops_[i].key)];
+      part.ops.push_back(std::move(ops_[i]));
+      part.positions.push_back(i);
+    }
     auto join = std::make_shared<Join>();
+    join->versions.resize(ops_.size());
     join->left = parts.size();
     join->done = hand_over();
-    for (auto& [partition, ops] : parts) {
+    for (auto& [partition, some] : parts) {
       auto part = std::make_shared<BatchFlow>(
-          client_, table_, std::move(ops), options_,
-          [join](base::Result<model::WriteReply> result) { join->ended(std::move(result)); });
+          client_, table_, std::move(some.ops), options_,
+          [join, positions = std::move(some.positions)](base::Result<model::WriteReply> result) {
+            join->ended(positions, std::move(result));
+          });
+      part->dimensions_ = dimensions_;
       part->attempts_ = attempts_;
       part->begin();
     }
@@ -144,11 +169,21 @@ void Client::batch(const std::string& table, std::vector<model::BatchOp> ops, co
                    Done<model::WriteReply> done) {
   if (ops.empty())
     return loop_.defer([done = std::move(done)] { done(base::fail(Code::invalid, "the batch is empty")); });
+  if (options.keep_ttl)
+    return loop_.defer(
+        [done = std::move(done)] { done(base::fail(Code::invalid, "only a put or a cas can keep a TTL")); });
   std::make_shared<BatchFlow>(*this, table, std::move(ops), options, std::move(done))->begin();
 }
 
 void Client::put(const std::string& table, std::string key, std::string value, const WriteOptions& options,
                  Done<model::WriteReply> done) {
+  if (options.keep_ttl && options.level == model::Level::all)
+    return loop_.defer([done = std::move(done)] {
+      done(base::fail(Code::invalid, "keeping a TTL requires a quorum table, which does not support level all"));
+    });
+  if (options.keep_ttl)
+    return cas(table, std::move(key), {}, std::move(value),
+               {options.timeout, options.sequence, options.ttl_ms, true, options.dimensions}, std::move(done));
   batch(table, {{.op = model::Op::put, .key = std::move(key), .value = std::move(value)}}, options, std::move(done));
 }
 

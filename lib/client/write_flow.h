@@ -16,6 +16,7 @@
 #include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
+#include "lib/model/table_config.h"
 #include "lib/model/unknown_method.h"
 #include "lib/wire/codec.h"
 
@@ -24,9 +25,26 @@ namespace cantle::client {
 class WriteFlow : public Flow {
  protected:
   WriteFlow(Client& client, const std::string& table, base::Duration timeout, Done<model::WriteReply> done,
-            const std::optional<Sequence>& sequence = {})
-      : Flow(client, table, Purpose::write, timeout), sequence_(sequence), done_(std::move(done)) {
+            const std::optional<Sequence>& sequence, std::optional<size_t> dimensions)
+      : Flow(client, table, Purpose::write, timeout),
+        dimensions_(dimensions),
+        sequence_(sequence),
+        done_(std::move(done)) {
     if (sequence_) attempts_.repeatable();
+  }
+
+  // Directs the next attempt at the table that `map` describes. False: the flow has failed, because the keys would mean
+  // something else in that table.
+  bool use_table(const model::Metadata& map) {
+    const size_t dimensions = model::dimensions(map.keyspace);
+    if (dimensions_.value_or(dimensions) != dimensions) {
+      give_up({base::Code::conflict, "table " + table_ + " was created again with keyspace " +
+                                         std::string(to_string(map.keyspace)) + "; check the keys and retry"});
+      return false;
+    }
+    dimensions_ = dimensions;
+    table_uuid_ = map.table;
+    return true;
   }
 
   // With what every write says.
@@ -52,7 +70,7 @@ class WriteFlow : public Flow {
       request.series_low = client_.lanes_.low(*number_);
       request.age_ms = age_ms();
     }
-    return wire::encode(request);
+    return wire::encode(WithTableUuid<Request>{std::move(request), table_uuid_});
   }
   // To send what it says under other numbers may write it twice.
   bool may_be_new_writes() const {
@@ -64,7 +82,23 @@ class WriteFlow : public Flow {
     return std::move(done_);
   }
 
+  // Completes a successful reply.
+  virtual void finish(model::WriteReply&) const {}
+
+  std::optional<size_t> dimensions_;
+
  private:
+  template <class Request>
+  struct WithTableUuid {
+    Request request;
+    model::TableUuid table_uuid;
+    template <class Visitor>
+    void each_field(Visitor&& visitor) const {
+      request.each_field(visitor);
+      visitor("table_uuid", table_uuid);
+    }
+  };
+
   uint64_t age_ms() const {
     const auto elapsed = static_cast<uint64_t>(base::to_ms(client_.loop_.now() - sent_));
     return std::max<uint64_t>(elapsed, attempts_.maybe_happened() ? 1 : 0);  // it says that, too
@@ -88,6 +122,7 @@ class WriteFlow : public Flow {
     client_.saw(reply->version);
     saw_lsn(reply->lsn.value);
     end_number();
+    finish(*reply);
     done_(std::move(*reply));
     return base::ok();
   }
@@ -98,11 +133,14 @@ class WriteFlow : public Flow {
     if (model::is_unknown_method(error) && method().ends_with(model::kTtlMethodSuffix)) {
       reported.text = "the server does not support TTLs; upgrade all servers, then run zkctl upgrade";
       reported.detail = coord::kFormatRefused;
+    } else if (model::is_unknown_method(error)) {
+      reported.text = "the server does not support the method " + std::string(method()) + "; upgrade all servers";
     }
     done_(base::fail(std::move(reported)));
   }
 
   const std::optional<Sequence> sequence_;  // replaces number_
+  model::TableUuid table_uuid_;
   std::optional<Lanes::Number> number_;
   base::Instant sent_;  // the first attempt that may have happened, or else the last one
   Done<model::WriteReply> done_;

@@ -37,6 +37,14 @@ std::string_view to_string(Level level) {
   return "unknown";
 }
 
+std::vector<Version> batch_versions(const Version& last, size_t count) {
+  std::vector<Version> versions;
+  versions.reserve(count);
+  for (size_t left = count; left > 0; left--)
+    versions.push_back(quorum_version(quorum_epoch(last), Lsn{quorum_lsn(last).value - (left - 1)}));
+  return versions;
+}
+
 std::string encode_cursor(const ScanCursor& cursor) {
   const auto format = cursor.kept != 0 ? kCursorKept : kCursorFormat;
   std::string out(1, static_cast<char>(format * 2 + (cursor.reverse ? 1 : 0)));

@@ -10,6 +10,9 @@
 // still waits for, at most kSeriesWindow - 1 below `series`, so that what is waited for is never forgotten; `age_ms`
 // since the request was first sent, 0 when it is. 0: not said. Push tables pass them over.
 //
+// Any write may carry `table_uuid`. If the server's table of that name has another UUID, the answer is STALE_ROUTE with
+// txnseq 0.
+//
 // Units: *_ms are milliseconds; deadline_ms counts from the arrival of the request (0: the server's
 // default, kDeadlineDefaultMs), and is never more than kDeadlineMaxMs.
 #pragma once
@@ -110,7 +113,8 @@ struct BatchOp {
   std::optional<uint64_t> expires_ms{};  // Unix time; overrides the TTL. 0: never expires
   CANTLE_FIELDS(op, key, value, expires_ms)
 };
-// All of it or nothing, with one version, in one partition. A key named twice: INVALID.
+// Atomic, in one partition. A push table gives all keys one version, a quorum table one each. A key named twice:
+// INVALID.
 struct BatchRequest {
   std::string table;
   std::vector<BatchOp> ops;  // 1 to kBatchRecordsMax
@@ -130,16 +134,23 @@ struct WriteReply {
   TxnSeq txnseq;                    // of the map it acted on
   std::optional<int64_t> result{};  // incr: the new value; append: the new length
   std::optional<bool> repeat{};     // true: it was written before, and this is what was answered then
-  CANTLE_FIELDS(version, lsn, epoch, txnseq, result, repeat)
+  // incr, append, update and touch: when the record expires; 0: never. Absent if it is unknown: the server is older, or
+  // this is a repeat and the record has changed since.
+  std::optional<uint64_t> expires_ms{};
+  std::optional<std::vector<Version>> versions{};  // batch: of each operation, in order; `version` is the last one
+  CANTLE_FIELDS(version, lsn, epoch, txnseq, result, repeat, expires_ms, versions)
 };
+// The versions of a quorum batch of `count` records, which have consecutive LSNs.
+std::vector<Version> batch_versions(const Version& last, size_t count);
 
 // --- cas, append, incr: quorum tables --------------------------------------------------------------
-// What a cas expects of the key: exactly one of the three.
+// What a cas expects of the key: exactly one of these.
 struct Expect {
   std::optional<Version> version;    // of the newest record; 20 bytes
   std::optional<std::string> value;  // at most kValueMax
   bool absent = false;               // not there, or deleted
-  CANTLE_FIELDS(version, value, absent)
+  std::optional<bool> present{};     // true: there, with any value
+  CANTLE_FIELDS(version, value, absent, present)
 };
 // Puts or deletes the key if it is as expected: else CONDITION_FAILED, with the version that it has in `detail`, in
 // hex; empty: it is not there.
@@ -153,6 +164,22 @@ struct CasRequest {
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
   std::optional<uint64_t> ttl_ms{};  // absent: the table's default; 0: never expires
   CANTLE_FIELDS(table, key, value, op, expect, txnseq, hop, deadline_ms, client, series, series_low, age_ms, ttl_ms)
+};
+// A cas whose condition is optional, and which can keep the expiry time of an existing record. As `touch`, it has no
+// value: an existing record is written again with its own value and the new TTL.
+struct UpdateRequest {
+  std::string table, key;
+  std::optional<std::string> value;
+  Op op = Op::put;
+  std::optional<Expect> expect;
+  bool keep_ttl = false;  // ttl_ms then applies only if this creates the record
+  TxnSeq txnseq;
+  bool hop = true;
+  uint32_t deadline_ms = 0;
+  std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};
+  std::optional<uint64_t> ttl_ms{};
+  CANTLE_FIELDS(table, key, value, op, expect, keep_ttl, txnseq, hop, deadline_ms, client, series, series_low, age_ms,
+                ttl_ms)
 };
 // Adds bytes at the end of the value; a key that is not there has an empty one. TOO_LARGE: it would be over kValueMax.
 struct AppendRequest {
@@ -190,6 +217,7 @@ struct ExpectView {
   std::optional<Version> version;
   std::optional<std::string_view> value;
   bool absent = false;
+  bool present = false;
 };
 
 // --- scan -----------------------------------------------------------------------------------------

@@ -35,6 +35,10 @@ namespace cantle::io {
 class Loop;
 }
 
+namespace cantle::model::access {
+struct Principal;
+}
+
 namespace cantle::rpc {
 
 class Guard;
@@ -65,6 +69,8 @@ struct Caller {
   std::string peer;           // for logs
   std::string from;           // what hello said: "p1"
   bool table_scoped = false;  // its roles may not cover tables other than the one that the request names
+  // Set if roles are enforced.
+  std::shared_ptr<const model::access::Principal> principal{};
 };
 
 struct Call {

@@ -210,6 +210,7 @@ base::Status Session::authorize(const Call& call, bool registered) {
   if (core->enforces_roles()) {
     status = core->guard->check(login_, call, registered, core->loop.now());
     caller.table_scoped = !login_.principal->is_server && !login_.principal->is_operator;
+    caller.principal = login_.principal;
   } else if (!core->identity.token.empty() && !caller.greeted) {
     status = base::fail(base::Code::denied, "not authenticated; call hello with the cluster token first");
     status.error().detail = kUnauthenticated;

@@ -110,6 +110,33 @@ bool ttl_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
   return true;
 }
 
+bool table_uuid_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+  if (name != "table_uuid") return false;
+  if (in.nil()) return true;
+  std::string_view raw;
+  *ok = in.text(&raw) && raw.size() == r.table_uuid.bytes.size();
+  if (*ok) r.table_uuid = *model::TableUuid::from_bytes(raw);
+  return true;
+}
+
+// The fields that every write method has.
+bool write_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+  return common(r, name, in, ok) || series(r, name, in, ok) || ttl_field(r, name, in, ok) ||
+         table_uuid_field(r, name, in, ok);
+}
+
+// Skips a field that the method does not have. If it asks for a condition or keep_ttl, ignoring it would apply a
+// different write from the one that was meant.
+bool skip_unknown(std::string_view name, Reader& in, base::Status& status) {
+  if (in.nil()) return true;
+  if (status && (name == "version" || name == "expect"))
+    status = base::fail(Code::invalid, "field '" + std::string(name) +
+                                           "' is not a condition here; use the method cas with 'expect', or remove it");
+  if (status && name == "keep_ttl")
+    status = base::fail(Code::invalid, "field 'keep_ttl' is valid only in the method update");
+  return in.skip();
+}
+
 base::Status check_series(const WriteRequest& r) {
   if ((r.client == 0) != (r.series == 0)) return base::fail(Code::invalid, "client and series must be set together");
   if (r.series_low == 0) return base::ok();
@@ -183,11 +210,11 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
     if (name == "value" && op == model::Op::put) return in.text(&one.value);
-    if (common(r, name, in, &ok) || series(r, name, in, &ok) || ttl_field(r, name, in, &ok)) return ok;
+    if (write_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
     if (unknown.empty()) unknown = name;
-    return in.skip();
+    return skip_unknown(name, in, status);
   }));
   if (r.kind != WriteKind::incr) TRY(check_value_given(one, unknown));
   r.ops.push_back(one);
@@ -210,6 +237,8 @@ bool decode_expect(ExpectView& expect, Reader& in, base::Status& status) {
       ok = first(2) && (in.nil() || in.text(&expect.value.emplace()));
     else if (name == "absent")
       ok = first(4) && in.boolean(&expect.absent);
+    else if (name == "present")
+      ok = first(8) && (in.nil() || in.boolean(&expect.present));
     else
       ok = in.skip();
     if (!ok) return false;
@@ -218,18 +247,42 @@ bool decode_expect(ExpectView& expect, Reader& in, base::Status& status) {
 }
 
 base::Status check_expect(const ExpectView& e) {
-  if ((e.version ? 1 : 0) + (e.value ? 1 : 0) + (e.absent ? 1 : 0) != 1)
-    return base::fail(Code::invalid, "expect must have exactly one of version, value and absent");
+  if ((e.version ? 1 : 0) + (e.value ? 1 : 0) + (e.absent ? 1 : 0) + (e.present ? 1 : 0) != 1)
+    return base::fail(Code::invalid, "expect must have exactly one of version, value, absent and present");
   if (e.value && e.value->size() > model::kValueMax)
     return base::fail(Code::too_large, "expected value has " + std::to_string(e.value->size()) +
                                            " bytes; the limit is " + std::to_string(model::kValueMax));
   return base::ok();
 }
 
+// The condition of update and touch, which may be left out but not empty.
+bool optional_expect(ExpectView& expect, Reader& in, base::Status& status) {
+  if (in.nil()) return true;
+  if (!decode_expect(expect, in, status)) return false;
+  if (status) status = check_expect(expect);
+  return true;
+}
+
+bool value_or_op(WriteOp& op, std::string_view name, Reader& in, bool* ok) {
+  if (name == "value") return *ok = in.text(&op.value), true;
+  if (name != "op") return false;
+  uint32_t v = 0;
+  *ok = number(in, &v);
+  op.op = v <= UINT8_MAX ? static_cast<model::Op>(v) : model::Op{};
+  return true;
+}
+
+bool update_field(WriteRequest& r, WriteOp& op, std::string_view name, Reader& in, base::Status& status, bool* ok) {
+  if (name == "expect") return *ok = optional_expect(r.expect, in, status), true;
+  if (name == "keep_ttl") return *ok = in.boolean(&r.keep_ttl), true;
+  return value_or_op(op, name, in, ok);
+}
+
 // A request of one key that is judged against what the key holds. `own` is for its own fields.
 template <class Own>
-base::Result<WriteRequest> decode_judged(std::string_view params, WriteKind kind, Own own) {
+base::Result<WriteRequest> decode_judged(std::string_view params, WriteKind kind, Own own, bool keep_value = false) {
   WriteRequest r;
+  r.keep_value = keep_value;
   r.kind = kind;
   r.level = model::Level::majority;
   r.params = params;
@@ -239,20 +292,17 @@ base::Result<WriteRequest> decode_judged(std::string_view params, WriteKind kind
   TRY(fields(params, [&](std::string_view name, Reader& in) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
-    if (common(r, name, in, &ok) || series(r, name, in, &ok) || ttl_field(r, name, in, &ok) ||
-        own(r, one, name, in, status, &ok))
-      return ok;
+    if (write_field(r, name, in, &ok) || own(r, one, name, in, status, &ok)) return ok;
     if (unknown.empty()) unknown = name;
-    return in.skip();
+    return skip_unknown(name, in, status);
   }));
-  if (r.kind != WriteKind::incr) TRY(check_value_given(one, unknown));
+  if (r.kind != WriteKind::incr && !keep_value) TRY(check_value_given(one, unknown));
   r.ops.push_back(one);
   TRY(finish(r, status));
-  if (kind == WriteKind::cas) TRY(check_expect(r.expect));
   return r;
 }
 
-bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown) {
+bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown, base::Status& status) {
   uint32_t n = 0;
   if (!in.map(&n) || n > kFieldsMax) return false;
   for (uint32_t i = 0; i < n; i++) {
@@ -271,7 +321,7 @@ bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown) {
       ok = in.nil() || in.uint(&op.expires_ms.emplace());
     } else {
       *unknown = name;
-      ok = in.skip();
+      ok = skip_unknown(name, in, status);
     }
     if (!ok) return false;
   }
@@ -289,7 +339,7 @@ bool decode_ops(WriteRequest& r, Reader& in, base::Status& status) {
   for (uint32_t i = 0; i < n; i++) {
     WriteOp op;
     std::string_view unknown;
-    if (!decode_op(op, in, &unknown)) return false;
+    if (!decode_op(op, in, &unknown, status)) return false;
     if (status) status = check_value_given(op, unknown);
     r.ops.push_back(op);
   }
@@ -336,10 +386,10 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
       too_many = !status;
       return ok && !too_many;
     }
-    if (common(r, name, in, &ok) || series(r, name, in, &ok) || ttl_field(r, name, in, &ok)) return ok;
+    if (write_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
-    return in.skip();
+    return skip_unknown(name, in, status);
   });
   if (too_many) return base::fail(std::move(status).error());
   TRY(walked);
@@ -352,17 +402,36 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
 }
 
 base::Result<WriteRequest> decode_cas(std::string_view params) {
-  return decode_judged(
-      params, WriteKind::cas,
-      [](WriteRequest& r, WriteOp& op, std::string_view name, Reader& in, base::Status& status, bool* ok) {
-        if (name == "value") return *ok = in.text(&op.value), true;
-        if (name == "expect") return *ok = decode_expect(r.expect, in, status), true;
-        if (name != "op") return false;
-        uint32_t v = 0;
-        *ok = number(in, &v);
-        op.op = v <= UINT8_MAX ? static_cast<model::Op>(v) : model::Op{};
-        return true;
-      });
+  const auto own = [](WriteRequest& r, WriteOp& op, std::string_view name, Reader& in, base::Status& status, bool* ok) {
+    if (name == "expect") return *ok = decode_expect(r.expect, in, status), true;
+    return value_or_op(op, name, in, ok);
+  };
+  TRY_ASSIGN(auto request, decode_judged(params, WriteKind::cas, own));
+  TRY(check_expect(request.expect));
+  return request;
+}
+
+base::Result<WriteRequest> decode_update(std::string_view params) {
+  TRY_ASSIGN(auto request, decode_judged(params, WriteKind::cas, update_field));
+  if (request.keep_ttl && request.ops[0].op != model::Op::put)
+    return base::fail(Code::invalid, "a delete cannot keep a TTL");
+  return request;
+}
+
+base::Result<WriteRequest> decode_touch(std::string_view params) {
+  TRY_ASSIGN(auto request, decode_judged(params, WriteKind::cas, update_field, true));
+  if (request.keep_ttl || request.ops[0].op != model::Op::put || request.ops[0].value.data() != nullptr)
+    return base::fail(Code::invalid, "touch only sets a new TTL; use the method update to change the record");
+  if (request.expect.absent) return base::fail(Code::invalid, "touch cannot expect an absent key");
+  request.expect.present = true;
+  return request;
+}
+
+base::Status check_table(const WriteRequest& request, const model::Metadata& map) {
+  if (request.table_uuid.none() || request.table_uuid == map.table) return base::ok();
+  return base::fail(Code::stale_route, "table " + map.name + " has UUID " + to_string(map.table) + ", not " +
+                                           to_string(request.table_uuid) +
+                                           "; it was dropped and created again, so fetch its partition map");
 }
 
 base::Result<WriteRequest> decode_append(std::string_view params) {

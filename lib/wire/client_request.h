@@ -1,5 +1,6 @@
 // Requests of clients as they stand on the wire, decoded by hand without copying: the hot path of a partd.
-// The fields are those of lib/model/client_messages.h; unknown ones are passed over.
+// The fields are those of lib/model/client_messages.h; unknown ones are ignored, unless they look like
+// a condition that the method does not have.
 //
 // Errors: malformed for a wrong type, with the field's name; invalid for a value that no request may have;
 // too_large over the limits of lib/model/record.h. Nothing is stored for a request that is refused here.
@@ -55,6 +56,8 @@ struct WriteRequest : RequestCommon {
   size_t bytes = 0;                                             // encoded, at most
   std::string_view params;                                      // the whole, for passing on
   std::optional<uint64_t> ttl_ms;                               // absent: the table's default; 0: never expires
+  model::TableUuid table_uuid;                                  // none: any table of that name
+  bool keep_ttl = false, keep_value = false;                    // update and touch, which are of kind cas
 };
 base::Result<WriteRequest> decode_put(std::string_view params);
 base::Result<WriteRequest> decode_delete(std::string_view params);
@@ -62,6 +65,10 @@ base::Result<WriteRequest> decode_batch(std::string_view params);
 base::Result<WriteRequest> decode_cas(std::string_view params);
 base::Result<WriteRequest> decode_append(std::string_view params);
 base::Result<WriteRequest> decode_incr(std::string_view params);
+base::Result<WriteRequest> decode_update(std::string_view params);
+base::Result<WriteRequest> decode_touch(std::string_view params);
+// stale_route: the request was made for another table of the same name.
+base::Status check_table(const WriteRequest& request, const model::Metadata& map);
 // The deletion of expired records, which partd submits to itself. `records` is a block payload with their routing keys,
 // versions and expiry times.
 std::string encode_expire(std::string_view table, std::string_view records);

@@ -110,8 +110,8 @@ fresh() { zkctl table create "$1" --keyspace range --replication push --replicas
   local at version
   at=$(holder solo)
   rpc "$at" put '{"table":"solo","key":"again","value":"old","level":1}' >/dev/null
-  version=$(partc get solo again --json | jq -r '.version // empty')
-  [ -n "$version" ] || skip "partc get --json says no version"
+  version=$(partc get solo again --json | jq -r .version)
+  assert_regex "$version" '^[0-9a-f]{40}$'
   rpc "$at" put '{"table":"solo","key":"again","value":"new","level":1}' >/dev/null
   run -0 rpc "$at" put "{\"table\":\"solo\",\"key\":\"again\",\"value\":\"old\",\"level\":1,\"version\":{\"hex\":\"$version\"}}"
   run -0 rpc "$at" get '{"table":"solo","key":"again"}'

@@ -123,10 +123,23 @@ load_again() {
   local old
   old=$(zkctl cat t --json | jq .txnseq)
   run -0 splitter merge t key:k0000100 key:k0000700
-  run -0 partc put t k0000999 new
+  # put_with TXNSEQ VALUE
+  put_with() {
+    "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" put \
+      "{\"table\":\"t\",\"key\":\"k0000999\",\"value\":\"$2\",\"txnseq\":$1}"
+  }
+  # Naming the new map makes p1 wait for it.
+  run -0 put_with "$(zkctl cat t --json | jq .txnseq)" first
+  run -1 put_with "$old" stale
+  assert_output --partial STALE_ROUTE
+  local current
+  current=$(jq .txnseq <<<"{${output#*\{}")
+  [ "$current" -gt "$old" ]
+  run -0 partc get t k0000999
+  assert_output first
+  run -0 put_with "$current" new
   run -0 partc get t k0000999
   assert_output new
   run -0 partc scan t --limit 2000 -o name
   assert_equal "$(wc -l <<<"$output")" 1000
-  [ "$(zkctl cat t --json | jq .txnseq)" -gt "$old" ]
 }

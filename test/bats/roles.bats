@@ -34,6 +34,10 @@ teardown() {
   check walk "$(tcp p1)" "$(tcp m1)" "$PWD/c/run/r1.sock"
 }
 
+@test "the list of tables shows only the tables of the caller's roles" {
+  check tables "$(tcp p1)"
+}
+
 @test "forwarding does not lend a server's role" {
   check forwarding "$(tcp p1)" "$(tcp p2)" "$(tcp p3)"
 }

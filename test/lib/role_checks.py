@@ -16,9 +16,9 @@ PRINCIPALS = ["anonymous", "reader", "writer", "other", "operator", "server"]
 # Deliberately independent of lib/model/access/rules.cc.
 ALLOWED = {
     "reader writer server": "get scan watch",
-    "writer server": "put delete batch cas append incr put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
+    "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
     "reader writer operator server": "route hash md.get md.fetch md.find",
-    "reader writer other operator server": "servers",
+    "reader writer other operator server": "servers tables",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
         md.change md.outcome md.discover list wake""",
     "operator": "drain storage.purge storage.compact md.join md.leave hold release requeue",
@@ -87,6 +87,12 @@ def walk(*addresses):
                 dropped = observer.ok("access.status", {})["denied"] - before - (barrier is not None)
                 assert dropped == (who not in RULES[method]), (who, method)
     assert seen == set(RULES), f"rules without a method: {set(RULES) - seen}"
+
+
+def tables(address):
+    for who, expected in ("reader", ["orders"]), ("other", ["secret"]), ("operator", ["orders", "secret"]):
+        listed = [table["name"] for table in plain(Client(address, who).ok("tables", {}))["tables"]]
+        assert listed == expected, (who, listed)
 
 
 def forwarding(*partds):

@@ -75,7 +75,7 @@ void collect_status(metrics::Scrape& scrape, const model::StatusReply& status, c
 Monitor::Monitor(io::Loop& loop, Service& service)
     : loop_(loop),
       service_(service),
-      rpc_(service.server(), {"get", "scan", "put", "delete", "batch", "cas", "append", "incr"},
+      rpc_(service.server(), {"get", "scan", "put", "delete", "batch", "cas", "append", "incr", "update", "touch"},
            std::bind_front(&LoadTracker::record, &load_)) {}
 
 base::Status Monitor::start(const metrics::Flags& flags) {

@@ -19,10 +19,10 @@ struct Method {
   std::string_view name;  // lives longer than any request
   base::Result<wire::WriteRequest> (*decode)(std::string_view params);
 };
-constexpr Method kMethods[] = {{"put", wire::decode_put},       {"delete", wire::decode_delete},
-                               {"batch", wire::decode_batch},   {"cas", wire::decode_cas},
-                               {"append", wire::decode_append}, {"incr", wire::decode_incr},
-                               {"expire", wire::decode_expire}};
+constexpr Method kMethods[] = {
+    {"put", wire::decode_put},       {"delete", wire::decode_delete}, {"batch", wire::decode_batch},
+    {"cas", wire::decode_cas},       {"append", wire::decode_append}, {"incr", wire::decode_incr},
+    {"update", wire::decode_update}, {"touch", wire::decode_touch},   {"expire", wire::decode_expire}};
 const Method& method_of(std::string_view name) {
   for (const auto& m : kMethods)
     if (m.name == name) return m;
@@ -32,6 +32,9 @@ const Method& method_of(std::string_view name) {
 }  // namespace
 
 void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder) {
+  // The table may have been recreated while the request waited for a leader or a repair.
+  if (const auto map = tables_.installed(request.table))
+    if (const auto same = wire::check_table(request, *map); !same) return responder.fail(same.error());
   const auto& mapping = router_.mapping_of(request.table);
   wire::map_keys(mapping, request);
   const auto where = tables_.where(request.table, request.keys.front(), request.txnseq);
@@ -63,6 +66,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   kept.hop = request.hop;
   kept.mapping = &mapping;
   kept.ttl_ms = request.ttl_ms ? *request.ttl_ms : model::default_ttl_ms(*tables_.installed(request.table));
+  kept.operations = request.ops.size();
   kept.params = request.params;
   replicas_.run(*r, [&](Out& out) {
     const auto now = loop_.now();
@@ -128,9 +132,9 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
   auto& request = requests_.at(slot.request);
   auto& b = batching(r);
   b.judge.committed(engine_.visible(r.partition));
-  const auto verdict = b.judge.judge(
-      {write.kind, write.ops, write.expect, write.by, write.client, write.series, write.age_ms, request.ttl_ms},
-      slot.epoch, slot.first);
+  const auto verdict = b.judge.judge({write.kind, write.ops, write.expect, write.by, write.client, write.series,
+                                      write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value},
+                                     slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;
     // These errors report the key's state without writing to the log, so they need the lease, as a read does.
@@ -146,6 +150,7 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
   if (const auto* repeat = std::get_if<proto::quorum::Repeat>(&verdict)) {
     request.verdict = repeat->outcome;
     request.repeat = true;
+    request.expires_ms = repeat->expires_ms;
     return {0, 0, repeat->after, true};
   }
   const auto& fresh = std::get<proto::quorum::NewWrite>(verdict);
@@ -153,6 +158,8 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
     request.verdict = *fresh.refused;
   else
     request.verdict = fresh.outcome;
+  if (write.kind != model::WriteKind::write && fresh.records.back().op == model::Op::put)
+    request.expires_ms = fresh.records.back().expires_ms;
   auto& payload = b.batches[{slot.epoch, slot.batch}];
   const auto before = payload.size();
   for (const auto& record : fresh.records) wire::append_record(payload, record);
@@ -207,11 +214,15 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
     return store::is_record_damage(*refused) ? repair_and_retry(r, request) : request.responder.fail(*refused);
   const auto& outcome = std::get<model::WriteOutcome>(request.verdict);
   const bool number = outcome.kind != model::ResultKind::place;
+  // The reply to a cas stays the same when it is repeated after the record has changed.
+  const bool expiry = request.expires_ms && request.method != "cas";
+  const bool batch = request.method == "batch";
+  const auto version = model::quorum_version(outcome.epoch, outcome.lsn);
   answer_.clear();
   wire::Writer w(answer_);
-  w.map(4u + (number ? 1 : 0) + (request.repeat ? 1 : 0));
+  w.map(4u + (number ? 1 : 0) + (request.repeat ? 1 : 0) + (expiry ? 1 : 0) + (batch ? 1 : 0));
   w.str("version");
-  w.bin(model::quorum_version(outcome.epoch, outcome.lsn).view());
+  w.bin(version.view());
   w.str("lsn");
   w.uint(outcome.lsn.value);
   w.str("epoch");
@@ -226,6 +237,15 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   if (request.repeat) {
     w.str("repeat");
     w.boolean(true);
+  }
+  if (expiry) {
+    w.str("expires_ms");
+    w.uint(*request.expires_ms);
+  }
+  if (batch) {
+    w.str("versions");
+    w.array(static_cast<uint32_t>(request.operations));
+    for (const auto& each : model::batch_versions(version, request.operations)) w.bin(each.view());
   }
   request.responder.ok(answer_);
 }

@@ -53,6 +53,8 @@ class Writes {
     // What it came to, once it was judged; the answer, when all that this rests on is committed.
     std::variant<std::monostate, model::WriteOutcome, base::Error> verdict;
     bool repeat = false;
+    std::optional<base::WallMs> expires_ms;  // for the reply
+    size_t operations = 0;
   };
   struct Batching {
     proto::quorum::Judge judge;

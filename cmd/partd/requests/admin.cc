@@ -1,5 +1,6 @@
 #include "cmd/partd/requests/admin.h"
 
+#include "cmd/partd/requests/table_list.h"
 #include "lib/model/recovery.h"
 #include "lib/model/table_config.h"
 #include "lib/store/engine/log_report.h"
@@ -23,6 +24,7 @@ struct Hashing {
 
 void Admin::add_handlers(rpc::Server& server) {
   server.handle("route", std::bind_front(&Admin::serve_route, this));
+  server.handle("tables", std::bind_front(&Admin::serve_tables, this));
   server.handle("hash", std::bind_front(&Admin::serve_hash, this));
   server.handle("sample", std::bind_front(&Admin::serve_sample, this));
   server.handle("drop", std::bind_front(&Admin::serve_drop, this));
@@ -96,6 +98,15 @@ void Admin::serve_route(const rpc::Call& call, rpc::Responder responder) {
     for (const auto& p : map->partitions) reply.partitions.push_back(route_of(p));
   }
   responder.ok(wire::encode(reply));
+}
+
+void Admin::serve_tables(const rpc::Call& call, const rpc::Responder& responder) {
+  if (!maps_.complete())
+    return responder.fail({Code::unavailable, "the server has not loaded the partition map of every table yet; retry"});
+  std::set<std::string> names;
+  for (const auto& name : push_.machine().tables()) names.insert(name);
+  for (const auto& name : quorum_.tables().tables()) names.insert(name);
+  responder.ok(wire::encode(list_tables(tables_, names, call.caller)));
 }
 
 void Admin::serve_hash(const rpc::Call& call, rpc::Responder responder) {

@@ -30,6 +30,7 @@ class Admin {
   bool know(const std::string& table, const rpc::Call& call, const rpc::Responder& responder,
             void (Admin::*serve)(const rpc::Call&, rpc::Responder));
   void serve_route(const rpc::Call& call, rpc::Responder responder);
+  void serve_tables(const rpc::Call& call, const rpc::Responder& responder);
   void serve_hash(const rpc::Call& call, rpc::Responder responder);
   void serve_sample(const rpc::Call& call, rpc::Responder responder);
   base::Result<model::SampleReply> sampled(const model::PartitionId& partition, uint32_t points,

@@ -18,6 +18,9 @@ void Writes::add_handlers(rpc::Server& server) {
     server.handle(std::string(method), handler);
     if (method != "delete") server.handle(std::string(method).append(model::kTtlMethodSuffix), handler);
   }
+  // Every server that has these methods also has TTLs.
+  server.handle("update", std::bind_front(&Writes::decode_write, this, "update", wire::decode_update));
+  server.handle("touch", std::bind_front(&Writes::decode_write, this, "touch", wire::decode_touch));
 }
 
 void Writes::decode_write(std::string_view method, DecodeWrite decode, const rpc::Call& call,
@@ -46,6 +49,9 @@ base::Status Writes::check_expiry(const wire::WriteRequest& request) const {
 void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeWrite decode, rpc::Responder responder,
                    bool parked) {
   const auto map = tables_.installed(request.table);
+  // Before any wait for `txnseq`, which counts the maps of the other table.
+  if (map && !map->dropped)
+    if (const auto same = wire::check_table(request, *map); !same) return responder.fail(same.error());
   if ((!map || map->dropped || request.txnseq > map->txnseq) && !parked) {
     auto params = std::make_shared<std::string>(request.params);
     const auto again = [this, params, method = std::string(method), decode, responder] {
@@ -62,13 +68,21 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
     });
   }
   count_++;
+  // Without either TTL, a touch would make the record permanent.
+  if (map && request.keep_value && !request.ttl_ms && model::default_ttl_ms(*map) == 0)
+    return responder.fail({Code::invalid, "touch needs a TTL, because table " + map->name + " has no default ttl"});
   if (map && !request.ttl_ms) request.ttl_ms = model::default_ttl_ms(*map);
   if (const auto s = check_expiry(request); !s) return responder.fail(s.error());
   if (const auto dimensions = map ? model::dimensions(map->keyspace) : 0; dimensions != 0)
     for (const auto& op : request.ops)
       if (const auto s = model::check_point_key(dimensions, op.key); !s) return responder.fail(s.error());
-  if (map && map->replication == model::Replication::quorum)
+  if (map && map->replication == model::Replication::quorum) {
+    if (request.version)
+      return responder.fail({Code::invalid,
+                             "field 'version' is not a condition, and a quorum table assigns its own versions; use the "
+                             "method cas with 'expect', or remove it"});
     return quorum_.write(request, method, std::move(responder));
+  }
   if (request.kind != model::WriteKind::write)
     return responder.fail({Code::invalid, std::string(method) + " is for quorum tables, and " +
                                               std::string(request.table) + " is a push table"});

@@ -12,10 +12,10 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   };
   // A server forwards a client's request under its own identity, after it has authorized the client.
   add({kReader | kServer}, {"get", "scan", "watch"});
-  add({kWriter | kServer}, {"put", "delete", "batch", "cas", "append", "incr"});
+  add({kWriter | kServer}, {"put", "delete", "batch", "cas", "append", "incr", "update", "touch"});
   add({kWriter | kServer}, {"put.ttl", "batch.ttl", "cas.ttl", "append.ttl", "incr.ttl"});
   add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find"});
-  add({kAnyReader | kOperator | kServer}, {"servers"});
+  add({kAnyReader | kOperator | kServer}, {"servers", "tables"});
 
   add({kOperator | kServer}, {"status", "access.status", "partition.load", "sample", "storage.usage", "quorum.report",
                               "list", "wake", "md.outcome", "md.discover"});

@@ -28,6 +28,8 @@ std::optional<uint64_t> kept_expiry(const std::optional<HeldValue>& held) {
   return held ? std::optional(held->expires_ms) : std::nullopt;
 }
 
+bool needs_record(const model::ExpectView& e) { return e.version || e.value || e.present; }
+
 base::Error refused_before() {
   return {Code::condition_failed, "the condition failed when this request was first evaluated"};
 }
@@ -54,7 +56,7 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
   if (!key) return Refusal{key.error(), {}};
   if (auto& held = key->held;
       held && held->expires_ms != 0 && model::has_expired(held->expires_ms, state_.wall_time())) {
-    if (write.kind == WriteKind::cas && !write.expect.absent) return refuse_expired(write, *held, epoch, first);
+    if (write.kind == WriteKind::cas && needs_record(write.expect)) return refuse_expired(write, *held, epoch, first);
     held.reset();
   }
   switch (write.kind) {
@@ -108,12 +110,12 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
     if (const auto it = numbers.find(write.series); it != numbers.end()) {
       const auto& p = at(it->second);
       if (p.outcome.kind == model::ResultKind::refused) return Refusal{refused_before(), p.lsn};
-      return Repeat{p.outcome, p.lsn};
+      return Repeat{p.outcome, p.lsn, expiry_written(write, p.outcome)};
     }
   }
   if (const auto* entry = window->find(write.series)) {
     if (entry->outcome.kind == model::ResultKind::refused) return Refusal{refused_before(), {}};
-    return Repeat{entry->outcome, {}};
+    return Repeat{entry->outcome, {}, expiry_written(write, entry->outcome)};
   }
   if (write.age_ms > model::kSeriesAgeMaxMs)
     return Refusal{base::Error(Code::series_expired,
@@ -128,6 +130,15 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
   return std::nullopt;
 }
 
+// A client's window does not store expiry times, so a repeat reads the time from the record.
+std::optional<base::WallMs> Judge::expiry_written(const Write& write, const model::WriteOutcome& outcome) const {
+  if (write.kind == WriteKind::write) return std::nullopt;
+  const auto key = look(write.ops[0].key);
+  if (!key || !key->held || key->held->version != model::quorum_version(outcome.epoch, outcome.lsn))
+    return std::nullopt;
+  return key->held->expires_ms;
+}
+
 Verdict Judge::judge_cas(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
   const auto& e = write.expect;
   const auto after = key.after;
@@ -137,10 +148,14 @@ Verdict Judge::judge_cas(const Write& write, const Key& key, model::Epoch epoch,
     return Refusal{std::move(error), after};
   };
   if (e.absent && key.held) return failed("the key already exists");
-  if (!e.absent && !key.held) return failed("the key does not exist");
+  if (needs_record(e) && !key.held) return failed("the key does not exist");
   if (e.version && key.held->version != *e.version) return failed("the key has a different version");
   if (e.value && key.held->value != *e.value) return failed("the key has a different value");
-  return add(write, write.ops, model::ResultKind::place, epoch, first);
+  auto op = write.ops[0];
+  std::string value;  // the view of the held value ends with the next call to the store
+  if (write.keep_value) op.value = value = key.held->value;
+  if (write.keep_ttl) op.expires_ms = kept_expiry(key.held);
+  return add(write, {&op, 1}, model::ResultKind::place, epoch, first);
 }
 
 Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {

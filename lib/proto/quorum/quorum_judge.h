@@ -80,11 +80,13 @@ struct CommittedState {
 struct Write {
   model::WriteKind kind = model::WriteKind::write;
   std::span<const model::WriteOp> ops;  // 1 or more, with different keys; of cas, append and incr 1
-  model::ExpectView expect;             // cas
+  model::ExpectView expect;             // cas; empty: no condition
   int64_t by = 1;                       // incr
   uint64_t client = 0, series = 0;      // 0: it does not say whose it is
   uint64_t age_ms = 0;                  // since it was first sent
   uint64_t ttl_ms = 0;                  // 0: none
+  bool keep_ttl = false;                // cas: an existing record keeps its expiry time
+  bool keep_value = false;              // cas: write the existing value again; needs expect.present
 };
 
 struct NewWrite {
@@ -97,6 +99,7 @@ struct NewWrite {
 struct Repeat {
   model::WriteOutcome outcome;
   model::Lsn after;
+  std::optional<base::WallMs> expires_ms{};  // of an incr, append or cas whose record is still the key's newest
 };
 struct Refusal {
   base::Error error;
@@ -132,6 +135,7 @@ class Judge {
   };
   base::Result<Key> look(std::string_view key) const;
   std::optional<Verdict> judge_series(const Write& write);
+  std::optional<base::WallMs> expiry_written(const Write& write, const model::WriteOutcome& outcome) const;
   Verdict judge_cas(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
   Verdict judge_expire(const Write& write, model::Epoch epoch, model::Lsn first);
   Verdict refuse_expired(const Write& write, const HeldValue& held, model::Epoch epoch, model::Lsn first);

@@ -1,0 +1,50 @@
+// Operations that take many requests: multi-get, count, range delete and the list of tables. None is atomic.
+//
+// As with Client, `done` is called once, from the loop, and not at all once the client is gone. Timeouts apply to each
+// request; 0 selects the client's default.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/client/client.h"
+#include "lib/model/table_list.h"
+
+namespace cantle::client {
+
+constexpr size_t kGetManyKeysMax = 10000;
+constexpr size_t kGetManyBytesMax = size_t{64} << 20;  // of values
+
+// One element per key, in the order of `keys`; empty if the key does not exist.
+using Values = std::vector<std::optional<model::GetReply>>;
+// too_large: over one of the limits above.
+void get_many(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
+              Done<Values> done);
+
+// Selects the keys that start with `prefix`; all keys if it is empty.
+model::ScanRequest prefix_range(const std::string& table, const std::string& prefix);
+
+struct RangeOptions {
+  base::Duration timeout{0};
+  // Called after each page with the count so far. Returning false ends the operation with unavailable.
+  std::function<bool(uint64_t)> progress{};
+  // remove_range only:
+  bool dry_run = false;  // count the records and delete nothing
+  model::Level write_level = model::Level::unspecified;
+};
+
+// Counts the records that `range` selects with its bounds, box and cursor. Its level defaults to the table's
+// read_level, or majority.
+void count_range(Client& client, model::ScanRequest range, RangeOptions options, Done<uint64_t> done);
+
+// Deletes the records that `range` selects and returns their number. Its level defaults to majority. A range without
+// bounds or a box is invalid, because an empty prefix is usually a mistake. An error's text says how many records were
+// deleted; the operation can be repeated.
+void remove_range(Client& client, model::ScanRequest range, RangeOptions options, Done<uint64_t> done);
+
+// The tables that the client may read or write, sorted by name.
+void list_tables(Client& client, base::Duration timeout, Done<std::vector<model::ListedTable>> done);
+
+}  // namespace cantle::client
