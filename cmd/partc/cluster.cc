@@ -1,4 +1,4 @@
-// route, status: what there is, and who serves it.
+// route, tables, status: what there is, and who serves it.
 #include <algorithm>
 #include <cstdio>
 
@@ -7,6 +7,7 @@
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
+#include "lib/client/bulk.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
@@ -92,6 +93,16 @@ base::Result<int> route(Tool& tool, const RouteFlags& flags) {
   }
   for (const auto& partition : map->partitions)
     print_partition(out, tool.flags().format, *map, partition, c->servers());
+  return daemon::kExitDone;
+}
+
+base::Result<int> tables(Tool& tool, const CommonFlags& flags) {
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(auto* c, tool.client());
+  const auto ask = [&](auto done) { client::list_tables(*c, timeout, std::move(done)); };
+  TRY_ASSIGN(const auto list, client::await<std::vector<model::ListedTable>>(tool.loop(), timeout + kSlack, ask));
+  daemon::Printer out(tool.flags().format, {"name", "replication", "keyspace", "partitions", "ttl_ms"});
+  for (const auto& t : list) out.row({t.name, t.replication, t.keyspace, t.partitions, t.ttl_ms});
   return daemon::kExitDone;
 }
 

@@ -68,6 +68,10 @@ CLI::Option* add_ttl(CLI::App* sub, CommonFlags& f, const std::string& what) {
       "--ttl", [&f](const std::string& text) { f.ttl = text; },
       "Expire " + what + " after this time (30s, 5m, 7d or never; default: the table's ttl)");
 }
+CLI::Option* add_keep_ttl(CLI::App* sub, bool& keep_ttl) {
+  return sub->add_flag("--keep-ttl", keep_ttl,
+                       "Keep the expiry time of an existing record; --ttl applies only to a new one (quorum tables)");
+}
 CLI::Option* add_show_ttl(CLI::App* sub, CommonFlags& f) {
   return sub->add_flag("--show-ttl", f.show_ttl, "Also print the expiry time and the time left, in milliseconds");
 }
@@ -103,7 +107,7 @@ struct AllFlags {
   PutFlags put;
   DeleteFlags remove;
   BatchFlags batch;
-  CasFlags cas;
+  CasFlags cas, touch;
   AppendFlags append;
   IncrFlags incr;
   ScanFlags scan, count;
@@ -112,7 +116,7 @@ struct AllFlags {
   LoadFlags load;
   VerifyFlags verify;
   RepairFlags repair;
-  CommonFlags hash;
+  CommonFlags hash, tables;
   RouteFlags route;
   StatusFlags status;
   TopFlags top;
@@ -141,6 +145,9 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(put, f.put, "10s");
   add_key_options(put, f.put);
   add_ttl(put, f.put, "the record");
+  add_keep_ttl(put, f.put.keep_ttl);
+  put->add_flag("--must-exist", f.put.must_exist,
+                "Write only if the key exists, otherwise exit with status 3 (quorum tables)");
   put->footer("example: partc put orders 2024-001 '3 apples'");
 
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
@@ -152,6 +159,14 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(remove, f.remove, "10s");
   add_key_options(remove, f.remove);
   add_box(remove, f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
+  remove
+      ->add_flag("--must-exist", f.remove.must_exist,
+                 "Report keys that do not exist and exit with status 3 (quorum tables)")
+      ->needs(keys);
+  remove
+      ->add_flag("--dry-run", f.remove.dry_run,
+                 "With --prefix or --box: print the number of records and delete nothing")
+      ->excludes(keys);
   remove->footer("example: partc delete orders --prefix 2023-");
 
   auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
@@ -179,14 +194,33 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   cas->add_flag("--delete", f.cas.remove, "Delete the key instead of writing a value")->excludes(value);
   add_timeout(cas, f.cas, "10s");
   add_key_options(cas, f.cas);
-  cas->callback([&f, value, expected] {
+  cas->callback([&f, value, expected, expect] {
+    f.cas.has_expect_version = expect->count("--expect-version") > 0;
     f.cas.has_value = value->count() > 0;
     f.cas.has_expect_value = expected->count() > 0;
   });
   add_ttl(cas, f.cas, "the record")->excludes("--delete");
+  add_keep_ttl(cas, f.cas.keep_ttl)->excludes("--delete");
   cas->footer(
       "Exits with status 4 and prints the current record on stderr if the condition fails.\n"
       "example: partc cas locks printer host-7 --expect-absent");
+
+  auto* touch = verbs.add("touch", "Give a record a new TTL and keep its value (quorum tables)", f.touch, partc::touch);
+  add_table(touch, f.touch);
+  touch->add_option("key", f.touch.key, "Key")->required();
+  add_ttl(touch, f.touch, "the record");
+  auto* held = touch->add_option("--expect-value", f.touch.expect_value, "Only if the key has this value");
+  auto* version =
+      touch->add_option("--expect-version", f.touch.expect_version, "Only if the key has this version")->excludes(held);
+  add_timeout(touch, f.touch, "10s");
+  add_key_options(touch, f.touch);
+  touch->callback([&f, held, version] {
+    f.touch.has_expect_value = held->count() > 0;
+    f.touch.has_expect_version = version->count() > 0;
+  });
+  touch->footer(
+      "Exits with status 3 if the key does not exist, or 4 if a condition was given and fails.\n"
+      "example: partc touch sessions 7f3a --ttl 30m");
 
   auto* append =
       verbs.add("append", "Append to a value and print its new length (quorum tables)", f.append, partc::append);
@@ -331,6 +365,10 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(route, f.route, "10s");
   add_key_options(route, f.route);
   route->footer("example: partc route packages bash");
+
+  auto* tables = verbs.add("tables", "List the tables", f.tables, partc::tables);
+  add_timeout(tables, f.tables, "10s");
+  tables->footer("example: partc tables -o name");
 
   auto* top = verbs.add("top", "List the busiest partitions", f.top, partc::top);
   top->add_option("table", f.top.table, "List only this table");

@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 
 namespace cantle::partc {
@@ -68,16 +69,50 @@ void say_version(Tool& tool, size_t dimensions, const std::string& key, const mo
                                                             {"txnseq", reply.txnseq.value}}));
 }
 
+// Conditional writes have no level: they always commit on a majority.
+base::Status check_quorum_level(model::Level level) {
+  if (level <= model::Level::majority) return base::ok();
+  return base::fail(Code::usage, "--must-exist commits on a majority; it cannot be combined with --level " +
+                                     std::string(to_string(level)));
+}
+
+base::Result<int> remove_existing(Tool& tool, const DeleteFlags& flags, const Common& common,
+                                  const std::vector<std::string>& keys, size_t dimensions) {
+  TRY(check_quorum_level(common.level));
+  TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+  const KeyColumns columns{dimensions, tool.flags().format};
+  int status = daemon::kExitDone;
+  const auto send = [&](size_t i, client::Done<client::Removed> done) {
+    c->remove_existing(flags.table, keys[i], {.timeout = common.timeout}, std::move(done));
+  };
+  const auto take = [&](size_t i, const base::Result<client::Removed>& removed) -> base::Status {
+    if (!removed) return base::fail(base::Error(removed.error()).wrap("deleting " + columns.describe(keys[i])));
+    if (removed->existed) {
+      say_version(tool, dimensions, keys[i], removed->reply);
+    } else {
+      tool.report(Code::not_found, columns.describe(keys[i]) + ": the key does not exist");
+      status = daemon::kExitNotThere;
+    }
+    return base::ok();
+  };
+  TRY(pipeline<client::Removed>(tool.loop(), common.timeout, keys.size(), send, take));
+  return status;
+}
+
 // All or nothing: one invalid record fails the batch.
 base::Result<std::vector<model::BatchOp>> read_batch(Tool& tool, BatchFlags flags) {
   TRY(prepare_input(tool, flags, &flags));
   std::vector<model::BatchOp> ops;
   size_t bytes = 0;
+  bool warned = false;
   base::Status status = base::ok();
   const auto refuse = [&](Code code, uint64_t line, const std::string& why) {
     if (status) status = base::fail(code, "line " + std::to_string(line) + ": " + why);
   };
   const auto add = [&](client::Entry&& e) {
+    if (e.has_version && !std::exchange(warned, true))
+      warn("warning: line " + std::to_string(e.line) +
+           ": 'version' is not a condition and is ignored; use partc cas --expect-version for a conditional write");
     bytes += e.key.size() + e.value.size();
     if (ops.size() == model::kBatchRecordsMax || bytes > model::kBatchBytesMax)
       return refuse(Code::too_large, e.line,
@@ -140,6 +175,10 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
 
 base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
+  if (flags.must_exist) {
+    TRY(check_quorum_level(common.level));
+    return put_existing(tool, flags);
+  }
   TRY_ASSIGN(auto key, parse_key(flags.key, flags));
   TRY_ASSIGN(auto value, parse_value(flags.value));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
@@ -147,7 +186,8 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(
       const auto reply,
       client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
-        c->put(flags.table, key, value, {.level = common.level, .timeout = common.timeout, .ttl_ms = common.ttl_ms},
+        c->put(flags.table, key, value,
+               {.level = common.level, .timeout = common.timeout, .ttl_ms = common.ttl_ms, .keep_ttl = flags.keep_ttl},
                std::move(done));
       }));
   say_version(tool, dimensions, key, reply);
@@ -162,6 +202,7 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
   TRY_ASSIGN(auto keys, read_keys(flags.keys, flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
+  if (flags.must_exist) return remove_existing(tool, flags, common, keys, dimensions);
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   const auto send = [&](size_t i, client::Done<model::WriteReply> done) {
     c->remove(flags.table, keys[i], {.level = common.level, .timeout = common.timeout}, std::move(done));
@@ -191,7 +232,13 @@ base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
                                                                             .ttl_ms = common.ttl_ms},
                                                                            std::move(done));
                                                                 }));
-  if (tool.flags().format != daemon::Format::table)
+  if (tool.flags().format == daemon::Format::json) {
+    daemon::Json json;
+    json.object().member("operations", count).member("version", to_string(reply.version));
+    json.member("lsn", reply.lsn.value).member("txnseq", reply.txnseq.value).key("versions").array();
+    for (const auto& version : *reply.versions) json.text(to_string(version));
+    daemon::print_line(json.end().end().str());
+  } else if (tool.flags().format != daemon::Format::table)
     daemon::print_object(tool.flags().format, {{"operations", count},
                                                {"version", to_string(reply.version)},
                                                {"lsn", reply.lsn.value},

@@ -11,6 +11,7 @@
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
+#include "lib/client/bulk.h"
 #include "lib/client/scan_release.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
@@ -212,37 +213,20 @@ base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
 }
 
 base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
-  constexpr size_t kKeysPerBatch = 1000;
-  client::WriteOptions options{.may_divide = true};
-  TRY_ASSIGN(options.level, parse_level(flags.level));
-  TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
-  std::vector<model::BatchOp> ops;
-  uint64_t deleted = 0;
-  const auto send = [&]() -> base::Status {
-    TRY(client::await<model::WriteReply>(tool.loop(), options.timeout + kSlack,
-                                         [&](auto done) { c->batch(flags.table, ops, options, std::move(done)); }));
-    deleted += ops.size();
-    ops.clear();
-    return base::ok();
-  };
   ScanFlags keys;
   static_cast<CommonFlags&>(keys) = flags;
-  if (keys.level.empty()) keys.level = "majority";  // a table's weaker read level could miss keys
   keys.prefix = flags.prefix;
   keys.box = flags.box;
-  keys.keys_only = true;
+  TRY_ASSIGN(const auto range, request_of(keys));
+  client::RangeOptions options{.dry_run = flags.dry_run, .write_level = range.level};
+  TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   TRY(key_columns(tool, keys));
-  auto status = walk(tool, keys, [&](const model::ScanRecord& r) -> base::Result<bool> {
-    ops.push_back({.op = model::Op::del, .key = r.key, .value = {}});
-    if (ops.size() == kKeysPerBatch) TRY(send());
-    return true;
-  });
-  if (status && !ops.empty()) status = send();
-  if (!status && deleted > 0)
-    status.error().text += "; at least " + std::to_string(deleted) + " records were deleted, run the command again";
-  TRY(status);
-  print_count(tool, "deleted", deleted);
+  std::optional<base::Result<uint64_t>> count;
+  client::remove_range(*c, range, options, [&](base::Result<uint64_t> result) { count = std::move(result); });
+  while (!count) tool.loop().run_for(kSlack, [&] { return count.has_value(); });  // each request has a deadline
+  TRY(*count);
+  print_count(tool, flags.dry_run ? "would_delete" : "deleted", **count);
   return daemon::kExitDone;
 }
 

@@ -1,4 +1,4 @@
-// cas, append, incr: writes that depend on what is there, once each.
+// cas, touch, append, incr: writes that depend on what is there, once each.
 #include "cmd/partc/points.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -23,13 +23,14 @@ struct Update {
   client::UpdateOptions options;
   size_t dimensions = 0;
 
-  static base::Result<Update> of(Tool& tool, const CommonFlags& flags, const std::string& key) {
+  static base::Result<Update> of(Tool& tool, const CommonFlags& flags, const std::string& key, bool keep_ttl = false) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
     TRY_ASSIGN(const auto ttl_ms, parse_ttl_flag(flags));
     TRY_ASSIGN(auto bytes, parse_key(key, flags));
     TRY_ASSIGN(const size_t coordinates, add_point(tool, flags, {&bytes, 1}));
     TRY_ASSIGN(auto* client, tool.client({.deadline = timeout}));
-    return Update{tool, *client, std::move(bytes), {.timeout = timeout, .ttl_ms = ttl_ms}, coordinates};
+    return Update{
+        tool, *client, std::move(bytes), {.timeout = timeout, .ttl_ms = ttl_ms, .keep_ttl = keep_ttl}, coordinates};
   }
   base::Result<model::WriteReply> await(const std::function<void(client::Done<model::WriteReply>)>& begin) const {
     return client::await<model::WriteReply>(tool.loop(), options.timeout + kSlack, begin);
@@ -46,6 +47,7 @@ void print(const Update& u, const model::WriteReply& reply) {
   std::vector<std::pair<std::string, daemon::Cell>> members{
       {"version", to_string(reply.version)}, {"lsn", reply.lsn.value}, {"txnseq", reply.txnseq.value}};
   if (reply.result) members.emplace_back("result", *reply.result);
+  if (reply.expires_ms) members.emplace_back("expires_ms", *reply.expires_ms);
   members.emplace_back("repeat", reply.repeat.value_or(false));
   daemon::print_object(format, KeyColumns{u.dimensions, format}.object(u.key, std::move(members)));
 }
@@ -54,7 +56,7 @@ base::Result<model::Expect> parse_expect(const CasFlags& flags) {
   model::Expect expect;
   expect.absent = flags.expect_absent;
   if (flags.has_expect_value) expect.value = flags.expect_value;
-  if (!flags.expect_version.empty()) {
+  if (flags.has_expect_version) {
     const auto raw = base::from_hex(flags.expect_version);
     const auto version = raw ? model::Version::from_bytes(*raw) : base::fail(raw.error());
     if (!version)
@@ -78,6 +80,20 @@ std::string what_is_there(const Update& u, const std::string& table) {
          (now->value.size() > kShownMax ? "… (" + std::to_string(now->value.size()) + " bytes)" : "");
 }
 
+// `has_condition`: the user gave one. Otherwise only a missing key makes the condition fail.
+base::Result<int> report(const Update& u, const std::string& table, bool has_condition,
+                         base::Result<model::WriteReply> reply) {
+  if (!reply && reply.error().code == Code::condition_failed) {
+    if (!has_condition)
+      return base::fail(Code::not_found, "table " + table + ", key " + KeyColumns{u.dimensions}.describe(u.key) +
+                                             ": the key does not exist");
+    reply.error().text += "; " + what_is_there(u, table);
+  }
+  TRY(reply);
+  print(u, *reply);
+  return daemon::kExitDone;
+}
+
 }  // namespace
 
 base::Result<int> cas(Tool& tool, const CasFlags& flags) {
@@ -87,16 +103,25 @@ base::Result<int> cas(Tool& tool, const CasFlags& flags) {
   if (!flags.remove) {
     TRY_ASSIGN(value, parse_value(flags.value));
   }
+  TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
+  const auto send = [&](auto done) { u.client.cas(flags.table, u.key, expect, value, u.options, std::move(done)); };
+  return report(u, flags.table, true, u.await(send));
+}
+
+base::Result<int> touch(Tool& tool, const CasFlags& flags) {
+  TRY_ASSIGN(const auto expect, parse_expect(flags));
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key));
-  auto reply = u.await([&](auto done) { u.client.cas(flags.table, u.key, expect, value, u.options, std::move(done)); });
-  if (!reply && reply.error().code == Code::condition_failed) {
-    auto error = std::move(reply).error();
-    error.text += "; " + what_is_there(u, flags.table);
-    return base::fail(std::move(error));
-  }
-  TRY(reply);
-  print(u, *reply);
-  return daemon::kExitDone;
+  const auto send = [&](auto done) { u.client.touch(flags.table, u.key, expect, u.options, std::move(done)); };
+  return report(u, flags.table, expect.version || expect.value, u.await(send));
+}
+
+base::Result<int> put_existing(Tool& tool, const PutFlags& flags) {
+  TRY_ASSIGN(const auto value, parse_value(flags.value));
+  TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
+  model::Expect expect;
+  expect.present = true;
+  const auto send = [&](auto done) { u.client.cas(flags.table, u.key, expect, value, u.options, std::move(done)); };
+  return report(u, flags.table, false, u.await(send));
 }
 
 base::Result<int> append(Tool& tool, const AppendFlags& flags) {

@@ -20,6 +20,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags);
 
 struct PutFlags : CommonFlags {
   std::string key, value;
+  bool keep_ttl = false, must_exist = false;
 };
 base::Result<int> put(Tool& tool, const PutFlags& flags);
 
@@ -27,6 +28,7 @@ struct DeleteFlags : CommonFlags {
   std::vector<std::string> keys;
   std::string prefix;
   std::optional<std::string> box{};
+  bool must_exist = false, dry_run = false;
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
@@ -39,9 +41,12 @@ base::Result<int> batch(Tool& tool, const BatchFlags& flags);
 // --- update.cc: quorum tables only
 struct CasFlags : CommonFlags {
   std::string key, value, expect_value, expect_version;
-  bool has_value = false, has_expect_value = false, expect_absent = false, remove = false;
+  bool has_value = false, has_expect_value = false, has_expect_version = false;
+  bool expect_absent = false, remove = false, keep_ttl = false;
 };
 base::Result<int> cas(Tool& tool, const CasFlags& flags);
+base::Result<int> touch(Tool& tool, const CasFlags& flags);
+base::Result<int> put_existing(Tool& tool, const PutFlags& flags);  // put --must-exist
 
 struct AppendFlags : CommonFlags {
   std::string key, value;
@@ -97,6 +102,8 @@ struct RouteFlags : CommonFlags {
   std::string key;
 };
 base::Result<int> route(Tool& tool, const RouteFlags& flags);
+
+base::Result<int> tables(Tool& tool, const CommonFlags& flags);
 
 struct StatusFlags : CommonFlags {
   std::string at, server, wait = "0s";
