@@ -26,7 +26,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({.roles = kServer, .audited = true}, {"drop"});
   add({kServer}, {"md.store", "md.abort", "map.changed", "mover.view", "repair.read"});
   add({kServer}, {"push.write", "push.read", "push.scan", "bulk.begin", "bulk.block", "bulk.end", "digest", "epochs",
-                  "beacon", "horizon.sync"});
+                  "beacon", "health", "horizon.sync"});
   add({kServer}, {"pipe.open", "pipe.cut", "pipe.block", "pipe.commit", "pipe.ack", "quorum.beacon", "quorum.suspect",
                   "quorum.release", "quorum.outside", "quorum.snapshot", "quorum.blocks", "quorum.lend"});
   return rules;
