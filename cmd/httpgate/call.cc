@@ -71,7 +71,8 @@ void Call::stream(std::string_view lines) {
 }
 
 void Call::fail(base::Error error) {
-  const bool may_have_written = command.is_write() && map;
+  const bool may_have_written =
+      map && (command.is_write() || (command.operation == Operation::delete_prefix && !command.dry_run));
   if (error.code == Code::outcome_unknown && !may_have_written) error.code = Code::unavailable;
   if (map && (error.code == Code::invalid || error.code == Code::conflict))
     client().refresh_in_background(command.table);
@@ -93,7 +94,7 @@ void Call::fail(base::Error error) {
   if (response.status == 412 && !error.detail.empty())
     response.add_header("ETag", '"' + base::escape(error.detail) + '"');
   // The random part spreads the retries after an outage.
-  if (response.status == 503 || (response.status == 504 && command.sequence))
+  if (response.status == 503 || (response.status == 504 && (command.sequence || !command.is_write())))
     response.add_header("Retry-After", std::to_string(1 + (error.retry_after_ms / 1000) + loop_.random().below(2)));
   respond(response);
 }

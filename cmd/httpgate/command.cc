@@ -1,7 +1,6 @@
 #include "cmd/httpgate/command.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <set>
 
@@ -15,35 +14,6 @@ namespace cantle::httpgate {
 using base::Code;
 
 namespace {
-
-struct Route {
-  std::string_view method;
-  std::string_view resource;  // follows /v1/tables/TABLE/; a key follows a final slash
-  Operation operation;
-  std::string_view name, parameters;
-};
-
-constexpr std::string_view kScanParameters =
-    "prefix begin end after point box limit reverse keys_only consistent level timeout";
-constexpr std::array<Route, 10> kRoutes{{
-    {"GET", "records/", Operation::get, "get", "key point level timeout"},
-    {"PUT", "records/", Operation::put, "put", "key point ttl level timeout"},
-    {"DELETE", "records/", Operation::del, "delete", "key point level timeout"},
-    {"POST", "incr/", Operation::incr, "incr", "key by point ttl timeout"},
-    {"POST", "append/", Operation::append, "append", "key point ttl timeout"},
-    {"POST", "batch", Operation::batch, "batch", "per_partition ttl level timeout"},
-    {"GET", "records", Operation::scan, "scan", kScanParameters},
-    {"GET", "scan", Operation::scan, "scan", kScanParameters},
-    {"GET", "watch", Operation::watch, "watch", "prefix box from initial timeout"},
-    {"POST", "watch", Operation::watch, "watch", "prefix box timeout"},
-}};
-
-// Removes the text up to and including the next separator, and returns it without the separator.
-std::string_view take_until(std::string_view& text, char separator) {
-  const auto word = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(word.size() + 1, text.size()));
-  return word;
-}
 
 bool has_word(std::string_view words, std::string_view word) {
   while (!words.empty())
@@ -110,6 +80,9 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "consistent") return assign(c.consistent, parse_boolean(value));
   if (name == "initial") return assign(c.initial, parse_boolean(value));
   if (name == "per_partition") return assign(c.per_partition, parse_boolean(value));
+  if (name == "keep_ttl") return assign(c.keep_ttl, parse_boolean(value));
+  if (name == "report_existed") return assign(c.report_existed, parse_boolean(value));
+  if (name == "dry_run") return assign(c.dry_run, parse_boolean(value));
   // An empty cursor is usually an unset variable, and would silently skip changes.
   if (value.empty() && (name == "from" || name == "box")) return base::fail(Code::invalid, "it is empty");
   if (name == "key" && !c.key.empty()) return base::fail(Code::invalid, "the path already has a key");
@@ -142,10 +115,11 @@ base::Status read_query(std::string_view query, const Route& route, Command& com
   return base::ok();
 }
 
-base::Result<const Route*> find_route(std::string_view method, std::string_view resource) {
+base::Result<const Route*> find_route(std::string_view method, std::string_view resource, bool has_table) {
   base::Error error(Code::usage, "");
   for (const auto& route : kRoutes) {
-    if (route.resource.ends_with('/') ? !resource.starts_with(route.resource) : resource != route.resource) continue;
+    if (route.has_table() != has_table) continue;
+    if (route.has_key() ? !resource.starts_with(route.path) : resource != route.path) continue;
     if (route.method == (method == "HEAD" ? "GET" : method)) return &route;
     error.detail.append(error.detail.empty() ? "" : ", ").append(route.method == "GET" ? "GET, HEAD" : route.method);
   }
@@ -159,15 +133,18 @@ base::Status read_condition(const http::Request& request, Command& command) {
   auto match = request.header("if-match");
   const auto none_match = request.header("if-none-match");
   if (!match && !none_match) return base::ok();
-  if (command.operation != Operation::put && command.operation != Operation::del)
-    return base::fail(Code::invalid, std::string(command.name) + " cannot be conditional; use PUT or DELETE");
-  if (command.level != model::Level::unspecified && command.level != model::Level::majority)
-    return base::fail(Code::invalid, "a conditional write always uses level majority");
-  if (match ? none_match || match->find_first_of("*,") != std::string_view::npos : none_match != "*")
-    return base::fail(Code::invalid, "a write takes either If-Match with one ETag, or If-None-Match: *");
+  if (!takes_condition(command.operation))
+    return base::fail(Code::invalid,
+                      std::string(command.name) + " cannot be conditional; use PUT or DELETE of one key");
+  if (command.report_existed) return base::fail(Code::invalid, "report_existed cannot be combined with a condition");
+  if (match ? none_match || match->find(',') != std::string_view::npos : none_match != "*")
+    return base::fail(Code::invalid, "a write takes either If-Match with one ETag or *, or If-None-Match: *");
+  if (none_match && command.operation == Operation::touch)
+    return base::fail(Code::invalid, "touch needs an existing record; remove If-None-Match");
   auto& expect = command.expect.emplace();
   expect.absent = !match;
-  if (!match) return base::ok();
+  if (match == "*") expect.present = true;
+  if (!match || match == "*") return base::ok();
   if (match->size() > 1 && match->starts_with('"') && match->ends_with('"'))
     match = match->substr(1, match->size() - 2);
   const auto version = model::Version::from_bytes(base::from_hex(*match).value_or(""));
@@ -187,6 +164,8 @@ base::Status read_sequence(const http::Request& request, Command& command) {
   const auto series = request.header("cantle-series");
   const auto age = request.header("cantle-age-ms");
   if (!id && !series && !age) return base::ok();
+  if (!command.is_write())
+    return base::fail(Code::invalid, "a prefix delete is not deduplicated; remove Cantle-Client and Cantle-Series");
   if (!id || !series) return base::fail(Code::invalid, "send both Cantle-Client and Cantle-Series, or neither");
   if (id->empty() || id->size() > kClientIdMax)
     return base::fail(Code::invalid, "Cantle-Client must have 1 to " + std::to_string(kClientIdMax) + " characters");
@@ -218,9 +197,21 @@ base::Status read_body(const http::Request& request, Command& command) {
     if (request.body.size() > model::kValueMax)
       return base::fail(Code::too_large,
                         "the value exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
-  } else if (operation != Operation::batch && !request.body.empty()) {
+  } else if (operation != Operation::batch && operation != Operation::multi_get && !request.body.empty()) {
     return base::fail(Code::invalid, std::string(command.name) + " takes no body; put parameters in the URL");
   }
+  return base::ok();
+}
+
+base::Status check_combination(const Command& c) {
+  if ((c.expect || c.keep_ttl || c.report_existed) && c.level != model::Level::unspecified &&
+      c.level != model::Level::majority)
+    return base::fail(Code::invalid, "a conditional write, keep_ttl and report_existed always use level majority");
+  if (c.operation == Operation::touch && !c.ttl_ms)
+    return base::fail(Code::invalid, "touch needs the parameter ttl, such as 30s or never");
+  if (c.operation == Operation::delete_prefix && c.prefix.empty())
+    return base::fail(Code::invalid,
+                      "give a key, or a prefix that is not empty; to delete all records, drop the table");
   return base::ok();
 }
 
@@ -229,24 +220,27 @@ base::Status read_body(const http::Request& request, Command& command) {
 base::Result<Command> parse_command(const http::Request& request) {
   constexpr std::string_view kTables = "/v1/tables/";
   auto path = request.path();
-  path.remove_prefix(path.starts_with(kTables) ? kTables.size() : path.size());
-  const auto table = take_until(path, '/');
+  const bool has_table = path.starts_with(kTables);
+  if (has_table) path.remove_prefix(kTables.size());
+  const auto table = has_table ? take_until(path, '/') : "";
   std::string resource(path);
-  if (has_parameter(request.query(), "key") && has_word("records incr append", resource)) resource += '/';
-  TRY_ASSIGN(const auto* route, find_route(request.method, resource));
+  if (has_parameter(request.query(), "key") && has_word("records incr append touch", resource)) resource += '/';
+  TRY_ASSIGN(const auto* route, find_route(request.method, resource, has_table));
 
   Command command;
   command.operation = route->operation;
   command.name = route->name;
+  if (!needs_cluster(command.operation)) return command;
   TRY_ASSIGN(command.table, percent_decode(table));
-  TRY(model::validate_table_name(command.table));
-  TRY_ASSIGN(command.key, percent_decode(resource.substr(route->resource.size())));
+  if (has_table) TRY(model::validate_table_name(command.table));
+  TRY_ASSIGN(command.key, percent_decode(resource.substr(route->path.size())));
   TRY(read_query(request.query(), *route, command));
   TRY(read_body(request, command));
-  if (command.is_write()) {
+  if (command.is_write() || command.operation == Operation::delete_prefix) {
     TRY(read_sequence(request, command));
     TRY(read_condition(request, command));
   }
+  TRY(check_combination(command));
   return command;
 }
 

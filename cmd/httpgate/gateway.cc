@@ -1,6 +1,8 @@
 #include "cmd/httpgate/gateway.h"
 
 #include "cmd/httpgate/admission.h"
+#include "cmd/httpgate/bulk.h"
+#include "cmd/httpgate/openapi.h"
 #include "cmd/httpgate/records.h"
 #include "cmd/httpgate/scans.h"
 #include "lib/daemon/json.h"
@@ -41,9 +43,10 @@ void Gateway::handle(const http::ExchangePtr& exchange) {
   const auto& request = exchange->request();
   if (const auto allowed = check_not_from_web_page(request, options_.hosts); !allowed)
     return call->fail(allowed.error());
-  if (request.path() == "/v1/health" && (request.method == "GET" || request.method == "HEAD"))
-    return report_health(*call);
   if (const auto admitted = admit(call); !admitted) return call->fail(admitted.error());
+  if (call->command.operation == Operation::health) return report_health(*call);
+  if (call->command.operation == Operation::openapi) return call->respond({.body = openapi_description()});
+  if (call->command.operation == Operation::tables) return list_tables(call);
   find_map(call, loop_.now() + (call->command.timeout.count() > 0 ? call->command.timeout : options_.timeout));
 }
 
@@ -63,6 +66,7 @@ base::Status Gateway::admit(const CallPtr& call) {
   const auto& request = call->exchange().request();
   auto& command = call->command;
   TRY_ASSIGN(command, parse_command(request));
+  if (!needs_cluster(command.operation)) return base::ok();
   if (command.timeout.count() == 0 && command.operation != Operation::watch) command.timeout = options_.timeout;
   TRY_ASSIGN(const auto token, bearer_token(request));
   TRY_ASSIGN(auto* session, sessions_.open(token));
@@ -76,6 +80,9 @@ base::Status Gateway::execute(const CallPtr& call) {
     case Operation::batch: return write_batch(call);
     case Operation::scan: return start_scan(call);
     case Operation::watch: return watches_.start(call);
+    case Operation::multi_get: return get_records(call);
+    case Operation::count: return count_records(call);
+    case Operation::delete_prefix: return delete_prefix(call);
     default: return write_record(call);
   }
 }
@@ -83,7 +90,6 @@ base::Status Gateway::execute(const CallPtr& call) {
 void Gateway::report_health(Call& call) const {
   daemon::Json json;
   json.object().member("status", "ok").member("connections", connections()).member("tokens", tokens());
-  call.command.name = "health";
   call.respond({.body = json.member("watches", watches()).end().str() + "\n"});
 }
 

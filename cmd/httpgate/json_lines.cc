@@ -63,13 +63,40 @@ base::Result<std::optional<uint64_t>> take_expiry(Fields& fields) {
   return static_cast<uint64_t>(ms);
 }
 
-base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dimensions) {
+// Accepts `version` only as a scan prints it, so that the output of a scan is a valid batch.
+base::Result<bool> take_version(Fields& fields, model::Op op) {
+  const auto field = fields.extract("version");
+  if (!field) return false;
+  if (op == model::Op::del || !model::Version::from_bytes(base::from_hex(field.mapped().text).value_or("")))
+    return bad_field("version", "is not a condition; remove it, or use PUT or DELETE with If-Match");
+  return true;
+}
+
+base::Result<Fields> parse_fields(std::string_view line) {
   TRY_ASSIGN(auto members, client::parse_json_object(line, kFieldsMax));
   Fields fields;
   for (auto& member : members)
     if (const auto name = member.name; !fields.emplace(name, std::move(member)).second)
       return bad_field(name, "is repeated");
+  return fields;
+}
 
+base::Result<std::string> parse_key_item(std::string_view item, size_t dimensions) {
+  TRY_ASSIGN(auto fields,
+             parse_fields(item.starts_with('"') ? "{\"key\":" + std::string(item) + "}" : std::string(item)));
+  TRY_ASSIGN(const auto key, take_bytes(fields, "key"));
+  TRY_ASSIGN(const auto point, take_point(fields, dimensions));
+  fields.erase("version");  // so that the output of a keys_only scan is a valid list
+  fields.erase("expires_ms");
+  if (!fields.empty()) return bad_field(fields.begin()->first, "is unknown; use key, point");
+  if (!key) return bad_field("key", "is missing");
+  TRY(wire::check_key(*key));
+  return model::join_point_key(dimensions, point, *key);
+}
+
+base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dimensions, bool has_ttl,
+                                              bool& has_versions) {
+  TRY_ASSIGN(auto fields, parse_fields(line));
   model::BatchOp op;
   TRY_ASSIGN(const auto key, take_bytes(fields, "key"));
   TRY_ASSIGN(auto value, take_bytes(fields, "value"));
@@ -79,7 +106,9 @@ base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dime
     if (deleted.mapped().text == "true") op.op = model::Op::del;
   }
   TRY_ASSIGN(op.expires_ms, take_expiry(fields));
-  fields.erase("version");  // so that the output of a scan is a valid batch
+  TRY_ASSIGN(const bool scanned, take_version(fields, op.op));
+  has_versions = has_versions || scanned;
+  if (scanned && !has_ttl && !op.expires_ms) op.expires_ms = 0;
   if (!fields.empty())
     return bad_field(fields.begin()->first, "is unknown; use key, value, deleted, point, expires_ms");
   if (!key) return bad_field("key", "is missing");
@@ -143,11 +172,12 @@ base::Status for_each_item(std::string_view body, const std::function<base::Stat
 
 }  // namespace
 
-base::Result<std::vector<model::BatchOp>> parse_batch(std::string_view body, size_t dimensions) {
-  std::vector<model::BatchOp> ops;
+base::Result<Batch> parse_batch(std::string_view body, size_t dimensions, bool has_ttl) {
+  Batch batch;
+  auto& ops = batch.ops;
   size_t bytes = 0;
   TRY(for_each_item(body, [&](std::string_view item) -> base::Status {
-    TRY_ASSIGN(auto op, parse_batch_line(item, dimensions));
+    TRY_ASSIGN(auto op, parse_batch_line(item, dimensions, has_ttl, batch.has_versions));
     bytes += op.key.size() + op.value.size();
     if (ops.size() == model::kBatchRecordsMax || bytes > model::kBatchBytesMax)
       return base::fail(Code::too_large, "the batch exceeds the limit of " + std::to_string(model::kBatchRecordsMax) +
@@ -156,7 +186,18 @@ base::Result<std::vector<model::BatchOp>> parse_batch(std::string_view body, siz
     ops.push_back(std::move(op));
     return base::ok();
   }));
-  return ops;
+  return batch;
+}
+
+base::Result<std::vector<std::string>> parse_keys(std::string_view body, size_t dimensions, size_t keys_max) {
+  std::vector<std::string> keys;
+  TRY(for_each_item(body, [&](std::string_view item) -> base::Status {
+    if (keys.size() == keys_max)
+      return base::fail(Code::too_large, "the request exceeds the limit of " + std::to_string(keys_max) + " keys");
+    TRY_ASSIGN(keys.emplace_back(), parse_key_item(trim_json_space(item), dimensions));
+    return base::ok();
+  }));
+  return keys;
 }
 
 std::string record_line(const model::ScanRecord& record, size_t dimensions, bool keys_only) {
@@ -167,6 +208,18 @@ std::string record_line(const model::ScanRecord& record, size_t dimensions, bool
   json.member("version", to_string(record.version));
   if (record.expires_ms) json.member("expires_ms", *record.expires_ms);
   return json.end().str() + "\n";
+}
+
+std::string lookup_line(const std::string& key, std::optional<model::GetReply> reply, size_t dimensions) {
+  if (reply) {
+    model::ScanRecord record{key, std::move(reply->value), reply->version};
+    record.expires_ms = reply->expires_ms;
+    return record_line(record, dimensions, false);
+  }
+  const auto parts = model::split_point_key(dimensions, key);
+  daemon::Json json;
+  add_key(json.object(), parts.name, parts.point);
+  return json.member("found", false).end().str() + "\n";
 }
 
 std::string change_line(const model::WatchEvent& event) {

@@ -6,10 +6,18 @@
 
 namespace cantle::httpgate {
 
-// `dimensions` is 0 unless the table is spatial. An error names the first bad line.
-base::Result<std::vector<model::BatchOp>> parse_batch(std::string_view body, size_t dimensions);
+struct Batch {
+  std::vector<model::BatchOp> ops;
+  bool has_versions = false;  // some records come from a scan
+};
+
+// A body is JSON lines or a JSON array. `dimensions` is 0 unless the table is spatial. An error names the first bad
+// item. A record from a scan that has no expiry stays permanent, unless the request `has_ttl`.
+base::Result<Batch> parse_batch(std::string_view body, size_t dimensions, bool has_ttl);
+base::Result<std::vector<std::string>> parse_keys(std::string_view body, size_t dimensions, size_t keys_max);
 
 std::string record_line(const model::ScanRecord& record, size_t dimensions, bool keys_only);
+std::string lookup_line(const std::string& key, std::optional<model::GetReply> reply, size_t dimensions);
 std::string change_line(const model::WatchEvent& event);
 std::string cursor_line(model::WatchEvent::Type type, std::string_view cursor);
 

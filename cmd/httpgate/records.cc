@@ -31,28 +31,60 @@ void answer_get(Call& call, model::GetReply reply) {
   call.respond(response);
 }
 
-client::Done<model::WriteReply> write_answerer(const CallPtr& call, size_t batch_size = 0) {
-  return [call, batch_size](const base::Result<model::WriteReply>& reply) {
-    if (!reply) return call->fail(reply.error());
-    const auto operation = call->command.operation;
-    const auto version = to_string(reply->version);
-    daemon::Json json;
-    json.object().member("version", version);
-    if (operation == Operation::batch) json.member("operations", batch_size);
-    if (reply->result) json.member(operation == Operation::incr ? "value" : "length", *reply->result);
-    if (call->command.sequence) json.member("repeat", reply->repeat.value_or(false));
-    http::Response response{.body = json.end().str() + "\n"};
-    if (operation != Operation::batch && operation != Operation::del) response.add_header("ETag", '"' + version + '"');
-    call->respond(response);
+// `json` is an open object with the members that only this operation has.
+void answer_write(Call& call, const model::WriteReply& reply, daemon::Json json) {
+  const auto operation = call.command.operation;
+  const auto version = to_string(reply.version);
+  json.member("version", version);
+  if (reply.result) json.member(operation == Operation::incr ? "value" : "length", *reply.result);
+  if (reply.expires_ms && operation != Operation::del) json.member("expires_ms", *reply.expires_ms);
+  if (call.command.sequence) json.member("repeat", reply.repeat.value_or(false));
+  http::Response response{.body = json.end().str() + "\n"};
+  if (operation != Operation::batch && operation != Operation::del) response.add_header("ETag", '"' + version + '"');
+  call.respond(response);
+}
+
+client::Done<model::WriteReply> write_answerer(const CallPtr& call) {
+  return [call](base::Result<model::WriteReply> reply) {
+    if (reply) return answer_write(*call, *reply, daemon::Json().object());
+    // A touch without If-Match has only one condition: that the record exists.
+    if (reply.error().code == base::Code::condition_failed && call->command.operation == Operation::touch &&
+        !call->command.expect)
+      reply.error().code = base::Code::not_found;
+    call->fail(reply.error());
   };
 }
 
-client::WriteOptions write_options(const Command& c) {
+client::Done<client::Removed> removal_answerer(const CallPtr& call) {
+  return [call](const base::Result<client::Removed>& removed) {
+    if (!removed) return call->fail(removed.error());
+    if (!removed->existed) return call->respond({.body = "{\"existed\":false}\n"});
+    answer_write(*call, removed->reply, daemon::Json().object().member("existed", true));
+  };
+}
+
+client::Done<model::WriteReply> batch_answerer(const CallPtr& call, const Batch& batch) {
+  return [call, size = batch.ops.size(), warn = batch.has_versions](const base::Result<model::WriteReply>& reply) {
+    if (!reply) return call->fail(reply.error());
+    daemon::Json json;
+    json.object();
+    if (warn)
+      json.member("warning", "the version fields were not checked; for a conditional write, use PUT with If-Match");
+    json.member("operations", size).key("versions").array();
+    for (const auto& version : reply->versions.value_or(std::vector<model::Version>())) json.text(to_string(version));
+    answer_write(*call, *reply, std::move(json.end()));
+  };
+}
+
+client::WriteOptions write_options(const Call& call) {
+  const auto& c = call.command;
   return {.level = c.level,
           .timeout = c.timeout,
           .may_divide = c.per_partition,
           .sequence = c.sequence,
-          .ttl_ms = c.ttl_ms};
+          .ttl_ms = c.ttl_ms,
+          .keep_ttl = c.keep_ttl,
+          .dimensions = call.dimensions()};
 }
 
 }  // namespace
@@ -73,33 +105,43 @@ base::Status write_record(const CallPtr& call) {
   TRY_ASSIGN(auto key, call->stored_key(c.key));
   auto& client = call->client();
   auto& value = call->exchange().request().body;
-  const client::UpdateOptions update{.timeout = c.timeout, .sequence = c.sequence, .ttl_ms = c.ttl_ms};
+  const client::UpdateOptions update{.timeout = c.timeout,
+                                     .sequence = c.sequence,
+                                     .ttl_ms = c.ttl_ms,
+                                     .keep_ttl = c.keep_ttl,
+                                     .dimensions = call->dimensions()};
   const bool put = c.operation == Operation::put;
-  if (c.expect)
+  if (c.operation == Operation::touch)
+    client.touch(c.table, std::move(key), c.expect.value_or(model::Expect()), update, write_answerer(call));
+  else if (c.report_existed)
+    client.remove_existing(c.table, std::move(key), update, removal_answerer(call));
+  else if (c.expect)
     client.cas(c.table, std::move(key), *c.expect, put ? std::optional(std::move(value)) : std::nullopt, update,
                write_answerer(call));
   else if (put)
-    client.put(c.table, std::move(key), std::move(value), write_options(c), write_answerer(call));
+    client.put(c.table, std::move(key), std::move(value), write_options(*call), write_answerer(call));
   else if (c.operation == Operation::incr)
     client.incr(c.table, std::move(key), c.by, update, write_answerer(call));
   else if (c.operation == Operation::append)
     client.append(c.table, std::move(key), std::move(value), update, write_answerer(call));
   else
-    client.remove(c.table, std::move(key), write_options(c), write_answerer(call));
+    client.remove(c.table, std::move(key), write_options(*call), write_answerer(call));
   return base::ok();
 }
 
 base::Status write_batch(const CallPtr& call) {
   const auto& c = call->command;
-  TRY_ASSIGN(auto ops, parse_batch(std::exchange(call->exchange().request().body, {}), call->dimensions()));
+  TRY_ASSIGN(auto batch,
+             parse_batch(std::exchange(call->exchange().request().body, {}), call->dimensions(), c.ttl_ms.has_value()));
+  auto& ops = batch.ops;
   const auto elsewhere = [&](const model::BatchOp& op) {
     return model::find_by_key(*call->map, op.key) != model::find_by_key(*call->map, ops.front().key);
   };
   if (!c.per_partition && !c.sequence && std::any_of(ops.begin(), ops.end(), elsewhere))
     return base::fail(base::Code::invalid,
                       "an atomic batch must stay within one partition; per_partition=true sends one batch to each");
-  auto done = write_answerer(call, ops.size());
-  call->client().batch(c.table, std::move(ops), write_options(c), std::move(done));
+  auto done = batch_answerer(call, batch);
+  call->client().batch(c.table, std::move(ops), write_options(*call), std::move(done));
   return base::ok();
 }
 

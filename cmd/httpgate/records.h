@@ -6,7 +6,7 @@
 namespace cantle::httpgate {
 
 base::Status get_record(const CallPtr& call);
-base::Status write_record(const CallPtr& call);  // put, delete, incr and append
+base::Status write_record(const CallPtr& call);  // put, delete, incr, append and touch
 base::Status write_batch(const CallPtr& call);
 
 }  // namespace cantle::httpgate

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "cmd/httpgate/json_lines.h"
+#include "lib/client/bulk.h"
+#include "lib/client/scan_release.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/scan_filter.h"
@@ -14,13 +16,6 @@ namespace {
 constexpr uint32_t kPageBytes = uint32_t{256} << 10;
 constexpr uint64_t kPageRecords = 2000;
 
-// The first key after all keys with this prefix; empty if there is none.
-std::string end_of_prefix(std::string prefix) {
-  prefix.erase(prefix.find_last_not_of('\xff') + 1);
-  if (!prefix.empty()) prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  return prefix;
-}
-
 void fetch_page(const CallPtr& call, model::ScanRequest request, uint64_t left) {
   request.limit = static_cast<uint32_t>(std::min(left, kPageRecords));
   call->client().scan(request, call->command.timeout,
@@ -30,7 +25,13 @@ void fetch_page(const CallPtr& call, model::ScanRequest request, uint64_t left) 
                         for (const auto& record : page->records)
                           lines += record_line(record, call->dimensions(), request.keys_only);
                         left -= std::min<uint64_t>(left, page->records.size());
+                        // Frees the snapshot of a consistent scan that reaches its limit or loses its reader.
+                        const auto release = [call, cursor = page->cursor] {
+                          client::release_scan(call->client(), call->command.table, cursor);
+                        };
                         call->stream(lines);
+                        if (request.consistent && call->exchange().closed()) return release();
+                        if (request.consistent) call->exchange().on_closed(release);
                         if (left == 0 || page->cursor.empty()) return call->exchange().end_stream();
                         request.cursor = page->cursor;
                         call->exchange().when_writable([call, request, left] { fetch_page(call, request, left); });
@@ -39,20 +40,27 @@ void fetch_page(const CallPtr& call, model::ScanRequest request, uint64_t left) 
 
 }  // namespace
 
-base::Status start_scan(const CallPtr& call) {
-  const auto& c = call->command;
+base::Result<model::ScanRequest> selected_range(const Call& call) {
+  const auto& c = call.command;
   const bool range = !c.begin.empty() || !c.end.empty();
   if (range && !c.prefix.empty()) return base::fail(base::Code::invalid, "prefix cannot be combined with begin or end");
-  if (call->dimensions() > 0 && (range || !c.prefix.empty()))
+  if (call.dimensions() > 0 && (range || !c.prefix.empty()))
     return base::fail(base::Code::invalid, "a spatial table is not ordered by key; use the parameter box");
+  auto request = client::prefix_range(c.table, c.prefix);
+  if (range) {
+    request.begin = c.begin;
+    request.end = c.end;
+  }
+  if (!c.box.empty()) request.box = c.box;
+  return request;
+}
+
+base::Status start_scan(const CallPtr& call) {
+  const auto& c = call->command;
   if (!c.point.empty() && c.after.empty())
     return base::fail(base::Code::invalid, "a scan takes point only together with after; use box to select points");
 
-  model::ScanRequest request;
-  request.table = c.table;
-  request.begin = range ? c.begin : c.prefix;
-  request.end = range ? c.end : end_of_prefix(c.prefix);
-  if (!c.box.empty()) request.box = c.box;
+  TRY_ASSIGN(auto request, selected_range(*call));
   request.reverse = c.reverse;
   request.keys_only = c.keys_only;
   request.consistent = c.consistent;

@@ -5,6 +5,9 @@
 
 namespace cantle::httpgate {
 
+// The records that the parameters prefix, begin, end and box select.
+base::Result<model::ScanRequest> selected_range(const Call& call);
+
 // Either returns an error or takes over answering the call.
 base::Status start_scan(const CallPtr& call);
 

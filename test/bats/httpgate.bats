@@ -166,6 +166,106 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   assert_json .expires_ms "null null $expires $expires"
 }
 
+@test "touch, keep_ttl and incr set, keep and report the expiry" {
+  table
+  request 404 POST "$T/touch/k?ttl=1h"
+  request 200 PUT "$T/records/k?ttl=1m" -d v
+  old=$(header ETag)
+  request 400 POST "$T/touch/k"
+  request 200 POST "$T/touch/k?ttl=1h" -H "If-Match: $old"
+  expires=$(jq .expires_ms body)
+  ((expires > $(now_ms) + 3000000))
+  request 412 POST "$T/touch/k?ttl=1s" -H "If-Match: $old"
+  request 200 GET "$T/scan"
+  assert_json '.value, .expires_ms' "v $expires"
+  request 200 PUT "$T/records/k?keep_ttl" -d 7
+  request 200 POST "$T/incr/k?ttl=5s"
+  assert_json '.value, .expires_ms' "8 $expires"
+  request 200 POST "$T/touch?key=k&ttl=never"
+  request 200 GET "$T/scan"
+  assert_json '.value, .expires_ms' '8 null'
+}
+
+@test "a write can require that the key exists, and a delete can report it" {
+  table
+  request 412 PUT "$T/records/k" -d v -H 'If-Match: *'
+  request 412 DELETE "$T/records/k" -H 'If-Match: *'
+  request 200 DELETE "$T/records/k?report_existed"
+  assert_json .existed false
+  request 200 PUT "$T/records/k" -d old
+  request 200 PUT "$T/records/k" -d new -H 'If-Match: *'
+  assert_equal "$(partc get "$NAME" k)" new
+  for repeat in false true; do
+    request 200 DELETE "$T/records/k?report_existed" -H 'Cantle-Client: c' -H 'Cantle-Series: 1'
+    assert_json '.existed, .repeat' "true $repeat"
+  done
+  request 404 GET "$T/records/k"
+  table push
+  request 400 DELETE "$T/records/k?report_existed"
+  request 400 PUT "$T/records/k?keep_ttl" -d v
+}
+
+@test "multi-get, count, prefix delete and the list of tables" {
+  for kind in quorum push; do
+    table "$kind"
+    request 200 POST "$T/batch" --data-binary @<(seq -f '{"key":"k%02g","value":"v"}' 30)
+    jq -r '.versions[]' body >versions
+    request 200 POST "$T/get" --data-binary @<(seq -f '"k%02g"' 30)
+    assert_equal "$(jq -r .version body)" "$(<versions)"
+    request 200 POST "$T/get" -d '["k02", {"key": "none"}, "k01"]'
+    assert_json '.key, .value, .found' 'k02 v null none null false k01 v null'
+    request 413 POST "$T/get" --data-binary @<(seq -f '"%g"' 10001)
+
+    for query in '' '?prefix=' '?prefix=k&key=k01'; do request 400 DELETE "$T/records$query"; done
+    request 400 DELETE "$T/records?prefix=k" -H 'If-Match: *'
+    request 200 DELETE "$T/records?prefix=k1&dry_run"
+    assert_json '.count, .dry_run' '10 true'
+    request 200 GET "$T/count"
+    assert_json .count 30
+    request 200 DELETE "$T/records?prefix=k1"
+    assert_json '.count, .dry_run' '10 false'
+    request 200 GET "$T/count?begin=k05&end=k25"
+    assert_json .count 10
+    request 200 GET "$CANTLE_HTTP/v1/tables"
+    assert_json ".tables[] | select(.name == \"$NAME\") | .replication, .keyspace" "$kind range"
+  done
+}
+
+@test "a scan copied to a batch keeps its expiry, and a version is never ignored silently" {
+  table
+  zkctl table set "$NAME" ttl 12h
+  expiring() { request 200 PUT "$T/records/b" -d v && request 200 GET "$T/records/b" && [ -n "$(header Cantle-Expires-Ms)" ]; }
+  wait_for 30 expiring
+  request 200 PUT "$T/records/a?ttl=never" -d v
+  request 200 GET "$T/scan"
+  cp body before
+  request 200 POST "$T/batch" --data-binary @before
+  assert_output --partial '"warning":"the version fields were not checked'
+  request 200 GET "$T/scan"
+  assert_equal "$(jq .expires_ms body)" "$(jq .expires_ms before)"
+  for edit in '.version = 3' '{key, version, deleted: true}'; do
+    request 400 POST "$T/batch" --data-binary @<(jq -c "$edit" before)
+    assert_output --partial 'is not a condition'
+  done
+}
+
+@test "consistent scans that end at their limit free their snapshots" {
+  table
+  request 200 POST "$T/batch" --data-binary @<(seq -f '{"key":"k%g","value":"v"}' 3)
+  for _ in $(seq 30); do request 200 GET "$T/scan?consistent&limit=1&timeout=5s"; done
+}
+
+@test "a write through the map of a dropped spatial table is not stored in its successor" {
+  table quorum space:2
+  request 200 PUT "$T/records/k?point=1,2" -d old
+  zkctl table drop "$NAME" --accept-loss
+  wait_for 30 zkctl table create "$NAME" --replication quorum --keyspace range
+  wait_for 30 partc put "$NAME" first v
+  request 409 PUT "$T/records/k?point=1,2" -d new
+  request 200 PUT "$T/records/k" -d new
+  assert_equal "$(partc scan "$NAME" --json | jq -r .key | paste -sd' ')" 'first k'
+}
+
 @test "spatial tables take points and boxes" {
   table quorum space:2
   watch_into events "$T/watch?box=5:15,47:55"
@@ -229,7 +329,7 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   for path in '' 'k%' 'k?tll=1s' 'k?ttl=soon' 'k?ttl=1s&ttl=2s' 'k?level=any' 'k?timeout=0' 'k?point=1'; do
     request 400 PUT "$T/records/$path" -d v
   done
-  for line in 'Cantle-Series: 1' 'Cantle-Sequence: 1' 'Content-Encoding: gzip' 'If-Match: *'; do
+  for line in 'Cantle-Series: 1' 'Cantle-Sequence: 1' 'Content-Encoding: gzip' 'If-Match: *, *'; do
     request 400 PUT "$T/records/k" -d v -H "$line"
   done
   for batch in '' '[]' '{"key":"k","value":null}' '{"key":"k","value":"","ttl":1}' '{"key":"k","key":"l","value":""}'; do

@@ -19,12 +19,15 @@ void examine(const http::Request& request) {
   CHECK(httpgate::bearer_token(request) || request.header("authorization"));
   if (const auto command = httpgate::parse_command(request); command && command->is_write())
     CHECK(command->sequence.has_value() == request.header("cantle-series").has_value());
-  for (const size_t dimensions : {0, 2})
-    for (const auto& op : httpgate::parse_batch(request.body, dimensions).value_or(std::vector<model::BatchOp>())) {
+  for (const size_t dimensions : {0, 2}) {
+    if (const auto keys = httpgate::parse_keys(request.body, dimensions, 4)) CHECK(keys->size() <= 4);
+    const auto batch = httpgate::parse_batch(request.body, dimensions, false).value_or(httpgate::Batch());
+    for (const auto& op : batch.ops) {
       const auto line = httpgate::record_line({op.key, op.value, {}}, dimensions, false);
-      const auto again = httpgate::parse_batch(line, dimensions);
-      CHECK(again && again->front().key == op.key && again->front().value == op.value);
+      const auto again = httpgate::parse_batch(line, dimensions, false);
+      CHECK(again && again->ops.front().key == op.key && again->ops.front().value == op.value);
     }
+  }
 }
 
 }  // namespace

@@ -1,0 +1,136 @@
+// The parameters, request bodies, successful responses and schemas that the OpenAPI description refers to.
+#pragma once
+
+#include <string_view>
+
+namespace cantle::httpgate {
+
+constexpr std::string_view kOpenApiComponents = R"json({
+"securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
+"parameters": {
+  "path.table": {"name": "table", "in": "path", "required": true, "schema": {"type": "string"}},
+  "path.key": {"name": "key", "in": "path", "required": true, "schema": {"type": "string"},
+    "description": "Percent-encoded; it may contain slashes."},
+  "key": {"name": "key", "in": "query", "required": true, "schema": {"type": "string"},
+    "description": "The key, for keys such as .. that clients rewrite in a path."},
+  "point": {"name": "point", "in": "query", "schema": {"type": "string"}, "example": "13.40,52.52",
+    "description": "In a spatial table, the point of the key or of the parameter after."},
+  "box": {"name": "box", "in": "query", "schema": {"type": "string"}, "example": "5:15,47:55",
+    "description": "In a spatial table, selects the points in this box."},
+  "level": {"name": "level", "in": "query", "description": "Consistency level. The last two are for reads.",
+    "schema": {"type": "string", "enum": ["one", "majority", "all", "linearizable", "any"]}},
+  "timeout": {"name": "timeout", "in": "query", "schema": {"type": "string"}, "example": "5s",
+    "description": "Time limit of each cluster request, including retries, up to 5m."},
+  "ttl": {"name": "ttl", "in": "query", "schema": {"type": "string"}, "example": "1h30m",
+    "description": "Lifetime of the records written, or never. Required for touch."},
+  "keep_ttl": {"name": "keep_ttl", "in": "query", "schema": {"type": "boolean"},
+    "description": "An existing record keeps its expiry time. Quorum tables only."},
+  "report_existed": {"name": "report_existed", "in": "query", "schema": {"type": "boolean"},
+    "description": "Report whether the key existed. Quorum tables only."},
+  "by": {"name": "by", "in": "query", "schema": {"type": "integer", "format": "int64", "default": 1}},
+  "per_partition": {"name": "per_partition", "in": "query", "schema": {"type": "boolean"},
+    "description": "Allow keys in several partitions; only each partition's part is atomic."},
+  "dry_run": {"name": "dry_run", "in": "query", "schema": {"type": "boolean"},
+    "description": "Count the records and delete nothing."},
+  "prefix": {"name": "prefix", "in": "query", "schema": {"type": "string"},
+    "description": "Selects the keys with this prefix. Required for a prefix delete."},
+  "begin": {"name": "begin", "in": "query", "schema": {"type": "string"}, "description": "Inclusive lower bound."},
+  "end": {"name": "end", "in": "query", "schema": {"type": "string"}, "description": "Exclusive upper bound."},
+  "after": {"name": "after", "in": "query", "schema": {"type": "string"}, "description": "Resume after this key."},
+  "limit": {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 0},
+    "description": "Maximum number of records; 0 means no limit."},
+  "reverse": {"name": "reverse", "in": "query", "schema": {"type": "boolean"}},
+  "keys_only": {"name": "keys_only", "in": "query", "schema": {"type": "boolean"}},
+  "consistent": {"name": "consistent", "in": "query", "schema": {"type": "boolean"},
+    "description": "Read each partition from a snapshot."},
+  "from": {"name": "from", "in": "query", "schema": {"type": "string"}, "description": "The cursor to resume from."},
+  "initial": {"name": "initial", "in": "query", "schema": {"type": "boolean"},
+    "description": "Without a cursor, start with the current contents."},
+  "If-Match": {"name": "If-Match", "in": "header", "schema": {"type": "string"},
+    "description": "The record must have this ETag or, with *, exist."},
+  "If-None-Match": {"name": "If-None-Match", "in": "header", "schema": {"type": "string"},
+    "description": "With *, the record must not exist. A read also takes ETags."},
+  "Cantle-Client": {"name": "Cantle-Client", "in": "header", "schema": {"type": "string", "maxLength": 128},
+    "description": "A unique client ID. With Cantle-Series, it makes retries safe on a quorum table."},
+  "Cantle-Series": {"name": "Cantle-Series", "in": "header", "schema": {"type": "integer", "minimum": 1},
+    "description": "The write's sequence number."},
+  "Cantle-Age-Ms": {"name": "Cantle-Age-Ms", "in": "header", "schema": {"type": "integer", "minimum": 0},
+    "description": "The time since the write was first sent."}
+},
+"requestBodies": {
+  "Value": {"content": {"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}}},
+  "Cursor": {"required": true, "content": {"text/plain": {"schema": {"type": "string"}}}},
+  "Batch": {"required": true, "content": {
+    "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/Write"}}},
+    "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/Write"}}}},
+  "Keys": {"required": true, "content": {
+    "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/Key"}}},
+    "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/Key"}}}}
+},
+"responses": {
+  "Value": {"description": "The value.",
+    "headers": {"ETag": {"schema": {"type": "string"}}, "Cantle-Expires-Ms": {"schema": {"type": "integer"}},
+      "Cantle-Lag-Ms": {"schema": {"type": "integer"}}},
+    "content": {"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}}},
+  "Written": {"description": "The write was applied.", "headers": {"ETag": {"schema": {"type": "string"}}},
+    "content": {"application/json": {"schema": {"$ref": "#/components/schemas/WriteResult"}}}},
+  "Records": {"description": "One record per line. After a failure, the response is truncated.",
+    "content": {"application/x-ndjson": {"schema": {"anyOf": [
+      {"$ref": "#/components/schemas/Record"}, {"$ref": "#/components/schemas/Error"}]}}}},
+  "Events": {"description": "One event per line. After a failure, the response is truncated.",
+    "content": {"application/x-ndjson": {"schema": {"anyOf": [
+      {"$ref": "#/components/schemas/Event"}, {"$ref": "#/components/schemas/Error"}]}}}},
+  "Count": {"description": "The number of records.", "content": {"application/json": {"schema": {
+    "type": "object", "required": ["count"],
+    "properties": {"count": {"type": "integer", "format": "int64"}, "dry_run": {"type": "boolean"}}}}}},
+  "Tables": {"description": "The tables that the caller may use.", "content": {"application/json": {"schema": {
+    "type": "object", "required": ["tables"],
+    "properties": {"tables": {"type": "array", "items": {"$ref": "#/components/schemas/Table"}}}}}}},
+  "Health": {"description": "The gateway is running.", "content": {"application/json": {"schema": {
+    "type": "object", "properties": {"status": {"type": "string"}, "connections": {"type": "integer"},
+      "tokens": {"type": "integer"}, "watches": {"type": "integer"}}}}}},
+  "Description": {"description": "This document.", "content": {"application/json": {"schema": {"type": "object"}}}}
+},
+"schemas": {
+  "Error": {"type": "object", "required": ["code", "error"], "properties": {
+    "type": {"type": "string", "enum": ["error"], "description": "Present in the last line of a stream."},
+    "code": {"type": "string", "description": "See cantle-protocol(7)."}, "error": {"type": "string"}}},
+  "Point": {"type": "array", "items": {"type": "number"}},
+  "Key": {"oneOf": [{"type": "string"}, {"type": "object", "properties": {"key": {"type": "string"},
+    "key_b64": {"type": "string", "format": "byte"}, "point": {"$ref": "#/components/schemas/Point"}}}]},
+  "Write": {"type": "object", "properties": {
+    "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
+    "value": {"description": "A string, or other JSON to store as text."},
+    "value_b64": {"type": "string", "format": "byte"},
+    "deleted": {"type": "boolean"}, "point": {"$ref": "#/components/schemas/Point"},
+    "expires_ms": {"type": "integer", "format": "int64", "description": "Unix time, or 0 for never."},
+    "version": {"type": "string", "description": "Marks a record copied from a scan. It is not a condition."}}},
+  "WriteResult": {"type": "object", "properties": {
+    "version": {"type": "string"},
+    "versions": {"type": "array", "items": {"type": "string"}, "description": "batch: of each record, in order."},
+    "operations": {"type": "integer", "description": "batch: the number of records."},
+    "warning": {"type": "string", "description": "batch: the records have version fields."},
+    "value": {"type": "integer", "format": "int64", "description": "incr: the new value."},
+    "length": {"type": "integer", "description": "append: the new length."},
+    "existed": {"type": "boolean", "description": "delete with report_existed."},
+    "expires_ms": {"type": "integer", "format": "int64", "description": "Unix time, or 0 for never."},
+    "repeat": {"type": "boolean", "description": "An earlier request with this Cantle-Series was applied."}}},
+  "Record": {"type": "object", "required": ["key"], "properties": {
+    "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
+    "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
+    "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},
+    "expires_ms": {"type": "integer", "format": "int64"},
+    "found": {"type": "boolean", "description": "multi-get: false for a missing key, otherwise absent."}}},
+  "Event": {"type": "object", "required": ["type"], "properties": {
+    "type": {"type": "string", "enum": ["put", "delete", "synced", "progress"]}, "cursor": {"type": "string"},
+    "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
+    "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
+    "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},
+    "expires_ms": {"type": "integer", "format": "int64"}, "expired": {"type": "boolean"}}},
+  "Table": {"type": "object", "properties": {
+    "name": {"type": "string"}, "replication": {"type": "string", "enum": ["push", "quorum"]},
+    "keyspace": {"type": "string"}, "partitions": {"type": "integer"},
+    "ttl_ms": {"type": "integer", "format": "int64", "description": "The default TTL, or 0 for none."}}}
+}})json";
+
+}  // namespace cantle::httpgate
