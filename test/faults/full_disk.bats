@@ -60,6 +60,20 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   for kind in quorum push; do wait_for 30 partc put $kind other v; done
 }
 
+@test "with both followers full, the leader refuses puts and still commits deletes" {
+  quorum_up
+  local first full=() p
+  small_disk 200m p1 p2 p3
+  wait_for 30 partc put q k v
+  first=$(leader)
+  for p in p1 p2 p3; do [ "$p" = "$first" ] || full+=("$p"); done
+  fill_disk 2048 "${full[@]}"
+  refused() { partc put q other v --timeout 1s 2>&1 | grep 'no space on p., p.'; }
+  wait_for 20 refused
+  partc delete q k
+  run -3 partc get q k
+}
+
 @test "expiry makes a full server writable again" {
   cluster_up --servers 1 --mdservers 1
   small_disk 260m p1

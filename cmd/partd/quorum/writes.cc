@@ -1,5 +1,6 @@
 #include "cmd/partd/quorum/writes.h"
 
+#include "cmd/partd/quorum/space_check.h"
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
@@ -56,6 +57,8 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   }
   if (const auto may = r->machine->may_write(); !may)
     return router_.not_leader(r->partition, may.error(), call, responder);
+  if (const auto room = check_space(engine_, hooks_, *where.partition, request); !room)
+    return responder.fail(room.error());
   responder.set_partition(r->partition);
   const auto id = ++last_id_;
   auto& kept = requests_[id];
