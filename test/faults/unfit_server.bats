@@ -1,0 +1,129 @@
+#!/usr/bin/env bats
+# A server that runs with a wrong clock, a full disk or no link to its peers loses nothing and blocks nothing.
+load ../lib/cluster
+load ../lib/netns
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+  FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
+}
+teardown() {
+  if [ -n "${NET_SERVERS:-}" ]; then
+    net_diagnose
+    net_down
+  else
+    own_cluster_down
+  fi
+  [ -z "${MOUNTED:-}" ] || umount -l "$MOUNTED"
+}
+
+# Files that use the network define these as functions that run in a namespace.
+local_cluster() {
+  unset -f zkctl partc
+  quorum_up
+  zkctl table create t --replication push
+}
+set_clock() { printf '%+d' "$1" >clock.new && mv clock.new clock; }
+# start_with_clock SERVER...: they follow set_clock.
+start_with_clock() {
+  [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"
+  server start "$@" --no-wait --wrap \
+    "env LD_PRELOAD=$FAKETIME_LIB FAKETIME_TIMESTAMP_FILE=$PWD/clock FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1"
+}
+registered() { zkctl cat "nodes/active/$1" | grep -qx "$2"; }
+is_fit() { zkctl cat "nodes/active/$1" >active && ! grep -qE '^(clock|disk|peers):' active; }
+led_by_another() { leads && [ "$(leader)" != "$1" ]; }
+
+@test "a fast clock expires nothing and hides no later write, even while no peer can contradict it" {
+  local_cluster
+  zkctl table create alone --replicas 1 --servers p1
+  records in.tsv 50
+  for table in q t alone; do partc load $table in.tsv --ttl 1h; done
+  verified t
+  server kill p1 p2 p3
+  set_clock 86400
+  start_with_clock p1
+  wait_for 30 partc put t k early --level one
+  registered p1 'clock: unconfirmed'
+  run partc put alone k v --ttl 1h --timeout 1s
+  assert_failure
+  assert_output --partial "cannot set a TTL"
+  assert_equal "$(partc count alone)" 50
+
+  server start p2 p3
+  wait_for 20 registered p1 'clock: wrong'
+  run -2 zkctl status -x
+  assert_output --partial "ahead of the other servers"
+  wait_for 20 led_by_another p1
+  partc put t k later
+  partc put alone k v --ttl 1h
+  assert [ "$(partc get alone k --show-ttl --json | jq .ttl_ms)" -le 3610000 ]
+
+  set_clock 0
+  wait_for 20 is_fit p1
+  assert_equal "$(partc get t k --level all)" later
+  for table in q t alone; do assert_equal "$(partc count $table --prefix k0)" 50; done
+}
+
+@test "push tables take writes after all clocks were ahead and are corrected" {
+  local_cluster
+  server stop p1 p2 p3
+  set_clock 3600
+  start_with_clock p1 p2 p3
+  partc put t k ahead --level all --timeout 30s
+  server stop p1 p2 p3
+  server start p1 p2 p3
+  partc put t k corrected --ttl 10m
+  assert_equal "$(partc get t k --level all)" corrected
+  assert [ "$(partc get t k --level all --show-ttl --json | jq .ttl_ms)" -le 610000 ]
+  wait_for 30 zkctl status -x
+}
+
+@test "a leader with a full disk transfers leadership" {
+  local_cluster
+  local full
+  full=$(leader)
+  zkctl table create other --replication quorum --keyspace hash --buckets 8
+  server stop "r${full#p}" "$full"
+  mv "$CLUSTER_DIR/$full" old && mkdir "$CLUSTER_DIR/$full"
+  mount -t tmpfs -o size=300m tmpfs "$CLUSTER_DIR/$full" || skip "cannot mount a tmpfs here"
+  MOUNTED=$CLUSTER_DIR/$full
+  cp -a old/. "$MOUNTED"
+  server start "$full" "r${full#p}"
+  leads_some() { routegen table other --json | grep -q "\"leader\":\"$full\""; }
+  leads_none() { ! leads_some; }
+  wait_for 60 leads_some
+  fallocate -l "$(($(df -k --output=avail "$MOUNTED" | tail -1) - 1024))K" "$MOUNTED/filler"
+  wait_for 20 registered "$full" 'disk: full'
+  wait_for 20 leads_none
+  for key in {1..16}; do partc put other "$key" v && partc put t "$key" v; done
+  rm "$MOUNTED/filler"
+  wait_for 20 is_fit "$full"
+  verified other
+}
+
+@test "requests go around a server that is cut off, and it stops answering majority reads from an unconfirmed map" {
+  net_have || skip "$(net_why)"
+  net_up 3
+  zkctl table create t --servers p3,p1,p2
+  zkctl table create alone --replicas 1 --servers p3
+  partc put alone k v
+  for peer in p1 p2; do lose p3 $peer; done
+  wait_for 20 registered p3 'peers: unreachable'
+  for key in {1..12}; do partc put t "$key" v --timeout 5s; done
+  assert_equal "$(partc count t --level majority)" 12
+  run -2 zkctl status -x
+  assert_output --regexp "p3.*cannot reach p1, p2"
+
+  lose p3 zk
+  majority_read_refused() {
+    on c "$BATS_TEST_DIRNAME/../lib/rpc.py" "$address" get '{"table": "alone", "key": "k", "level": 2}' 2>&1 |
+      grep -q "cannot confirm"
+  }
+  address=$(zkctl cat nodes/active/p3 | sed -n 's/^tcp: //p')
+  wait_for 40 majority_read_refused
+  heal
+  wait_for 60 is_fit p3
+  assert_equal "$(partc get alone k --level majority)" v
+}
