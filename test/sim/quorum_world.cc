@@ -570,14 +570,13 @@ bool QuorumWorld::all_vote() const {
   return true;
 }
 
-// Every copy that is here is one that the map names, or says nothing of any more: that is kept, and told of.
+// No server may keep a replica that the map does not assign to it.
 std::optional<std::string> QuorumWorld::left_behind() const {
   for (const auto& host : hosts) {
     if (!host->process.alive() || !host->node) return host->id.name + " is dead";
     for (const auto& t : host->node->engine().tenures()) {
       const auto* at = maps_[*find(t.table)]->find(t.id.partition);
       if (at != nullptr && find_assignment(*at, t.id.assignment) != nullptr) continue;
-      if (at == nullptr && find_ended(*maps_[*find(t.table)], t.id.partition) == nullptr) continue;
       return host->id.name + " keeps a copy of partition " + to_string(t.id.partition) +
              " for ever that METADATA does not name" + (t.state == store::TenureState::aside ? ", aside" : "");
     }
