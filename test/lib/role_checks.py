@@ -21,7 +21,7 @@ ALLOWED = {
     "reader writer other operator server": "servers tables",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
         md.change md.outcome md.discover list wake""",
-    "operator": "drain storage.purge storage.compact md.join md.leave hold release requeue",
+    "operator": "drain storage.purge storage.compact md.join md.leave md.restore hold release requeue",
     "server": """drop mover.view map.changed md.store md.abort repair.read horizon.sync beacon health digest epochs
         push.write push.read push.scan bulk.begin bulk.block bulk.end pipe.open pipe.cut pipe.block pipe.commit
         pipe.ack quorum.beacon quorum.suspect quorum.release quorum.outside quorum.snapshot quorum.blocks

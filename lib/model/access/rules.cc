@@ -22,6 +22,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({.roles = kOperator | kServer, .audited = true}, {"md.change", "repair.check"});
   add({.roles = kOperator, .audited = true},
       {"drain", "storage.purge", "storage.compact", "md.join", "md.leave", "hold", "release", "requeue"});
+  add({.roles = kOperator, .audited = true}, {"md.restore"});
 
   add({.roles = kServer, .audited = true}, {"drop"});
   add({kServer}, {"md.store", "md.abort", "map.changed", "mover.view", "repair.read"});
