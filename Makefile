@@ -43,7 +43,7 @@ export CCACHE_NOHASHDIR := 1
 export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
-VERSION := 0.1.0
+VERSION := 0.5.0
 OPT := $(if $(DEBUG),-O0,$(if $(SAN),-O1 -g1,-O2 -g1))
 CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
