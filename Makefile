@@ -247,7 +247,7 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats faults:'!slow'
-test-compat: deps ## a rolling upgrade from the previous release (COMPAT_BIN=dir: use its programs instead of building them)
+test-compat: deps ## rolling upgrades from both releases (COMPAT_BIN=dir, COMPAT_040_BIN=dir: use programs already built)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 # The patched copy of the tree, and the programs that test/sim/mutants.cc names.

@@ -1,32 +1,40 @@
 #!/bin/bash
-# Tests an upgrade from the previous release to the programs in CANTLE_BIN. Arguments go to Bats.
-# The release is built from git under build/compat, unless COMPAT_BIN names a directory with its programs.
+# Tests upgrades from both releases to the programs in CANTLE_BIN. Arguments go to Bats.
+# The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0) or COMPAT_040_BIN (0.4.0) names a
+# directory with their programs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-readonly RELEASE=a00a156
+readonly RELEASE=a00a156 RELEASE_040=54c9351
 
-if [ -z "${COMPAT_BIN:-}" ]; then
-  tree=build/compat/$RELEASE
-  if [ ! -d "$tree" ]; then
-    if ! git cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
-      echo "commit $RELEASE is not in this clone: run git fetch --unshallow, or set COMPAT_BIN" >&2
-      exit 1
+# use_release VARIABLE COMMIT: sets the variable to the directory with that release's programs.
+use_release() {
+  local -n bin=$1
+  local tree=build/compat/$2
+  if [ -z "${bin:-}" ]; then
+    if [ ! -d "$tree" ]; then
+      if ! git cat-file -e "$2^{commit}" 2>/dev/null; then
+        echo "commit $2 is not in this clone: run git fetch --unshallow, or set $1" >&2
+        exit 1
+      fi
+      mkdir -p "$tree.new"
+      git archive "$2" | tar -x -C "$tree.new"
+      mv "$tree.new" "$tree"
     fi
-    mkdir -p "$tree.new"
-    git archive "$RELEASE" | tar -x -C "$tree.new"
-    mv "$tree.new" "$tree"
+    # Variables given to the calling make must not change where or how the release is built.
+    env -u MAKEFLAGS -u SAN -u TESTING -u CCACHE_DEPEND -u CCACHE_SLOPPINESS \
+      make -C "$tree" -j"$(nproc)" all
+    bin=$tree/build/release/bin
   fi
-  # Variables given to the calling make must not change where or how the release is built.
-  env -u MAKEFLAGS -u SAN -u TESTING -u CCACHE_DEPEND -u CCACHE_SLOPPINESS \
-    make -C "$tree" -j"$(nproc)" all
-  COMPAT_BIN=$tree/build/release/bin
-fi
-if [ ! -x "$COMPAT_BIN/partd" ]; then
-  echo "COMPAT_BIN=$COMPAT_BIN does not contain partd" >&2
-  exit 1
-fi
-COMPAT_BIN=$(realpath "$COMPAT_BIN")
+  if [ ! -x "$bin/partd" ]; then
+    echo "$1=$bin does not contain partd" >&2
+    exit 1
+  fi
+  bin=$(realpath "$bin")
+}
+
+use_release COMPAT_BIN "$RELEASE"
+use_release COMPAT_040_BIN "$RELEASE_040"
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
-export COMPAT_BIN CANTLE_BIN RELEASE
+export COMPAT_BIN COMPAT_040_BIN CANTLE_BIN RELEASE RELEASE_040
 exec bats --timing "$@" test/compat
