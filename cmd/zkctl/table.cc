@@ -72,6 +72,7 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
   std::vector<Candidate> list;
   for (const auto& [id, node] : nodes) {
     if (!node.live() || node.active->role != coord::Role::partd || node.active->readonly) continue;
+    if (route::unfit_for_placement(node.active->verdict)) continue;
     if (!node.info) continue;  // removed, but still running
     const auto& info = *node.info;
     if (info.dead || info.drain || info.reserve) continue;
@@ -87,6 +88,17 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
 }
 
 namespace {
+
+// By count only: a new table has no bytes.
+base::Result<route::ClusterLoad> cluster_load(Tool& tool, base::Duration timeout) {
+  TRY_ASSIGN(const auto tables, tool.tables());
+  route::Maps maps;
+  for (const auto& table : tables) {
+    if (!table.config || table.config->dropped) continue;
+    TRY_ASSIGN(maps.emplace_back(), tool.map(table.name, timeout));
+  }
+  return route::ClusterLoad(maps, std::nullopt);
+}
 
 base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreateFlags& flags, base::Duration timeout) {
   TRY_ASSIGN(const auto named, parse_servers(flags.servers));
@@ -196,7 +208,9 @@ base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::Creat
   const route::Policy policy{.replicas = op.replicas,
                              .placement = ring ? route::Placement::ring : route::Placement::spread,
                              .seed = base::crc32c(op.name)};
-  TRY_ASSIGN(const auto rows, route::place_new_table(std::move(servers), op.partitions.size(), policy));
+  TRY_ASSIGN(const auto load, cluster_load(tool, timeout));
+  TRY_ASSIGN(const auto rows,
+             route::place_new_table(std::move(servers), op.partitions.size(), policy, load.background(op.table)));
   std::set<ServerId> used;
   for (size_t i = 0; i < rows.size(); ++i) {
     for (size_t slot = 0; slot < op.replicas; ++slot) op.partitions[i].assignments[slot].server = rows[i][slot];
@@ -212,7 +226,12 @@ base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& 
   TRY_ASSIGN(const auto members, groups->members(flags.group));
   if (members.empty()) {
     TRY_ASSIGN(auto servers, choose_servers(tool, flags, timeout));
-    TRY(add_partitions(tool, flags, servers, op));
+    auto slots = servers;
+    if (flags.servers.empty() && op.replication == model::Replication::quorum) {
+      TRY_ASSIGN(const auto load, cluster_load(tool, timeout));
+      std::ranges::stable_sort(slots, {}, [&](const ServerId& id) { return load.on(id).leaders; });
+    }
+    TRY(add_partitions(tool, flags, slots, op));
     if (op.keyspace == model::Keyspace::hash && flags.servers.empty()) return spread_buckets(tool, op, timeout);
     return servers;
   }

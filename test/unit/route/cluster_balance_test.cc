@@ -222,8 +222,9 @@ TEST(ClusterBalance, nothing_moves_while_a_size_is_unknown_or_a_server_is_down) 
 
 TEST(ClusterBalance, new_tables_and_repairs_go_to_the_least_loaded_servers) {
   auto c = with_servers(6, 1, Level::repair);
-  for (int i = 0; i < 30; ++i) {
-    c.add_table(place_new_table(c.servers, 1, {}, ClusterLoad(c.tables, c.sizes).background({})).value());
+  for (uint64_t seed = 0; seed < 30; ++seed) {
+    const auto background = ClusterLoad(c.tables, c.sizes).background({});
+    c.add_table(place_new_table(c.servers, 1, {.seed = seed}, background).value());
     EXPECT_LE(c.spread(&Load::replicas), 1);
   }
   EXPECT_LE(c.spread(&Load::leaders), 2);
@@ -281,7 +282,7 @@ TEST(Unfit, a_full_server_is_relieved_in_batches_and_not_filled_again) {
   ASSERT_TRUE(c.settle());
   c.servers[0].verdict.disk_full = true;
   c.sizes.room[{"p1"}] = 0;
-  c.run(4);
+  c.run(5);  // the fault must last, and its leaders move first
   EXPECT_EQ(c.totals(&Load::replicas)[0], 27);
   c.run(2);
   EXPECT_EQ(c.totals(&Load::replicas)[0], 24);
