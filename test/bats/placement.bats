@@ -113,3 +113,26 @@ forgotten() { zkctl table show q --json | jq -e '(.ended // []) | length == 0'; 
   wait_for 30 zkctl fsck
 }
 systems_are() { [ "$(zkctl ls "distribution/1_$1/regions/1/systems" -o name | xargs)" = "$2" ]; }
+
+@test "status reports an orphan that cannot be dropped yet, and the fix that it prints works" {
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create q --replication quorum --replicas 1
+  partc put q old 1
+  server stop r1 p1
+  cp -a --sparse=always "$CLUSTER_DIR/p1" copy
+  server start p1 r1
+  splitter split q key:m --at m
+  wait_for 30 forgotten
+  server stop r1 p1
+  rm -r "$CLUSTER_DIR/p1"
+  mv copy "$CLUSTER_DIR/p1"
+  server start p1 r1 --no-wait
+  wait_for 60 reports stale
+  zkctl node accept p1 --accept-loss
+  wait_for 60 reports orphan
+  run -2 zkctl status
+  assert_line --regexp 'orphan: .*; fix: .*zkctl recover'
+  zkctl recover --accept-loss
+  wait_for 60 zkctl status -x
+}
+reports() { zkctl status --json | jq -e --arg kind "$1" 'any(.conditions[]; .kind == $kind)'; }

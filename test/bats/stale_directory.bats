@@ -23,9 +23,9 @@ generation() { sed -n '1s/^generation: //p'; }
 copy_is_behind() { (($(zkctl cat "$(marker "$1")" | generation) > $(generation <"$BATS_TEST_TMPDIR/p$1/generation"))); }
 conditions_are() { [ "$(zkctl status --json | jq -r '[.conditions[] | .server + ":" + .kind] | join(" ")')" = "$1" ]; }
 holds() { [ "$(partc scan "$2" --direct "$CLUSTER_DIR/p$1" --keys-only -o name | xargs)" = "$3" ]; }
-has_no_leader() {
+does_not_lead() {
   "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" status |
-    jq -e '.tables[] | select(.name == "q").partitions[0].state == "seeking"'
+    jq -e '.tables[] | select(.name == "q").partitions[0].role != "leader"'
 }
 # all_hold KEYS: the cluster becomes healthy, and every replica of both tables has exactly these keys.
 all_hold() {
@@ -143,7 +143,7 @@ all_hold() {
   server stop r1 r2 p1
   wait_for 30 partc get q new
   server kill p2
-  wait_for 30 has_no_leader p3
+  wait_for 30 does_not_lead p3
   put_back 1
   put_back 2
   server start p1 p2 r1 r2 --no-wait

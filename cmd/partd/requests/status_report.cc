@@ -1,5 +1,7 @@
 #include "cmd/partd/requests/status_report.h"
 
+#include <algorithm>
+
 #include "lib/model/server_list.h"
 #include "lib/rpc/access/guard.h"
 #include "lib/wire/codec.h"
@@ -151,11 +153,22 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
   else if (store.read_only)
     r.problems.push_back(
         {"disk-full", {}, {}, store.read_only_reason, "free disk space, or run zkctl node drain " + r.server.name});
+  const auto rebuild =
+      "stop " + r.server.name + ", run rm " + config_.own.data_dir + "/generation and start it to rebuild its replicas";
+  const std::string unlisted = "the partition map does not list this replica, so it is kept but not served";
+  for (const auto& c : quorum_.tables().copies())
+    if (c.orphan && std::ranges::count(r.tables, c.table, &model::StatusTable::name) != 0)
+      r.problems.push_back(
+          {"orphan", c.table, c.held.partition,
+           c.held.aside ? "this old replica is kept until the replicas that follow it have data" : unlisted,
+           c.held.aside ? "start the table's other servers; if it has no leader then, run zkctl recover" : rebuild});
   for (const auto& t : r.tables)
     for (const auto& p : t.partitions) {
       if (p.state == "kept") {
         const auto tenure = storage_.engine().find(store::TenureId{p.id, p.assignment});
         const auto map = machine_.installed(t.name);
+        if (p.role == "unknown" && tenure && map && !map->dropped && map->table == tenure->table)
+          r.problems.push_back({"orphan", t.name, p.id, unlisted, rebuild});
         if (tenure && !tenure->whole && map && !map->dropped && model::being_filled(*map, tenure->interval))
           r.problems.push_back(
               {"bad-source", t.name, p.id,
@@ -165,9 +178,8 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
         continue;
       }
       if (p.state == "faulted")
-        r.problems.push_back({"faulted", t.name, p.id, "the replica's committed log conflicts with the leader's",
-                              "stop " + r.server.name + ", run rm " + config_.own.data_dir +
-                                  "/generation and start it to rebuild its replicas"});
+        r.problems.push_back(
+            {"faulted", t.name, p.id, "the replica's committed log conflicts with the leader's", rebuild});
       else if (p.quorum && (!p.quorum->whole || (p.state == "rebuilding" && p.role != "learner")))
         r.problems.push_back({"rebuilding", t.name, p.id,
                               "the replica is incomplete and is being copied from the leader",
