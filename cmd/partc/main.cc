@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/partc/backup/commands.h"
+#include "cmd/partc/lock/run_locked.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/top/top.h"
 #include "cmd/partc/verbs.h"
@@ -112,6 +113,7 @@ struct AllFlags {
   IncrFlags incr;
   ScanFlags scan, count;
   WatchFlags watch;
+  LockFlags lock;
   DumpFlags dump;
   LoadFlags load;
   VerifyFlags verify;
@@ -353,6 +355,22 @@ void add_watch_verb(Verbs& verbs, WatchFlags& f) {
   watch->footer("example: partc watch orders --prefix eu/ --initial --json");
 }
 
+void add_lock_verb(Verbs& verbs, LockFlags& f) {
+  auto* lock = verbs.add("lock", "Run a command while holding a lock (quorum tables)", f, partc::run_locked);
+  add_table(lock, f);
+  lock->add_option("key", f.key, "Name of the lock")->required();
+  lock->add_option("command", f.command, "Command and arguments, after --")->required();
+  lock->add_option("--ttl", f.lock_ttl, "How long a dead holder keeps the lock (1s to 24h)")->capture_default_str();
+  lock->add_option("--wait", f.wait, "How long to wait for another holder; 0: try once (default: no limit)");
+  lock->add_option("--owner", f.owner, "Holder's name, stored in the record (default: host name and process ID)");
+  add_timeout(lock, f, "10s");
+  add_key_options(lock, f);
+  lock->footer(
+      "The command gets a fencing token in CANTLE_LOCK_TOKEN. Exits with the command's status, with 4 if\n"
+      "--wait passes, or with 75 if the lock is lost, which stops the command.\n"
+      "example: partc lock locks nightly-report -- ./report.sh");
+}
+
 void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   auto* hash = verbs.add("hash", "Print the content hash of each replica of each partition", f.hash, partc::hash);
   add_table(hash, f.hash);
@@ -471,6 +489,7 @@ int main(int argc, char** argv) {
   add_update_verbs(verbs, flags);
   add_bulk_verbs(verbs, flags);
   add_watch_verb(verbs, flags.watch);
+  add_lock_verb(verbs, flags.lock);
   add_backup_verbs(verbs, flags);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);

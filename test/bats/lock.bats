@@ -1,0 +1,121 @@
+#!/usr/bin/env bats
+# partc lock.
+# shellcheck disable=SC2016  # the commands expand their own variables
+load ../lib/cluster
+
+setup_file() {
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create locks --replication quorum
+}
+teardown_file() { cluster_down; }
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() {
+  [ -z "${HOLDER-}" ] || kill "$HOLDER" 2>/dev/null || true
+  cluster_diagnose
+}
+
+# hold KEY FLAG...: the command has a child that ignores SIGTERM, and runs until the file `stop` exists.
+hold() {
+  spawn holder.log partc lock locks "$@" -- bash -c 'echo "$CANTLE_LOCK_TOKEN" >token; echo $$ >command
+    (trap "" TERM; echo $BASHPID >child; until [ -e stop ] || [ ! -e token ]; do sleep 0.1; done) & wait'
+  HOLDER=$SPAWN_PID
+  wait_for 30 test -s child
+}
+holder_exits() {
+  local status=0
+  wait "$HOLDER" || status=$?
+  HOLDER=
+  assert_equal "$status" "$1"
+}
+gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
+
+@test "the command gets its arguments and input, and its status is returned" {
+  run -9 partc lock locks plain -- bash -c 'cat; printf "<%s>" "$@"; exit 9' - --help '' '[a,b]' -- <<<in
+  assert_output $'in\n<--help><><[a,b]><-->'
+  run -127 partc lock locks plain -- ./missing
+  run -3 partc get locks plain
+  run -64 partc lock locks plain
+  run -1 partc lock locks plain --ttl 10ms -- true
+  run -3 partc lock missing plain -- true
+  zkctl table create pushed
+  run -1 partc lock pushed plain -- touch ran
+  assert_output --partial "quorum table"
+  assert_not_exists ran
+}
+
+@test "holders take turns, with rising tokens" {
+  local pids=() pid
+  for _ in 1 2 3 4 5 6; do
+    partc lock locks turns -- bash -c 'mkdir inside && echo "$CANTLE_LOCK_TOKEN" >>tokens && sleep 0.1 && rmdir inside' &
+    pids+=($!)
+  done
+  for pid in "${pids[@]}"; do wait "$pid"; done
+  assert_equal "$(wc -l <tokens)" 6
+  LC_ALL=C sort -cu tokens
+}
+
+@test "a lock is renewed beyond its TTL, across a split" {
+  hold renewed --ttl 6s --owner first
+  splitter split locks key:renewed --at m
+  run -4 partc lock locks renewed --wait 7s -- touch ran
+  assert_output --partial "held by 'first"
+  run -4 partc lock locks renewed --wait 0 -- touch ran
+  assert_not_exists ran
+  touch stop
+  holder_exits 0
+  partc lock locks renewed --wait 0 -- true
+}
+
+@test "losing the record stops the command and its children" {
+  hold taken --ttl 5s
+  partc put locks taken other
+  holder_exits 75
+  gone command
+  gone child
+  run -0 partc get locks taken
+  assert_output other
+}
+
+@test "a holder that was paused finds the lock lost, and the next token is greater" {
+  hold paused --ttl 3s
+  kill -STOP "$HOLDER"
+  run partc lock locks paused --wait 60s -- printenv CANTLE_LOCK_TOKEN
+  kill -CONT "$HOLDER"
+  assert_success
+  printf '%s\n' "$(<token)" "$output" | LC_ALL=C sort -cu
+  holder_exits 75
+  gone child
+}
+
+@test "SIGTERM stops the command before the lock is released" {
+  hold ended --ttl 5s
+  kill -TERM "$HOLDER"
+  holder_exits 143
+  gone child
+  run -3 partc get locks ended
+}
+
+@test "the command dies with partc" {
+  hold killed --ttl 3s
+  kill -KILL "$HOLDER"
+  holder_exits 137
+  wait_for 10 gone command
+  touch stop
+  partc lock locks killed --wait 60s -- true
+}
+
+@test "a closed standard descriptor does not break partc" {
+  partc put locks closed v <&-
+  partc put locks closed v >&- 2>&-
+  partc put locks closed - <&- && false
+  assert_equal "$(partc get locks closed)" v
+}
+
+@test "without a majority, the command is stopped" {
+  hold outage --ttl 3s --timeout 1s
+  server kill p1
+  server kill p2
+  holder_exits 75
+  gone child
+  assert_file_contains holder.log "could not be renewed"
+}
