@@ -255,7 +255,7 @@ base::Result<std::string> Session::greet(std::string_view params) {
   TRY_ASSIGN(const auto said, wire::decode<Hello>(params));
   auto identity = core->identity;
   if (core->enforces_roles()) identity.token.clear();  // the policy lists the valid tokens
-  TRY_ASSIGN(const auto reply, answer_hello(identity, said));
+  TRY_ASSIGN(auto reply, answer_hello(identity, said));
   token_only_ = token_only_ || said.token_only.value_or(false);
   const auto& tls = core->loop.tls();
   if (token_only_ && !core->enforces_roles() && identity.token.empty() && tls && tls->requires_client_certificate()) {
@@ -265,6 +265,7 @@ base::Result<std::string> Session::greet(std::string_view params) {
     return base::fail(std::move(error));
   }
   TRY(log_in(said.token));
+  if (core->enforces_roles() && login_.principal->anonymous()) reply.anonymous = true;
   caller.greeted = true;
   caller.from = said.from.value;
   return wire::encode(reply);
