@@ -207,5 +207,93 @@ Result<int64_t> Client::increment(std::string table, Key key, int64_t by, const 
       [&](auto done) { increment_async(std::move(table), std::move(key), by, options, done); });
 }
 
+void Client::get_many_async(std::string table, std::vector<Key> keys, const ReadOptions& options,
+                            Callback<Records> done) {
+  impl_->thread->request(std::move(done), &api::Session::get_many, std::move(table), std::move(keys), options);
+}
+
+Result<Records> Client::get_many(std::string table, std::vector<Key> keys, const ReadOptions& options) {
+  return impl_->thread->wait<Records>(
+      [&](auto done) { get_many_async(std::move(table), std::move(keys), options, done); });
+}
+
+void Client::count_async(std::string table, const ScanOptions& options, Callback<uint64_t> done) {
+  impl_->thread->request(std::move(done), &api::Session::count, std::move(table), options);
+}
+
+Result<uint64_t> Client::count(std::string table, const ScanOptions& options) {
+  return impl_->thread->wait<uint64_t>([&](auto done) { count_async(std::move(table), options, done); });
+}
+
+void Client::remove_prefix_async(std::string table, std::string prefix, const RemovePrefixOptions& options,
+                                 Callback<uint64_t> done) {
+  impl_->thread->request(std::move(done), &api::Session::remove_prefix, std::move(table), std::move(prefix), options);
+}
+
+Result<uint64_t> Client::remove_prefix(std::string table, std::string prefix, const RemovePrefixOptions& options) {
+  return impl_->thread->wait<uint64_t>(
+      [&](auto done) { remove_prefix_async(std::move(table), std::move(prefix), options, done); });
+}
+
+void Client::batch_versions_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
+                                  Callback<std::vector<Version>> done) {
+  impl_->thread->request(std::move(done), &api::Session::batch_versions, std::move(table), std::move(writes), options);
+}
+
+Result<std::vector<Version>> Client::batch_versions(std::string table, std::vector<Write> writes,
+                                                    const WriteOptions& options) {
+  return impl_->thread->wait<std::vector<Version>>(
+      [&](auto done) { batch_versions_async(std::move(table), std::move(writes), options, done); });
+}
+
+void Client::tables_async(std::optional<Duration> timeout, Callback<std::vector<Table>> done) {
+  impl_->thread->request(std::move(done), &api::Session::tables, timeout);
+}
+
+Result<std::vector<Table>> Client::tables(std::optional<Duration> timeout) {
+  return impl_->thread->wait<std::vector<Table>>([&](auto done) { tables_async(timeout, done); });
+}
+
+void Client::touch_async(std::string table, Key key, const UpdateOptions& options, Callback<Written> done) {
+  impl_->thread->request(std::move(done), &api::Session::touch, std::move(table), std::move(key), options);
+}
+
+Result<Written> Client::touch(std::string table, Key key, const UpdateOptions& options) {
+  return impl_->thread->wait<Written>([&](auto done) { touch_async(std::move(table), std::move(key), options, done); });
+}
+
+void Client::put_keep_ttl_async(std::string table, Key key, std::string value, std::optional<Expect> expect,
+                                const UpdateOptions& options, Callback<Written> done) {
+  impl_->thread->request(std::move(done), &api::Session::put_keep_ttl, std::move(table), std::move(key),
+                         std::move(value), std::move(expect), options);
+}
+
+Result<Written> Client::put_keep_ttl(std::string table, Key key, std::string value, std::optional<Expect> expect,
+                                     const UpdateOptions& options) {
+  return impl_->thread->wait<Written>([&](auto done) {
+    put_keep_ttl_async(std::move(table), std::move(key), std::move(value), std::move(expect), options, done);
+  });
+}
+
+void Client::remove_existing_async(std::string table, Key key, std::optional<Duration> timeout, Callback<bool> done) {
+  impl_->thread->request(std::move(done), &api::Session::remove_existing, std::move(table), std::move(key), timeout);
+}
+
+Result<bool> Client::remove_existing(std::string table, Key key, std::optional<Duration> timeout) {
+  return impl_->thread->wait<bool>(
+      [&](auto done) { remove_existing_async(std::move(table), std::move(key), timeout, done); });
+}
+
+void Client::increment_counter_async(std::string table, Key key, int64_t by, const UpdateOptions& options,
+                                     Callback<Counter> done) {
+  impl_->thread->request(std::move(done), &api::Session::increment_counter, std::move(table), std::move(key), by,
+                         options);
+}
+
+Result<Counter> Client::increment_counter(std::string table, Key key, int64_t by, const UpdateOptions& options) {
+  return impl_->thread->wait<Counter>(
+      [&](auto done) { increment_counter_async(std::move(table), std::move(key), by, options, done); });
+}
+
 }  // namespace v0
 }  // namespace cantle

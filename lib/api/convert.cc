@@ -19,6 +19,7 @@ ErrorCode public_code(Code code) {
     case Code::condition_failed: return ErrorCode::condition_failed;
     case Code::no_such_table: return ErrorCode::no_such_table;
     case Code::invalid:
+    case Code::conflict:  // the table was recreated with another keyspace
     case Code::identity:
     case Code::usage: return ErrorCode::invalid;
     case Code::too_large: return ErrorCode::too_large;
@@ -56,6 +57,12 @@ Record make_record(Key key, std::string value, const model::Version& version, ui
   return record;
 }
 
+Written make_written(const model::WriteReply& reply) {
+  Written written{to_string(reply.version), {}, reply.expires_ms.has_value()};
+  if (reply.expires_ms.value_or(0) != 0) written.expires = Time(Duration(*reply.expires_ms));
+  return written;
+}
+
 Page make_page(model::ScanReply reply, size_t dimensions) {
   Page page{{}, std::move(reply.cursor)};
   page.records.reserve(reply.records.size());
@@ -87,6 +94,7 @@ model::Level to_internal(Level level) {
 base::Result<model::Expect> to_internal(const Expect& expect) {
   model::Expect result;
   result.absent = expect.kind == Expect::Kind::absent;
+  if (expect.kind == Expect::Kind::present) result.present = true;
   if (expect.kind == Expect::Kind::value) result.value = expect.operand;
   if (expect.kind == Expect::Kind::version) {
     const auto version = base::from_hex(expect.operand).and_then(model::Version::from_bytes);

@@ -9,6 +9,7 @@ namespace cantle::api {
 
 Error to_public(const base::Error& error);
 Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms);
+Written make_written(const model::WriteReply& reply);
 Page make_page(model::ScanReply reply, size_t dimensions);
 
 // Clamped, so that Duration::max() cannot overflow a deadline.

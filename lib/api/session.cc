@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/api/convert.h"
+#include "lib/client/bulk.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
 
@@ -101,8 +102,63 @@ void Session::scan(const std::string& table, const ScanOptions& options, const C
   });
 }
 
-void Session::batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
-                    const Callback<Version>& done) {
+void Session::get_many(const std::string& table, std::vector<Key> keys, const ReadOptions& options,
+                       const Callback<Records>& done) {
+  auto send = [=, this, keys = std::move(keys)](const model::Metadata& map, base::Duration left) -> base::Status {
+    std::vector<std::string> joined(keys.size());
+    for (size_t i = 0; i < keys.size(); ++i) {
+      TRY_ASSIGN(joined[i], wire_key(map, keys[i]));
+    }
+    const auto convert = [keys](client::Values values) {
+      Records records(values.size());
+      for (size_t i = 0; i < values.size(); ++i)
+        if (auto& found = values[i])
+          records[i] = make_record(keys[i], std::move(found->value), found->version, found->expires_ms.value_or(0));
+      return records;
+    };
+    client::get_many(client_, table, std::move(joined), {to_internal(options.level), left}, converting(done, convert));
+    return base::ok();
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
+void Session::count(const std::string& table, const ScanOptions& options, const Callback<uint64_t>& done) {
+  if (options.limit != 0 || options.consistent)
+    return done(Error{ErrorCode::invalid, "count does not accept the options limit and consistent"});
+  with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
+    TRY_ASSIGN(auto range, make_scan(options, map));
+    range.table = table;
+    client::count_range(client_, std::move(range), {.timeout = left}, converting(done, std::identity()));
+    return base::ok();
+  });
+}
+
+void Session::remove_prefix(const std::string& table, const std::string& prefix, const RemovePrefixOptions& options,
+                            const Callback<uint64_t>& done) {
+  if (prefix.empty()) return done(Error{ErrorCode::invalid, "the prefix must not be empty"});
+  with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
+    TRY_ASSIGN(auto range, make_scan({.prefix = prefix, .level = Level::majority}, map));
+    range.table = table;
+    client::remove_range(client_, std::move(range),
+                         {.timeout = left, .dry_run = options.dry_run, .write_level = to_internal(options.level)},
+                         converting(done, std::identity()));
+    return base::ok();
+  });
+}
+
+void Session::tables(std::optional<Duration> timeout, const Callback<std::vector<Table>>& done) {
+  const auto convert = [](const std::vector<model::ListedTable>& listed) {
+    std::vector<Table> result;
+    result.reserve(listed.size());
+    for (const auto& t : listed)
+      result.push_back({t.name, t.replication, t.keyspace, t.partitions, Duration(t.ttl_ms)});
+    return result;
+  };
+  client::list_tables(client_, to_internal(timeout.value_or(timeout_)), converting(done, convert));
+}
+
+void Session::write_batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
+                          Failed failed, const client::Done<model::WriteReply>& done) {
   auto send = [=, this, writes = std::move(writes)](const model::Metadata& map,
                                                     base::Duration left) mutable -> base::Status {
     TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
@@ -114,48 +170,111 @@ void Session::batch(const std::string& table, std::vector<Write> writes, const W
       ops[i].op = writes[i].value ? model::Op::put : model::Op::del;
       ops[i].value = std::move(writes[i].value).value_or("");
     }
-    client_.batch(table, std::move(ops), {.level = to_internal(options.level), .timeout = left, .ttl_ms = ttl_ms},
-                  converting(done, version_of));
+    client_.batch(table, std::move(ops),
+                  {.level = to_internal(options.level),
+                   .timeout = left,
+                   .ttl_ms = ttl_ms,
+                   .dimensions = model::dimensions(map.keyspace)},
+                  done);
     return base::ok();
   };
-  with_map(table, options.timeout, done, std::move(send));
+  with_map(table, options.timeout, std::move(failed), std::move(send));
+}
+
+void Session::batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
+                    const Callback<Version>& done) {
+  write_batch(table, std::move(writes), options, done, converting(done, version_of));
+}
+
+void Session::batch_versions(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
+                             const Callback<std::vector<Version>>& done) {
+  write_batch(table, std::move(writes), options, done, converting(done, [](const model::WriteReply& reply) {
+                std::vector<Version> versions;
+                if (reply.versions)
+                  for (const auto& version : *reply.versions) versions.push_back(to_string(version));
+                return versions;
+              }));
+}
+
+void Session::update(const std::string& table, Key key, const UpdateOptions& options, Failed failed, SendUpdate send) {
+  with_map(table, options.timeout, std::move(failed),
+           [ttl = options.ttl, key = std::move(key), send = std::move(send)](const model::Metadata& map,
+                                                                             base::Duration left) -> base::Status {
+             TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(ttl));
+             TRY_ASSIGN(auto joined, wire_key(map, key));
+             return send(std::move(joined),
+                         {.timeout = left, .ttl_ms = ttl_ms, .dimensions = model::dimensions(map.keyspace)});
+           });
 }
 
 void Session::cas(const std::string& table, Write write, Expect expect, const UpdateOptions& options,
                   const Callback<Version>& done) {
-  auto send = [=, this, write = std::move(write), expect = std::move(expect)](const model::Metadata& map,
-                                                                              base::Duration left) -> base::Status {
-    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
-    TRY_ASSIGN(auto condition, to_internal(expect));
-    TRY_ASSIGN(auto joined, wire_key(map, write.key));
-    client_.cas(table, std::move(joined), std::move(condition), write.value, {.timeout = left, .ttl_ms = ttl_ms},
-                converting(done, version_of));
+  update(table, std::move(write.key), options, done,
+         [=, this, value = std::move(write.value), expect = std::move(expect)](
+             std::string joined, const client::UpdateOptions& how) -> base::Status {
+           TRY_ASSIGN(auto condition, to_internal(expect));
+           client_.cas(table, std::move(joined), std::move(condition), value, how, converting(done, version_of));
+           return base::ok();
+         });
+}
+
+void Session::put_keep_ttl(const std::string& table, Key key, std::string value, std::optional<Expect> expect,
+                           const UpdateOptions& options, const Callback<Written>& done) {
+  update(table, std::move(key), options, done,
+         [=, this, value = std::move(value), expect = std::move(expect)](std::string joined,
+                                                                         client::UpdateOptions how) -> base::Status {
+           TRY_ASSIGN(auto condition, expect ? to_internal(*expect) : model::Expect{});
+           how.keep_ttl = true;
+           client_.cas(table, std::move(joined), std::move(condition), value, how, converting(done, make_written));
+           return base::ok();
+         });
+}
+
+void Session::touch(const std::string& table, Key key, const UpdateOptions& options, const Callback<Written>& done) {
+  update(table, std::move(key), options, done, [=, this](std::string joined, const client::UpdateOptions& how) {
+    client_.touch(table, std::move(joined), {}, how, [done](const base::Result<model::WriteReply>& reply) {
+      if (reply) return done(make_written(*reply));
+      const bool missing = reply.error().code == base::Code::condition_failed;
+      done(to_public(missing ? base::Error(base::Code::not_found, "the key does not exist") : reply.error()));
+    });
     return base::ok();
-  };
-  with_map(table, options.timeout, done, std::move(send));
+  });
+}
+
+void Session::remove_existing(const std::string& table, Key key, std::optional<Duration> timeout,
+                              const Callback<bool>& done) {
+  update(table, std::move(key), {.timeout = timeout}, done,
+         [=, this](std::string joined, const client::UpdateOptions& how) {
+           client_.remove_existing(table, std::move(joined), how,
+                                   converting(done, [](const client::Removed& removed) { return removed.existed; }));
+           return base::ok();
+         });
 }
 
 void Session::append(const std::string& table, Key key, std::string bytes, const UpdateOptions& options,
                      const Callback<int64_t>& done) {
-  auto send = [=, this, key = std::move(key), bytes = std::move(bytes)](const model::Metadata& map,
-                                                                        base::Duration left) -> base::Status {
-    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
-    TRY_ASSIGN(auto joined, wire_key(map, key));
-    client_.append(table, std::move(joined), bytes, {.timeout = left, .ttl_ms = ttl_ms}, converting(done, number_of));
+  update(table, std::move(key), options, done,
+         [=, this, bytes = std::move(bytes)](std::string joined, const client::UpdateOptions& how) {
+           client_.append(table, std::move(joined), bytes, how, converting(done, number_of));
+           return base::ok();
+         });
+}
+
+void Session::increment_counter(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
+                                const Callback<Counter>& done) {
+  update(table, std::move(key), options, done, [=, this](std::string joined, const client::UpdateOptions& how) {
+    client_.incr(table, std::move(joined), by, how, converting(done, [](const model::WriteReply& reply) {
+                   return Counter{make_written(reply), number_of(reply)};
+                 }));
     return base::ok();
-  };
-  with_map(table, options.timeout, done, std::move(send));
+  });
 }
 
 void Session::increment(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
                         const Callback<int64_t>& done) {
-  auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration left) -> base::Status {
-    TRY_ASSIGN(const auto ttl_ms, to_ttl_ms(options.ttl));
-    TRY_ASSIGN(auto joined, wire_key(map, key));
-    client_.incr(table, std::move(joined), by, {.timeout = left, .ttl_ms = ttl_ms}, converting(done, number_of));
-    return base::ok();
-  };
-  with_map(table, options.timeout, done, std::move(send));
+  increment_counter(table, std::move(key), by, options, [done](const Result<Counter>& counter) {
+    done(counter ? Result<int64_t>(counter->value) : counter.error());
+  });
 }
 
 void Session::lock(uint64_t id, const std::string& table, Key key, const LockOptions& options,

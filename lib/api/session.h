@@ -23,6 +23,20 @@ class Session {
               const Callback<int64_t>& done);
   void increment(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
                  const Callback<int64_t>& done);
+  void get_many(const std::string& table, std::vector<Key> keys, const ReadOptions& options,
+                const Callback<Records>& done);
+  void count(const std::string& table, const ScanOptions& options, const Callback<uint64_t>& done);
+  void remove_prefix(const std::string& table, const std::string& prefix, const RemovePrefixOptions& options,
+                     const Callback<uint64_t>& done);
+  void batch_versions(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
+                      const Callback<std::vector<Version>>& done);
+  void tables(std::optional<Duration> timeout, const Callback<std::vector<Table>>& done);
+  void touch(const std::string& table, Key key, const UpdateOptions& options, const Callback<Written>& done);
+  void put_keep_ttl(const std::string& table, Key key, std::string value, std::optional<Expect> expect,
+                    const UpdateOptions& options, const Callback<Written>& done);
+  void remove_existing(const std::string& table, Key key, std::optional<Duration> timeout, const Callback<bool>& done);
+  void increment_counter(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
+                         const Callback<Counter>& done);
 
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }
@@ -43,6 +57,11 @@ class Session {
   using Failed = std::function<void(Error)>;
   struct Pending;
   void with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send);
+  void write_batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options, Failed failed,
+                   const client::Done<model::WriteReply>& done);
+  // As with_map(), for a write to one key of a quorum table.
+  using SendUpdate = std::function<base::Status(std::string key, client::UpdateOptions)>;
+  void update(const std::string& table, Key key, const UpdateOptions& options, Failed failed, SendUpdate send);
   void find_map(const std::shared_ptr<Pending>& pending);
   bool should_retry(const base::Error& error, base::Instant deadline);
 

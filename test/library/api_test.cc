@@ -90,6 +90,46 @@ TEST_F(Api, updates_conditionally) {
   EXPECT_THROW(client.get("orders", "cas").value(), Exception);
 }
 
+TEST_F(Api, changes_values_and_expiry_times_separately) {
+  EXPECT_EQ(code(client.touch("orders", "ttl", {.ttl = 1h})), ErrorCode::not_found);
+  EXPECT_EQ(code(client.cas("orders", {"ttl", "1"}, Expect::present())), ErrorCode::condition_failed);
+  EXPECT_EQ(code(client.put_keep_ttl("orders", "ttl", "1", Expect::present())), ErrorCode::condition_failed);
+  const auto created = client.put_keep_ttl("orders", "ttl", "1", {}, {.ttl = 1h}).value();
+  ASSERT_TRUE(created.expires);
+  EXPECT_EQ(client.put_keep_ttl("orders", "ttl", "2", {}, {.ttl = 9h})->expires, created.expires);
+  const auto counter = client.increment_counter("orders", "ttl", 5).value();
+  EXPECT_EQ(counter.value, 7);
+  EXPECT_EQ(counter.expires, created.expires);
+  const auto touched = client.touch("orders", "ttl", {.ttl = 3h}).value();
+  EXPECT_GT(touched.expires, *created.expires + 1h);
+  const auto record = client.get("orders", "ttl").value();
+  EXPECT_EQ(std::tie(record.value, record.version, record.expires), std::tuple("7", touched.version, touched.expires));
+  client.cas("orders", {"ttl", "8"}, Expect::present()).value();
+  EXPECT_FALSE(client.get("orders", "ttl")->expires);
+  EXPECT_TRUE(client.remove_existing("orders", "ttl").value());
+  EXPECT_FALSE(client.remove_existing("orders", "ttl").value());
+  EXPECT_EQ(code(client.touch("pushed", "ttl", {.ttl = 1h})), ErrorCode::invalid);
+}
+
+TEST_F(Api, reads_counts_and_deletes_many_keys) {
+  for (const char* table : {"orders", "pushed"}) {
+    const auto versions = client.batch_versions(table, {{"m/2", "two"}, {"m/1", "one"}, {"m0", "other"}}).value();
+    const auto records = client.get_many(table, {"m/2", "m/1", "m/none"}).value();
+    EXPECT_EQ(records.at(0).value().version, versions.at(0));
+    EXPECT_EQ(records.at(1).value().version, versions.at(1));
+    EXPECT_EQ(records.at(1).value().value, "one");
+    EXPECT_FALSE(records.at(2));
+    EXPECT_EQ(client.remove_prefix(table, "m/", {.dry_run = true}).value(), 2U);
+    EXPECT_EQ(client.count(table, {.prefix = "m"}).value(), 3U);
+    EXPECT_EQ(code(client.remove_prefix(table, "")), ErrorCode::invalid);
+    EXPECT_EQ(client.remove_prefix(table, "m/").value(), 2U);
+    EXPECT_EQ(scan(table, {.prefix = "m"}), Names{"m0"});
+  }
+  Names tables;
+  for (const auto& table : client.tables().value()) tables.push_back(table.name + " " + table.replication);
+  EXPECT_EQ(tables, (Names{"orders quorum", "places quorum", "pushed push"}));
+}
+
 TEST_F(Api, rejects_bad_arguments) {
   EXPECT_EQ(code(Client::connect({})), ErrorCode::invalid);
   EXPECT_EQ(code(Client::connect({.endpoints = {std::filesystem::absolute("none")}})), ErrorCode::unavailable);
@@ -220,6 +260,9 @@ TEST_F(Cluster, follows_a_table_that_is_recreated) {
   shell("zkctl table drop again --accept-loss && zkctl table create again --replication quorum --keyspace space:1");
   client.put("again", {"k", {1}}, "new").value();
   EXPECT_EQ(client.get("again", {"k", {1}})->value, "new");
+  shell("zkctl table drop again --accept-loss && zkctl table create again --replication quorum");
+  EXPECT_EQ(code(client.put("again", {"k", {1}}, "stale")), ErrorCode::invalid);
+  EXPECT_EQ(client.count("again").value(), 0U);
 }
 
 TEST_F(Cluster, threads_count_exactly_across_a_split_and_the_loss_of_the_endpoint) {

@@ -77,6 +77,29 @@ class Client {
   Result<int64_t> append(std::string table, Key key, std::string bytes, const UpdateOptions& options = {});
   Result<int64_t> increment(std::string table, Key key, int64_t by = 1, const UpdateOptions& options = {});
 
+  // One element per key, in the same order. Not atomic.
+  Result<Records> get_many(std::string table, std::vector<Key> keys, const ReadOptions& options = {});
+  // Counts what a complete scan would return. `limit` and `consistent` are invalid.
+  Result<uint64_t> count(std::string table, const ScanOptions& options = {});
+  // Returns the number of records. Not atomic; it can be repeated after an error.
+  Result<uint64_t> remove_prefix(std::string table, std::string prefix, const RemovePrefixOptions& options = {});
+  // As batch(), but returns the version of each write, in the same order.
+  Result<std::vector<Version>> batch_versions(std::string table, std::vector<Write> writes,
+                                              const WriteOptions& options = {});
+  // The tables that the client may read or write, sorted by name.
+  Result<std::vector<Table>> tables(std::optional<Duration> timeout = {});
+
+  // These four need a quorum table.
+  // Gives a record the TTL `options.ttl` and a new version, without sending its value.
+  Result<Written> touch(std::string table, Key key, const UpdateOptions& options);
+  // An existing record keeps its expiry time; `options.ttl` applies only to a new one.
+  Result<Written> put_keep_ttl(std::string table, Key key, std::string value, std::optional<Expect> expect = {},
+                               const UpdateOptions& options = {});
+  // Returns whether the key existed.
+  Result<bool> remove_existing(std::string table, Key key, std::optional<Duration> timeout = {});
+  // As increment(), but also returns the version and expiry time.
+  Result<Counter> increment_counter(std::string table, Key key, int64_t by = 1, const UpdateOptions& options = {});
+
   void get_async(std::string table, Key key, const ReadOptions& options, Callback<Record> done);
   void scan_async(std::string table, const ScanOptions& options, Callback<Page> done);
   void put_async(std::string table, Key key, std::string value, const WriteOptions& options, Callback<Version> done);
@@ -86,6 +109,19 @@ class Client {
   void append_async(std::string table, Key key, std::string bytes, const UpdateOptions& options,
                     Callback<int64_t> done);
   void increment_async(std::string table, Key key, int64_t by, const UpdateOptions& options, Callback<int64_t> done);
+  void get_many_async(std::string table, std::vector<Key> keys, const ReadOptions& options, Callback<Records> done);
+  void count_async(std::string table, const ScanOptions& options, Callback<uint64_t> done);
+  void remove_prefix_async(std::string table, std::string prefix, const RemovePrefixOptions& options,
+                           Callback<uint64_t> done);
+  void batch_versions_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
+                            Callback<std::vector<Version>> done);
+  void tables_async(std::optional<Duration> timeout, Callback<std::vector<Table>> done);
+  void touch_async(std::string table, Key key, const UpdateOptions& options, Callback<Written> done);
+  void put_keep_ttl_async(std::string table, Key key, std::string value, std::optional<Expect> expect,
+                          const UpdateOptions& options, Callback<Written> done);
+  void remove_existing_async(std::string table, Key key, std::optional<Duration> timeout, Callback<bool> done);
+  void increment_counter_async(std::string table, Key key, int64_t by, const UpdateOptions& options,
+                               Callback<Counter> done);
 
   // Needs a quorum table. condition_failed: another holder kept the lock for all of `options.wait`.
   Result<Lock> lock(std::string table, Key key, const LockOptions& options = {});

@@ -74,13 +74,39 @@ struct Write {
 
 // The condition of a compare-and-swap.
 struct Expect {
-  enum class Kind { absent, value, version };
+  enum class Kind { absent, value, version, present };
   static Expect absent() { return {Kind::absent, {}}; }
+  static Expect present() { return {Kind::present, {}}; }
   static Expect value(std::string bytes) { return {Kind::value, std::move(bytes)}; }
   static Expect version(Version hex) { return {Kind::version, std::move(hex)}; }
 
   Kind kind = Kind::absent;
   std::string operand;
+};
+
+// The record that a write has left.
+struct Written {
+  Version version;
+  std::optional<Time> expires;
+  bool expiry_known = true;  // false with a server before 0.5.0, or if the record changed again during a retry
+};
+
+struct Counter : Written {
+  int64_t value = 0;
+};
+
+struct RemovePrefixOptions {
+  bool dry_run = false;  // count the records and delete nothing
+  Level level = Level::table_default;
+  std::optional<Duration> timeout{};  // for each page of keys
+};
+
+struct Table {
+  std::string name;
+  std::string replication;  // push or quorum
+  std::string keyspace;     // as in zkctl table create
+  uint64_t partitions = 0;
+  Duration ttl{0};  // the default for writes; zero: none
 };
 
 // Inclusive bounds, which may be infinite.
@@ -101,6 +127,8 @@ struct ScanOptions {
   Level level = Level::table_default;
   std::optional<Duration> timeout{};
 };
+
+using Records = std::vector<std::optional<Record>>;  // unset: the key does not exist
 
 struct Page {
   std::vector<Record> records;  // may be empty before the scan is complete
