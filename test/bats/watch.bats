@@ -210,7 +210,10 @@ under_faults() {
   partc get quiet k
   load_big busy
   load_big busy
-  released() { partc put busy k v && [ ! -e "$CLUSTER_DIR/p1/journal/000000000001.seg" ]; }
+  released() {
+    partc put busy k v &&
+      partc status --server p1 --json | jq -e '.counts[] | select(.name == "journal_segments").value == 1'
+  }
   wait_for 90 released
   partc put quiet new v
   assert_equal "$(catch_up quiet --from @cursor | changes)" put:new:v
