@@ -121,7 +121,8 @@ void Quorum::turn() {
 }
 
 void Quorum::plan_turn() {
-  if (idle()) return timer_.stop();
+  // A replica that is being dropped needs the timer too: a drop that failed on a full disk is retried.
+  if (idle() && tables_.copies().empty()) return timer_.stop();
   const auto next = std::clamp(replicas_.next_due(), loop_.now() + kTurnLeast, loop_.now() + kTurnMost);
   if (timer_.active() && planned_ <= next) return;
   planned_ = next;
