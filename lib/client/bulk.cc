@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/client/endpoints/endpoints.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/unknown_method.h"
@@ -122,11 +123,18 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
       : client_(client), deadline_(client.loop().now() + timeout), done_(std::move(done)) {}
 
   void start_round() {
-    client_.servers().refresh([self = shared_from_this()] {
+    const auto ask_all = [self = shared_from_this()] {
       for (const bool live : {false, true})
         for (const auto& entry : self->client_.servers().all())
           if (entry.live == live && entry.active.role == coord::Role::partd) self->left_.push_back(entry.id);
       self->ask_next();
+    };
+    auto* endpoints = dynamic_cast<Endpoints*>(&client_.servers());
+    if (endpoints == nullptr) return client_.servers().refresh(ask_all);
+    // refresh() would hide that the endpoints refuse the caller's credentials.
+    endpoints->discover([self = shared_from_this(), ask_all](const base::Status& found) {
+      if (!found && found.error().code == Code::denied) return self->done_(base::fail(found.error()));
+      ask_all();
     });
   }
 

@@ -35,13 +35,21 @@ check_roles() {
   local url path
   for url in {"$CANTLE_HTTP","https://127.0.0.1:$GATEWAY_PORT"}/v1/tables/t; do
     request 200 PUT "$url/records/k" -d new -H "$(bearer writer.token)"
-    for path in records/k scan watch; do
+    for path in records/k scan count watch; do
       request 401 GET "$url/$path"
       request 401 GET "$url/$path" -H 'Authorization: Bearer wrong'
       request 403 GET "$url/$path" -H "$(bearer stranger.token)"
     done
     request 403 DELETE "$url/records/k" -H "$(bearer reader.token)"
     request 403 POST "$url/batch" -d '{"key":"k","value":"x"}' -H "$(bearer reader.token)"
+    request 403 DELETE "$url/records?prefix=k" -H "$(bearer reader.token)"
+    request 403 POST "$url/touch/k?ttl=1h" -H "$(bearer reader.token)"
+    request 403 POST "$url/get" -d '["k"]' -H "$(bearer stranger.token)"
+    request 401 GET "${url%/t}"
+    request 200 GET "${url%/t}" -H "$(bearer reader.token)"
+    assert_json '.tables[].name' t
+    request 200 GET "${url%/t}" -H "$(bearer stranger.token)"
+    assert_json .tables '[]'
     # A connection does not keep the rights of its previous request.
     run -0 curl -s -H "$(bearer reader.token)" "$url/records/k" --next -s "$url/records/k"
     assert_output --partial 'new{"code":"DENIED"'
