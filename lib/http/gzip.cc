@@ -24,7 +24,7 @@ std::optional<Rejection> decompress_body(Request& request, size_t bytes_max) {
   for (int status = Z_OK; status != Z_STREAM_END || stream.avail_in > 0;) {
     if (status == Z_STREAM_END) inflateReset(&stream);  // another member follows
     stream.next_out = reinterpret_cast<Bytef*>(buffer.data());
-    stream.avail_out = buffer.size();
+    stream.avail_out = static_cast<uInt>(buffer.size());
     status = inflate(&stream, Z_NO_FLUSH);
     if (status != Z_OK && status != Z_STREAM_END)
       return Rejection{400, "Content-Encoding is gzip, but the body is truncated, damaged or not in gzip format"};

@@ -76,13 +76,13 @@ TEST_F(HttpServer, the_total_output_limit_closes_the_longest_stalled_reader) {
   stalled.conn->pause();
   exchanges[0]->respond({.body = std::string(kBody, 'x')});
   loop.run_for(600ms, [] { return false; });
-  EXPECT_EQ(server->connections(), 1);
+  EXPECT_EQ(server->connections(), 1U);
 
   RawClient reader(loop, *server);
   ASSERT_TRUE(eventually([&] { return exchanges.size() == 2; }));
   exchanges[1]->respond({.body = std::string(kBody, 'x') + "end"});
   ASSERT_TRUE(eventually([&] { return reader.received.ends_with("end"); }));
-  EXPECT_EQ(server->connections(), 1);
+  EXPECT_EQ(server->connections(), 1U);
 }
 
 TEST_F(HttpServer, a_stream_slows_down_but_completes_while_output_is_scarce) {
