@@ -22,6 +22,7 @@ struct TableSummary {
   std::vector<std::string> why;              // what the first partition without a majority lacks
   std::set<model::ServerId> majority_needs;  // down, with a replica of a partition that has no majority
   std::set<model::ServerId> not_replaced;    // down, with a replica that no move is replacing
+  std::set<model::ServerId> cut_off;         // with a replica
 };
 
 // A problem that a server reports about itself or its data. Unlike the others, it sets the exit status without -x too.

@@ -176,6 +176,7 @@ std::string majority_fix(const TableSummary& t) {
 std::string replica_fix(const TableSummary& t) {
   if (std::any_of(t.reach.begin(), t.reach.end(), [](const auto& reach) { return reach.unplaced > 0; }))
     return "start more servers, then run zkctl recover --accept-loss to place the missing replicas on them";
+  if (!t.cut_off.empty()) return "repair the network between " + server_names(t.cut_off) + " and the other servers";
   if (t.not_replaced.empty()) return "wait for the new replicas; zkctl explain " + t.entry.name + " shows the progress";
   return "start " + server_names(t.not_replaced) + "; to replace a lost server, run zkctl node replace " +
          (t.not_replaced.size() == 1 ? t.not_replaced.begin()->name : "OLD") + " NEW";

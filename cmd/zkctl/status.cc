@@ -23,6 +23,9 @@ void look_at_partitions(Tool& tool, TableSummary& t, const Nodes& nodes, const P
     const auto& reach = t.reach.emplace_back(reach_of(tool, *t.map, p, nodes, partds));
     t.short_of_replica += reach.missing > 0;
     for (const auto& a : p.assignments) {
+      if (const auto it = partds.find(a.server);
+          it != partds.end() && it->second && has_problem(*it->second, "cut-off"))
+        t.cut_off.insert(a.server);
       if (const auto it = nodes.find(a.server); it != nodes.end() && it->second.live()) continue;
       if (reach.below_majority()) t.majority_needs.insert(a.server);
       if (std::none_of(p.moves.begin(), p.moves.end(), [&](const auto& m) { return m.from == a.id; }))

@@ -14,7 +14,7 @@ setup() {
   FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
   [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"
   cd "$BATS_TEST_TMPDIR" || return
-  WRITERS=()
+  WRITERS=() RESHAPES=0
   PROBE_KEYS=(!) # one in each partition
   local name
   net_machines c m1 "${SERVERS[@]}"
@@ -44,7 +44,7 @@ start_server() {
   LD_PRELOAD=$FAKETIME_LIB FAKETIME_TIMESTAMP_FILE=$PWD/$1.clock FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1 \
     net_start "$1" "r${1#p}"
 }
-restart() { net_kill KILL "$1" "r${1#p}" && start_server "$1"; }
+restart() { net_kill KILL "$1" "r${1#p}" 2>/dev/null && start_server "$1"; }
 set_clock() { printf '%+d' "$2" >clock.new && mv clock.new "$1.clock"; } # SERVER SECONDS
 fill_disk() {
   local free
@@ -84,6 +84,8 @@ probe() {
       ["cut-off p3", "missing-replica q", "missing-replica t"]'
   }
   wait_for 30 others_are_fine
+  run -2 zkctl status -x
+  assert_line '  fix: repair the network between p3 and the other servers'
   heal
   settles
   lose p1 p2
@@ -105,19 +107,18 @@ probe() {
 
 # Starts a split or a move and leaves it to the metadata server. Either may be refused while another one runs.
 reshape() {
-  local table=${TABLES[RANDOM % 2]} from=${SERVERS[RANDOM % 4]} to=${SERVERS[RANDOM % 4]} key
-  if ((RANDOM % 2)); then
-    key=$(jq -r .key "$table.history" | sed -n "$((RANDOM % 20 + 1))p")
+  local table=${TABLES[RANDOM % 2]} line=$((RANDOM % 100 + 1)) key from to
+  if ((++RESHAPES % 2)); then
+    key=$(jq -r .key <(head -n 100 "$table.history") | sed -n "${line}p")
     echo "split $table at $key"
-    if on c splitter split "$table" "key:$key" --at "$key" --no-wait --timeout 10s; then PROBE_KEYS+=("$key!"); fi
+    if on c splitter split "$table" "key:$key" --at "$key" --no-wait --timeout 10s >/dev/null; then PROBE_KEYS+=("$key!"); fi
   else
-    for to in "$to" "${SERVERS[@]}"; do
-      [ "$to" != "$from" ] || continue
-      if zkctl node replace "$from" "$to" --table "$table" --detach --timeout 10s 2>/dev/null; then
-        echo "move $table from $from to $to"
-        break
-      fi
-    done
+    # With three replicas on four servers, each partition has one possible target.
+    read -r from to < <(zkctl table show "$table" --json | jq -r --argjson n "$line" '
+      [.partitions[$n % (.partitions | length)].assignments[].server] | "\(.[$n % 3]) \(($ARGS.positional - .)[0])"' \
+      --args "${SERVERS[@]}")
+    echo "move $table from $from to $to"
+    zkctl node replace "$from" "$to" --table "$table" --detach --timeout 10s || true
   fi
 }
 
@@ -125,6 +126,7 @@ round() { # FAULT
   local at=$((RANDOM % 4)) kinds began
   local victim=${SERVERS[at]} peer=${SERVERS[(at + 1 + RANDOM % 3) % 4]}
   echo "--- $(date +%T) $1 on $victim (peer $peer)"
+  RESHAPES=$RANDOM
   reshape
   if ((RANDOM % 2)); then echo "kill $peer" && restart "$peer" && net_ready "$peer"; fi
   case $1 in
@@ -161,7 +163,7 @@ no_operations() { zkctl status --json | jq -e '.operations == []'; }
     client "$table.log" "$CANTLE_BIN/partc" bench put "$table" --connections 4 --records 100000 --rate 40 \
       --duration 24h --keep-going --timeout 5s --history "$PWD/$table.history"
     WRITERS+=("$SPAWN_PID")
-    wait_for 60 awk 'END { exit NR < 21 }' "$table.history"
+    wait_for 60 awk 'END { exit NR <= 100 }' "$table.history"
   done
   first=$RANDOM
   for ((n = 0; n < ${ROUNDS:-12}; n++)); do round "${faults[(first + n) % 4]}"; done

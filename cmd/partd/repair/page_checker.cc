@@ -17,6 +17,7 @@ struct PageChecker::Job {
   model::Interval range;
   repair::Comparison::Differences differences;
   model::RepairCheckReply reply;
+  bool refused = false;  // the store did not take the missing records
 
   void cover(const repair::Page& page) {
     range = page.range;
@@ -105,6 +106,7 @@ void PageChecker::copy(const JobPtr& job) {
       base::log(base::Level::warn, "divergence-repaired",
                 {{"partition", to_string(job->replica.partition)}, {"records", job->reply.repaired}});
     } else {
+      job->refused = true;
       job->reply.skipped = "cannot store the repaired records: " + stored.error().text;
     }
     finish(job);
@@ -120,7 +122,9 @@ void PageChecker::finish(const JobPtr& job) {
     reply.problem = "key " + base::escape(key) +
                     (found.conflicts.empty() ? " is missing or out of date"
                                              : " differs between replicas; put or delete it to choose its value");
-    diverged_[job->replica.partition] = {key, reply.problem};
+    // A push replica that refuses writes is only lagging: replpush sends it the records once it has room.
+    const bool lagging = job->refused && !job->replica.quorum && found.conflicts.empty();
+    if (!lagging) diverged_[job->replica.partition] = {key, reply.problem};
   } else if (const auto known = diverged_.find(job->replica.partition);
              known != diverged_.end() && reply.skipped.empty() && job->range.contains(known->second.key)) {
     diverged_.erase(known);
