@@ -263,7 +263,9 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
 base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto o, look_until_steady(tool, timeout, flags.html));
-  const bool findings = flags.problems_only ? !o.problems.empty() : !o.conditions.empty();
+  const auto concerns_data = [](const auto& c) { return c.problem.kind != "clock" && c.problem.kind != "cut-off"; };
+  const bool findings =
+      flags.problems_only ? !o.problems.empty() : std::any_of(o.conditions.begin(), o.conditions.end(), concerns_data);
   const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;
   if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, o.now)), exit;
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
