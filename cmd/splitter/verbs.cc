@@ -9,6 +9,7 @@
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
+#include "lib/daemon/descriptor.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
@@ -268,8 +269,8 @@ base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags) {
   const auto& made = both.plan;
   if (global.format == Format::json)
     daemon::print_object(global.format, about(made));
-  else
-    std::fputs(format_plan(made).c_str(), stdout);
+  else if (const int error = daemon::write_fully(STDOUT_FILENO, format_plan(made)))
+    return base::fail(base::errno_error("cannot write the plan", error));
   say("run splitter apply FILE before the partition map of %s changes; splitter abort %s rolls back an unfinished "
       "split\n",
       made.table, to_string(made.split.attempt));

@@ -6,6 +6,7 @@
 #include <csignal>
 
 #include "lib/daemon/access/access_control.h"
+#include "lib/daemon/descriptor.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -228,8 +229,7 @@ base::Result<std::string> read_value(const std::string& word) {
   if (word != "-") return word;
   std::string all;
   char buffer[65536];
-  for (ssize_t n; (n = ::read(STDIN_FILENO, buffer, sizeof buffer)) != 0;) {
-    if (n < 0 && errno == EINTR) continue;
+  for (ssize_t n; (n = daemon::read_waiting(STDIN_FILENO, buffer, sizeof buffer)) != 0;) {
     if (n < 0) return fail(base::errno_error("stdin", errno));
     all.append(buffer, static_cast<size_t>(n));
     if (all.size() > coord::kValueMax)

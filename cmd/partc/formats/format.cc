@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partc/formats/csv_dump.h"
+#include "cmd/partc/formats/input_point.h"
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
@@ -45,7 +46,11 @@ base::Result<std::optional<uint64_t>> parse_ttl_field(std::string_view name, std
   std::string duration(daemon::trim_blanks(text));
   if (duration.empty()) return std::nullopt;
   if (duration == "-1") return 0;  // as Redis reports a permanent key
-  if (name.ends_with("_ms") && duration.find_first_not_of("0123456789.") == std::string::npos) duration += "ms";
+  const bool bare = duration.find_first_not_of("0123456789.") == std::string::npos;
+  if (bare && may_separate_thousands(duration, '.'))
+    return base::fail(base::Code::invalid, "field " + base::excerpt(name) + ": the point in " + duration +
+                                               " may separate thousands; remove it, or add a unit such as s");
+  if (bare && name.ends_with("_ms")) duration += "ms";
   const auto ms = model::parse_ttl(duration);
   if (!ms) return base::fail(base::Code::invalid, "field " + base::excerpt(name) + ": " + ms.error().text);
   return *ms;
@@ -192,7 +197,8 @@ static base::Status check_parser_options(Format format, const ParserOptions& opt
   const bool rows = format == Format::csv || format == Format::tsv, known = format != Format::automatic;
   if (known && !rows && (options.delimiter != 0 || options.header || options.escapes))
     return usage("--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
-  if (!options.value_field.empty() && format != Format::map && (options.key_field.empty() || format == Format::deb822))
+  if (known && !options.value_field.empty() && format != Format::map &&
+      (options.key_field.empty() || format == Format::deb822))
     return usage("--value-field requires --key-field and does not apply to deb822");
   if (!options.records.empty() && (rows || format == Format::deb822)) return usage("--records applies only to JSON");
   if (format == Format::deb822 && (options.base64_key || options.base64_value || !options.ttl_field.empty()))

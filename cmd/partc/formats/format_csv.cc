@@ -87,6 +87,7 @@ class CsvParser final : public Parser {
 
   void look_for_first_row(std::string_view text) {
     if (first_row_.empty() && text.find_first_not_of(" \t\r,;") == std::string_view::npos) return;
+    if (begins_ == 0 && text.size() == 5 && text.starts_with("sep=")) return;  // Excel's hint
     if (begins_ == 0) {
       begins_ = line_number();
       first_line_ = base::excerpt(text);
@@ -142,7 +143,11 @@ class CsvParser final : public Parser {
 
   // A column number fits any row, so only an unnamed key column, as R and pandas write it, shows that this is a header.
   base::Status check_numbered_header(const Cells& cells) {
-    if (options().header || !has_key_number(cells)) return base::ok();
+    if (!has_header_ || !has_key_number(cells)) return base::ok();
+    if (options().header && cells.size() > 1 && count_filled(cells) == 1 && !cells.front().empty() &&
+        cells.front() != key_name_)
+      return base::fail(base::Code::invalid, "this line looks like a title, not a header; use --skip-lines");
+    if (options().header) return base::ok();
     const auto named = [](const std::string& cell) { return !cell.empty(); };
     const auto key = cells.begin() + static_cast<ptrdiff_t>(key_number_ - 1);
     if (named(*key) || std::none_of(key, cells.end(), named))
@@ -176,8 +181,7 @@ class CsvParser final : public Parser {
     if (has_header_ && last_title_ != 0)
       warn(begins_,
            "skipped as a title, up to the header in line " + std::to_string(line_number()) + ": " + first_line_);
-    // Where semicolons separate the fields, the comma is the decimal separator.
-    decimal_comma_ = options().decimal_comma || first.delimiter == ';';
+    semicolons_ = first.delimiter == ';';
     if (const auto named = name_columns(first.cells); !named) return stop(line_number(), named.error().text);
     // Spaces are data, unless the header shows that the file is laid out as "a, b, c".
     const bool padded = has_header_ && is_padded(text, first.delimiter);
@@ -279,7 +283,10 @@ class CsvParser final : public Parser {
     std::vector<std::string_view> fields;
     fields.reserve(point_.size());
     for (const size_t column : point_) fields.push_back(row[column]);
-    TRY_ASSIGN(*point, input_point(fields, options().dimensions, decimal_comma_));
+    if (fields.size() == options().dimensions) TRY(separators_.add(fields));
+    // Where semicolons separate the fields, the comma is the decimal separator, unless the file shows otherwise.
+    const bool decimal_comma = options().decimal_comma || (semicolons_ && !separators_.saw_point());
+    TRY_ASSIGN(*point, input_point(fields, options().dimensions, decimal_comma));
     return entry;
   }
 
@@ -317,7 +324,8 @@ class CsvParser final : public Parser {
   Cells header_, names_;               // a column without a heading is named by its number
   size_t key_ = 0, columns_min_ = 0;
   std::optional<size_t> value_, ttl_;
-  bool dump_ = false, decimal_comma_ = false;
+  bool dump_ = false, semicolons_ = false;
+  DecimalSeparators separators_{options().decimal_comma};
   uint64_t last_title_ = 0;  // its line
   std::vector<size_t> point_;
   uint64_t begins_ = 0;  // line of the current row

@@ -69,8 +69,10 @@ std::optional<Format> known_export(const std::string& outline, bool array, const
   if (collection && !array && (spatial || unnamed)) return Format::geojson;
   if (has(R"("type":"Feature")") && (unnamed || (spatial && options.point_fields.empty()))) return Format::geojson;
   if (!unnamed) return std::nullopt;
-  if (!array && (outline.starts_with(R"({"header":,"kvs":)") || outline == R"({"header":})")) return Format::etcd;
-  if (array && outline.starts_with(R"({"key":,"flags":,"value":)")) return Format::consul;
+  if (!array && has(R"("header":)") && (has(R"("kvs":)") || outline == R"({"header":})")) return Format::etcd;
+  if (array && has(R"("key":)") && has(R"("flags":)") && has(R"("value":)") &&
+      std::count(outline.begin(), outline.end(), ':') == 3 + has(R"("namespace":)") + has(R"("partition":)"))
+    return Format::consul;
   return std::nullopt;
 }
 
@@ -145,12 +147,22 @@ class DetectingParser final : public Parser {
     if (most(containing("\t"))) {
       if (!options().header && options().ttl_field.empty() && starts_with_tsv_header(lines_))
         return stop(first_line_, base::excerpt(lines_.front()) + " may be a header; use --header or --no-header");
+      if (options().header.value_or(false) && options().ttl_field.empty() && header_is_further_down())
+        return stop(first_line_,
+                    base::excerpt(lines_.front()) +
+                        " may be a title above the header; use --skip-lines, or --format tsv if it is not");
       return choose(Format::tsv);
     }
     if (lines_.front().starts_with('[')) return choose(Format::json);  // reports that it expects objects
     if (most(containing(",;|"))) return choose(Format::csv);
     stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
                           "; use --format jsonl, json, csv, tsv or deb822, or --key-field");
+  }
+
+  bool header_is_further_down() const {
+    const bool title =
+        daemon::trim_blanks(lines_.front()).find('\t') == std::string_view::npos && !lines_.front().starts_with('\t');
+    return title || starts_with_tsv_header({lines_.begin() + 1, lines_.end()});
   }
 
   bool has_row_options() const { return options().delimiter != 0 || options().header || options().escapes; }

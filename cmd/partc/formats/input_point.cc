@@ -73,7 +73,8 @@ base::Result<Numbers> wkt_numbers(std::string_view text) {
 
 base::Result<std::string> whole_point(std::string_view text, size_t dimensions) {
   if (text.starts_with('[')) return array_numbers(text).map(comma_separated);
-  if (text.starts_with('(') && text.ends_with(')')) return std::string(text.substr(1, text.size() - 2));
+  if (dimensions > 1 && text.starts_with('(') && text.ends_with(')'))
+    return std::string(text.substr(1, text.size() - 2));
   TRY_ASSIGN(auto numbers, text.starts_with('{') ? geometry_numbers(text) : wkt_numbers(text));
   return comma_separated(without_altitude(std::move(numbers), dimensions));
 }
@@ -87,16 +88,33 @@ base::Result<std::string> with_decimal_point(std::string_view field, bool decima
   };
   if (comma != text.rfind(',') || text.find('.') != std::string::npos)
     return refuse("has several separators; write it with one decimal point");
-  const size_t first_digit = std::min(text.find_first_of("0123456789"), comma);
-  const bool thousands =
-      text.size() == comma + 4 && first_digit < comma && comma - first_digit <= 3 && text[first_digit] != '0';
-  if (thousands && !decimal_comma)
+  if (!decimal_comma && may_separate_thousands(text, ','))
     return refuse("may have a decimal comma or a thousands separator; use --decimal-comma, or a decimal point");
   text[comma] = '.';
   return text;
 }
 
 }  // namespace
+
+bool may_separate_thousands(std::string_view number, char separator) {
+  const size_t at = number.find(separator), first_digit = number.find_first_of("0123456789");
+  return at != std::string_view::npos && number.size() == at + 4 && first_digit < at && at - first_digit <= 3 &&
+         number[first_digit] != '0';
+}
+
+base::Status DecimalSeparators::add(const std::vector<std::string_view>& coordinates) {
+  for (const auto text : coordinates) {
+    const bool comma = text.find(',') != std::string_view::npos, point = text.find('.') != std::string_view::npos;
+    saw_comma_ = saw_comma_ || (comma && !point);
+    saw_point_ = saw_point_ || (point && !comma);
+  }
+  for (const auto text : coordinates)
+    if (saw_comma_ && may_separate_thousands(daemon::trim_blanks(text), '.'))
+      return base::fail(base::Code::invalid, "coordinate " + base::excerpt(text) +
+                                                 " may have a thousands separator, because the file has decimal "
+                                                 "commas; remove it, or write a comma");
+  return base::ok();
+}
 
 base::Result<std::string> input_point(const std::vector<std::string_view>& fields, size_t dimensions,
                                       bool decimal_comma) {

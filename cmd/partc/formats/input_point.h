@@ -15,4 +15,18 @@ namespace cantle::client {
 base::Result<std::string> input_point(const std::vector<std::string_view>& fields, size_t dimensions,
                                       bool decimal_comma);
 
+// True for "1,234" or "-12.500": the separator could be a decimal one or stand between thousands.
+bool may_separate_thousands(std::string_view number, char separator);
+
+// Follows the separators in a file's coordinates. Next to decimal commas, "1.234" may mean 1234.
+class DecimalSeparators {
+ public:
+  explicit DecimalSeparators(bool decimal_comma) : saw_comma_(decimal_comma) {}
+  base::Status add(const std::vector<std::string_view>& coordinates);  // of one point; fails for such a number
+  bool saw_point() const { return saw_point_; }
+
+ private:
+  bool saw_comma_, saw_point_ = false;
+};
+
 }  // namespace cantle::client

@@ -206,6 +206,8 @@ TEST(Input, a_column_number_never_promotes_a_data_row) {
     EXPECT_TRUE(ends_in(load(text, first), "error: line 1", "--no-header")) << text;
   EXPECT_EQ(load("id,name\n1,bob\n", {.key_field = "1", .value_field = "2", .header = true}), Lines{"1=bob"});
   EXPECT_EQ(load("n,2020\na,5\n", {.key_field = "2020", .value_field = "n"}), Lines{"5=a"});
+  EXPECT_TRUE(ends_in(load("Report,\nid,n\n1,2\n", {.key_field = "1", .header = true}), "error: line 1", "title"));
+  EXPECT_EQ(load("sep=;\n;n\na;b\n", first), Lines{R"(a={"1":"a","n":"b"})"});
   EXPECT_TRUE(ends_in(load(",0,1\na,b,c\n", first), "error: line 1", "--key-field _1"));
   EXPECT_EQ(load(",0,1\na,b,c\n", {.key_field = "_1", .value_field = "1", .header = true}), Lines{"a=c"});
   EXPECT_TRUE(ends_in(load(",city\nid,Oslo\n", kById), "error: line 2", "look like data"));
@@ -227,6 +229,8 @@ TEST(Input, a_two_column_header_is_not_stored) {
     EXPECT_EQ(load(text, {.key_field = "", .header = true}).size() + 1,
               load(text, {.key_field = "", .header = false}).size());
   }
+  for (const char* text : {"Report\t\nx\ty\na\tb\n", "Item\tSales\nsku\tprice\nA1\t5\n"})
+    EXPECT_TRUE(ends_in(load(text, {.key_field = "", .header = true}), "error: line 1", "--skip-lines")) << text;
   for (const char* text : {"A1\t5\nA2\t6\nA3\t7\n", "Norge\tOslo\nPeru\tLima\nChad\tNdjamena\n", "a\tx\nb\t1\nc\ty\n"})
     EXPECT_EQ(load(text).size(), 3U) << text;
 }
@@ -245,6 +249,7 @@ TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
     EXPECT_EQ(load(text, ttl), (Lines{"a=1 ttl 30000", "b=2", "c=3 ttl 0"})) << text;
   EXPECT_EQ(load("key,value,ttl_ms\na,1,30\n", {.key_field = "", .ttl_field = "ttl_ms"}), Lines{"a=1 ttl 30"});
   EXPECT_TRUE(ends_in(load("key,value,ttl\na,1,1800000000\n", ttl), "rejected 2", "invalid TTL"));
+  EXPECT_TRUE(ends_in(load("key;value;ttl\na;1;3.600\n", ttl), "rejected 2", "thousands"));
   EXPECT_TRUE(ends_in(warnings(R"({"key":"a","value":1})", ttl), "no record", "--ttl-field"));
 }
 
@@ -274,6 +279,7 @@ TEST(Input, etcd_and_consul_exports_need_no_flags) {
       "[\n\t{\n\t\t\"key\": \"/a\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"MQ==\"\n\t},\n"
       "\t{\n\t\t\"key\": \"/b\",\n\t\t\"flags\": 4,\n\t\t\"value\": \"\"\n\t}\n]\n";
   for (const char* text : {etcd, consul}) EXPECT_EQ(load(text), (Lines{"/a=1", "/b="}));
+  EXPECT_EQ(load(R"([{"flags":0,"key":"a","value":"MQ=="}])"), Lines{"a=1"});
   EXPECT_TRUE(ends_in(warnings(etcd, {}), "line 1", "lease"));
   EXPECT_TRUE(ends_in(warnings(consul, {}), "line 7", "flags"));
   EXPECT_EQ(load(R"({"header":{"revision":4}})"), Lines{});
@@ -297,6 +303,8 @@ TEST(Input, points_come_in_several_notations) {
   EXPECT_TRUE(ends_in(point("n\tx\ty\na\t10,750\t-59,5\n", {"x", "y"}), "rejected 2", "--decimal-comma"));
   EXPECT_EQ(point("n\tx\ty\na\t10,750\t-59,5\n", {"x", "y"}, true), want);
   EXPECT_TRUE(ends_in(point("n;x;y\na;1.010,75;2\n", {"x", "y"}), "rejected 2", "several separators"));
+  EXPECT_TRUE(ends_in(point("n;x;y\na;1,5;2\nb;1.200;2\n", {"x", "y"}), "rejected 3", "thousands"));
+  EXPECT_TRUE(ends_in(point("n;x;y\na;1.5;2\nb;1,200;2\n", {"x", "y"}), "rejected 3", "thousands"));
   EXPECT_TRUE(ends_in(point("n;at\na;LINESTRING (1 2)\n", {"at"}), "rejected 2", "not a WKT point"));
 }
 
@@ -307,6 +315,7 @@ TEST(Input, geojson_features_become_records) {
   const auto collection = "{\n\"type\": \"FeatureCollection\",\n\"features\": [\n" + feature + "\n]\n}\n";
   for (const auto& text : {collection, feature + "\n", "[" + feature + "]"}) {
     EXPECT_EQ(load(text, spatial), Lines{"(1,2) a=" + feature}) << text;
+    EXPECT_EQ(load(text, {.key_field = "", .value_field = "n", .dimensions = 2}), Lines{"(1,2) a=b"}) << text;
     EXPECT_EQ(load(text, {.key_field = "n", .dimensions = 2}), Lines{"(1,2) b=" + feature}) << text;
   }
   EXPECT_TRUE(ends_in(load(R"({"type":"Feature","id":1,"geometry":{"type":"Polygon"}})", spatial), "rejected 1",
