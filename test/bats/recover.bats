@@ -61,6 +61,7 @@ procedure() {
     assert_equal "$(holders $table), $(members $table)" "p1 p4 p5, m1 m4 m5"
   done
   run -0 zkctl recover
+  wait_for 60 zkctl status -x
   server kill p1
   for table in push quorum; do
     partc put $table new 1 --timeout 30s
@@ -93,13 +94,14 @@ procedure() {
 }
 
 @test "a stuck move or split blocks neither other repairs nor the recovery, which can be interrupted" {
-  cluster_up --servers 5 --mdservers 1
+  cluster_up --servers 5 --mdservers 1 --partd-arg --session-ms=8s
   both_kinds --servers p1,p2,p3 --option move_rate=1K
   zkctl table create splitting --replication quorum --servers p1,p2,p3
   zkctl table create mild --servers p1,p3,p4
   partc bench put push --count 200 --value-size 1000 --level all
-  lose p2 p3
+  server kill p2 p3 --signal STOP # still registered, so the split starts
   splitter split splitting 1 --at m --detach
+  lose p2 p3
   run -4 zkctl node replace p2 p4 --no-wait
   assert_output --partial "most replicas are down; if they are lost, run zkctl recover"
   run -4 zkctl node dead p3
