@@ -146,7 +146,7 @@ base::Status plan_partitions(const Evidence& evidence, const PlanOptions& option
     table.voters[partition.region] = choice.voters;
     if (choice.majority_lost)
       plan.warnings.push_back("table " + map.name + " region " + to_string(partition.region) +
-                              " has no majority of intact replicas; it may need zkctl quorum recover");
+                              " has no majority of intact replicas; it may need zkctl recover");
   }
   return base::ok();
 }

@@ -1,7 +1,10 @@
 #include "cmd/zkctl/recover/plan.h"
 
 #include <algorithm>
+#include <set>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "lib/proto/push/push_plan.h"
 #include "lib/route/goals.h"
@@ -218,7 +221,8 @@ class PartitionPlanner {
                                      model::AttemptId::draw(random_));
     if (!plan) return set(Action::blocked, plan.error().text);
     const auto kind = plan->loss.kind;
-    auto note = "continues from the log of " + best->server.name + " at LSN " + to_string(plan->loss.end.lsn);
+    auto note =
+        "continues from the log of " + plan->voters.front().server.name + " at LSN " + to_string(plan->loss.end.lsn);
     if (kind == model::LossKind::certain)
       set(Action::force, note + "; at least " + std::to_string(plan->loss.committed) + " later writes are lost",
           Loss::certain);

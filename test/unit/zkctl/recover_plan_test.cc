@@ -97,7 +97,7 @@ class LossWorld : public proto::test::DriverWorld {
 };
 
 TEST(RecoverPlan, any_loss_in_any_state_ends_with_all_replicas_on_live_servers) {
-  for (uint64_t seed = 1; seed <= 1500; seed++) {
+  for (uint32_t seed = 1; seed <= 1500; seed++) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     const bool quorum = seed % 2 == 0;
     LossWorld w(seed, quorum ? 1 + 2 * (seed / 2 % 3) : 1 + seed / 2 % 5,
