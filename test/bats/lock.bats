@@ -67,7 +67,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 }
 
 @test "losing the record stops the command and its children" {
-  hold taken --ttl 5s
+  hold taken --ttl 8s
   partc put locks taken other
   holder_exits 75
   gone command
@@ -77,7 +77,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 }
 
 @test "a holder that was paused finds the lock lost, and the next token is greater" {
-  hold paused --ttl 3s
+  hold paused --ttl 5s
   kill -STOP "$HOLDER"
   run partc lock locks paused --wait 60s -- printenv CANTLE_LOCK_TOKEN
   kill -CONT "$HOLDER"
@@ -88,7 +88,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 }
 
 @test "SIGTERM stops the command before the lock is released" {
-  hold ended --ttl 5s
+  hold ended --ttl 10s
   kill -TERM "$HOLDER"
   holder_exits 143
   gone child
@@ -96,7 +96,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 }
 
 @test "the command dies with partc" {
-  hold killed --ttl 3s
+  hold killed --ttl 6s
   kill -KILL "$HOLDER"
   holder_exits 137
   wait_for 10 gone command
@@ -112,7 +112,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 }
 
 @test "without a majority, the command is stopped" {
-  hold outage --ttl 3s --timeout 1s
+  hold outage --ttl 6s --timeout 1s
   server kill p1
   server kill p2
   holder_exits 75
