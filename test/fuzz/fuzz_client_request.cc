@@ -54,12 +54,20 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto cas = wire::decode_cas(bytes)) {
     check_write(*cas, bytes);
     const auto& e = cas->expect;
-    CHECK((e.version ? 1 : 0) + (e.value ? 1 : 0) + (e.absent ? 1 : 0) == 1);
+    CHECK((e.version ? 1 : 0) + (e.value ? 1 : 0) + (e.absent ? 1 : 0) + (e.present ? 1 : 0) == 1);
     CHECK(!e.value || (inside(*e.value, bytes) && e.value->size() <= model::kValueMax));
     if (const auto same = wire::decode<model::CasRequest>(bytes))
       CHECK(same->key == cas->ops[0].key && same->value == cas->ops[0].value && same->op == cas->ops[0].op &&
             same->expect.version == e.version && same->expect.value == e.value && same->expect.absent == e.absent &&
             same->client.value_or(0) == cas->client && same->series.value_or(0) == cas->series);
+  }
+  if (const auto update = wire::decode_update(bytes)) {
+    check_write(*update, bytes);
+    CHECK(!update->keep_value && (!update->keep_ttl || update->ops[0].op == model::Op::put));
+  }
+  if (const auto touch = wire::decode_touch(bytes)) {
+    check_write(*touch, bytes);
+    CHECK(touch->keep_value && touch->expect.present && !touch->expect.absent && touch->ops[0].op == model::Op::put);
   }
   if (const auto append = wire::decode_append(bytes)) {
     check_write(*append, bytes);
