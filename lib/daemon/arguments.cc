@@ -150,6 +150,11 @@ bool asks_for_help(const CLI::App& app, const std::vector<std::string>& argument
   }
 }
 
+std::string in_own_unit(const CLI::Option& option, std::string value) {
+  if (const auto unit = unit_of(option); unit != base::Duration::zero()) normalize_duration(value, unit);
+  return value;
+}
+
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
   add_value_filters(app);
   auto marked = mark_data(&app, arguments);

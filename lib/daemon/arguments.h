@@ -9,12 +9,16 @@
 
 namespace CLI {
 class App;
-}
+class Option;
+}  // namespace CLI
 
 namespace cantle::daemon {
 
 // True if --help, -h, --version or -V appears as an option, not as a value.
 bool asks_for_help(const CLI::App& app, const std::vector<std::string>& arguments);
+
+// The value as the option stores it: "2s" is "2000" for --session-ms.
+std::string in_own_unit(const CLI::Option& option, std::string value);
 
 // `arguments` excludes the program name. Throws CLI::ParseError, as App::parse does.
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments);

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "lib/base/log.h"
+#include "lib/daemon/arguments.h"
 #include "lib/daemon/config.h"
 
 namespace cantle::daemon {
@@ -36,7 +37,7 @@ base::Status Reloader::reload(const std::set<std::string>& reloadable) {
       if (reloadable.contains(name)) {
         option->clear();
         option->add_result(text(settings[name]))->run_callback();
-      } else if (text(settings[name]) != text(before)) {
+      } else if (in_own_unit(*option, text(settings[name])) != text(before)) {
         base::log(base::Level::warn, "restart-required", {{"setting", name}});
       }
     }

@@ -58,3 +58,16 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
   run -4 zkctl table create once --if-not-exists --replication quorum
   assert_output --partial "already exists as a push table"
 }
+
+@test "a reload does not take an unchanged duration for a new setting" {
+  cd "$BATS_TEST_TMPDIR" || return
+  printf 'session-ms = 5s\nrack = "a"\n' >conf
+  spawn log mdserver -c conf run --id m9 --data-dir m9 --listen 127.0.0.1:0 --socket m9.sock
+  zkctl wait node:m9:active
+  printf 'session-ms = 5s\nrack = "b"\n' >conf
+  kill -HUP "$SPAWN_PID"
+  wait_for 20 grep -q 'restart-required setting=rack' log
+  kill "$SPAWN_PID"
+  wait "$SPAWN_PID"
+  run -1 grep 'setting=session-ms' log
+}
