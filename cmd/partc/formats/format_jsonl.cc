@@ -45,7 +45,7 @@ class JsonArrayParser final : public Parser {
         close_(map_ ? '}' : ']') {
     for (std::string_view rest = options.records; !rest.empty();) {
       const auto name = rest.substr(0, rest.find('.'));
-      if (!name.empty()) path_.push_back("\"" + std::string(name) + "\":");
+      if (!name.empty()) path_.push_back(std::string(1, '"').append(name).append("\":"));
       rest.remove_prefix(std::min(name.size() + 1, rest.size()));
     }
   }
@@ -106,7 +106,8 @@ class JsonArrayParser final : public Parser {
   void between_objects(char c) {
     const bool in_list = next_ == Next::first_element || next_ == Next::element;
     if (map_ ? c == '"' && in_list : c == '{' && next_ != Next::comma) {
-      object_ = map_ ? "{\"" : "{";
+      object_.assign(1, '{');
+      if (map_) object_ += '"';
       in_string_ = map_;
       depth_ = 1;
       begins_ = current_line_;
