@@ -104,7 +104,7 @@ bool has_push_replica(const model::StatusReply& status) {
 
 void check_partd(Overview& o, const std::string& name, const model::StatusReply& status) {
   // A clock problem makes only push tables read-only, and its own line says so.
-  const bool explained = status.verdict.clock != model::ClockState::confirmed || has_problem(status, "versions-ahead");
+  const bool explained = status.verdict.clock != model::ClockState::confirmed;
   if (!status.read_only.empty() && (out_of_space(status) || !explained))
     report(o, {"read-only", name, "", name + " is read-only: " + status.read_only,
                "remove that cause; the server then accepts writes again by itself"});
