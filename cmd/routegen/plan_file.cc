@@ -18,6 +18,8 @@ namespace {
 using rapidjson::Value;
 
 constexpr uint32_t kPlanFormat = 1;
+// Planned each table by itself. Its files have no background, and an empty one gives the same plan.
+constexpr uint32_t kSingleTableAlgorithm = 1;
 constexpr int kPlanDepthMax = 8;
 
 std::string string_of(const Value& v) { return {v.GetString(), v.GetStringLength()}; }
@@ -207,7 +209,8 @@ base::Result<PlanHeader> parse_plan(std::string_view text) {
   if (field("routegen_plan").IsNull()) return refuse(kInvalid, "not a routegen plan: it has no routegen_plan member");
   if (number("routegen_plan") <= kPlanFormat && word("checksum") != digest(canonical(document)))
     return refuse(kInvalid, "the plan was edited: its checksum does not match");
-  if (number("routegen_plan") != kPlanFormat || number("algorithm") != route::kAlgorithm)
+  if (number("routegen_plan") != kPlanFormat ||
+      (number("algorithm") != route::kAlgorithm && number("algorithm") != kSingleTableAlgorithm))
     return refuse(kInvalid, "the plan was made by another version of routegen");
   return PlanHeader{.table = word("table"),
                     .table_uuid = word("table_uuid"),
@@ -229,7 +232,11 @@ base::Status check_current(const PlanHeader& header, const Proposal& recomputed)
                                  " and table " + map.name + " is at " + to_string(map.txnseq));
   if (header.input_hash != input_hash(recomputed))
     return refuse(kConflict, "the plan is stale: a server has joined, left, or changed its state, weight or rack");
-  if (header.checksum != digest(canonical(document_of(recomputed))))
+  auto document = document_of(recomputed);
+  if (header.checksum == digest(canonical(document))) return base::ok();
+  document["algorithm"].SetUint(kSingleTableAlgorithm);
+  document.RemoveMember("background");
+  if (header.checksum != digest(canonical(document)))
     return refuse(base::Code::invalid, "the plan was edited: the same inputs give a different plan");
   return base::ok();
 }

@@ -46,6 +46,13 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   verified "$T" --against data --format tsv
 }
 
+@test "a plan file of the previous release, which has no background, is applied" {
+  save_plan
+  jq -cjS 'del(.checksum, .background) | .algorithm = 1' plan.json >old
+  jq --arg sum "$(sha256sum <old | cut -c-64)" '.checksum = $sum' old | routegen apply -
+  assert_equal "$(replicas)" 'p1=12 p2=12 p3=12 p4=12'
+}
+
 @test "a damaged, edited or stale plan is refused with its cause and changes nothing" {
   save_plan
   local before bytes
