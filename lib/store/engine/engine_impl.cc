@@ -92,7 +92,7 @@ void Engine::Impl::tick() {
   if (health.index_needs_segment()) journal.remove_next();
   if (catalog.quorum_logs() > 0) log_trash.write_cut_offs();
   snapshots.expire_snapshots();
-  retention.expire_trash(health.low_space());
+  retention.expire_trash(health.wants_space());
   if (catalog.quorum_logs() > 0) log_trash.expire_cut_offs(health.low_space());
   health.check_readers();
   retention.retire();
