@@ -31,11 +31,17 @@ void answer_get(Call& call, model::GetReply reply) {
   call.respond(response);
 }
 
-// `json` is an open object with the members that only this operation has.
+// An open object. The version comes first, as in earlier releases.
+daemon::Json start_result(const model::WriteReply& reply) {
+  daemon::Json json;
+  json.object().member("version", to_string(reply.version));
+  return json;
+}
+
+// `json` is from start_result(), with the members that only this operation has.
 void answer_write(Call& call, const model::WriteReply& reply, daemon::Json json) {
   const auto operation = call.command.operation;
   const auto version = to_string(reply.version);
-  json.member("version", version);
   if (reply.result) json.member(operation == Operation::incr ? "value" : "length", *reply.result);
   if (reply.expires_ms && operation != Operation::del) json.member("expires_ms", *reply.expires_ms);
   if (call.command.sequence) json.member("repeat", reply.repeat.value_or(false));
@@ -46,7 +52,7 @@ void answer_write(Call& call, const model::WriteReply& reply, daemon::Json json)
 
 client::Done<model::WriteReply> write_answerer(const CallPtr& call) {
   return [call](base::Result<model::WriteReply> reply) {
-    if (reply) return answer_write(*call, *reply, daemon::Json().object());
+    if (reply) return answer_write(*call, *reply, start_result(*reply));
     // A touch without If-Match has only one condition: that the record exists.
     if (reply.error().code == base::Code::condition_failed && call->command.operation == Operation::touch &&
         !call->command.expect)
@@ -59,15 +65,14 @@ client::Done<client::Removed> removal_answerer(const CallPtr& call) {
   return [call](const base::Result<client::Removed>& removed) {
     if (!removed) return call->fail(removed.error());
     if (!removed->existed) return call->respond({.body = "{\"existed\":false}\n"});
-    answer_write(*call, removed->reply, daemon::Json().object().member("existed", true));
+    answer_write(*call, removed->reply, start_result(removed->reply).member("existed", true));
   };
 }
 
 client::Done<model::WriteReply> batch_answerer(const CallPtr& call, const Batch& batch) {
   return [call, size = batch.ops.size(), warn = batch.has_versions](const base::Result<model::WriteReply>& reply) {
     if (!reply) return call->fail(reply.error());
-    daemon::Json json;
-    json.object();
+    auto json = start_result(*reply);
     if (warn)
       json.member("warning", "the version fields were not checked; for a conditional write, use PUT with If-Match");
     json.member("operations", size).key("versions").array();
