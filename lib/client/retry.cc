@@ -9,13 +9,22 @@ namespace cantle::client {
 using base::Code;
 using base::Duration;
 
+namespace {
+
+// After a refusal the client tries the other replicas. One that is down, or only points to the leader, explains less.
+bool hides_cause(const base::Error& error, const base::Error& earlier) {
+  return (error.code == Code::not_leader && earlier.code == Code::read_only) ||
+         (error.code == Code::unavailable && earlier.code == Code::no_quorum);
+}
+
+}  // namespace
+
 Attempts::Attempts(const RetryOptions& options, base::Instant begun)
     : options_(options), deadline_(begun + options.deadline) {}
 
 Next Attempts::failed(const base::Error& error, base::Instant now, size_t others_left, base::Random& random) {
   ++failures_;
-  // A follower that points to a read-only leader must not hide the cause.
-  if (error.code != Code::not_leader || last_.code != Code::read_only) last_ = error;
+  if (!hides_cause(error, last_)) last_ = error;
   const Duration told = std::chrono::milliseconds(error.retry_after_ms);
   // A server that cannot is left at once while there are others to ask; then everybody waits.
   const auto pause = [&] { return others_left > 0 ? Duration::zero() : std::max(told, backoff(random)); };
@@ -59,7 +68,7 @@ Duration Attempts::backoff(base::Random& random) {
 }
 
 base::Error Attempts::answer(const base::Error& ending) const {
-  const auto& last = ending.code == Code::not_leader && last_.code == Code::read_only ? last_ : ending;
+  const auto& last = hides_cause(ending, last_) ? last_ : ending;
   if (!maybe_happened_ || last.code == Code::outcome_unknown) return last;
   if (repeatable_ && last.code == Code::condition_failed) return last;
   base::Error unknown(Code::outcome_unknown,
