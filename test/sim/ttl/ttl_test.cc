@@ -209,7 +209,7 @@ TEST(SimTtl, records_of_a_quorum_table_expire_on_time_and_never_return) {
   run_seeds("quorum_ttl", 100, run_quorum_ttl);
 }
 
-TEST(SimTtl, an_expired_record_is_absent_although_full_disks_prevent_its_deletion) {
+TEST(SimTtl, an_expired_record_is_deleted_although_the_disks_are_full) {
   for (const auto replication : {model::Replication::push, model::Replication::quorum}) {
     TtlWorld world(1, replication);
     auto& cluster = world.start_without_faults();
@@ -217,7 +217,7 @@ TEST(SimTtl, an_expired_record_is_absent_although_full_disks_prevent_its_deletio
     cluster.scheduler.run_for(2s);
     for (const auto& [name, host] : cluster.hosts) host->medium.faults().bytes_max = 0;
     cluster.scheduler.run_for(30s);
-    EXPECT_EQ(cluster.host("p1").partd_node->engine()->expiring().size(), 1U);
+    EXPECT_EQ(cluster.host("p1").partd_node->engine()->expiring().size(), 0U);
     EXPECT_EQ(world.get_at("p1", model::Level::majority), "no such key");
   }
 }
