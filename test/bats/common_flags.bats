@@ -61,12 +61,12 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
 
 @test "a reload does not take an unchanged duration for a new setting" {
   cd "$BATS_TEST_TMPDIR" || return
-  printf 'session-ms = 5s\nrack = "a"\n' >conf
-  spawn log mdserver -c conf run --id m9 --data-dir m9 --listen 127.0.0.1:0 --socket m9.sock
+  printf '[mdserver]\nsession-ms = 5s\ndrain-seconds = 1m\n' >conf
+  spawn log mdserver -c conf run --id m9 --data-dir "$PWD/m9" --listen 127.0.0.1:0 --socket "$PWD/m9.sock"
   zkctl wait node:m9:active
-  printf 'session-ms = 5s\nrack = "b"\n' >conf
+  printf '[mdserver]\nsession-ms = 5s\ndrain-seconds = 2m\n' >conf
   kill -HUP "$SPAWN_PID"
-  wait_for 20 grep -q 'restart-required setting=rack' log
+  wait_for 20 grep -q 'restart-required setting=drain-seconds' log
   kill "$SPAWN_PID"
   wait "$SPAWN_PID"
   run -1 grep 'setting=session-ms' log
