@@ -131,8 +131,9 @@ systems_are() { [ "$(zkctl ls "distribution/1_$1/regions/1/systems" -o name | xa
   zkctl node accept p1 --accept-loss
   wait_for 60 reports orphan
   run -2 zkctl status
-  assert_line --regexp 'orphan: .*; fix: .*zkctl recover'
-  zkctl recover --accept-loss
+  assert_line --regexp 'orphan: .*; fix: .*zkctl recover.*zkctl table drop q --accept-loss'
+  run -2 zkctl recover --accept-loss # no replica is intact
+  zkctl table drop q --accept-loss
   wait_for 60 zkctl status -x
 }
 reports() { zkctl status --json | jq -e --arg kind "$1" 'any(.conditions[]; .kind == $kind)'; }

@@ -161,7 +161,10 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
       r.problems.push_back(
           {"orphan", c.table, c.held.partition,
            c.held.aside ? "this old replica is kept until the replicas that follow it have data" : unlisted,
-           c.held.aside ? "start the table's other servers; if it has no leader then, run zkctl recover" : rebuild});
+           c.held.aside ? "start the table's other servers and run zkctl recover; if no replica is intact, run "
+                          "zkctl table drop " +
+                              c.table + " --accept-loss and restore a backup"
+                        : rebuild});
   for (const auto& t : r.tables)
     for (const auto& p : t.partitions) {
       if (p.state == "kept") {
