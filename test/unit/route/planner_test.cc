@@ -137,7 +137,7 @@ TEST(Planner, the_algorithm_number_identifies_the_results) {
     for (const auto* list : {&table.cells, &table.leaders})
       for (const Index s : *list) base::put_u32_be(history, s);
   }
-  EXPECT_EQ(std::pair(kAlgorithm, base::crc32c(history)), std::pair(1U, 2413585955U));
+  EXPECT_EQ(std::pair(kAlgorithm, base::crc32c(history)), std::pair(2U, 2413585955U));
 }
 
 TEST(Planner, no_balanced_table_needs_fewer_copies) {
