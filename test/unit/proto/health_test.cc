@@ -101,7 +101,7 @@ TEST(HealthMonitor, a_wrong_minority_never_moves_any_servers_time_ahead) {
       switch (random.below(5)) {
         case 0: c.restart(i); break;
         case 1: node.up = !node.up; break;
-        case 2: c.nodes[i % wrong].error_ms = (static_cast<int64_t>(random.below(4)) - 1) * kHourMs; break;
+        case 2: c.nodes[random.below(wrong)].error_ms = (static_cast<int64_t>(random.below(4)) - 1) * kHourMs; break;
         case 3: c.cuts.emplace(i, random.below(size)); break;
         default: c.cuts.clear();
       }
