@@ -27,7 +27,9 @@ class PartitionPlanner {
   Step decide() && {
     const bool leaderless = observed_.logs && !proto::assess(*observed_.logs).majority();
     const bool minority = any_replica(&Servers::lost) && complete_slots() <= slots() / 2;
-    if (!leaderless && !minority) {
+    if (any_replica(&Servers::lost) && unsafe_move(leaderless || minority)) {
+      set(Action::blocked, "an unfinished move makes recovery unsafe; save the records with partc dump --direct");
+    } else if (!leaderless && !minority) {
       keep_majority();
     } else if (const auto* down = awaited_server()) {
       set(Action::blocked, down->name + " is down but not lost; start it, or add it to --lost");
@@ -57,6 +59,22 @@ class PartitionPlanner {
       if (servers_.up(a.server) && answers_reads(a.state) && (quorum() || !observed_.rebuilding.contains(a.id)))
         complete.insert(a.slot);
     return complete.size();
+  }
+
+  // States in which the metadata server would resume a move and drop the only good replica, or never finish it.
+  bool unsafe_move(bool lost_majority) const {
+    const auto unwanted = [&](const Assignment& a) {
+      return servers_.up(a.server) && !p_.goal.empty() && std::ranges::count(p_.goal, a.server) == 0;
+    };
+    if (lost_majority && slots() > map_.replicas && std::ranges::any_of(p_.assignments, unwanted)) return true;
+    return std::ranges::any_of(p_.moves, [&](const model::Move& move) {
+      const auto *from = find_assignment(p_, move.from), *to = find_assignment(p_, move.to);
+      const bool from_up = from != nullptr && servers_.up(from->server);
+      if (to == nullptr) return lost_majority && from_up;
+      if (servers_.up(to->server)) return lost_majority && (move.cancelled.value != 0 || unwanted(*to));
+      if (from == nullptr) return lost_majority && votes(to->id);
+      return from_up && (answers_reads(to->state) || votes(to->id));
+    });
   }
 
   const ServerId* awaited_server() const {

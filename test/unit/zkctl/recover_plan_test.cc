@@ -76,8 +76,19 @@ class LossWorld : public proto::test::DriverWorld {
   std::set<ServerId> dead;
 
  private:
+  // A push server finishes the removal of its own slot, once it has handed over its records.
+  void push_servers_work() {
+    servers_act();
+    if (only().moves.empty()) return;
+    const auto move = only().moves.front();
+    if (!move.removes() || move.cancelled.value != 0) return;
+    const auto* from = find_assignment(only(), move.from);
+    if (from->state == model::AssignmentState::leaving && live.contains(from->server))
+      must(model::ops::FinalizeMove{only().id, move.attempt});
+  }
+
   void servers_work() {
-    if (!quorum()) return servers_act();
+    if (!quorum()) return push_servers_work();
     auto& voters = government().voters;
     const auto up = [&](const auto& replica) { return live.contains(replica.server); };
     if (static_cast<size_t>(std::ranges::count_if(voters, up)) <= voters.size() / 2) return;
@@ -96,7 +107,7 @@ class LossWorld : public proto::test::DriverWorld {
   }
 };
 
-TEST(RecoverPlan, any_loss_in_any_state_ends_with_all_replicas_on_live_servers) {
+TEST(RecoverPlan, any_loss_ends_with_all_replicas_on_live_servers_or_is_refused_untouched) {
   for (uint32_t seed = 1; seed <= 1500; seed++) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     const bool quorum = seed % 2 == 0;
@@ -107,14 +118,18 @@ TEST(RecoverPlan, any_loss_in_any_state_ends_with_all_replicas_on_live_servers) 
     const bool survivor =
         std::ranges::any_of(w.only().assignments, [&](const auto& a) { return w.live.contains(a.server); });
     Step step;
-    for (int round = 0; round < 60; round++) {
+    const bool moving = !w.only().moves.empty() || w.only().assignments.size() > w.map->replicas;
+    bool refused = false;
+    for (int round = 0; round < 60 && !refused; round++) {
       step = w.recover();
+      refused = round == 0 && moving && step.action == Action::blocked && step.operations.empty();
       ASSERT_FALSE(survivor && step.action == Action::empty);
       if (step.action == Action::wait && w.only().split)  // no driver runs here
         w.must(model::ops::AbortSplit{w.only().id, w.only().split->attempt});
       w.tick();
     }
     ASSERT_FALSE(HasFailure());
+    if (refused) continue;
     ASSERT_EQ(step.action, Action::none) << step.note;
     ASSERT_EQ(w.only().assignments.size(), w.map->replicas);
     for (const auto& a : w.only().assignments) ASSERT_TRUE(w.live.contains(a.server) && answers_reads(a.state));
