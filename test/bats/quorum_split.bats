@@ -174,6 +174,8 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
   says keep multi 2
   run -0 splitter split q 1 --at "$(middle)" --no-wait
   wait_for 20 is_kept
+  # The leader has the split aborted one second after its marker, and the next two commands can take longer.
+  says hold requests
   wait_for 20 reports_a_cut
   server kill zk1 zk2 zk3 --signal STOP
   local asked=$SECONDS
