@@ -21,7 +21,10 @@ constexpr size_t kBlockMax = size_t{4} << 20;   // bytes of payload in one block
 constexpr size_t kBatchRecordsMax = 10000;      // records in one batch request
 
 // none: it changes nothing; all it says is what was answered to whom (lib/model/series.h). In quorum tables.
-enum class Op : uint8_t { put = 1, del = 2, none = 3 };
+// The others are internal to quorum tables and leave the key's record unchanged: txn_put and txn_del set and remove a
+// transaction's lock or decision (txn_state.h).
+enum class Op : uint8_t { put = 1, del = 2, none = 3, txn_put = 4, txn_del = 5, fence = 6 };
+constexpr bool changes_record(Op op) { return op == Op::put || op == Op::del; }
 
 struct Record {
   Op op = Op::put;
