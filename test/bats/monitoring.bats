@@ -132,10 +132,7 @@ on_leader() { has "$(leader)" "$@"; }
   partc put t account balance=1000 --level all
   verified t
   server stop p1
-  file=$CLUSTER_DIR/p1/index/data.mdb
-  for at in $(head -c 4M "$file" | grep -aobF balance=1 | cut -d: -f1); do
-    printf balance=9 | dd of="$file" bs=1 seek="$at" conv=notrunc status=none
-  done
+  corrupt_index p1 balance=1 balance=9
   server start p1
   partc repair t
   has p1 cantle_damaged_ranges_total '>= 1'

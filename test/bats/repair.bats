@@ -18,7 +18,11 @@ up() {
     verified "$table" >/dev/null
   done
 }
-up_without_scrubber() { up --partd-arg --scrub-rate-kib=0; }
+# Only the requests of the test find damage.
+up_without_scrubber() {
+  up --partd-arg --scrub-rate-kib=0
+  push_logs_delivered
+}
 
 # corrupt SERVER [OLD NEW]: overwrites bytes in its index. '1' and '9' differ in one bit.
 corrupt() { corrupt_index "$1" "${2:-balance=1}" "${3:-balance=9}"; }
@@ -52,14 +56,15 @@ diverge() {
 
 @test "every kind of request succeeds at the first attempt on a damaged leader or push replica" {
   up_without_scrubber
-  local name method params repairs=0
+  local name method params repairs
   name=$(leader)
   # Gets come last because they fill the record cache.
   while read -r method params; do
+    repairs=$(metric "$name" damage_repaired)
     corrupt "$name"
     run -0 rpc "$name" "$method" "{$params}"
     assert_output --partial balance=1000
-    wait_for 20 reaches "$name" damage_repaired $((++repairs))
+    wait_for 20 reaches "$name" damage_repaired $((repairs + 1))
   done <<'END'
 scan "table": "q"
 scan "table": "q", "limit": 2, "reverse": true
@@ -152,7 +157,6 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
 
 @test "with no good copy, reads fail until the operator accepts the loss" {
   up_without_scrubber
-  push_logs_delivered
   local name table
   for name in p1 p2 p3; do corrupt "$name"; done
   for table in q t; do

@@ -24,13 +24,6 @@ in_trash() { [ "$(zkctl trash list -o name | wc -l)" = "$1" ]; }
 index_mib() { du -sm "$CLUSTER_DIR/p1/index" | cut -f1; }
 compacts_below() { zkctl node compact && [ "$(index_mib)" -lt "$1" ]; }
 status_has() { { zkctl status || true; } | grep -q -- "$1"; }
-overwrite() { # FILE OLD NEW
-  local at
-  while IFS=: read -r at _; do
-    printf %s "$3" | dd of="$1" bs=1 seek="$at" conv=notrunc status=none
-  done < <(head -c 4M "$1" | grep -aob "$2")
-}
-
 @test "the space of dropped tables is listed, purged and returned to the file system" {
   one_server
   for kind in push quorum; do
@@ -89,7 +82,7 @@ overwrite() { # FILE OLD NEW
   partc put keep other 1
   zkctl upgrade
   server stop r1 p1
-  overwrite "$CLUSTER_DIR/p1/index/data.mdb" balance=1000 balance=9000
+  corrupt_index p1 balance=1000 balance=9000
   run -2 partd verify --data-dir "$CLUSTER_DIR/p1"
   assert_output --partial "wrong checksum"
   run -1 partd hash --data-dir "$CLUSTER_DIR/p1"

@@ -186,21 +186,34 @@ quorum_up() {
   wait_for 20 leads
 }
 
-# corrupt_index SERVER OLD NEW: replaces bytes in the first 4 MiB of its index. Each match is overwritten at once,
-# because a running server may reuse the page for other rows.
-corrupt_index() {
+# corrupt_index SERVER OLD NEW: waits until OLD is in the server's index, which a flush or a background repair can
+# delay, and replaces every copy of it.
+corrupt_index() { wait_for 30 overwrite "$CLUSTER_DIR/$1/index/data.mdb" "$2" "$3"; }
+
+# overwrite FILE OLD NEW: fails if the file does not contain OLD. Each match is overwritten at once, because a running
+# server may reuse the page for other rows. Holes are skipped.
+overwrite() {
   /usr/bin/python3 -c '
 import mmap, os, sys
-index = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 4 << 20)
+fd = os.open(sys.argv[1], os.O_RDWR)
+data = mmap.mmap(fd, 0)
 old, new = (text.encode() for text in sys.argv[2:])
-assert index[:].count(old) > 0, "not in the index"
-at = -1
-while (at := index.find(old, at + 1)) >= 0:
-    index[at:at + len(new)] = new
-' "$CLUSTER_DIR/$1/index/data.mdb" "$2" "$3"
+found, end = False, 0
+while end < len(data):
+    try:
+        at = os.lseek(fd, end, os.SEEK_DATA)
+    except OSError:  # only a hole is left
+        break
+    end = os.lseek(fd, at, os.SEEK_HOLE)
+    while (at := data.find(old, at, end)) >= 0:
+        data[at:at + len(new)] = new
+        found, at = True, at + 1
+sys.exit(0 if found else f"{sys.argv[2]} is not in {sys.argv[1]}")
+' "$@"
 }
 
-# Waits until r1 to r3 have nothing left to send. Before that, replpush can restore a record from the journal.
+# Waits until r1 to r3 have nothing left to send. Before that, replpush can restore a record from the journal,
+# or read a damaged record and start a repair.
 push_logs_delivered() {
   local n
   for n in 1 2 3; do wait_for 30 streams_caught_up "r$n"; done
