@@ -50,7 +50,10 @@ void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
   t.fetching = false;
   t.fetched = loop_.now();
   // A table that was dropped and created again counts from 1.
-  if (map && (!t.map || (*map)->txnseq > t.map->txnseq || (*map)->table != t.map->table)) t.map = *map;
+  if (map && (!t.map || (*map)->txnseq > t.map->txnseq || (*map)->table != t.map->table)) {
+    t.map = *map;
+    t.gaps.map_changed();
+  }
   std::vector<Table::Waiter> ready, later;
   for (auto& w : t.waiting) {
     const bool served = t.map && t.map->txnseq >= w.at_least;
@@ -145,7 +148,7 @@ class GetFlow final : public Flow {
   }
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::GetReply>(result));
-    if (reply.lsn) saw_lsn(*reply.lsn);
+    if (reply.lsn) read_at(*reply.lsn);
     client_.saw(reply.version);
     done_(std::move(reply));
     return base::ok();
@@ -154,7 +157,7 @@ class GetFlow final : public Flow {
     // That it was not there is something that was seen, too.
     uint64_t lsn = 0;
     const auto* end = error.detail.data() + error.detail.size();
-    if (error.code == Code::not_found && std::from_chars(error.detail.data(), end, lsn).ec == std::errc()) saw_lsn(lsn);
+    if (error.code == Code::not_found && std::from_chars(error.detail.data(), end, lsn).ec == std::errc()) read_at(lsn);
     done_(base::fail(error));
   }
 
@@ -202,7 +205,11 @@ class ScanFlow final : public Flow {
   }
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::ScanReply>(result));
-    saw_lsn(reply.lsn.value);
+    // A later page of a consistent scan shows an older state.
+    if (request_.hop)
+      saw_lsn(reply.lsn.value);
+    else
+      read_at(reply.lsn.value);
     done_(std::move(reply));
     return base::ok();
   }

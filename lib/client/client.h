@@ -30,10 +30,15 @@
 #include "lib/client/retry.h"
 #include "lib/client/route.h"
 #include "lib/client/servers.h"
+#include "lib/client/session_gaps.h"
 #include "lib/model/client_messages.h"
 #include "lib/model/metadata.h"
 #include "lib/rpc/identity.h"
 
+namespace cantle::model {
+struct TxnOp;  // lib/model/txn_messages.h
+struct TxnReply;
+}  // namespace cantle::model
 namespace cantle::rpc {
 class Peer;
 }
@@ -89,6 +94,12 @@ struct UpdateOptions {
   bool keep_ttl = false;             // as above
   std::optional<size_t> dimensions{};
 };
+struct TxnOptions {
+  base::Duration timeout{0};
+  std::optional<Sequence> sequence{};  // ignored without writes
+  // By table: the number of coordinates that the caller encoded in its keys. invalid: the table has another number.
+  std::map<std::string, size_t> dimensions{};
+};
 struct Removed {
   bool existed = false;
   model::WriteReply reply;  // empty if the key did not exist
@@ -136,6 +147,10 @@ class Client {
   // The reply's `result` is the new value. invalid: what is there is no number, or it would not fit.
   void incr(const std::string& table, std::string key, int64_t by, const UpdateOptions& options,
             Done<model::WriteReply> done);
+  // Runs a transaction on quorum tables (lib/model/txn_messages.h). A failed check is a reply with `committed` false,
+  // not an error. Retries apply it at most once. unavailable: nothing was applied, for example because of lock
+  // conflicts until the deadline. A transaction without writes never fails with outcome_unknown.
+  void txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done);
   // One page; go on with its cursor until that is empty.
   void scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);
 
@@ -164,6 +179,8 @@ class Client {
 
  private:
   friend class Flow;
+  friend class NumberedFlow;
+  friend class TxnFlow;
   friend class WriteFlow;
   struct Table {
     MapPtr map;
@@ -174,6 +191,7 @@ class Client {
       Done<MapPtr> done;
     };
     std::vector<Waiter> waiting;
+    SessionGaps gaps;
   };
   void fetch_map(const std::string& table, model::TxnSeq at_least);
   void got_map(const std::string& table, base::Result<MapPtr> map);

@@ -26,8 +26,20 @@ void Flow::begin() {
 void Flow::find_map() {
   client_.with_map(table_, at_least_, [self = shared_from_this()](base::Result<MapPtr> map) {
     if (map) return self->attempt(*map);
-    self->attempt_failed({}, map.error(), 0);
+    self->map_failed(map.error());
   });
+}
+
+void Flow::wait_for_map(const std::string& table) {
+  client_.with_map(table, {}, [self = shared_from_this()](base::Result<MapPtr> map) {
+    if (map) return self->find_map();
+    self->map_failed(map.error());
+  });
+}
+
+void Flow::map_failed(base::Error error) {
+  if (error.code == Code::outcome_unknown) error.code = Code::unavailable;  // the request itself was not sent
+  attempt_failed({}, error, 0);
 }
 
 void Flow::attempt(const MapPtr& map) {
@@ -40,6 +52,7 @@ void Flow::attempt(const MapPtr& map) {
   parents_ = {partition->parent};
   if (partition->made_by_merge()) parents_.push_back(partition->parent_high);
   of_quorum_ = map->replication == model::Replication::quorum;
+  gap_ = of_quorum_ && purpose_ == Purpose::read ? client_.tables_[table_].gaps.find(partition_) : 0;
   of_leader_ = of_quorum_ && needs_leader();
   auto order = candidates(*partition, purpose_, spread(), client_.health_, client_.loop_.now());
   std::stable_partition(order.begin(), order.end(), [&](const auto& s) {
@@ -94,7 +107,7 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   }
   if (next.at_least > at_least_) at_least_ = next.at_least;
   if (next.refresh && next.at_least.value == 0) {
-    client_.refresh_in_background(table_);
+    refresh_maps();
     client_.servers_.refresh([] {});
   }
   if (!next.elsewhere) tried_.erase(server);
@@ -129,6 +142,11 @@ void Flow::saw_lsn(uint64_t lsn) {
   client_.seen_[partition_] = std::max(before, lsn);
 }
 
+void Flow::read_at(uint64_t lsn) {
+  saw_lsn(lsn);
+  if (gap_ != 0 && of_leader_ && lsn != 0) client_.tables_[table_].gaps.close(partition_, gap_);
+}
+
 // Who does not lead names who does, if he knows.
 void Flow::learn_leader(const model::ServerId& server, const base::Error& error) {
   auto& leaders = client_.leaders_;
@@ -151,7 +169,7 @@ void Flow::give_up(const base::Error& last) {
     case Code::read_only:
     case Code::outcome_unknown: error.text += place(); break;
     // The table may have been recreated as another kind. No other error would then replace the cached map.
-    case Code::invalid: client_.refresh_in_background(table_); break;
+    case Code::invalid: refresh_maps(); break;
     default: break;
   }
   failed(error);

@@ -33,18 +33,27 @@ class Flow : public std::enable_shared_from_this<Flow> {
   // malformed: cannot be read.
   virtual base::Status succeeded(std::string_view result) = 0;
   virtual void failed(const base::Error& error) = 0;
+  // A reply suggests that a cached map is outdated.
+  virtual void refresh_maps() { client_.refresh_in_background(table_); }
 
   void give_up(const base::Error& last);
   // Of the last attempt's partition, in a quorum table: what this client was told of it, or of the one that it was
   // split from.
   std::optional<uint64_t> session_token() const;
   void saw_lsn(uint64_t lsn);
+  // saw_lsn for a read that showed the state at the time of the attempt or later, if its level was linearizable.
+  void read_at(uint64_t lsn);
   bool of_quorum() const { return of_quorum_; }  // the table of the last attempt
-  // `requested`, or the default of the current attempt's table if that is unspecified.
+  // `requested`, or the default of the current attempt's table if that is unspecified. Level session becomes
+  // linearizable after a transaction (lib/client/session_gaps.h).
   model::Level read_level(model::Level requested, model::Level push_default) const {
-    return requested == model::Level::unspecified ? model::default_read_level(*map_, push_default) : requested;
+    const auto level =
+        requested == model::Level::unspecified ? model::default_read_level(*map_, push_default) : requested;
+    return level == model::Level::session && gap_ != 0 ? model::Level::linearizable : level;
   }
   void attempt(const MapPtr& map);
+  // For locate(): starts the attempt again once the client has a map of `table`.
+  void wait_for_map(const std::string& table);
 
   Client& client_;
   const std::string table_;
@@ -53,6 +62,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
 
  private:
   void find_map();
+  void map_failed(base::Error error);
   void send(const model::ServerId& server, const MapPtr& map, size_t others);
   void attempt_failed(const model::ServerId& server, const base::Error& error, size_t others);
 
@@ -64,6 +74,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
   model::Region region_;
   model::PartitionId partition_;
   std::vector<model::PartitionId> parents_;  // two: it was merged from them
+  uint64_t gap_ = 0;                         // of the partition when the last attempt was sent
   bool of_quorum_ = false, of_leader_ = false;
   std::set<model::ServerId> tried_;  // since the last delay
 };

@@ -12,6 +12,7 @@
 #include "lib/client/await.h"
 #include "lib/client/client.h"
 #include "lib/io/loop.h"
+#include "lib/model/txn_messages.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 
@@ -83,7 +84,7 @@ class FakeCluster : public Servers, public MapSource {
     auto& node = nodes_[{name}];
     node = std::make_unique<rpc::Server>(loop_, rpc::Identity{});
     EXPECT_TRUE(node->listen(*io::parse_address("unix:" + dir_ + "/" + name)));
-    for (const char* method : {"get", "put", "delete", "batch", "cas", "append", "incr", "scan"})
+    for (const char* method : {"get", "put", "delete", "batch", "cas", "append", "incr", "scan", "txn"})
       node->handle(method,
                    [this, name](const rpc::Call& call, rpc::Responder responder) { serve(name, call, responder); });
     auto& entry = entries_[{name}];
@@ -95,6 +96,9 @@ class FakeCluster : public Servers, public MapSource {
   // --- what a test sets
   std::vector<MapPtr> maps;    // maps.front() is what a client gets until it asks for a later one
   uint64_t served_txnseq = 0;  // below it: STALE_ROUTE
+  // Maps of tables other than "t".
+  std::map<std::string, MapPtr> other_maps;
+  std::function<base::Result<model::TxnReply>(const model::TxnRequest&)> on_txn;
   // Called before a request is served: an error is answered instead; `silent` answers nothing.
   std::function<std::optional<base::Error>(const std::string& server, std::string_view method)> before;
   std::function<void(const std::string& server)> after;  // applied, and not yet answered
@@ -125,6 +129,7 @@ class FakeCluster : public Servers, public MapSource {
   void fetch(const std::string& table, MapPtr, model::TxnSeq at_least, base::Duration, Done<MapPtr> done) override {
     ++fetches;
     base::Result<MapPtr> result = base::fail(base::Code::no_such_table, "there is no table " + table);
+    if (other_maps.contains(table)) result = other_maps[table];
     if (table == "t") {
       result = maps.front();
       for (const auto& m : maps)
@@ -148,12 +153,18 @@ class FakeCluster : public Servers, public MapSource {
       stale.txnseq = served_txnseq;
       return responder.fail(stale);
     }
-    const auto answer = once(*any, call);
+    const auto answer = call.method == "txn" ? txn(call) : once(*any, call);
     if (after) after(name);
     if (lost)
       if (auto error = lost(name)) return responder.fail(*error);
     if (!answer) return responder.fail(answer.error());
     responder.ok(*answer);
+  }
+
+  base::Result<std::string> txn(const rpc::Call& call) {
+    TRY_ASSIGN(const auto request, wire::decode<model::TxnRequest>(call.params));
+    TRY_ASSIGN(const auto reply, on_txn(request));
+    return wire::encode(reply);
   }
 
   // A numbered write takes effect once, whichever server is asked.

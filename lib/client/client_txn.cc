@@ -1,0 +1,128 @@
+// Client::txn: sends a transaction to the leader of its first key, which coordinates it.
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/base/bytes.h"
+#include "lib/client/numbered_flow.h"
+#include "lib/coord/format_survey.h"
+#include "lib/model/key_mapping.h"
+#include "lib/model/table_config.h"
+#include "lib/model/txn_messages.h"
+#include "lib/model/unknown_method.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::client {
+
+class TxnFlow final : public NumberedFlow {
+ public:
+  TxnFlow(Client& client, std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done)
+      : NumberedFlow(client, ops.front().table, options.timeout, options.sequence), done_(std::move(done)) {
+    request_.ops = std::move(ops);
+    request_.hop = false;
+    for (const auto& op : request_.ops) {
+      const auto [table, added] = dimensions_.try_emplace(op.table);
+      if (const auto given = options.dimensions.find(op.table); added && given != options.dimensions.end())
+        table->second = given->second;
+      writes_ = writes_ || model::is_write(op.op);
+      gets_ += op.op == model::TxnOpKind::get;
+    }
+    attempts_.repeatable();
+  }
+
+ private:
+  const model::Partition* locate(const model::Metadata& map) override {
+    for (auto& [table, dimensions] : dimensions_) {
+      const auto other = client_.map_in_hand(table);
+      if (!other) {
+        wait_for_map(table);
+        return nullptr;
+      }
+      if (const auto usable = check_table(table, *other, dimensions); !usable) {
+        give_up(usable.error());
+        return nullptr;
+      }
+    }
+    for (auto& op : request_.ops) op.table_uuid = client_.map_in_hand(op.table)->table;
+    const auto* partition = model::find_by_key(map, request_.ops.front().key);
+    if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
+    return partition;
+  }
+
+  base::Status check_table(const std::string& table, const model::Metadata& map,
+                           std::optional<size_t>& dimensions) const {
+    if (map.replication != model::Replication::quorum)
+      return base::fail(base::Code::invalid, "transactions require quorum tables; " + table + " is a push table");
+    const size_t current = model::dimensions(map.keyspace);
+    if (!dimensions) dimensions = current;
+    if (dimensions == current) return base::ok();
+    const std::string keyspace(to_string(map.keyspace));
+    if (sent_once_)
+      return base::fail(base::Code::conflict, "table " + table + " was created again with keyspace " + keyspace +
+                                                  "; check the keys and retry");
+    return base::fail(base::Code::invalid,
+                      "table " + table + " has keyspace " + keyspace + ", so its keys " +
+                          (current == 0 ? "take no point" : "need a point of dimension " + std::to_string(current)));
+  }
+
+  uint64_t spread() const override { return base::hash128(request_.ops.front().key).low; }
+  std::string_view method() const override { return "txn"; }
+  std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
+    sent_once_ = true;
+    request_.txnseq = txnseq;
+    request_.deadline_ms = deadline_ms;
+    if (writes_) add_number(request_);
+    return wire::encode(request_);
+  }
+  void refresh_maps() override {
+    for (const auto& [table, dimensions] : dimensions_) client_.refresh_in_background(table);
+  }
+
+  base::Status succeeded(std::string_view result) override {
+    auto reply = wire::decode<model::TxnReply>(result);
+    if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable reply: " + reply.error().text);
+    if ((reply->committed && reply->values.size() != gets_) || reply->failed.value_or(0) >= request_.ops.size())
+      return base::fail(base::Code::outcome_unknown, "the reply does not match the transaction's operations");
+    for (const auto& value : reply->values) client_.saw(value.version);
+    open_session_gaps();
+    end_number();
+    done_(std::move(*reply));
+    return base::ok();
+  }
+
+  void failed(const base::Error& error) override {
+    end_number();
+    auto reported = error;
+    if (model::is_unknown_method(error)) {
+      reported.text = "the server does not support transactions; upgrade all servers, then run zkctl upgrade";
+      reported.detail = coord::kFormatRefused;
+    }
+    if (error.code == base::Code::outcome_unknown && !writes_) reported.code = base::Code::unavailable;
+    done_(base::fail(std::move(reported)));
+  }
+
+  void open_session_gaps() {
+    for (const auto& op : request_.ops) {
+      auto& table = client_.tables_[op.table];
+      if (const auto* partition = model::find_by_key(*table.map, op.key)) table.gaps.open(partition->id);
+    }
+  }
+
+  model::TxnRequest request_;
+  std::map<std::string, std::optional<size_t>> dimensions_;  // for every table of the transaction
+  bool writes_ = false, sent_once_ = false;
+  size_t gets_ = 0;
+  Done<model::TxnReply> done_;
+};
+
+void Client::txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done) {
+  if (auto valid = model::check_txn(ops); !valid)
+    return loop_.defer([done = std::move(done), error = valid.error()] { done(base::fail(error)); });
+  std::make_shared<TxnFlow>(*this, std::move(ops), options, std::move(done))->begin();
+}
+
+}  // namespace cantle::client
