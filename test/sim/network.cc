@@ -138,7 +138,13 @@ Instant Network::in_order(Instant& last, Duration delay, bool reorder) {
   return last;
 }
 
+void Network::hold(Selector which) {
+  hold_ = std::move(which);
+  for (const auto& resume : std::exchange(held_, {})) resume();
+}
+
 void Network::transmit(const std::shared_ptr<Call>& c) {
+  if (hold_ && hold_(c->request, false)) return held_.push_back([this, c] { transmit(c); });
   ++messages_;
   const bool local = c->from->host() == host_of(c->to);
   auto& random = scheduler_.random();
@@ -186,6 +192,11 @@ void Network::answer(const std::shared_ptr<Call>& c, Answer result) {
   c->answered = true;
   if (c->target->life() != c->target_life || !c->target->effect()) return;
   if (taps_.answered) taps_.answered(c->from->name(), c->to, c->request, result);
+  transmit_answer(c, std::move(result));
+}
+
+void Network::transmit_answer(const std::shared_ptr<Call>& c, Answer result) {
+  if (hold_ && hold_(c->request, true)) return held_.push_back([this, c, result] { transmit_answer(c, result); });
   ++messages_;
   const bool local = c->from->host() == c->target->host();
   if (c->link->generation != c->link_generation) return;  // the connection it came on is gone

@@ -89,6 +89,11 @@ class Network {
   void heal();
   bool passes(const std::string& from_host, const std::string& to_host) const;
 
+  // Delays the requests and answers for which `which` is true, until a later call of hold() no longer selects them.
+  using Selector = std::function<bool(const std::any& request, bool is_answer)>;
+  void hold(Selector which);
+  size_t held() const { return held_.size(); }
+
   uint64_t messages() const { return messages_; }
 
  private:
@@ -130,6 +135,7 @@ class Network {
   void transmit(const std::shared_ptr<Call>& call);
   void deliver(const std::shared_ptr<Call>& call, bool duplicate);
   void answer(const std::shared_ptr<Call>& call, Answer result);
+  void transmit_answer(const std::shared_ptr<Call>& call, Answer result);
   void finish(const std::shared_ptr<Call>& call, Answer result);
   Duration draw_delay(bool local);
   Instant in_order(Instant& last, Duration delay, bool reorder);
@@ -143,6 +149,8 @@ class Network {
   std::set<std::string> watched_;
   std::set<std::pair<std::string, std::string>> cuts_;
   std::function<bool(const std::any&)> never_double_;
+  Selector hold_;
+  std::vector<Fn> held_;
   uint64_t messages_ = 0, calls_ = 0;
 };
 

@@ -166,15 +166,31 @@ QuorumLedger::Fault QuorumLedger::replay(Gone& gone, size_t partition, const Bui
   std::vector<model::Record> group;
   model::Lsn lsn = block.header.first;
   for (; in.next(view); lsn = lsn.next()) {
-    group.push_back(wire::own(view));
     if (view.version != model::quorum_version(block.header.epoch, lsn))
       return "the record at LSN " + to_string(lsn) + " has another's version";
+    if (any_records_) {
+      if (auto fault = accept(gone, view)) return fault;
+      continue;
+    }
+    group.push_back(wire::own(view));
     if (view.client == 0) continue;
     if (auto fault = apply(gone, partition, block.header, group)) return fault;
     group.clear();
   }
   if (!in.status()) return "the block that ends at LSN " + to_string(block.header.last()) + " has no records";
   if (!group.empty()) return "nobody's records end at LSN " + to_string(block.header.last());
+  return std::nullopt;
+}
+
+QuorumLedger::Fault QuorumLedger::accept(Gone& gone, const model::RecordView& record) {
+  const std::string key(record.key);
+  if (record.op == model::Op::put) gone.contents[key] = {record.version, std::string(record.value)};
+  if (record.op == model::Op::del) gone.contents.erase(key);
+  if (record.client == 0) return std::nullopt;
+  const auto who = name_of(record.client, record.series);
+  const auto outcome = model::outcome_of(record);
+  if (!outcome) return who + " has no outcome: " + to_string(outcome.error());
+  if (!gone.written.emplace(Name{record.client, record.series}, *outcome).second) return who + " is in the log twice";
   return std::nullopt;
 }
 

@@ -56,6 +56,8 @@ class QuorumLedger {
 
   using Fault = std::optional<std::string>;
   void asked(const QuorumWrite& write);
+  // For workloads that check their own results: records are not compared with requests.
+  void accept_any_records() { any_records_ = true; }
   void built(size_t partition, const model::BlockHeader& header, std::string payload);
   Fault told(size_t partition, uint64_t client, uint64_t series, const model::WriteOutcome& outcome);
   // To the client, of all that it has sent: its condition did not hold.
@@ -125,11 +127,13 @@ class QuorumLedger {
   Fault go_through(size_t partition, const model::LogPoint& end, Gone& gone) const;
   Fault join(size_t partition, const Merged& merge, Gone& gone) const;
   Fault replay(Gone& gone, size_t partition, const Built& block) const;
+  static Fault accept(Gone& gone, const model::RecordView& record);
   Fault apply(Gone& gone, size_t partition, const model::BlockHeader& header,
               const std::vector<model::Record>& group) const;
 
   std::vector<Partition> partitions_;
   std::map<Name, QuorumWrite> asked_;
+  bool any_records_ = false;
 };
 
 }  // namespace cantle::sim

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/model/buckets.h"
 #include "test/sim/daemons.h"
 #include "test/sim/md_rpc.h"
 #include "test/sim/quorum_observer.h"
@@ -164,9 +165,15 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
     create.replicas = static_cast<uint32_t>(chaos_.servers);
     if (chaos_.pipeline == proto::quorum::Pipeline::star) create.options["pipeline"] = "star";
     if (chaos_.collects) create.options["tombstone_grace"] = "1";
+    auto points = chaos_.points;
+    if (chaos_.last_table_hashed && p + 1 == chaos_.partitions) {
+      create.keyspace = model::Keyspace::hash;
+      create.options["hash"] = "xxhash";
+      if (!points.empty()) points = model::bucket_boundaries(2);
+    }
     std::string begin;
-    for (size_t n = 0; n <= chaos_.points.size(); ++n) {
-      const auto end = n < chaos_.points.size() ? chaos_.points[n] : "";
+    for (size_t n = 0; n <= points.size(); ++n) {
+      const auto end = n < points.size() ? points[n] : "";
       model::ops::NewPartition one{model::PartitionId::draw(random_), {std::exchange(begin, end), end}, {}};
       for (size_t i = 0; i < chaos_.servers; ++i)
         one.assignments.push_back({hosts[i]->id, model::AssignmentId::draw(random_)});

@@ -89,6 +89,7 @@ struct QuorumChaos {
   Duration lasts = 6s;
   model::Keyspace keyspace = model::Keyspace::range;
   std::vector<std::string> split_keys{};  // if set, partitions are split only at these
+  bool last_table_hashed = false;         // its keyspace is hash, and it is split into buckets
 
   static QuorumChaos draw(base::Random& random);
   static QuorumChaos draw_splits(base::Random& random);

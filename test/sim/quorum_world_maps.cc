@@ -3,6 +3,7 @@
 #include "lib/coord/governments.h"
 #include "lib/coord/ring.h"
 #include "lib/meta/config_ops.h"
+#include "lib/model/buckets.h"
 #include "lib/model/table_config.h"
 #include "lib/proto/quorum/quorum_recovery.h"
 #include "test/sim/md_rpc.h"
@@ -350,6 +351,7 @@ void QuorumWorld::split_somewhere() {
   std::vector<std::string> points{"n0", "n1", "s", "v"};
   for (size_t i = 0; i < chaos_.keys; ++i) points.push_back("k" + std::to_string(i));
   if (!chaos_.split_keys.empty()) points = chaos_.split_keys;
+  if (map->keyspace == model::Keyspace::hash) points = model::bucket_boundaries(8);
   std::erase_if(points, [&](const auto& key) { return !at.interval.contains(key) || key == at.interval.begin; });
   if (points.empty() || map->partitions.size() >= kLeavesMax) return;
   split(p, at.id, points[random_.below(points.size())]);
