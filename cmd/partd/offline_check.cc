@@ -15,6 +15,7 @@
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"
 #include "lib/store/journal/recovery.h"
+#include "lib/store/index/txn_rows.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {
@@ -27,6 +28,9 @@ std::string_view op_word(model::Op op) {
   switch (op) {
     case model::Op::put: return "put";
     case model::Op::del: return "del";
+    case model::Op::txn_put: return "txn_put";
+    case model::Op::txn_del: return "txn_del";
+    case model::Op::fence: return "fence";
     case model::Op::none: break;
   }
   return "none";
@@ -85,7 +89,7 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
     const auto where = "journal " + to_string(f.at);
     if (h.kind != model::BlockKind::data) {
       if (h.records != 1) findings.add(where, "a block without records spans more than one LSN");
-    } else if (auto ok = wire::check_records(payload); !ok)
+    } else if (auto ok = wire::check_quorum_records(payload); !ok)
       findings.add(where, ok.error().text);
     else if (ok->records != h.records)
       findings.add(where, "the header says " + std::to_string(h.records) + " records, the payload has " +
@@ -135,6 +139,7 @@ base::Status verify_index(const Offline& what, bool compare, Findings& findings,
       TRY_ASSIGN(row, cursor->next());
     }
   }
+  TRY(store::each_txn_row(*rows, "", [](std::string_view, model::ExtentId, const model::RecordView&) { return true; }));
   std::set<model::ExtentId> filling;  // beside the copy whose place they are to take
   for (const auto& row : copies)
     if (row.refill) filling.insert(row.refill->extent);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/store/engine/txn_entries.h"
+
 namespace cantle::partd {
 
 namespace {
@@ -58,10 +60,22 @@ void Quorum::release_held(const model::PartitionId& partition) {
       if (const auto request = wire::decode_get(h.params)) get(*request, h.params, std::move(h.responder));
     } else if (h.method == "scan") {
       hooks_.scan(h.params, std::move(h.responder));
+    } else if (h.method.starts_with("txn")) {
+      hooks_.txn(h.method, h.params, std::move(h.responder));
     } else {
       writes_.retry(std::move(h));
     }
   }
+}
+
+// A request that has lost its replica or its leader is routed again.
+bool Quorum::still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait) {
+  const auto* r = replicas_.find(partition);
+  if (r == nullptr || router_.draining()) return false;
+  const auto is_it = [&](const model::TxnEntry& lock) { return lock.attempt == wait.blocker.attempt; };
+  if (!wait.writes) return std::ranges::any_of(engine_.txn_entries().locks(partition, wait.blocker.key), is_it);
+  return r->machine->may_write() && std::ranges::any_of(writes_.judge(*r).locks(wait.blocker.key).held,
+                                                        [&](const model::TxnEntry* lock) { return is_it(*lock); });
 }
 
 void Quorum::map_came(const std::string& name, std::shared_ptr<const model::Metadata> map) {
@@ -117,12 +131,13 @@ void Quorum::turn() {
   });
   lifecycle_.tick();
   router_.expire_held();
+  waits_.wake_all(loop_.now());
   plan_turn();
 }
 
 void Quorum::plan_turn() {
   // A replica that is being dropped needs the timer too: a drop that failed on a full disk is retried.
-  if (idle() && tables_.copies().empty()) return timer_.stop();
+  if (idle() && waits_.size() == 0 && tables_.copies().empty()) return timer_.stop();
   const auto next = std::clamp(replicas_.next_due(), loop_.now() + kTurnLeast, loop_.now() + kTurnMost);
   if (timer_.active() && planned_ <= next) return;
   planned_ = next;

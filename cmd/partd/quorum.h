@@ -8,6 +8,7 @@
 //   Pipes          replication streams
 //   CatchUp        old blocks, snapshots, log repair
 //   Router         forwarding and parking of client requests
+//   LockWaits      requests that wait for a transaction's lock
 //   Writes, Reads  client requests
 //   Lifecycle      starting, splitting, merging and dropping replicas
 //   Handover       leadership transfer at shutdown
@@ -59,6 +60,17 @@ struct QuorumProbe {
   proto::quorum::KeptRoom kept_room;
 };
 
+// What transactions (cmd/partd/txn) are built on.
+struct QuorumRequests {
+  const QuorumHooks& hooks;
+  const proto::QuorumTables& tables;
+  const quorum::ReplicaSet& replicas;
+  quorum::Router& router;
+  quorum::LockWaits& waits;
+  quorum::Writes& writes;
+  const quorum::Reads& reads;
+};
+
 class Quorum {
  public:
   Quorum(const QuorumParts& parts, proto::quorum_tables::Self self, QuorumHooks hooks);
@@ -86,6 +98,7 @@ class Quorum {
             rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here) {
     reads_.scan(request, start, params, std::move(responder), here);
   }
+  QuorumRequests requests() { return {hooks_, tables_, replicas_, router_, waits_, writes_, reads_}; }
 
   // --- questions ---
   const proto::QuorumTables& tables() const { return tables_; }
@@ -116,6 +129,7 @@ class Quorum {
  private:
   void perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect);
   void release_held(const model::PartitionId& partition);
+  bool still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait);
   void turn();
   void plan_turn();
   void look_around_soon();
@@ -135,8 +149,9 @@ class Quorum {
   quorum::Pipes pipes_{loop_, replicas_, transport_, log_};
   quorum::CatchUp catch_up_{loop_, engine_, tables_, replicas_, transport_, log_};
   quorum::Router router_;
-  quorum::Writes writes_{loop_, engine_, hooks_, tables_, replicas_, log_, router_};
-  quorum::Reads reads_{loop_, engine_, hooks_, tables_, replicas_, router_};
+  quorum::LockWaits waits_{std::bind_front(&Quorum::still_blocked, this)};
+  quorum::Writes writes_{loop_, engine_, hooks_, tables_, replicas_, log_, router_, waits_};
+  quorum::Reads reads_{loop_, engine_, hooks_, tables_, replicas_, router_, waits_};
   quorum::Lifecycle lifecycle_;
   quorum::Handover handover_{loop_, replicas_, writes_};
   io::Timer timer_{loop_, [this] { turn(); }};

@@ -76,6 +76,7 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.scan = [this](std::string_view params, rpc::Responder responder) {
     scans_.scan(params, std::move(responder), true);
   };
+  hooks.txn = std::bind_front(&Transactions::serve, &transactions_);
   hooks.get_on_loop = [this] { return budget_.get_on_loop(); };
   hooks.live = std::bind_front(&Peers::live, &peers_);
   hooks.read_map = std::bind_front(&Tables::read_map, &tables_);
@@ -104,6 +105,7 @@ RepairParts Serving::repair_parts() {
 void Serving::start() {
   quorum_.add_handlers(server_);
   writes_.add_handlers(server_);
+  transactions_.add_handlers(server_);
   storage_requests_.add_handlers(server_);
   gets_.add_handlers(server_);
   scans_.add_handlers(server_);
@@ -124,6 +126,7 @@ void Serving::start() {
   status_.add_source(std::bind_front(&ExpirySweeper::report, &expiry_sweeper_));
   status_.add_source(std::bind_front(&Repair::report, &repair_));
   status_.add_source(std::bind_front(&Watches::report, &watches_));
+  status_.add_source(std::bind_front(&Transactions::report, &transactions_));
   status_.add_source(std::bind_front(&Health::report, &health_));
   health_.tick();
   const auto store = engine_.status();
@@ -196,6 +199,7 @@ void Serving::tick() {
   push_.input(push::Tick{});
   peers_.links().want(tables_.partners());
   parked_.expire_parked();
+  transactions_.tick();
   watches_.tick();
   log_ends_.tick();
   pusher_.tick();

@@ -14,6 +14,7 @@
 #include "cmd/partd/requests/storage_requests.h"
 #include "cmd/partd/requests/writes.h"
 #include "cmd/partd/tombstones/tombstone_collector.h"
+#include "cmd/partd/txn/transactions.h"
 #include "cmd/partd/watch/watches.h"
 
 namespace cantle::partd {
@@ -98,6 +99,7 @@ class Serving {
   Expiry expiry_{loop_, peers_.links(), tables_, push_, quorum_};
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_, storage_};
+  Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_};
   Gets gets_{loop_,
              engine_,
              peers_,

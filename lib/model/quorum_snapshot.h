@@ -7,11 +7,13 @@
 //   quorum.lend       what the log here lacks, please, so that somebody can be elected (lib/proto/quorum/quorum_borrow.h)
 //
 // A snapshot is what one transaction of the answerer's index has: the records and the clients' series as the log up to
-// `at` makes them, nothing that is not committed. First come the records, in key order, then the series, by client.
+// `at` makes them, nothing that is not committed. First come the records, in key order, then the locks and decisions of
+// transactions, as txn_put records, then the series, by client.
 // It is kept for whoever asks for the next part in time; one that is not there any more is begun anew.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,7 +46,8 @@ struct SnapshotPlace {
   bool records_done = false;
   uint64_t after_client = 0;
   bool all = false;
-  CANTLE_FIELDS(snapshot, after_key, records_done, after_client, all)
+  std::optional<std::string> after_txn_row{};  // the last lock or decision, by its key in the sender's index
+  CANTLE_FIELDS(snapshot, after_key, records_done, after_client, all, after_txn_row)
   friend bool operator==(const SnapshotPlace&, const SnapshotPlace&) = default;
 };
 

@@ -94,6 +94,7 @@ class Responder {
   Responder() = default;  // answers nobody
   // For a request that the process makes to itself. `done` runs inside ok() or fail(), and never without them.
   static Responder local(std::function<void(base::Status)> done);
+  static Responder local_with_result(std::function<void(base::Result<std::string_view>)> done);
   // `result` is an encoded map; empty stands for an empty one.
   void ok(std::string_view result = {}) const;
   void fail(const base::Error& error) const;

@@ -33,13 +33,19 @@ void Responder::set_partition(const model::PartitionId& partition) const {
 }
 
 Responder Responder::local(std::function<void(base::Status)> done) {
+  return local_with_result([done = std::move(done)](const base::Result<std::string_view>& result) {
+    done(result ? base::ok() : base::fail(result.error()));
+  });
+}
+
+Responder Responder::local_with_result(std::function<void(base::Result<std::string_view>)> done) {
   auto pending = std::make_shared<Pending>(nullptr, 0U);
   pending->local = std::move(done);
   return Responder(std::move(pending));
 }
 
 void Responder::ok(std::string_view result) const {
-  if (pending_ && pending_->local) return std::exchange(pending_->local, nullptr)(base::ok());
+  if (pending_ && pending_->local) return std::exchange(pending_->local, nullptr)(result);
   if (!pending_ || !pending_->session) return;
   pending_->report(result.size(), nullptr);
   std::exchange(pending_->session, nullptr)->answer(pending_->msgid, result);

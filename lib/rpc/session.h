@@ -32,7 +32,7 @@ struct Responder::Pending {
   size_t bytes_in = 0;
   std::shared_ptr<Guard> auditor;  // null unless the request is in the audit log
   uint64_t audit_id = 0;
-  std::function<void(base::Status)> local;  // instead of a session
+  std::function<void(base::Result<std::string_view>)> local;  // instead of a session
 };
 
 struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {

@@ -5,6 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/base/newer_format.h"
+#include "lib/model/txn_state.h"
 #include "lib/wire/msgpack.h"
 
 namespace cantle::wire {
@@ -91,7 +92,7 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
     return "a record must be an array of 7 elements, or 8 with an expiry time";
   uint64_t op = 0, flags = 0;
   std::string_view version;
-  if (!fields.uint(&op) || op < 1 || op > 3) return "unknown operation";
+  if (!fields.uint(&op) || op < 1 || op > static_cast<uint64_t>(model::Op::txn_del)) return "unknown operation";
   if (!fields.text(&r.key)) return "bad key";
   if (!fields.text(&r.value)) return "bad value";
   if (!fields.text(&version) || version.size() != r.version.bytes.size()) return "bad version";
@@ -100,9 +101,9 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   r.expires_ms = 0;
   if (count > kRecordFields && (!fields.uint(&r.expires_ms) || r.expires_ms == 0)) return "bad expiry time";
   if (r.key.empty() || r.key.size() > model::kRoutingKeyMax) return "key is empty or too long";
-  if (r.value.size() > model::kValueMax) return "value too long";
   r.op = static_cast<model::Op>(op);
-  if (r.op != model::Op::put && !r.value.empty()) return "only a put can have a value";
+  if (r.value.size() > model::value_max(r.op)) return "value too long";
+  if (r.op != model::Op::put && !model::is_txn_record(r.op) && !r.value.empty()) return "only a put can have a value";
   r.flags = static_cast<uint8_t>(flags);
   std::memcpy(r.version.bytes.data(), version.data(), version.size());
   in = fields.rest();
@@ -195,7 +196,7 @@ base::Status check_payload(const BlockHeader& header, std::string_view payload) 
 }
 
 void append_record(std::string& payload, const model::RecordView& r) {
-  CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::kValueMax);
+  CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::value_max(r.op));
   Writer fields(payload);
   fields.array(kRecordFields + (r.expires_ms != 0 ? 1U : 0U));
   fields.uint(static_cast<uint64_t>(r.op));
@@ -237,6 +238,12 @@ base::Status RecordReader::status() const {
 }
 
 base::Result<PayloadInfo> check_records(std::string_view payload, const model::Interval& interval) {
+  TRY_ASSIGN(const auto info, check_quorum_records(payload, interval));
+  if (info.internal) return base::fail(Code::malformed, "a record has an operation that only a quorum log may hold");
+  return info;
+}
+
+base::Result<PayloadInfo> check_quorum_records(std::string_view payload, const model::Interval& interval) {
   if (payload.size() > model::kBlockMax)
     return base::fail(Code::too_large, "more than " + std::to_string(model::kBlockMax) + " bytes of records");
   PayloadInfo info;
@@ -244,6 +251,8 @@ base::Result<PayloadInfo> check_records(std::string_view payload, const model::I
   for (model::RecordView r; in.next(r); info.records++) {
     if (r.version > info.highest) info.highest = r.version;
     info.inside = info.inside && interval.contains(r.key);
+    info.internal = info.internal || r.op > model::Op::none;
+    if (model::is_txn_record(r.op)) TRY(model::decode_txn_entry(r));
   }
   TRY(in.status());
   return info;

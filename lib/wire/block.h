@@ -74,9 +74,12 @@ struct PayloadInfo {
   uint32_t records = 0;
   model::Version highest;
   bool inside = true;  // every key lies in the interval asked about
+  bool internal = false;  // a record has an operation above Op::none
 };
 // Walks the whole payload. malformed or too_large where a record is; the limits are model/record.h's.
 base::Result<PayloadInfo> check_records(std::string_view payload, const model::Interval& interval = {});
+// The same, but internal records are allowed.
+base::Result<PayloadInfo> check_quorum_records(std::string_view payload, const model::Interval& interval = {});
 // The records of `payload` whose key lies in `interval`, as a payload, and how many they are.
 std::string filter_records(std::string_view payload, const model::Interval& interval, uint32_t* count);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/model/default_levels.h"
+#include "lib/store/engine/txn_entries.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::quorum {
@@ -102,6 +103,34 @@ void Reads::answer_get(const Answering& a, std::string_view key, std::string_vie
   a.responder.ok(answer_);
 }
 
+// The transaction may have committed, and its client may have been told so.
+bool Reads::waits_for_lock(const Replica& r, const wire::GetView& request, std::string_view params,
+                           const rpc::Responder& responder, base::WallMs as_of) {
+  const auto locks = engine_.txn_entries().locks(r.partition, request.key);
+  if (locks.empty() || locks.front().kind != model::TxnEntryKind::write_lock) return false;
+  const auto deadline = loop_.now() + request.deadline();
+  const auto again = [this, kept = std::string(params), responder, as_of, deadline](const base::Status& status) {
+    if (!status) return responder.fail(status.error());
+    auto same = *wire::decode_get(kept);
+    same.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(deadline - loop_.now())));
+    get(std::move(same), kept, responder, as_of);
+  };
+  waits_.add(r.partition,
+             {{std::string(request.key), locks.front().attempt}, false, 0, params.size(), deadline, again});
+  return true;
+}
+
+Reads::ScanWait Reads::locks_in_range(const Replica& r, const model::ScanRequest& request,
+                                      const model::ScanStart& start, base::Instant deadline) const {
+  const auto rest = start.below ? model::Interval{"", start.bound} : model::Interval{start.bound, ""};
+  const auto keys = router_.mapping_of(request.table).scan_interval({request.begin, request.end}).intersect(rest);
+  ScanWait wait{r.partition, {}, deadline};
+  engine_.txn_entries().each_lock(r.partition, keys, [&](const std::string& key, const model::TxnEntry& lock) {
+    if (lock.kind == model::TxnEntryKind::write_lock) wait.locks.push_back({key, lock.attempt});
+  });
+  return wait;
+}
+
 void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of) {
   wire::map_keys(router_.mapping_of(request.table), request);
   const auto where = tables_.where(request.table, request.key, request.txnseq);
@@ -112,6 +141,8 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
       request.has_level ? request.level : model::default_read_level(*tables_.installed(request.table), request.level);
   const auto may = may_answer(*r, level, request.session);
   if (!may) return refuse_read(*r, may.error(), call, responder);
+  if (level != model::Level::any && level != model::Level::one && waits_for_lock(*r, request, params, responder, as_of))
+    return;
   responder.set_partition(r->partition);
   const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
   if (!hooks_.get_on_loop())
@@ -124,7 +155,8 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
 }
 
 void Reads::scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
-                 rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here) {
+                 rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here,
+                 std::optional<ScanWait> wait) {
   const base::Duration timeout = std::chrono::milliseconds(
       request.deadline_ms == 0 ? model::kDeadlineDefaultMs : std::min(request.deadline_ms, model::kDeadlineMaxMs));
   const auto where = tables_.where_scan(request.table, start, request.txnseq);
@@ -133,6 +165,20 @@ void Reads::scan(const model::ScanRequest& request, const model::ScanStart& star
   if (r == nullptr) return;
   const auto may = may_answer(*r, request.level, request.session.value_or(0));
   if (!may) return refuse_read(*r, may.error(), call, responder);
+  if (const auto& entries = engine_.txn_entries();
+      !entries.empty() && (model::is_linearizable(request.level) || request.level == model::Level::session)) {
+    if (!wait || wait->partition != r->partition)
+      wait = locks_in_range(*r, request, start, wait ? wait->deadline : loop_.now() + timeout);
+    std::erase_if(wait->locks, [&](const proto::quorum::Blocker& lock) {
+      return std::ranges::count(entries.locks(r->partition, lock.key), lock.attempt, &model::TxnEntry::attempt) == 0;
+    });
+    if (!wait->locks.empty())
+      return waits_.add(r->partition, {wait->locks.back(), false, 0, params.size(), wait->deadline,
+                                       [=, this, kept = std::string(params)](const base::Status& status) {
+                                         status ? scan(request, start, kept, responder, here, wait)
+                                                : responder.fail(status.error());
+                                       }});
+  }
   ScanPlace place{r->partition, where.partition->interval, where.txnseq, nullptr, *may};
   if (model::is_linearizable(request.level))
     place.may_answer = [this, alive = std::weak_ptr(alive_), id = r->assignment]() -> base::Status {

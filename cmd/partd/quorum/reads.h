@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/router.h"
 #include "lib/store/engine/engine.h"
 #include "lib/wire/client_request.h"
@@ -25,19 +26,36 @@ struct ScanPlace {
 class Reads {
  public:
   Reads(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, const proto::QuorumTables& tables,
-        const ReplicaSet& replicas, Router& router)
-      : loop_(loop), engine_(engine), hooks_(hooks), tables_(tables), replicas_(replicas), router_(router) {}
+        const ReplicaSet& replicas, Router& router, LockWaits& waits)
+      : loop_(loop),
+        engine_(engine),
+        hooks_(hooks),
+        tables_(tables),
+        replicas_(replicas),
+        router_(router),
+        waits_(waits) {}
 
   // `as_of` is the time by which records expire, if not the current one.
   void get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of = 0);
+  // The write locks that a scan page found on arrival. It does not wait for later ones.
+  struct ScanWait {
+    model::PartitionId partition;
+    std::vector<proto::quorum::Blocker> locks;
+    base::Instant deadline;
+  };
   void scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
-            rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here);
+            rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here,
+            std::optional<ScanWait> wait = std::nullopt);
+  base::Status may_read(const Replica& r, base::Instant now) const;
   // What is seen here, as the children of a split will count it, too.
   model::Lsn visible(const Replica& r) const;
 
  private:
   void refuse_read(const Replica& r, const base::Error& error, const ClientCall& call, const rpc::Responder& responder);
-  base::Status may_read(const Replica& r, base::Instant now) const;
+  bool waits_for_lock(const Replica& r, const wire::GetView& request, std::string_view params,
+                      const rpc::Responder& responder, base::WallMs as_of);
+  ScanWait locks_in_range(const Replica& r, const model::ScanRequest& request, const model::ScanStart& start,
+                          base::Instant deadline) const;
   // May this replica answer at that level? A lag: it is not the leader that says so.
   base::Result<std::optional<uint64_t>> may_answer(const Replica& r, model::Level level, uint64_t session);
   struct Answering {
@@ -61,6 +79,7 @@ class Reads {
   const proto::QuorumTables& tables_;
   const ReplicaSet& replicas_;
   Router& router_;
+  LockWaits& waits_;
   std::string answer_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

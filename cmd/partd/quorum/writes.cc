@@ -4,6 +4,7 @@
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
+#include "lib/store/engine/txn_entries.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -66,6 +67,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   kept.method = method_of(method).name;
   kept.txnseq = where.txnseq;
   kept.timeout = request.deadline();
+  kept.deadline = loop_.now() + request.deadline();
   kept.hop = request.hop;
   kept.mapping = &mapping;
   kept.ttl_ms = request.ttl_ms ? *request.ttl_ms : model::default_ttl_ms(*tables_.installed(request.table));
@@ -83,6 +85,33 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
 void Writes::retry(Held held) {
   if (auto request = method_of(held.method).decode(held.params))
     write(*request, held.method, std::move(held.responder));
+}
+
+void Writes::submit(Replica& r, LogStep step) {
+  if (const auto may = r.machine->may_write(); !may) return step.done(may);
+  const auto id = ++last_id_;
+  const auto kept = requests_[id].step = std::make_shared<LogStep>(std::move(step));
+  const auto partition = r.partition;
+  flush_soon(r);
+  replicas_.run(r, [&](Out& out) {
+    const auto now = loop_.now();
+    update_throttle(r);
+    if (const auto slot = r.machine->admit_write(now, id, kept->bytes, kept->deadline, out))
+      r.machine->place(now, *slot, gather_step(r, *slot), out);
+  });
+  waits_.wake(partition, loop_.now());  // before a new request can take a key that this step has unlocked
+}
+
+void Writes::wait_for_lock(const Replica& r, Request& request) {
+  LockWait wait{std::move(*request.blocker), true, 0, request.params.size(), request.deadline};
+  wait.done = [this, kept = std::move(request)](const base::Status& status) {
+    if (!status) return kept.responder.fail(status.error());
+    if (!kept.responder.alive()) return;
+    auto again = method_of(kept.method).decode(kept.params);
+    again->deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(kept.deadline - loop_.now())));
+    write(*again, kept.method, kept.responder);
+  };
+  waits_.add(r.partition, std::move(wait));
 }
 
 // The write was refused before it reached the log, so it can be evaluated again.
@@ -107,6 +136,11 @@ void Writes::admit_waiting(Replica& r, Out& out) {
   update_throttle(r);
   while (const auto slot = r.machine->admit_waiting(loop_.now(), out)) {
     const auto& request = requests_.at(slot->request);
+    if (request.step) {
+      r.machine->place(loop_.now(), *slot, gather_step(r, *slot), out);
+      update_throttle(r);
+      continue;
+    }
     auto decoded = method_of(request.method).decode(request.params);
     CHECK(decoded.has_value());  // it was when it came
     wire::map_keys(*request.mapping, *decoded);
@@ -127,19 +161,44 @@ Writes::Batching& Writes::batching(const Replica& r) {
   state.series = [this, id = r.partition](uint64_t client) { return engine_.series(id, client); };
   state.log_time = [this, id = r.partition] { return engine_.log_time_ms(id); };
   state.wall_time = hooks_.expiry_time;
+  state.locks = [&entries = engine_.txn_entries(), id = r.partition](std::string_view key) {
+    return entries.locks(id, key);
+  };
   return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
+}
+
+proto::quorum::Judge& Writes::judge(const Replica& r) {
+  auto& found = batching(r).judge;
+  found.committed(engine_.visible(r.partition));
+  return found;
+}
+
+proto::quorum::Judged Writes::gather_step(const Replica& r, const proto::quorum::WriteSlot& slot) {
+  auto& request = requests_.at(slot.request);
+  const auto outcome = request.step->evaluate(judge(r), slot);
+  if (!outcome.records.empty()) return add_to_batch(r, slot, outcome.records);
+  if (const auto lease = r.machine->may_read(loop_.refresh_now()); !lease && !outcome.repeat)
+    request.verdict = lease.error();
+  return {0, 0, outcome.after, outcome.repeat};
+}
+
+proto::quorum::Judged Writes::add_to_batch(const Replica& r, const proto::quorum::WriteSlot& slot,
+                                           std::span<const model::RecordView> records) {
+  auto& payload = batching(r).batches[{slot.epoch, slot.batch}];
+  const auto before = payload.size();
+  for (const auto& record : records) wire::append_record(payload, record);
+  return {static_cast<uint32_t>(records.size()), payload.size() - before, {}, true};
 }
 
 proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest& write,
                                      const proto::quorum::WriteSlot& slot) {
   auto& request = requests_.at(slot.request);
-  auto& b = batching(r);
-  b.judge.committed(engine_.visible(r.partition));
-  const auto verdict = b.judge.judge({write.kind, write.ops, write.expect, write.by, write.client, write.series,
-                                      write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value},
-                                     slot.epoch, slot.first);
+  const auto verdict = judge(r).judge({write.kind, write.ops, write.expect, write.by, write.client, write.series,
+                                       write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value},
+                                      slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;
+    request.blocker = refusal->blocker;
     // These errors report the key's state without writing to the log, so they need the lease, as a read does.
     const auto code = refusal->error.code;
     if ((code == Code::condition_failed || code == Code::invalid || code == Code::too_large) &&
@@ -163,16 +222,14 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
     request.verdict = fresh.outcome;
   if (write.kind != model::WriteKind::write && fresh.records.back().op == model::Op::put)
     request.expires_ms = fresh.records.back().expires_ms;
-  auto& payload = b.batches[{slot.epoch, slot.batch}];
-  const auto before = payload.size();
-  for (const auto& record : fresh.records) wire::append_record(payload, record);
-  return {static_cast<uint32_t>(fresh.records.size()), payload.size() - before, {}, true};
+  return add_to_batch(r, slot, fresh.records);
 }
 
 void Writes::flush_soon(Replica& r) {
   if (std::exchange(batching(r).flush_planned, true)) return;
-  loop_.defer([this, alive = std::weak_ptr(alive_), id = r.assignment] {
+  loop_.defer([this, alive = std::weak_ptr(alive_), id = r.assignment, partition = r.partition] {
     if (alive.expired()) return;
+    waits_.wake(partition, loop_.now());
     replicas_.run(id, [&](Replica& to, Out& out) {
       batching(to).flush_planned = false;
       admit_waiting(to, out);
@@ -206,6 +263,12 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   if (node.empty()) return;
   auto& request = node.mapped();
   CRASH_POINT("partd.quorum_reply");
+  if (request.step) {
+    if (!e.result) return request.step->done(base::fail(e.result.error()));
+    const auto* refused = std::get_if<base::Error>(&request.verdict);
+    return request.step->done(refused != nullptr ? base::fail(*refused) : base::ok());
+  }
+  if (e.result && request.blocker) return wait_for_lock(r, request);
   if (!e.result) {
     if (e.result.error().code == Code::not_leader)
       return router_.not_leader(r.partition, e.result.error(),

@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <variant>
 
+#include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/router.h"
 #include "lib/proto/quorum/quorum_judge.h"
@@ -23,14 +24,39 @@ namespace cantle::partd::quorum {
 
 constexpr size_t kQuorumRequestsMax = 65536;  // of clients, not answered yet
 
+// A use of the log other than a client's write, such as a step of a transaction. It is never forwarded.
+struct LogStep {
+  struct Outcome {
+    std::span<const model::RecordView> records;  // from Judge::append()
+    model::Lsn after;                            // without records: what the result depends on
+    bool repeat = false;                         // the result is that of a write up to `after`
+  };
+  size_t bytes = 0;
+  base::Instant deadline{};
+  std::function<Outcome(proto::quorum::Judge&, const proto::quorum::WriteSlot&)> evaluate{};
+  // ok: the result is final. outcome_unknown: the records may still commit. Any other error: they never will.
+  // Must not call Writes.
+  std::function<void(base::Status)> done{};
+};
+
 class Writes {
  public:
   Writes(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, const proto::QuorumTables& tables,
-         ReplicaSet& replicas, LogWriter& log, Router& router)
-      : loop_(loop), engine_(engine), hooks_(hooks), tables_(tables), replicas_(replicas), log_(log), router_(router) {}
+         ReplicaSet& replicas, LogWriter& log, Router& router, LockWaits& waits)
+      : loop_(loop),
+        engine_(engine),
+        hooks_(hooks),
+        tables_(tables),
+        replicas_(replicas),
+        log_(log),
+        router_(router),
+        waits_(waits) {}
 
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);
   void retry(Held held);
+  void submit(Replica& r, LogStep step);
+  // Up to date with what the store shows.
+  proto::quorum::Judge& judge(const Replica& r);
   // Evaluates the queued writes for which the leader now has room.
   void admit_waiting(Replica& r, Out& out);
   void forget(const Replica& r) { batching_.erase(r.assignment); }
@@ -55,6 +81,9 @@ class Writes {
     bool repeat = false;
     std::optional<base::WallMs> expires_ms;  // for the reply
     size_t operations = 0;
+    base::Instant deadline{};
+    std::optional<proto::quorum::Blocker> blocker;
+    std::shared_ptr<LogStep> step;  // if set, `verdict` is an error or nothing, and the rest is unused
   };
   struct Batching {
     proto::quorum::Judge judge;
@@ -64,7 +93,11 @@ class Writes {
 
   Batching& batching(const Replica& r);
   void repair_and_retry(const Replica& r, const Request& request);
+  void wait_for_lock(const Replica& r, Request& request);
   void update_throttle(Replica& r);
+  proto::quorum::Judged gather_step(const Replica& r, const proto::quorum::WriteSlot& slot);
+  proto::quorum::Judged add_to_batch(const Replica& r, const proto::quorum::WriteSlot& slot,
+                                     std::span<const model::RecordView> records);
   proto::quorum::Judged gather(const Replica& r, const wire::WriteRequest& write, const proto::quorum::WriteSlot& slot);
   void flush_soon(Replica& r);
 
@@ -75,6 +108,7 @@ class Writes {
   ReplicaSet& replicas_;
   LogWriter& log_;
   Router& router_;
+  LockWaits& waits_;
   std::unordered_map<proto::quorum::RequestId, Request> requests_;
   std::unordered_map<model::AssignmentId, Batching> batching_;
   proto::quorum::RequestId last_id_ = 0;

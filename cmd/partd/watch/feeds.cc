@@ -71,7 +71,7 @@ void Feeds::wake_matching(Feed& feed, std::string_view payload) {
   wire::RecordReader records(payload);
   std::vector<uint64_t> matching;
   for (model::RecordView record; !feed.waiters.empty() && records.next(record); matching.clear()) {
-    if (record.op == model::Op::none) continue;
+    if (!model::changes_record(record.op)) continue;
     const auto name = record.key.substr(std::min(record.key.size(), feed.name_offset));
     for (const auto& [length, prefixes] : feed.waiters)
       if (const auto match = prefixes.find(name.substr(0, length)); match != prefixes.end())

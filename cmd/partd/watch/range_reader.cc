@@ -33,7 +33,7 @@ base::Error rewritten(const WatchPosition& position) {
 void add_record(Page& page, WatchResult& result, const model::RecordView& record, model::Lsn lsn) {
   page.room -= std::min(page.room, record.key.size() + record.value.size());
   const auto name = record.key.substr(std::min(record.key.size(), name_offset(*page.map)));
-  if (record.op == model::Op::none || !name.starts_with(page.prefix) || !result.position.keys.contains(record.key))
+  if (!model::changes_record(record.op) || !name.starts_with(page.prefix) || !result.position.keys.contains(record.key))
     return;
   page.room -= std::min(page.room, kChangeOverhead);
   auto& change = result.changes.emplace_back();

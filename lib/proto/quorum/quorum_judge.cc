@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/model/expiry.h"
 
@@ -36,8 +37,8 @@ base::Error refused_before() {
 
 }  // namespace
 
-Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
-  CHECK(!write.ops.empty() && (pending_.empty() || first > pending_.back().lsn));
+std::optional<Verdict> Judge::begin(const Write& write, model::Epoch epoch, Lsn first) {
+  CHECK(pending_.empty() || first > pending_.back().lsn);
   if (epoch != epoch_) {
     CHECK(pending_.empty());
     epoch_ = epoch;
@@ -48,7 +49,42 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
     behind.retry_after_ms = kPendingRetryMs;
     return Refusal{std::move(behind), {}};
   }
-  if (auto known = judge_series(write)) return std::move(*known);
+  return judge_series(write);
+}
+
+KeyLocks Judge::locks(std::string_view key) const {
+  return txns_.overlay(key, state_.locks ? state_.locks(key) : std::span<const model::TxnEntry>());
+}
+
+size_t Judge::delete_bucket(std::string_view key) { return base::crc32c(key) % kDeleteBuckets; }
+
+base::Result<std::vector<model::RecordView>> Judge::append(std::vector<model::Record> records, model::Epoch epoch,
+                                                           Lsn first) {
+  size_t bytes = 0;
+  for (const auto& r : records) bytes += cost(r.key, r.value.size());
+  if (auto refusal = full(bytes)) return base::fail(std::move(refusal->error));
+  bytes_ += bytes;
+  std::vector<model::RecordView> views;
+  views.reserve(records.size());
+  for (auto& record : records) {
+    const Lsn lsn{first.value + views.size()};
+    record.version = model::quorum_version(epoch, lsn);
+    note(std::move(record), lsn);
+    const auto& r = pending_.back().record;
+    views.push_back({r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms});
+    if (model::is_txn_record(r.op)) txns_.add(views.back());
+  }
+  return views;
+}
+
+Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
+  CHECK(!write.ops.empty());
+  if (auto known = begin(write, epoch, first)) return std::move(*known);
+  for (const auto& op : write.ops)
+    if (const auto held = locks(op.key).held; !held.empty())
+      return Refusal{{Code::unavailable, "the key is locked by a transaction; retry"},
+                     {},
+                     Blocker{std::string(op.key), held.front()->attempt}};
   if (write.kind == WriteKind::write) return add(write, write.ops, model::ResultKind::place, epoch, first);
   if (write.kind == WriteKind::expire) return judge_expire(write, epoch, first);
   CHECK(write.ops.size() == 1);
@@ -298,7 +334,7 @@ void Judge::note(model::Record record, Lsn lsn) {
       {record.op, record.key, record.value, record.version, record.client, record.series, record.flags});
   CHECK(outcome);
   p.outcome = *outcome;
-  if (record.op != model::Op::none) {
+  if (model::changes_record(record.op)) {
     const auto [newest, fresh] = newest_.try_emplace(record.key, number);
     if (!fresh) p.older = std::exchange(newest->second, number);
   }
@@ -325,10 +361,11 @@ void Judge::follow(const Pending& p, uint64_t before_ms) {
 }
 
 void Judge::cut(Lsn first) {
+  txns_.cut(first);
   while (!pending_.empty() && pending_.back().lsn >= first) {
     const auto& p = pending_.back();
     const uint64_t number = front_ + pending_.size() - 1;
-    if (p.record.op != model::Op::none) {
+    if (model::changes_record(p.record.op)) {
       const auto newest = newest_.find(p.record.key);
       CHECK(newest != newest_.end() && newest->second == number);
       if (p.older && *p.older >= front_)
@@ -344,11 +381,13 @@ void Judge::cut(Lsn first) {
 
 void Judge::committed(Lsn lsn) {
   shown_ = std::max(shown_, lsn);
+  txns_.committed(lsn);
   const uint64_t before_ms = std::exchange(shown_ms_, state_.log_time());
   while (!pending_.empty() && pending_.front().lsn <= lsn) {
     const auto& p = pending_.front();
     if (const auto newest = newest_.find(p.record.key); newest != newest_.end() && newest->second == front_)
       newest_.erase(newest);
+    if (p.record.op == model::Op::del) last_deletes_[delete_bucket(p.record.key)] = p.lsn;
     forget_series(p, front_);
     follow(p, before_ms);
     bytes_ -= cost(p.record.key, p.record.value.size());
@@ -364,6 +403,7 @@ void Judge::reset() {
   newest_.clear();
   series_.clear();
   windows_.clear();
+  txns_.cut({});
   bytes_ = 0;
 }
 

@@ -27,6 +27,7 @@
 //     written again below the client's window (SERIES_OLD), nor when it may have been forgotten (SERIES_EXPIRED).
 //   * An expired record counts as absent, and a verdict that relies on this also replaces or deletes the record.
 //   * What a Refusal says did not happen.
+//   * No write gets into the log while a transaction has a lock on one of its keys.
 //   * Memory is bounded by kPendingMax and kWindowsMax; in a leader its bound on uncommitted bytes comes first.
 //   * A client's window is asked for once, and followed from then on (quorum_windows.h): what it has of a number may be
 //     remembered for kWindowSlackMs of log time longer than the store does, never shorter.
@@ -38,6 +39,7 @@
 // Threads: one at a time. Units: bytes; milliseconds of log time.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -53,6 +55,7 @@
 #include "lib/model/client_messages.h"
 #include "lib/model/record.h"
 #include "lib/model/series.h"
+#include "lib/proto/quorum/quorum_locks.h"
 #include "lib/proto/quorum/quorum_windows.h"
 
 namespace cantle::proto::quorum {
@@ -74,6 +77,7 @@ struct CommittedState {
   std::function<base::Result<model::ClientSeries>(uint64_t client)> series;
   std::function<uint64_t()> log_time;         // ms, through what is shown
   std::function<base::WallMs()> wall_time{};  // called only for records with a TTL
+  std::function<std::span<const model::TxnEntry>(std::string_view key)> locks{};
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
@@ -101,9 +105,15 @@ struct Repeat {
   model::Lsn after;
   std::optional<base::WallMs> expires_ms{};  // of an incr, append or cas whose record is still the key's newest
 };
+// A lock that a request has to wait for.
+struct Blocker {
+  std::string key;
+  model::AttemptId attempt;
+};
 struct Refusal {
   base::Error error;
   model::Lsn after;
+  std::optional<Blocker> blocker{};  // judge the write again when this lock is gone
 };
 using Verdict = std::variant<NewWrite, Repeat, Refusal>;
 
@@ -120,7 +130,26 @@ class Judge {
   size_t pending() const { return pending_.size(); }  // records
   size_t bytes() const { return bytes_; }
 
+  // The parts of judge(), for transactions (lib/proto/txn). begin() comes first; a verdict from it is final.
+  std::optional<Verdict> begin(const Write& write, model::Epoch epoch, model::Lsn first);
+  // A key at the end of the log.
+  struct Key {
+    std::optional<HeldValue> held;
+    model::Lsn after;
+  };
+  base::Result<Key> look(std::string_view key) const;
+  KeyLocks locks(std::string_view key) const;
+  base::Result<std::vector<model::RecordView>> append(std::vector<model::Record> records, model::Epoch epoch,
+                                                      model::Lsn first);
+  const CommittedState& store() const { return state_; }
+  const UncommittedTxns& uncommitted_txns() const { return txns_; }
+  base::WallMs wall_time() const { return state_.wall_time(); }
+  // Changes whenever a delete of this key is committed in this epoch, and for some other keys too.
+  model::Lsn last_delete(std::string_view key) const { return last_deletes_[delete_bucket(key)]; }
+
  private:
+  static constexpr size_t kDeleteBuckets = 64;
+  static size_t delete_bucket(std::string_view key);
   // A record that is not committed. Its place in the order of all of this Judge's is its number.
   struct Pending {
     model::Lsn lsn;
@@ -128,12 +157,6 @@ class Judge {
     std::optional<uint64_t> older;  // the one before of this key
     model::WriteOutcome outcome;
   };
-  // A key at the end of the log.
-  struct Key {
-    std::optional<HeldValue> held;
-    model::Lsn after;
-  };
-  base::Result<Key> look(std::string_view key) const;
   std::optional<Verdict> judge_series(const Write& write);
   std::optional<base::WallMs> expiry_written(const Write& write, const model::WriteOutcome& outcome) const;
   Verdict judge_cas(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
@@ -162,6 +185,8 @@ class Judge {
   model::Lsn shown_;       // by the store
   uint64_t shown_ms_ = 0;  // log time then
   Windows windows_;
+  UncommittedTxns txns_;
+  std::array<model::Lsn, kDeleteBuckets> last_deletes_{};
 };
 
 }  // namespace cantle::proto::quorum

@@ -2,7 +2,9 @@
 
 #include "lib/base/printable.h"
 #include "lib/model/access/rules.h"
+#include "lib/model/txn_messages.h"
 #include "lib/rpc/access/params.h"
+#include "lib/wire/codec.h"
 
 namespace cantle::rpc {
 
@@ -16,6 +18,17 @@ tl::unexpected<base::Error> denial(std::string text, const char* detail) {
   return base::fail(std::move(error));
 }
 
+std::string txn_objection(const access::Principal& who, std::string_view params) {
+  const auto request = wire::decode<model::TxnRequest>(params);
+  if (!request || request->ops.empty()) return "txn must have a valid list of operations";
+  for (const auto& op : request->ops) {
+    const access::Rule rule{model::is_write(op.op) ? access::kWriter : access::kReader};
+    if (!model::validate_table_name(op.table) || !access::allows(who, rule, op.table))
+      return "txn requires the " + access::least_role(rule) + " role on table " + base::excerpt(op.table);
+  }
+  return {};
+}
+
 // Why the call is not allowed, or an empty string if it is.
 std::string objection(const access::Principal& who, const Call& call, bool registered) {
   const auto rule = access::rule_for(call.method);
@@ -23,6 +36,7 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   // During a rolling upgrade, servers and tools rely on the "unknown method" error.
   if (!registered && (who.is_server || who.is_operator)) return {};
   if (rule.roles == 0) return "no role may call " + base::excerpt(call.method);
+  if (call.method == "txn") return txn_objection(who, call.params);
   std::string scope;
   if ((rule.roles & (access::kReader | access::kWriter)) != 0) {
     const auto table = table_field(call.params);

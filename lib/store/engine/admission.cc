@@ -10,10 +10,14 @@ using base::Code;
 
 namespace {
 
+// A put that follows its key's unlock is allowed too: its transaction has committed, and the lock would block deletes.
 bool only_deletes(std::string_view payload) {
   wire::RecordReader in(payload);
-  for (model::RecordView record; in.next(record);)
-    if (record.op == model::Op::put) return false;
+  std::string_view unlocked;
+  for (model::RecordView record; in.next(record);) {
+    if (record.op == model::Op::put && record.key != unlocked) return false;
+    unlocked = record.op == model::Op::txn_del ? record.key : std::string_view();
+  }
   return !payload.empty();
 }
 

@@ -37,6 +37,7 @@ base::Status Catalog::load_rows() {
   auto reader = index_->reader();
   TRY(reader->renew());
   TRY_ASSIGN(const auto meta, read_meta(*reader));
+  TRY(txn_entries_.load(*reader));
   if (!meta) return ok();
   if (meta->server != env_.identity.server.name || meta->cluster != env_.identity.cluster)
     return base::fail(Code::corrupt, "the index belongs to server '" + meta->server + "' of another data directory");

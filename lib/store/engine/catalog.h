@@ -9,6 +9,7 @@
 
 #include "lib/store/engine/environment.h"
 #include "lib/store/engine/replica_log.h"
+#include "lib/store/engine/txn_entries.h"
 #include "lib/store/index/apply.h"
 
 namespace cantle::store {
@@ -46,6 +47,7 @@ class Catalog {
   const model::Version& highest() const { return highest_; }
   const JournalPosition& index_applied() const { return index_applied_; }
   bool had_series() const { return had_series_; }
+  TxnEntries& txn_entries() { return txn_entries_; }
 
  private:
   base::Status load_rows();
@@ -64,6 +66,7 @@ class Catalog {
   model::Version highest_;
   JournalPosition index_applied_;  // as the index's meta row says
   bool had_series_ = false;        // when the index was opened
+  TxnEntries txn_entries_{*this};
 };
 
 }  // namespace cantle::store

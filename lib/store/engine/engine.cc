@@ -161,6 +161,7 @@ std::optional<QuorumLog> Engine::quorum_log(const model::PartitionId& partition)
 base::Result<model::ClientSeries> Engine::series(const model::PartitionId& partition, uint64_t client) {
   return impl_->deduplication.series(partition, client);
 }
+const TxnEntries& Engine::txn_entries() const { return impl_->catalog.txn_entries(); }
 std::optional<model::LogGap> Engine::gap(const model::PartitionId& partition) const {
   return impl_->quorum.gap(partition);
 }

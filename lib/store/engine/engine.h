@@ -222,6 +222,7 @@ struct QuorumLog {
 };
 
 class ChangeLog;
+class TxnEntries;
 
 class Engine {
  public:
@@ -336,6 +337,7 @@ class Engine {
   // What is visible here of that client's series. Not `whole` in a copy that a snapshot filled, until what it did not
   // bring has expired.
   base::Result<model::ClientSeries> series(const model::PartitionId& partition, uint64_t client);
+  const TxnEntries& txn_entries() const;
   // Durable blocks from the one that holds `from` on, about bytes_max of payload, at least one; none: it is behind the
   // end. not_found: older than what is retained; unavailable: that is being looked up, ask again; corrupt: damaged.
   base::Result<std::vector<model::Block>> read_log(const model::PartitionId& partition, model::Lsn from,

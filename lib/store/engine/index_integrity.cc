@@ -113,6 +113,7 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
   wire::RecordReader in(records);
   for (model::RecordView r; in.next(r);) {
     if (!log->row.interval.contains(r.key)) return base::fail(base::Code::invalid, "a key is outside the partition");
+    if (r.op > model::Op::none) return base::fail(base::Code::invalid, "a record is neither a put nor a delete");
     if (!log->quorum) catalog_.raise_highest(r.version);
   }
   TRY(in.status());

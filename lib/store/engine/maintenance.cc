@@ -45,15 +45,17 @@ void Maintenance::free_some(model::ExtentId extent, size_t piece) {
                                      [&](const Piece& p) { return p.interval == interval && p.freeing(); });
         if (it == row->pieces.end()) return ok();
         TRY_ASSIGN(auto next, free_records(txn, extent, std::max(it->freed_to, interval.begin), interval.end, max));
+        if (!next) TRY(free_txn_rows(txn, {extent, interval}));
         if (next)
           it->freed_to = std::move(*next);
         else
           row->pieces.erase(it);
         return write_extent(txn, extent, *row);
       },
-      [this, extent, row](const base::Status& s) {
+      [this, extent, interval, row](const base::Status& s) {
         background_busy_ = false;
         free_failed_ = !s;
+        catalog_.txn_entries().free(extent, interval);
         if (s) catalog_.update_extent(extent, *row);
       });
 }

@@ -74,10 +74,11 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
     const bool newest = log.quorum ? !log.quorum->filled && !log.row.hollow : r.version > catalog_.highest();
     if (newest && !log.quorum) catalog_.raise_highest(r.version);
     const auto* left = r.value.size() >= env_.config.spill_value && crowded() ? place : nullptr;
-    if (r.op != model::Op::none) {
+    if (model::changes_record(r.op)) {
       overlay_.put(part->extent, r, newest, left);
       cache_.erase(part->extent, r.key);
     }
+    if (log.quorum && model::is_txn_record(r.op)) note_txn(part->extent, r);
     if (log.quorum && r.client != 0) note_series(log, r, time_ms);
   }
 }
@@ -86,6 +87,19 @@ void Memtable::note_series(const Log& log, const model::RecordView& record, uint
   const auto outcome = model::outcome_of(record);
   CHECK(outcome);  // looked at when the block was built or taken
   pending_.series.add(series_key(log.row, record.client), {record.series, *outcome, time_ms});
+}
+
+// Most entries are removed again before the next flush, and then never reach the index.
+void Memtable::note_txn(model::ExtentId extent, const model::RecordView& record) {
+  const auto [attempt, existed] = catalog_.txn_entries().apply(extent, record);
+  const auto [it, first] = pending_.txn_rows.try_emplace(txn_row_key(extent, record.key, attempt));
+  auto& change = it->second;
+  if (first) change = {extent, std::string(record.key), {}, !existed};
+  change.record.clear();
+  if (record.op == model::Op::txn_put)
+    wire::append_record(change.record, {record.op, record.key, record.value, record.version});
+  else if (change.is_new)
+    pending_.txn_rows.erase(it);
 }
 
 void Memtable::begin_job() {

@@ -50,6 +50,7 @@ base::Status check_payload_of(const BlockHeader& h, std::string_view payload, co
     if (r.version != model::quorum_version(h.epoch, {h.first.value + records}))
       return base::fail(Code::malformed, "record version does not match its log position");
     TRY(model::outcome_of(r));
+    if (model::is_txn_record(r.op)) TRY(model::decode_txn_entry(r));
   }
   TRY(in.status());
   if (records == 0 || records != h.records) return base::fail(Code::malformed, "block has the wrong record count");
@@ -117,7 +118,7 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   h.first = log->end.lsn.next();
   h.records = 1;
   if (spec.kind == BlockKind::data) {
-    TRY_ASSIGN(const auto info, wire::check_records(payload));
+    TRY_ASSIGN(const auto info, wire::check_quorum_records(payload));
     h.records = info.records;
   }
   h.prev_epoch = log->end.epoch;

@@ -52,7 +52,7 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
   if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());
   if (part.place.snapshot == 0 || part.at.lsn.value == 0)
     return base::fail(Code::invalid, "snapshot chunk has no snapshot number or log position");
-  TRY_ASSIGN(const auto info, wire::check_records(part.records, log->row.interval));
+  TRY_ASSIGN(const auto info, wire::check_quorum_records(part.records, log->row.interval));
   if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   for (const auto& row : part.series) TRY(decode_series_row(row.window));
   const auto& known = log->row.refill;
@@ -96,6 +96,12 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
     TRY_ASSIGN(auto extent, read_extent(txn, refill.extent));
     wire::RecordReader in(p->records);
     for (model::RecordView r; in.next(r);) {
+      if (r.op == model::Op::txn_put) {
+        std::string record;
+        wire::append_record(record, r);
+        TRY(write_txn_row(txn, txn_row_key(refill.extent, r.key, model::decode_txn_entry(r)->attempt), record));
+      }
+      if (!model::changes_record(r.op)) continue;
       Piece* piece = extent.find(r.key);
       if (piece == nullptr) return base::fail(Code::corrupt, "index: a replica's key range is missing from its extent");
       auto put = put_record(txn, keys, r, piece->counts);
@@ -111,11 +117,14 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
     CRASH_POINT("ingest.before_commit");
     return write_tenure(txn, row);
   };
-  auto stored = [this, id = log->id(), result, done = std::move(done)](const base::Status& s) {
+  auto stored = [this, id = log->id(), result, shared, done = std::move(done)](const base::Status& s) {
     if (s) {
       CRASH_POINT("snapshot.part_durable");
       if (TenureRow* row = catalog_.find_row(id)) row->refill = result->row.refill;
       catalog_.update_extents(result->extents);
+      wire::RecordReader in(shared->records);
+      for (model::RecordView r; in.next(r);)
+        if (r.op == model::Op::txn_put) catalog_.txn_entries().apply(result->row.refill->extent, r);
     }
     if (done) done(s);
   };

@@ -42,6 +42,24 @@ base::Status read_records(const OpenSnapshot& from, SnapshotPlace& place, size_t
   return ok();
 }
 
+// True when none is left.
+base::Result<bool> read_txn_rows(const OpenSnapshot& from, size_t bytes, QuorumSnapshotPart& part) {
+  bool all = true;
+  TRY(each_txn_row(*from.reader, part.place.after_txn_row.value_or(""),
+                   [&](std::string_view row_key, model::ExtentId extent, const model::RecordView& record) {
+                     const auto holds = [&](const Part& p) {
+                       return p.extent == extent && p.interval.contains(record.key);
+                     };
+                     if (std::ranges::none_of(from.parts, holds)) return true;
+                     all = part.records.size() < bytes;
+                     if (!all) return false;
+                     wire::append_record(part.records, record);
+                     part.place.after_txn_row = row_key;
+                     return true;
+                   }));
+  return all;
+}
+
 // The windows of a client lie under as many keys as its copy was divided or merged from.
 base::Status read_windows(const OpenSnapshot& from, SnapshotPlace& place, size_t bytes, QuorumSnapshotPart& part) {
   for (size_t taken = part.records.size();
@@ -173,7 +191,11 @@ void Snapshots::read_snapshot(const model::PartitionId& partition, const Snapsho
   auto task = [work, most] {
     auto& p = work->part;
     if (!p.place.records_done) work->status = read_records(work->from, p.place, most, p);
-    if (work->status && p.place.records_done) work->status = read_windows(work->from, p.place, most, p);
+    if (!work->status || !p.place.records_done) return;
+    if (const auto all = read_txn_rows(work->from, most, p); !all)
+      work->status = base::fail(all.error());
+    else if (*all)
+      work->status = read_windows(work->from, p.place, most, p);
   };
   env_.executor.run(Lane::read, std::move(task),
                     env_.guarded([this, work, number, asked = place, done = std::move(done)] {

@@ -140,6 +140,7 @@ base::Status ApplyJob::finish(WriteTxn& txn, std::set<model::ExtentId>& touched)
       TRY(merge_index(txn, *merge, now, touched));
     }
   }
+  TRY(apply_txn_rows(txn, pending_.txn_rows));
   for (const auto& [partition, point] : pending_.points) {
     TRY_ASSIGN(auto row, read_live(txn, partition));
     if (!row || !is_of(point, *row)) continue;  // divided, merged or set aside since, and perhaps created anew

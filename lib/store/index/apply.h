@@ -26,6 +26,7 @@
 #include "lib/store/index/overlay.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/series_table.h"
+#include "lib/store/index/txn_rows.h"
 
 namespace cantle::store {
 
@@ -48,6 +49,7 @@ struct Pending {
   std::vector<Reshape> reshapes;                 // in the order of the journal: one may go on from another
   std::map<model::PartitionId, QuorumRow> rows;  // of quorum logs that changed
   SeriesTable series;                            // of quorum tables' records
+  TxnRowChanges txn_rows;                        // written with `points`, so that they match the applied LSN
   JournalPosition from;                          // the first of them; not set while there is none
   JournalPosition upto;                          // every durable block before this is in this half or an earlier one
   bool empty() const { return points.empty() && reshapes.empty(); }

@@ -1,0 +1,267 @@
+#include "cmd/partd/txn/coordinators.h"
+
+#include <algorithm>
+
+#include "lib/coord/format_survey.h"
+#include "lib/model/expiry.h"
+#include "lib/model/space/point.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd::txn {
+
+using base::Code;
+using proto::txn::Step;
+
+namespace {
+
+constexpr uint32_t kTxnRetryMs = 20;
+
+base::Status check_request(const model::TxnRequest& request, uint32_t format) {
+  TRY(model::check_txn(request.ops));
+  if ((request.client.value_or(0) == 0) != (request.series.value_or(0) == 0))
+    return base::fail(Code::invalid, "client and series must be set together");
+  if (const auto low = request.series_low.value_or(0), series = request.series.value_or(0);
+      low != 0 && (low > series || series - low >= model::kSeriesWindow))
+    return base::fail(Code::invalid, "series_low must be at most " + std::to_string(model::kSeriesWindow - 1) +
+                                         " below series, and not above it");
+  if (format >= model::kTxnFormat) return base::ok();
+  base::Error error(Code::invalid, "a transaction needs cluster format " + std::to_string(model::kTxnFormat) +
+                                       "; upgrade all servers, then run zkctl upgrade");
+  error.detail = coord::kFormatRefused;
+  return base::fail(std::move(error));
+}
+
+base::Duration timeout_of(const model::TxnRequest& request) {
+  wire::RequestCommon common;
+  common.deadline_ms = request.deadline_ms;
+  return common.deadline();
+}
+
+}  // namespace
+
+struct Coordinators::Request {
+  Request(std::shared_ptr<Load> counted, std::string_view encoded) : load(std::move(counted)), params(encoded) {
+    load->requests++;
+    load->bytes += params.size();
+  }
+  ~Request() {
+    load->requests--;
+    load->bytes -= params.size();
+  }
+  Request(const Request&) = delete;
+  Request& operator=(const Request&) = delete;
+
+  std::shared_ptr<Load> load;
+  std::string params;
+  model::TxnRequest txn;  // with routing keys, table UUIDs and default TTLs
+  rpc::Responder responder;
+  base::Instant deadline{};
+  base::WallMs started_ms = 0;
+  uint32_t conflicts = 0;
+};
+
+struct Coordinators::Attempt {
+  RequestPtr request;
+  model::AttemptId id;
+  model::AssignmentId home;
+  model::Epoch epoch;
+  proto::txn::Coordinator machine;
+};
+
+void Coordinators::drain(const model::TableUuid& table) {
+  std::erase_if(drained_until_, [&](const auto& entry) { return entry.second <= parts_.loop.now(); });
+  drained_until_[table] = parts_.loop.now() + kTxnDrainTime;
+}
+
+void Coordinators::report(model::StatusReply& reply) const {
+  reply.counts.push_back({"txn_committed", committed_});
+  reply.counts.push_back({"txn_failed_checks", failed_checks_});
+  reply.counts.push_back({"txn_conflicts", conflicts_});
+}
+
+bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_view params,
+                                 const rpc::Responder& responder) {
+  const auto deadline = parts_.loop.now() + timeout_of(request);
+  const auto again = [&] { return [this, kept = std::string(params), responder] { serve(kept, responder, true); }; };
+  for (const auto& op : request.ops) {
+    if (const auto map = parts_.tables.installed(op.table); map && !map->dropped) continue;
+    parts_.parked.park_unknown(op.table, deadline, params.size(), again(), [this, responder, table = op.table] {
+      responder.fail(parts_.parked.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
+    });
+    return true;
+  }
+  const auto& first = request.ops.front();
+  const auto map = parts_.tables.installed(first.table);
+  if (request.txnseq <= map->txnseq || first.table_uuid.value_or(map->table) != map->table) return false;
+  parts_.parked.park(first.table, request.txnseq, deadline, params.size(), again(), [responder] {
+    responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
+  });
+  return true;
+}
+
+base::Status Coordinators::bind_tables(model::TxnRequest& request) const {
+  for (auto& op : request.ops) {
+    const auto map = parts_.tables.installed(op.table);
+    if (!map || map->dropped)
+      return base::fail(parts_.parked.unknown_table(op.table, {Code::no_such_table, "no table '" + op.table + "'"}));
+    wire::WriteRequest named;
+    named.table_uuid = op.table_uuid.value_or(model::TableUuid{});
+    TRY(wire::check_table(named, *map));
+    if (map->replication != model::Replication::quorum)
+      return base::fail(Code::invalid, "transactions are for quorum tables, and " + op.table + " is a push table");
+    if (const auto dimensions = model::dimensions(map->keyspace); dimensions != 0)
+      TRY(model::check_point_key(dimensions, op.key));
+    op.table_uuid = map->table;
+    op.key = model::key_mapping(*map).routing_key(op.key);
+    if (!op.ttl_ms && model::is_write(op.op)) op.ttl_ms = model::default_ttl_ms(*map);
+  }
+  return base::ok();
+}
+
+void Coordinators::serve(std::string_view params, const rpc::Responder& responder, bool parked) {
+  auto txn = wire::decode<model::TxnRequest>(params);
+  if (!txn) return responder.fail(txn.error());
+  if (const auto valid = check_request(*txn, parts_.identity.format); !valid) return responder.fail(valid.error());
+  if (!parked && waits_for_map(*txn, params, responder)) return;
+  if (const auto bound = bind_tables(*txn); !bound) return responder.fail(bound.error());
+  if (load_->requests >= kTxnsMax || load_->bytes + params.size() > kTxnsBytesMax) {
+    base::Error full(Code::overloaded, "too many transactions in progress (limit " + std::to_string(kTxnsMax) + " or " +
+                                           std::to_string(kTxnsBytesMax >> 20) + " MiB); retry later");
+    full.retry_after_ms = kTxnRetryMs;
+    return responder.fail(full);
+  }
+  const auto request = std::make_shared<Request>(load_, params);
+  request->responder = responder;
+  // A little early, so that a server that forwarded the request still gets the answer.
+  request->deadline = parts_.loop.now() + timeout_of(*txn) * 9 / 10;
+  const auto now_ms = parts_.quorum.hooks.expiry_time();
+  request->started_ms = now_ms - std::min<uint64_t>({now_ms, txn->age_ms.value_or(0), model::kSeriesAgeMaxMs});
+  request->txn = std::move(*txn);
+  begin_attempt(request);
+}
+
+base::Result<std::vector<std::vector<uint32_t>>> Coordinators::divide(const model::TxnRequest& request) const {
+  std::vector<std::vector<uint32_t>> parts;
+  std::map<model::PartitionId, size_t> index;
+  bool drained = false;
+  for (uint32_t i = 0; i < request.ops.size(); i++) {
+    const auto& op = request.ops[i];
+    const auto map = parts_.quorum.tables.installed(op.table);
+    if (!map || map->dropped || map->table != op.table_uuid)
+      return base::fail(Code::no_such_table, "table " + op.table + " was dropped");
+    const auto* partition = map->find(op.key);
+    if (partition == nullptr) return base::fail(Code::faulted, "no partition covers the key");
+    const auto [it, is_new] = index.try_emplace(partition->id, parts.size());
+    if (is_new) parts.emplace_back();
+    parts[it->second].push_back(i);
+    const auto until = drained_until_.find(map->table);
+    drained = drained || (until != drained_until_.end() && parts_.loop.now() < until->second);
+  }
+  if (drained && parts.size() > 1) {
+    base::Error error(Code::unavailable, "a table of the transaction is about to be dropped");
+    error.retry_after_ms = 10 * kTxnRetryMs;
+    return base::fail(std::move(error));
+  }
+  return parts;
+}
+
+void Coordinators::begin_attempt(const RequestPtr& request) {
+  auto& txn = request->txn;
+  const auto& responder = request->responder;
+  auto parts = divide(txn);
+  if (!parts) return responder.fail(parts.error());
+  const auto& quorum = parts_.quorum;
+  // Only the first attempt needs the client's map to be current.
+  const auto where = quorum.tables.where(txn.ops.front().table, txn.ops.front().key, std::exchange(txn.txnseq, {}));
+  const quorum::ClientCall call{"txn", request->params, where.txnseq, txn.hop, timeout_of(txn)};
+  const auto* r = quorum.router.route(where, call, responder);
+  if (r == nullptr) return;
+  if (quorum.router.draining()) return responder.fail({Code::unavailable, "the server is shutting down"});
+  if (const auto may = r->machine->may_write(); !may)
+    return quorum.router.not_leader(r->partition, may.error(), call, responder);
+  responder.set_partition(r->partition);
+  const proto::txn::Coordinator::Options options{txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0,
+                                                 request->conflicts};
+  const auto attempt = std::make_shared<Attempt>(Attempt{request,
+                                                         model::AttemptId::draw(parts_.loop.random()),
+                                                         r->assignment,
+                                                         r->machine->election().leads().value_or(model::Epoch{}),
+                                                         {txn.ops, std::move(*parts), options}});
+  parts_.attempts.emplace(attempt->id, r->table);
+  perform(attempt, attempt->machine.start());
+}
+
+void Coordinators::perform(const AttemptPtr& attempt, proto::txn::Next next) {
+  if (!next.resolve.empty()) parts_.resolver.begin(attempt->id, next.resolve);
+  // One try is enough: the holder of a lock that stays asks for the attempt's status.
+  if (!next.release.empty()) parts_.calls.resolve(attempt->id, next.release, false, nullptr);
+  for (const auto& each : next.sends) send(attempt, each);
+  if (!next.answer) return;
+  parts_.attempts.erase(attempt->id);
+  next.retry ? retry(attempt->request, next.answer->error()) : answer(*attempt->request, *next.answer);
+}
+
+void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send) {
+  const auto& request = *attempt->request;
+  const auto& ops = request.txn.ops;
+  const auto& indexes = attempt->machine.part(send.part);
+  model::TxnPartRequest part{ops[indexes.front()].table, *ops[indexes.front()].table_uuid};
+  part.attempt = attempt->id;
+  part.started_ms = request.started_ms;
+  part.holds_locks = send.holds_locks;
+  part.stamps_only = send.step == Step::read_again;
+  for (const auto index : indexes) {
+    auto& op = part.ops.emplace_back(ops[index]);
+    op.table.clear();
+    op.table_uuid.reset();
+  }
+  const auto replied = [this, attempt, index = send.part](base::Result<model::TxnPartReply> reply) {
+    perform(attempt, attempt->machine.replied(index, std::move(reply)));
+  };
+  if (!proto::txn::at_home(send.step)) {
+    const bool prepare = send.step == Step::prepare;
+    if (prepare) part.home = {ops.front().table, *ops.front().table_uuid, ops.front().key};
+    return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), request.deadline - parts_.loop.now(),
+                             replied);
+  }
+  part.locks = attempt->machine.locks();
+  part.commit = send.step == Step::commit;
+  Job job{send.step == Step::look_up       ? Action::look_up
+          : send.step == Step::read_locked ? Action::read
+                                           : Action::decide,
+          attempt->home, attempt->epoch, std::move(part)};
+  job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
+  job.deadline = request.deadline;
+  job.done = [this, alive = alive_.flag(), replied](base::Result<model::TxnPartReply> reply) {
+    if (!*alive) return;
+    parts_.loop.defer([alive, replied, kept = std::move(reply)]() mutable {
+      if (*alive) replied(std::move(kept));
+    });
+  };
+  parts_.participant.run(std::move(job));
+}
+
+void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
+  if (!request->responder.alive()) return;
+  uint64_t most_ms = std::max(reason.retry_after_ms, kTxnRetryMs);
+  if (reason.code == Code::conflict) {
+    conflicts_++;
+    most_ms = uint64_t{1} << std::min(request->conflicts++, 5U);
+  }
+  const auto delay = std::chrono::milliseconds(1 + parts_.loop.random().below(most_ms));
+  // An attempt that has no time left for its commit would end with an unknown outcome.
+  if (parts_.loop.now() + delay + timeout_of(request->txn) / 10 < request->deadline)
+    return timers_.after(delay, [this, request] { begin_attempt(request); });
+  base::Error late(reason.code == Code::overloaded || reason.code == Code::no_quorum ? reason.code : Code::unavailable,
+                   "the transaction timed out and applied nothing: " + reason.text);
+  late.retry_after_ms = kTxnRetryMs;
+  request->responder.fail(late);
+}
+
+void Coordinators::answer(const Request& request, const base::Result<model::TxnReply>& reply) {
+  if (!reply) return request.responder.fail(reply.error());
+  if (!reply->repeat) (reply->committed ? committed_ : failed_checks_)++;
+  request.responder.ok(wire::encode(*reply));
+}
+
+}  // namespace cantle::partd::txn

@@ -1,0 +1,64 @@
+// Coordinators: serves `txn`. It routes each request to the leader of its home partition, and there runs attempts
+// (lib/proto/txn/coordinator.h) until one gives an answer or the deadline passes.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "cmd/partd/txn/resolver.h"
+#include "lib/coord/timers.h"
+#include "lib/proto/txn/coordinator.h"
+
+namespace cantle::partd::txn {
+
+constexpr size_t kTxnsMax = 16384;  // in progress on a server
+constexpr size_t kTxnsBytesMax = size_t{128} << 20;
+constexpr base::Duration kTxnDrainTime = std::chrono::seconds(15);
+
+struct CoordinatorParts {
+  io::Loop& loop;
+  const store::Identity& identity;
+  const Tables& tables;
+  ParkedRequests& parked;
+  QuorumRequests quorum;
+  Participant& participant;
+  PeerCalls& calls;
+  Resolver& resolver;
+  Attempts& attempts;
+};
+
+class Coordinators {
+ public:
+  explicit Coordinators(const CoordinatorParts& parts) : parts_(parts), timers_(parts.loop) {}
+
+  void serve(std::string_view params, const rpc::Responder& responder, bool parked = false);
+  // For kTxnDrainTime, starts no attempt that spans a partition of the table and any other.
+  void drain(const model::TableUuid& table);
+  void report(model::StatusReply& reply) const;
+
+ private:
+  struct Request;
+  struct Attempt;
+  using RequestPtr = std::shared_ptr<Request>;
+  using AttemptPtr = std::shared_ptr<Attempt>;
+  bool waits_for_map(const model::TxnRequest& request, std::string_view params, const rpc::Responder& responder);
+  base::Status bind_tables(model::TxnRequest& request) const;
+  base::Result<std::vector<std::vector<uint32_t>>> divide(const model::TxnRequest& request) const;
+  void begin_attempt(const RequestPtr& request);
+  void perform(const AttemptPtr& attempt, proto::txn::Next next);
+  void send(const AttemptPtr& attempt, const proto::txn::Send& send);
+  void retry(const RequestPtr& request, const base::Error& reason);
+  void answer(const Request& request, const base::Result<model::TxnReply>& reply);
+
+  CoordinatorParts parts_;
+  coord::LoopTimers timers_;
+  std::map<model::TableUuid, base::Instant> drained_until_;
+  struct Load {
+    size_t requests = 0, bytes = 0;
+  };
+  std::shared_ptr<Load> load_ = std::make_shared<Load>();  // a request can outlive this object
+  uint64_t committed_ = 0, failed_checks_ = 0, conflicts_ = 0;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd::txn

@@ -1,0 +1,45 @@
+// LockChecker: asks the home about each lock that has been held for a while on a partition that this server leads, and
+// resolves the lock if its transaction has ended. So no lock outlives its transaction, whoever crashes.
+#pragma once
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cmd/partd/txn/peer_calls.h"
+
+namespace cantle::partd::txn {
+
+constexpr base::Duration kLockCheckAfter = std::chrono::milliseconds(200);
+constexpr base::Duration kLockOld = std::chrono::seconds(35);  // no attempt runs that long; status reports it
+
+class LockChecker {
+ public:
+  LockChecker(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, PeerCalls& calls)
+      : loop_(loop), engine_(engine), quorum_(quorum), calls_(calls) {}
+
+  void tick();
+  void report(model::StatusReply& reply) const;
+
+ private:
+  // The locks of one attempt on one partition.
+  using Id = std::pair<model::PartitionId, model::AttemptId>;
+  struct Watched {
+    base::Instant since{}, check_at{};
+    std::string table{};
+    model::TxnKey home{};
+    bool busy = false;
+    uint64_t seen = 0;  // the last tick that found it
+  };
+  void check(const Id& id, Watched& watched, const std::vector<model::TxnKey>& locks);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  QuorumRequests quorum_;
+  PeerCalls& calls_;
+  std::map<Id, Watched> watched_;
+  uint64_t ticks_ = 0;
+};
+
+}  // namespace cantle::partd::txn

@@ -1,0 +1,153 @@
+#include "cmd/partd/txn/participant.h"
+
+#include <algorithm>
+
+#include "cmd/partd/quorum/space_check.h"
+#include "lib/store/engine/txn_entries.h"
+
+namespace cantle::partd::txn {
+
+using base::Code;
+
+namespace {
+
+constexpr size_t kRecordOverhead = 192;
+
+// What a job appends, except for values that it reads from the store.
+size_t log_bytes(const Job& job) {
+  size_t bytes = 0;
+  for (const auto& op : job.request.ops)
+    bytes += 2 * op.key.size() + op.value.size() + job.request.home.key.size() + kRecordOverhead;
+  for (const auto& lock : job.request.locks) bytes += lock.key.size() + kRecordOverhead;
+  for (const auto& decision : job.decisions) bytes += decision.key.size() + kRecordOverhead;
+  return bytes;
+}
+
+base::Error lost_leadership() { return {Code::unavailable, "the partition's leader changed during the transaction"}; }
+
+}  // namespace
+
+struct Participant::Running {
+  Job job;
+  base::Instant wait_until{};
+  model::PartitionId partition{};
+  proto::txn::Evaluation evaluation{};
+  base::WallMs expired_by = 0;  // read: records that had expired by this time have been deleted
+};
+
+bool Participant::has_write_locks(const model::PartitionId& partition) const {
+  const auto* r = quorum_.replicas.find(partition);
+  bool found = r != nullptr && quorum_.writes.judge(*r).uncommitted_txns().has_write_lock();
+  engine_.txn_entries().each_lock(partition, {}, [&](const std::string&, const model::TxnEntry& lock) {
+    found = found || lock.kind == model::TxnEntryKind::write_lock;
+  });
+  return found;
+}
+
+void Participant::refuse_prepares(const model::PartitionId& partition, base::Instant until) {
+  if (quiet_until_.size() > 2 * quorum_.replicas.all().size())
+    std::erase_if(quiet_until_, [&](const auto& entry) { return entry.second <= loop_.now(); });
+  quiet_until_[partition] = until;
+}
+
+bool Participant::refuses_prepares(const model::PartitionId& partition) const {
+  const auto it = quiet_until_.find(partition);
+  return it != quiet_until_.end() && loop_.now() < it->second;
+}
+
+void Participant::run(Job job) {
+  const auto wait_until = std::min(job.deadline, loop_.now() + kLockWaitMost);
+  step(std::make_shared<Running>(Running{std::move(job), wait_until}));
+}
+
+base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {
+  if (job.action != Action::prepare && job.action != Action::decide) return base::ok();
+  if (quorum_.router.draining()) return base::fail(Code::unavailable, "the server is shutting down");
+  if (engine_.txn_entries().bytes() > kTxnEntryBytesMax &&
+      (job.action == Action::prepare || !job.request.locks.empty()))
+    return base::fail(Code::overloaded, "unfinished transactions take more than " +
+                                            std::to_string(kTxnEntryBytesMax >> 20) +
+                                            " MiB on the server; retry later");
+  wire::WriteRequest writes;
+  for (const auto& op : job.request.ops) {
+    if (!model::is_write(op.op)) continue;
+    writes.ops.push_back({op.op == model::TxnOpKind::del ? model::Op::del : model::Op::put, op.key, {}, op.expires_ms});
+    if (!op.expires_ms) writes.ttl_ms = std::max(writes.ttl_ms, op.ttl_ms);
+  }
+  TRY(quorum_.hooks.check_ttl(writes));
+  if (writes.ops.empty()) return base::ok();
+  const auto where = quorum_.tables.where(r.name, writes.ops.front().key, {});
+  return where.partition != nullptr ? quorum::check_space(engine_, quorum_.hooks, *where.partition, writes)
+                                    : base::ok();
+}
+
+void Participant::step(const RunningPtr& running) {
+  auto& job = running->job;
+  auto* r = quorum_.replicas.find(job.replica);
+  if (r == nullptr) return job.done(base::fail(Code::unavailable, "the partition was split, merged or moved"));
+  running->partition = r->partition;
+  if (job.action == Action::read) return read(running, *r);
+  if (const auto admitted = admit(*r, job); !admitted) return job.done(base::fail(admitted.error()));
+  quorum::LogStep log_step{log_bytes(job), job.deadline};
+  log_step.evaluate = [this, running](proto::quorum::Judge& judge, const proto::quorum::WriteSlot& slot) {
+    const auto& e = running->evaluation = evaluate(*running, {judge, slot.epoch, slot.first});
+    return quorum::LogStep::Outcome{e.records, e.after, e.repeat};
+  };
+  log_step.done = [this, running](const base::Status& status) {
+    status ? evaluated(running) : running->job.done(base::fail(status.error()));
+  };
+  quorum_.writes.submit(*r, std::move(log_step));
+}
+
+proto::txn::Evaluation Participant::evaluate(const Running& running, const proto::txn::Slot& slot) const {
+  const auto& job = running.job;
+  // Another leader in between may have reported the attempt as aborted.
+  if (job.epoch && *job.epoch != slot.epoch) return {base::fail(lost_leadership())};
+  if (job.action == Action::look_up) return proto::txn::look_up(slot, job.sequence);
+  if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence);
+  if (job.action == Action::resolve) return proto::txn::resolve(slot, job.request);
+  if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
+  if (refuses_prepares(running.partition))
+    return {base::fail(Code::unavailable, "transactions are paused for a consistent backup")};
+  return proto::txn::prepare(slot, job.request,
+                             [&](std::string_view key) { return quorum_.waits.has_write(running.partition, key); });
+}
+
+void Participant::read(const RunningPtr& running, const quorum::Replica& r) {
+  auto& job = running->job;
+  if (const auto may = quorum_.reads.may_read(r, loop_.now()); !may) return job.done(base::fail(may.error()));
+  const auto epoch = r.machine->election().leads();
+  if (!epoch || (job.epoch && job.epoch != epoch)) return job.done(base::fail(lost_leadership()));
+  const auto now = running->expired_by != 0 ? running->expired_by : quorum_.hooks.expiry_time();
+  const auto& e = running->evaluation = proto::txn::read(quorum_.writes.judge(r), *epoch, job.request, now);
+  if (const auto may = r.machine->may_read(loop_.refresh_now()); !may) return job.done(base::fail(may.error()));
+  if (e.expired.empty() || running->expired_by != 0) return evaluated(running);
+  // As for a get: a leader with a slower clock must not return these records later.
+  quorum_.hooks.confirm_expiry(r.name, model::Level::linearizable, e.expired,
+                               [this, running, now](const base::Status& deleted) {
+                                 if (!deleted) return running->job.done(base::fail(deleted.error()));
+                                 running->expired_by = now;
+                                 step(running);
+                               });
+}
+
+void Participant::evaluated(const RunningPtr& running) {
+  auto& job = running->job;
+  auto& e = running->evaluation;
+  const auto again = [this, running](const base::Status& status) {
+    status ? step(running) : running->job.done(base::fail(status.error()));
+  };
+  if (e.blocker) {
+    const uint64_t rank = job.action == Action::prepare ? std::max<uint64_t>(job.request.started_ms, 1) : 0;
+    return quorum_.waits.add(running->partition, {std::move(*e.blocker), job.action != Action::read, rank,
+                                                  log_bytes(job), running->wait_until, again});
+  }
+  if (e.reply || !store::is_record_damage(e.reply.error())) return job.done(std::move(e.reply));
+  loop_.defer([this, alive = alive_.flag(), running, again] {
+    if (*alive)
+      quorum_.hooks.repair(running->partition, running->evaluation.damaged, rpc::Responder::local(again),
+                           [again] { again(base::ok()); });
+  });
+}
+
+}  // namespace cantle::partd::txn

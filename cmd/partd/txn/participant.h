@@ -1,0 +1,62 @@
+// Participant: runs the steps of transactions (lib/proto/txn/evaluate.h) on the partitions that this server leads.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/quorum.h"
+#include "lib/proto/txn/evaluate.h"
+
+namespace cantle::partd::txn {
+
+// A step waits no longer than this for locks. Its attempt then releases the locks that it holds elsewhere.
+constexpr base::Duration kLockWaitMost = std::chrono::seconds(1);
+constexpr uint64_t kTxnEntryBytesMax = uint64_t{64} << 20;  // of all replicas on a server
+
+using PartDone = std::function<void(base::Result<model::TxnPartReply>)>;
+
+enum class Action : uint8_t { look_up, prepare, decide, resolve, forget, read };
+
+struct Job {
+  Action action = Action::read;
+  model::AssignmentId replica{};
+  std::optional<model::Epoch> epoch{};  // fail unless the replica still leads in this epoch
+  model::TxnPartRequest request{};
+  proto::txn::Sequence sequence{};
+  std::vector<proto::txn::DecisionId> decisions{};  // forget
+  base::Instant deadline{};
+  PartDone done{};  // may be called from inside the write path
+};
+
+class Participant {
+ public:
+  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum)
+      : loop_(loop), engine_(engine), quorum_(quorum) {}
+
+  void run(Job job);
+
+  // Committed or not.
+  bool has_write_locks(const model::PartitionId& partition) const;
+  void refuse_prepares(const model::PartitionId& partition, base::Instant until);
+
+ private:
+  struct Running;
+  using RunningPtr = std::shared_ptr<Running>;
+  void step(const RunningPtr& running);
+  base::Status admit(const quorum::Replica& r, const Job& job) const;
+  bool refuses_prepares(const model::PartitionId& partition) const;
+  proto::txn::Evaluation evaluate(const Running& running, const proto::txn::Slot& slot) const;
+  void read(const RunningPtr& running, const quorum::Replica& r);
+  void evaluated(const RunningPtr& running);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  QuorumRequests quorum_;
+  std::unordered_map<model::PartitionId, base::Instant> quiet_until_;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd::txn

@@ -1,0 +1,72 @@
+#include "cmd/partd/txn/transactions.h"
+
+#include <algorithm>
+
+#include "lib/store/engine/txn_entries.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables,
+                           ParkedRequests& parked, Quorum& quorum)
+    : loop_(loop),
+      engine_(storage.engine()),
+      quorum_(quorum.requests()),
+      calls_(loop, engine_, quorum_, maps, parked, participant_, attempts_),
+      coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_}) {}
+
+void Transactions::add_handlers(rpc::Server& server) {
+  for (const auto method : {std::string_view("txn"), txn::kPrepare, txn::kResolve, txn::kRead, txn::kStatus})
+    server.handle(std::string(method), [this, method](const rpc::Call& call, const rpc::Responder& responder) {
+      serve(method, call.params, responder);
+    });
+  server.handle("txn.drain", std::bind_front(&Transactions::serve_drain, this));
+}
+
+void Transactions::serve(std::string_view method, std::string_view params, const rpc::Responder& responder) {
+  method == "txn" ? coordinators_.serve(params, responder) : calls_.serve(method, params, responder);
+}
+
+void Transactions::serve_drain(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::TxnDrainRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  model::TxnDrainReply reply;
+  if (const auto map = quorum_.tables.installed(request->table)) {
+    coordinators_.drain(map->table);
+    const auto [locks, decisions] = count_entries(map->table);
+    reply.unfinished = locks + decisions;
+    for (const auto& [attempt, table] : attempts_) reply.unfinished += table == map->table ? 1 : 0;
+  }
+  responder.ok(wire::encode(reply));
+}
+
+void Transactions::tick() {
+  constexpr base::Duration kEvery = std::chrono::milliseconds(50);
+  if (loop_.now() < tick_at_) return;
+  tick_at_ = loop_.now() + kEvery;
+  resolver_.tick();
+  checker_.tick();
+}
+
+std::pair<uint64_t, uint64_t> Transactions::count_entries(const model::TableUuid& table) const {
+  uint64_t locks = 0, decisions = 0;
+  const auto& entries = engine_.txn_entries();
+  if (!entries.empty())
+    for (const auto& [partition, r] : quorum_.replicas.all()) {
+      if (!table.none() && r->table != table) continue;
+      entries.each_lock(partition, {}, [&](const std::string&, const model::TxnEntry&) { locks++; });
+      entries.each_decision(partition, [&](const std::string&, const model::TxnEntry&) { decisions++; });
+    }
+  return {locks, decisions};
+}
+
+void Transactions::report(model::StatusReply& reply) const {
+  const auto [locks, decisions] = count_entries({});
+  reply.counts.push_back({"txn_locks", locks});
+  reply.counts.push_back({"txn_decisions", decisions});
+  reply.counts.push_back({"txn_lock_waits", quorum_.waits.size()});
+  coordinators_.report(reply);
+  checker_.report(reply);
+}
+
+}  // namespace cantle::partd

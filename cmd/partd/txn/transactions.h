@@ -1,0 +1,43 @@
+// Transactions: assembles the parts of cantle-txn(7) in one partd. A part uses only those listed before it.
+//
+//   Participant    steps on the partitions that this server leads
+//   PeerCalls      requests between the partitions of a transaction
+//   Resolver       finishes committed transactions
+//   LockChecker    finds locks whose transaction has ended
+//   Coordinators   clients' requests
+#pragma once
+
+#include "cmd/partd/txn/coordinators.h"
+#include "cmd/partd/txn/lock_checker.h"
+
+namespace cantle::partd {
+
+class Transactions {
+ public:
+  Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables, ParkedRequests& parked,
+               Quorum& quorum);
+
+  void add_handlers(rpc::Server& server);
+  void serve(std::string_view method, std::string_view params, const rpc::Responder& responder);
+  void tick();
+  void report(model::StatusReply& reply) const;
+  txn::Participant& participant() { return participant_; }
+
+ private:
+  void serve_drain(const rpc::Call& call, const rpc::Responder& responder);
+  // Locks and decisions on this server's replicas of the table, or of all tables.
+  std::pair<uint64_t, uint64_t> count_entries(const model::TableUuid& table) const;
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  QuorumRequests quorum_;
+  txn::Attempts attempts_;
+  txn::Participant participant_{loop_, engine_, quorum_};
+  txn::PeerCalls calls_;
+  txn::Resolver resolver_{loop_, engine_, quorum_, participant_, calls_};
+  txn::LockChecker checker_{loop_, engine_, quorum_, calls_};
+  txn::Coordinators coordinators_;
+  base::Instant tick_at_{};
+};
+
+}  // namespace cantle::partd
