@@ -105,10 +105,11 @@ base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dime
     if (deleted.mapped().kind != Kind::boolean) return bad_field("deleted", "must be true or false");
     if (deleted.mapped().text == "true") op.op = model::Op::del;
   }
+  const bool dumped = fields.contains("expires_ms") && op.op == model::Op::put;
   TRY_ASSIGN(op.expires_ms, take_expiry(fields));
   TRY_ASSIGN(const bool scanned, take_version(fields, op.op));
   has_versions = has_versions || scanned;
-  if (scanned && !has_ttl && !op.expires_ms) op.expires_ms = 0;
+  if ((scanned || dumped) && !has_ttl && !op.expires_ms) op.expires_ms = 0;
   if (!fields.empty())
     return bad_field(fields.begin()->first, "is unknown; use key, value, deleted, point, expires_ms");
   if (!key) return bad_field("key", "is missing");

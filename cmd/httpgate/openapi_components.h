@@ -103,7 +103,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "value": {"description": "A string, or other JSON to store as text."},
     "value_b64": {"type": "string", "format": "byte"},
     "deleted": {"type": "boolean"}, "point": {"$ref": "#/components/schemas/Point"},
-    "expires_ms": {"type": "integer", "format": "int64", "description": "Unix time, or 0 for never."},
+    "expires_ms": {"type": "integer", "format": "int64", "nullable": true,
+                   "description": "Unix time, or 0 for never. Null: never, unless the request has a ttl."},
     "version": {"type": "string", "description": "Marks a record copied from a scan. It is not a condition."}}},
   "WriteResult": {"type": "object", "properties": {
     "version": {"type": "string"},

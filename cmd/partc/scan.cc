@@ -240,7 +240,8 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     return base::fail(base::Code::usage, "deb822 cannot hold the points of a spatial table; use --format jsonl");
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
-  // Loading the dump must not apply the table's default to a record that has no TTL.
+  // A permanent record has the expiry time null, which load --ttl overrides. If it is an exception to the table's
+  // default, it has 0, which nothing overrides.
   const auto never = model::default_ttl_ms(*map) != 0 ? std::optional<uint64_t>(0) : std::nullopt;
   Progress progress(flags.progress);
   const auto begun = tool.loop().refresh_now();
@@ -254,7 +255,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   const auto each = [&](const model::ScanRecord& r) -> base::Result<bool> {
     if (format == client::Format::deb822) TRY(check_stanza(r));
     text.clear();
-    client::write_entry(format, r.key, r.value, &text, columns.dimensions, r.expires_ms ? r.expires_ms : never);
+    client::write_entry(format, r.key, r.value, &text, columns.dimensions, r.expires_ms ? r.expires_ms : never, true);
     if (r.expires_ms) ++expiring;
     TRY(out.write(text));
     ++records;

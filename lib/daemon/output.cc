@@ -72,6 +72,8 @@ std::string tsv(std::string_view text) {
       out += "\\t";
     else if (c == '\n')
       out += "\\n";
+    else if (c == '\r')
+      out += "\\r";
     else if (c == '\\')
       out += "\\\\";
     else

@@ -145,10 +145,12 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   request 404 GET "$T/records/c"
 }
 
+takes_default_ttl() {
+  request 200 PUT "$T/records/new" -d v && request 200 GET "$T/records/new" && [ -n "$(header Cantle-Expires-Ms)" ]
+}
+
 @test "records expire" {
   table
-  run ! zkctl table set "$NAME" ttl 1h30m
-  assert_output --partial 'use a single unit: 5400s'
   request 200 PUT "$T/records/long?ttl=1h30m0s&timeout=1m0s" -d v
   request 200 PUT "$T/records/short?ttl=200ms" -d v -H 'If-None-Match: *'
   wait_for 30 request 404 GET "$T/records/short"
@@ -164,6 +166,11 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   request 200 POST "$T/batch" --data-binary @<(printf '{"key":"%s","value":"w","expires_ms":%s}\n' a 0 b null c "$expires")
   request 200 GET "$T/scan"
   assert_json .expires_ms "null null $expires $expires"
+  zkctl table set "$NAME" ttl 1d
+  wait_for 30 takes_default_ttl
+  request 200 POST "$T/batch" -d '{"key":"new","value":"dumped","expires_ms":null}'
+  request 200 GET "$T/scan?prefix=new"
+  assert_json '.value, .expires_ms' 'dumped null'
 }
 
 @test "touch, keep_ttl and incr set, keep and report the expiry" {

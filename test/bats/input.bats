@@ -188,6 +188,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   partc dump source want
   assert_equal "$(jq -c --argjson now "$(date +%s)" '.expires_ms / 1000 - $now | [0, . / 3600 | round] | max' want | xargs)" "12 0 1 0"
   for source in "scan source --json" "scan source --json --show-ttl" "dump source" "dump source --format csv" \
+    "scan source -o tsv --show-ttl" "get source forever hour default %ff%0d -o tsv --show-ttl --level any" \
     "get source forever hour default %ff%0d --json --level any"; do
     # shellcheck disable=SC2086
     partc $source >exported
@@ -205,6 +206,22 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   done
   partc scan source --json | partc load "copy$n" --ttl 1h
   assert [ "$(partc get "copy$n" forever --json | jq .expires_ms)" -gt 0 ]
+}
+
+@test "exports of a table without a default TTL stay permanent, unless load has --ttl" {
+  local source n=0
+  partc put "$T" '{"a":1}' $'"x\\\t\r\n'
+  partc put "$T" id ''
+  for source in "dump $T" "dump $T --format csv" "scan $T -o tsv"; do
+    # shellcheck disable=SC2086
+    partc $source >exported
+    create "lasting$((++n))" push --option ttl=12h
+    partc load "lasting$n" exported
+    assert_equal "$(partc dump "lasting$n" | jq -c '[.key, .value, .expires_ms]')" "$(partc dump "$T" | jq -c '[.key, .value, 0]')"
+    partc verify "lasting$n" --against exported
+    partc load "lasting$n" exported --ttl 1h
+    assert [ "$(partc get "lasting$n" id --json | jq .expires_ms)" -gt 0 ]
+  done
 }
 
 @test "tables of records are streamed, and output waits for a non-blocking pipe" {

@@ -87,7 +87,8 @@ base::Result<Entry> read_csv_dump_row(const RowSplitter& row, std::string* point
   Entry entry;
   TRY_ASSIGN(entry.key, read_bytes("key", row[0], row[value + 2]));
   TRY_ASSIGN(entry.value, read_bytes("value", row[value], row[value + 3]));
-  if (!row[value + 1].empty()) {
+  entry.exported_without_expiry = row[value + 1].empty();
+  if (!entry.exported_without_expiry) {
     TRY_ASSIGN(entry.expires_ms, parse_expiry(row[value + 1]));
   }
   return entry;

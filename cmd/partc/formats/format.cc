@@ -133,7 +133,8 @@ void Parser::emit(Entry&& entry) {
   at_start_ = false;
   emitted_ = true;
   saw_ttl_ = saw_ttl_ || entry.ttl_ms;
-  if (options_.exports_are_permanent && entry.has_version && !entry.deleted && !entry.expires_ms && !entry.ttl_ms)
+  if (options_.exports_are_permanent && (entry.has_version || entry.exported_without_expiry) && !entry.deleted &&
+      !entry.expires_ms && !entry.ttl_ms)
     entry.expires_ms = 0;
   sink_.entry(std::move(entry));
 }
@@ -258,7 +259,7 @@ void write_tsv(std::string_view text, std::string* out) {
 }
 
 void write_json(std::string_view key, const model::Point& point, std::string_view value,
-                std::optional<uint64_t> expires_ms, std::string* out) {
+                std::optional<uint64_t> expires_ms, bool null_expiry, std::string* out) {
   daemon::Json j;
   j.object();
   const auto member = [&](const std::string& name, std::string_view bytes) {
@@ -270,7 +271,7 @@ void write_json(std::string_view key, const model::Point& point, std::string_vie
   member("key", key);
   if (!point.empty()) j.key("point").array().raw(model::format_point(point)).end();
   member("value", value);
-  if (expires_ms) j.key("expires_ms").raw(std::to_string(*expires_ms));
+  if (expires_ms || null_expiry) j.key("expires_ms").raw(expires_ms ? std::to_string(*expires_ms) : "null");
   j.end();
   *out += j.str();
   *out += '\n';
@@ -279,10 +280,10 @@ void write_json(std::string_view key, const model::Point& point, std::string_vie
 }  // namespace
 
 void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions,
-                 std::optional<uint64_t> expires_ms) {
+                 std::optional<uint64_t> expires_ms, bool null_expiry) {
   const auto [point, name] = model::split_point_key(dimensions, key);
   switch (format) {
-    case Format::jsonl: write_json(name, point, value, expires_ms, out); return;
+    case Format::jsonl: write_json(name, point, value, expires_ms, null_expiry, out); return;
     case Format::tsv:
       write_tsv(name, out);
       if (!point.empty()) out->append("\t").append(model::format_point(point));

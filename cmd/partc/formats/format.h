@@ -4,7 +4,7 @@
 //           (which must agree where both are there, so that what --json printed can be loaded); a delete is
 //           {"key": "…", "deleted": true}. With a key field: any object a line, key = that field, value = the line.
 //   tsv     key TAB value; \t \n \r \\ stand for a tab, a newline, a carriage return and a backslash
-//           With a key field: as csv, delimited by tabs.
+//           With a key field: as csv, delimited by tabs. Also the output of scan and get; see scan_row.h.
 //   json    an array or a sequence of the objects of jsonl, in any layout (input only)
 //   map     a JSON object whose members are the records (input only)
 //   etcd, consul, geojson   json with preset options (input only)
@@ -50,6 +50,7 @@ struct Entry {
   std::optional<uint64_t> expires_ms{};  // as in model::BatchOp
   std::optional<uint64_t> ttl_ms{};      // from the TTL field; 0: never
   bool has_version = false;              // as in the output of scan and get; the version itself is dropped
+  bool exported_without_expiry = false;  // an export shows that the record has no expiry time
   // The expiry time for a write at `now`; none if the input leaves it to --ttl or the table.
   std::optional<uint64_t> expiry(uint64_t now_ms) const;
   friend bool operator==(const Entry&, const Entry&) = default;
@@ -84,7 +85,7 @@ struct ParserOptions {
   std::string ttl_field{};
   bool base64_key = false, base64_value = false;
   bool decimal_comma = false;                      // a comma in a coordinate never separates thousands
-  bool exports_are_permanent = false;              // a record with a version but no expiry time gets the expiry time 0
+  bool exports_are_permanent = false;              // a record exported without an expiry time gets the expiry time 0
   std::function<void(const std::string&)> warn{};  // told about input that is not stored and not rejected
 };
 
@@ -144,8 +145,9 @@ class Parser {
 base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOptions& options, Sink sink);
 
 // Only for jsonl, tsv, deb822 and csv, which needs csv_dump_header() first.
+// `null_expiry`: without `expires_ms`, jsonl has null there.
 void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions = 0,
-                 std::optional<uint64_t> expires_ms = {});
+                 std::optional<uint64_t> expires_ms = {}, bool null_expiry = false);
 
 // Shorthands for make_parser.
 std::unique_ptr<Parser> make_jsonl_parser(std::string key_field, Sink sink);

@@ -50,6 +50,12 @@ bool is_numeric_cell(const std::string& cell) {
   return !cell.empty() && cell.find_first_not_of("0123456789+-.,") == std::string::npos;
 }
 
+bool names_a_total(std::string_view cell) {
+  const std::string word(daemon::trim_blanks(cell.substr(0, cell.find(':'))));
+  constexpr const char* kWords[] = {"total", "totals", "grand total", "sum"};
+  return std::any_of(std::begin(kWords), std::end(kWords), [&](auto w) { return ::strcasecmp(word.c_str(), w) == 0; });
+}
+
 class CsvParser final : public Parser {
  public:
   CsvParser(const ParserOptions& given, Sink sink)
@@ -83,6 +89,7 @@ class CsvParser final : public Parser {
     if (rows_ && rows_->in_row())
       stop(begins_, "a quoted field has no closing quote; use --escapes none if quotes are data");
     if (!rows_ && begins_ != 0) no_header();
+    if (total_line_ != 0) warn(total_line_, "the last row looks like a total, but is loaded as a record");
   }
 
   void look_for_first_row(std::string_view text) {
@@ -272,6 +279,7 @@ class CsvParser final : public Parser {
     auto entry = dump_ ? read_csv_dump_row(row, options().dimensions != 0 ? &point : nullptr) : read_row(row, &point);
     if (!entry) return reject(begins_, entry.error().text);
     entry->line = begins_;
+    total_line_ = !pairs_ && (names_a_total(row[0]) || names_a_total(row[key_])) ? begins_ : 0;
     emit_at(point, std::move(*entry));
   }
 
@@ -327,6 +335,7 @@ class CsvParser final : public Parser {
   bool dump_ = false, semicolons_ = false;
   DecimalSeparators separators_{options().decimal_comma};
   uint64_t last_title_ = 0;  // its line
+  uint64_t total_line_ = 0;  // of the latest record, if it looks like a total
   std::vector<size_t> point_;
   uint64_t begins_ = 0;  // line of the current row
   rapidjson::StringBuffer json_;

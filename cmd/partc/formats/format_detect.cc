@@ -7,6 +7,7 @@
 
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"
+#include "cmd/partc/formats/scan_row.h"
 #include "cmd/partc/formats/tsv_header.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/text_input.h"
@@ -117,6 +118,8 @@ class DetectingParser final : public Parser {
     lines_.emplace_back(text);
     if (lines_.size() == 1) {
       first_line_ = line_number();
+      if (options().key_field.empty() && options().delimiter == 0 && parse_scan_row(text, options().dimensions != 0))
+        return choose(Format::tsv);
       if (!has_row_options()) json_ = json_format(text, ended);
       if (lines_.front() + "\n" == csv_dump_header(options().dimensions != 0)) return choose(Format::csv);
     }
@@ -130,7 +133,9 @@ class DetectingParser final : public Parser {
       const bool array = daemon::trim_blanks(lines_.front()).starts_with('[');
       return choose(known_export(outline_of(lines_).text, array, options()).value_or(*json_));
     }
-    if (lines_.empty()) return choose(has_row_options() ? Format::csv : Format::jsonl);
+    if (lines_.empty() && has_row_options()) return choose(Format::csv);
+    if (lines_.empty())  // of the formats that are inferred, only presets take a value field without a key field
+      return choose(options().key_field.empty() && !options().value_field.empty() ? Format::geojson : Format::jsonl);
     const auto most = [&](auto test) {
       return 2 * static_cast<size_t>(std::count_if(lines_.begin(), lines_.end(), test)) >= lines_.size();
     };
@@ -138,8 +143,11 @@ class DetectingParser final : public Parser {
       return [characters](const std::string& text) { return text.find_first_of(characters) != std::string::npos; };
     };
     if (!has_row_options()) {
-      if (most([](const std::string& text) { return text.starts_with("{\""); })) return choose(Format::jsonl);
-      if (lines_.size() > 1 && json_format(lines_[1], true) == Format::json)
+      const auto second = lines_.size() > 1 ? json_format(lines_[1], true) : std::nullopt;
+      const bool exported = second && known_export(outline_of({lines_[1]}).text, false, options());
+      if (!exported && most([](const std::string& text) { return text.starts_with("{\""); }))
+        return choose(Format::jsonl);
+      if (exported || second == Format::json)
         return stop(first_line_, base::excerpt(lines_.front()) + " comes before the JSON; use --skip-lines");
       if (looks_like_deb822({lines_.begin(), lines_.end()}, options().key_field)) return choose(Format::deb822);
     }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cmd/partc/formats/format_row.h"
+#include "cmd/partc/formats/scan_row.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
 #include "lib/daemon/text_input.h"
@@ -43,6 +44,10 @@ class TsvParser final : public Parser {
     // Spaces before a tab are a key.
     if ((tab == 0 || tab == std::string_view::npos) && daemon::trim_blanks(text).empty()) return;
     const bool first = std::exchange(first_, false);
+    if (first)
+      scanned_ = !options().header.value_or(false) && options().escapes != Escapes::none &&
+                 parse_scan_row(text, options().dimensions != 0);
+    if (scanned_) return take_scan_row(text);
     if (tab == std::string_view::npos) {
       if (first && (options().inferred || options().header.value_or(false)))
         return stop(line_number(), "no tab between key and value; use --skip-lines to skip a title");
@@ -57,7 +62,7 @@ class TsvParser final : public Parser {
     if (value.find('\t') != std::string_view::npos) {
       const std::string why = std::string(value.find('\t') + 1 == value.size() ? "a trailing tab makes " : "") +
                               "more than two columns; choose the key with --key-field NAME or --no-header --key-field "
-                              "NUMBER (to copy a table, use partc dump)";
+                              "NUMBER";
       return options().inferred && options().check_format ? stop(line_number(), why) : reject_format(why);
     }
     if (first && options().header.value_or(false)) return;
@@ -69,6 +74,18 @@ class TsvParser final : public Parser {
     entry.line = line_number();
     if (!unescape_tsv(key, &entry.key) || !unescape_tsv(value, &entry.value)) return reject(line_number(), kBadEscape);
     emit_at(point, std::move(entry));
+  }
+
+  void take_scan_row(std::string_view text) {
+    const auto row = parse_scan_row(text, options().dimensions != 0);
+    if (!row) return reject(line_number(), "expected a row of partc scan -o tsv, like the first line");
+    if (!row->shows_expiry)
+      warn(line_number(),
+           "read as the output of partc scan -o tsv: the versions are dropped, and expiry times need scan --show-ttl");
+    Entry entry{.key = {}, .value = {}, .line = line_number(), .expires_ms = row->expires_ms, .has_version = true};
+    if (!unescape_tsv(row->key, &entry.key) || !unescape_tsv(row->value, &entry.value))
+      return reject(line_number(), kBadEscape);
+    emit_at(row->point, std::move(entry));
   }
 
   void check_unambiguous(std::string_view text, std::string_view key, std::string_view value, bool first) {
@@ -87,6 +104,7 @@ class TsvParser final : public Parser {
   }
 
   bool first_ = true;
+  bool scanned_ = false;  // the input is the output of scan or get
 };
 
 }  // namespace

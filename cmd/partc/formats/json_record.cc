@@ -122,6 +122,7 @@ class ObjectReader {
       if (entry.has_version && (name == "ttl_ms" || name == "lsn" || name == "lag_ms")) continue;
       if (name == "expires_ms") {
         TRY(find_field(members_, name));
+        entry.exported_without_expiry = m.kind == Kind::null;
         if (m.kind == Kind::null) continue;
         TRY_ASSIGN(entry.expires_ms, parse_expiry(m.text));
         continue;

@@ -322,12 +322,46 @@ TEST(Input, geojson_features_become_records) {
                       "not a Point"));
 }
 
+TEST(Input, a_comment_before_a_one_line_export_is_named) {
+  const ParserOptions named{.key_field = "", .value_field = "n", .dimensions = 2};
+  const std::string features = R"({"type":"FeatureCollection","features":[]})";
+  EXPECT_TRUE(ends_in(load("// note\n" + features, named), "error", "--skip-lines"));
+  EXPECT_TRUE(ends_in(load("```json\n" + features + "\n```\n", named), "error", "--skip-lines"));
+  EXPECT_TRUE(ends_in(load("# note\n"
+                           R"({"header":{},"kvs":[]})"),
+                      "error", "--skip-lines"));
+  EXPECT_EQ(load("", named), Lines{});
+}
+
+TEST(Input, a_last_row_of_totals_gets_a_warning) {
+  Lines warnings;
+  const ParserOptions options{.key_field = "id", .warn = [&](const std::string& text) { warnings.push_back(text); }};
+  EXPECT_EQ(load("id,n\nTotal,1\na,1\n", options).size(), 2U);
+  EXPECT_EQ(warnings, Lines{});
+  EXPECT_EQ(load("id,n\na,1\nTOTAL:,1\n\n", options).size(), 2U);
+  EXPECT_TRUE(ends_in(warnings, "line 3", "total"));
+}
+
 TEST(Input, exported_records_stay_permanent) {
   const ParserOptions options{.key_field = "", .exports_are_permanent = true};
   EXPECT_EQ(
       load(R"({"key":"a","value":"1","version":"0","lsn":1,"lag_ms":0,"expires_ms":null,"ttl_ms":null})", options),
       Lines{"a=1 expires 0"});
+  EXPECT_EQ(load(R"({"key":"a","value":"1","expires_ms":null})", options), Lines{"a=1 expires 0"});
   EXPECT_EQ(load(R"({"key":"a","value":"1"})", options), Lines{"a=1"});
+}
+
+TEST(Input, the_tsv_output_of_scan_and_get_is_read_back) {
+  const ParserOptions options{.key_field = "", .exports_are_permanent = true};
+  const std::string version = "\t0000000000000004000000000000000000000002", row = "id\t\"a\\tb" + version;
+  for (const char* rest : {"", "\t\t", "\t7\t0", "\t7\t0\t\t"})
+    EXPECT_EQ(load(row + rest + "\n", options), Lines{"id=\"a\tb expires 0"}) << rest;
+  for (const char* rest : {"\t1800000000000\t5", "\t7\t0\t1800000000000\t0"})
+    EXPECT_EQ(load(row + rest + "\n", options), Lines{"id=\"a\tb expires 1800000000000"}) << rest;
+  EXPECT_EQ(load("k\t1,2\tv" + version, {.key_field = "", .dimensions = 2}), Lines{"(1,2) k=v"});
+  EXPECT_TRUE(ends_in(load(row + "\nk\tv\n"), "rejected 2", "like the first line"));
+  EXPECT_TRUE(ends_in(load(row + "\tx\ty\n"), "error", "more than two columns"));
+  EXPECT_TRUE(ends_in(load("empty\t0\t0a39a3ee5e6b4b0d3255bfef95601890afd80709\n"), "error", "more than two columns"));
 }
 
 TEST(Input, a_csv_dump_is_read_back_and_has_no_formulas) {
