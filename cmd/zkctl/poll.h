@@ -5,6 +5,7 @@
 //   poll.wait();
 #pragma once
 
+#include <functional>
 #include <list>
 #include <map>
 #include <string>
@@ -39,8 +40,8 @@ class Poll {
         });
   }
 
-  void wait() {
-    tool_.loop().run_for(timeout_ + std::chrono::seconds(1), [this] { return pending_ == 0; });
+  void wait(const std::function<bool()>& stop = nullptr) {
+    tool_.loop().run_for(timeout_ + std::chrono::seconds(1), [&] { return pending_ == 0 || (stop && stop()); });
   }
 
  private:

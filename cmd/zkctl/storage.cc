@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/zkctl/poll.h"
 #include "lib/coord/format_survey.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
@@ -72,8 +73,14 @@ class StorageCommand {
                                  const model::PurgeRequest& request = {}) const {
     const auto left = std::clamp<base::Duration>(deadline_ - tool_.loop().refresh_now(), std::chrono::seconds(1),
                                                  kStorageCallTimeout);
-    TRY_ASSIGN(const auto bytes, tool_.ask(server, method, wire::encode(request), left));
-    TRY_ASSIGN(auto usage, wire::decode<StorageUsage>(bytes));
+    TRY_ASSIGN(auto nodes, tool_.nodes());
+    if (!nodes[server].live()) return fail(Code::unavailable, server.name + " is not registered");
+    std::map<ServerId, base::Result<StorageUsage>> replies;
+    Poll poll(tool_, left);
+    poll.ask(nodes[server], method, wire::encode(request), replies);
+    poll.wait([this] { return tool_.interrupted(); });
+    if (tool_.interrupted()) return fail(detached());
+    TRY_ASSIGN(auto usage, std::move(replies.at(server)));
     if (table_.none()) return usage;
     for (auto* list : {&usage.tables, &usage.trash})
       std::erase_if(*list, [&](const model::TableUsage& t) { return t.table != table_; });
@@ -85,12 +92,14 @@ class StorageCommand {
     if (tool_.loop().refresh_now() >= deadline_)
       return fail(Code::cancelled, work + " did not finish within --timeout; it continues in the background");
     tool_.pause(kStoragePoll);
-    if (tool_.interrupted())
-      return fail(Code::cancelled, "detached; " + work + " continues; run this command again to finish");
-    return base::ok();
+    return tool_.interrupted() ? fail(detached()) : base::ok();
   }
 
  private:
+  static base::Error detached() {
+    return {Code::cancelled, "detached; work that has started continues; run this command again to finish"};
+  }
+
   StorageCommand(Tool& tool, base::Instant deadline) : tool_(tool), deadline_(deadline) {}
 
   Tool& tool_;
@@ -185,6 +194,8 @@ base::Result<int> upgrade(Tool& tool, const StorageFlags& flags) {
   TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
   auto raised = raise_cluster_format(tool);
   while (!raised && raised.error().code == Code::unavailable && command.pause("")) raised = raise_cluster_format(tool);
+  if (!raised && tool.interrupted())
+    return fail(Code::cancelled, "detached before the cluster format was raised: " + raised.error().text);
   TRY(raised);
   daemon::Printer out(tool.format(), {"server", "format"});
   auto migrated = command.each_server([&](const ServerId& server) -> base::Status {

@@ -13,6 +13,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/buckets.h"
+#include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/operation.h"
 #include "lib/model/space/point.h"
@@ -40,8 +41,18 @@ base::Result<model::Replication> parse_replication(const std::string& word) {
   return fail(Code::usage, "replication '" + word + "' is neither push nor quorum");
 }
 
-// Options in seconds are stored as plain numbers, which every release can read.
+// Earlier releases read a TTL with several units as "never".
+std::string with_single_unit(uint64_t ms) {
+  for (const auto& [size, unit] :
+       {std::pair<uint64_t, const char*>{86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1000, "s"}})
+    if (ms % size == 0) return std::to_string(ms / size) + unit;
+  return std::to_string(ms) + "ms";
+}
+
+// Durations are stored in a form that every release can read: seconds as plain numbers, and a TTL with one unit.
 base::Result<std::string> stored_value(const std::string& option, const std::string& value) {
+  if (option == "ttl" && !model::validate_option(option, value))
+    if (const auto ms = model::parse_ttl(value)) return with_single_unit(*ms);
   const bool seconds = option == "tombstone_grace" || option == "split_cooldown";
   if (!seconds || model::validate_option(option, value)) return value;
   const auto time = daemon::parse_duration(value);
@@ -259,6 +270,10 @@ model::ops::SetGoals prefer_first_servers(const model::ops::CreateTable& op) {
 std::vector<ServerId> not_serving(Tool& tool, const std::string& table, const std::vector<ServerId>& servers) {
   std::vector<ServerId> missing;
   for (const auto& id : servers) {
+    if (tool.interrupted()) {
+      missing.push_back(id);
+      continue;
+    }
     const auto status = tool.status_of(id, table, std::chrono::seconds(2));
     const bool serves = status && std::any_of(status->tables.begin(), status->tables.end(), [&](const auto& t) {
                           return t.name == table && !t.partitions.empty() &&
@@ -278,7 +293,8 @@ base::Status wait_until_served(Tool& tool, const std::string& table, const std::
     const auto missing = not_serving(tool, table, servers);
     if (missing.empty()) return base::ok();
     if (tool.loop().refresh_now() >= deadline || tool.interrupted())
-      return fail(Code::catching_up, "table " + table + " was created but is not yet served by " + join(missing, ", "));
+      return fail(Code::catching_up, (tool.interrupted() ? "detached; table " : "table ") + table +
+                                         " was created but is not yet served by " + join(missing, ", "));
     // The status of thousands of partitions is expensive, and the servers need the time for their elections.
     const auto pause = std::clamp<base::Duration>(4 * (tool.loop().now() - asked), std::chrono::milliseconds(20),
                                                   std::chrono::seconds(2));

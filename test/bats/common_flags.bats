@@ -30,6 +30,37 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
   run -1 zkctl table set units split_cooldown 8d
 }
 
+@test "a table's TTL may combine units, and is stored with one that earlier releases can read" {
+  zkctl table create lasting --replicas 1 --option ttl=1h30m
+  assert_equal "$(zkctl table show lasting --json | jq -r .options.ttl)" 90m
+  assert_equal "$(zkctl table set lasting ttl 1m0.5s --json | jq -r .value)" 60500ms
+  assert_equal "$(partc tables --json | jq 'select(.name == "lasting") | .ttl_ms')" 60500
+  run -1 zkctl table set lasting ttl 30m1h
+}
+
+catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status") & 2)); }
+
+@test "Ctrl-C detaches from purge, compact, upgrade and create, and the same command finishes later" {
+  local command status
+  local commands=("trash purge --accept-loss" "node compact p1" upgrade "table create paused --replicas 1 --servers p1 --if-not-exists")
+  server kill p1 --signal STOP
+  for command in "${commands[@]}"; do
+    # shellcheck disable=SC2086
+    spawn "$BATS_TEST_TMPDIR/log" zkctl $command --timeout 10m
+    wait_for 60 catches_interrupt "$SPAWN_PID"
+    kill -INT "$SPAWN_PID"
+    status=0 && wait "$SPAWN_PID" || status=$?
+    assert_equal "$command: $status" "$command: 75"
+    grep detached "$BATS_TEST_TMPDIR/log"
+  done
+  server kill p1 --signal CONT
+  for command in "${commands[@]}"; do
+    # shellcheck disable=SC2086
+    zkctl $command --timeout 2m
+  done
+  partc put paused k v
+}
+
 @test "every subcommand with --no-wait or --detach has both" {
   local command
   for command in "zkctl table "{create,set} "zkctl node "{drain,dead,replace} "zkctl recover" \
