@@ -5,6 +5,7 @@
 #include "cmd/httpgate/json_lines.h"
 #include "lib/client/bulk.h"
 #include "lib/client/scan_release.h"
+#include "lib/client/scanned_table.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/scan_filter.h"
@@ -21,6 +22,10 @@ void fetch_page(const CallPtr& call, model::ScanRequest request, uint64_t left) 
   call->client().scan(request, call->command.timeout,
                       [call, request, left](const base::Result<model::ScanReply>& page) mutable {
                         if (!page) return call->fail(page.error());
+                        const auto same = client::check_scanned_table(call->client(), request.table, call->map->table,
+                                                                      call->map->keyspace, request.cursor.empty());
+                        if (!same) return call->fail(same.error());
+                        if (auto map = call->client().map_in_hand(request.table)) call->map = std::move(map);
                         std::string lines;
                         for (const auto& record : page->records)
                           lines += record_line(record, call->dimensions(), request.keys_only);

@@ -144,6 +144,15 @@ Result<Page> Client::scan(std::string table, const ScanOptions& options) {
   return impl_->thread->wait<Page>([&](auto done) { scan_async(std::move(table), options, done); });
 }
 
+void Client::end_scan_async(std::string table, std::string cursor, Callback<std::monostate> done) {
+  impl_->thread->request(std::move(done), &api::Session::end_scan, std::move(table), std::move(cursor));
+}
+
+Status Client::end_scan(std::string table, std::string cursor) {
+  return impl_->thread->wait<std::monostate>(
+      [&](auto done) { end_scan_async(std::move(table), std::move(cursor), done); });
+}
+
 void Client::put_async(std::string table, Key key, std::string value, const WriteOptions& options,
                        Callback<Version> done) {
   std::vector<Write> writes;

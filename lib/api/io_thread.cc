@@ -133,7 +133,7 @@ std::optional<Error> IoThread::admit(Task task) {
 
 void IoThread::release() {
   const std::lock_guard lock(mutex_);
-  if (--pending_ == 0 && closed_) loop_->post([this] { session_->locks().release_all([this] { loop_->stop(); }); });
+  if (--pending_ == 0 && closed_) loop_->post([this] { session_->release_all([this] { loop_->stop(); }); });
 }
 
 }  // namespace cantle::api

@@ -4,6 +4,7 @@
 
 #include "lib/api/convert.h"
 #include "lib/client/bulk.h"
+#include "lib/client/scanned_table.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
 
@@ -94,12 +95,23 @@ void Session::scan(const std::string& table, const ScanOptions& options, const C
   with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
     TRY_ASSIGN(auto request, make_scan(options, map));
     request.table = table;
-    const auto convert = [dimensions = model::dimensions(map.keyspace)](model::ScanReply reply) {
-      return make_page(std::move(reply), dimensions);
+    const auto convert = [=, this, uuid = map.table, keyspace = map.keyspace](model::ScanReply reply) -> Result<Page> {
+      if (options.consistent) scans_.advance(table, options.cursor, reply.cursor);
+      const auto same = client::check_scanned_table(client_, table, uuid, keyspace, options.cursor.empty());
+      if (!same) return to_public(same.error());
+      return make_page(std::move(reply), model::dimensions(keyspace));
     };
     client_.scan(std::move(request), left, converting(done, convert));
     return base::ok();
   });
+}
+
+void Session::end_scan(const std::string& table, const std::string& cursor, const Callback<std::monostate>& done) {
+  scans_.release(table, cursor, [done] { done(std::monostate()); });
+}
+
+void Session::release_all(std::function<void()> done) {
+  locks_.release_all([this, done = std::move(done)] { scans_.release_all(done); });
 }
 
 void Session::get_many(const std::string& table, std::vector<Key> keys, const ReadOptions& options,

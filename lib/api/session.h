@@ -3,6 +3,7 @@
 #pragma once
 
 #include "lib/api/lock_set.h"
+#include "lib/api/open_scans.h"
 #include "lib/api/watch_reader.h"
 #include "lib/client/endpoints/endpoints.h"
 
@@ -15,6 +16,7 @@ class Session {
   void connect(Callback<std::monostate> done);
   void get(const std::string& table, Key key, const ReadOptions& options, const Callback<Record>& done);
   void scan(const std::string& table, const ScanOptions& options, const Callback<Page>& done);
+  void end_scan(const std::string& table, const std::string& cursor, const Callback<std::monostate>& done);
   void batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
              const Callback<Version>& done);
   void cas(const std::string& table, Write write, Expect expect, const UpdateOptions& options,
@@ -50,6 +52,8 @@ class Session {
     watches_.clear();
     locks_.cancel_waits();
   }
+  // The last step: releases the locks, and the snapshots of unfinished scans.
+  void release_all(std::function<void()> done);
 
  private:
   // Sends a request, given its table's map and the time that is left. On an error it has consumed nothing.
@@ -73,6 +77,7 @@ class Session {
   coord::LoopTimers timers_{loop_};
   std::map<uint64_t, WatchReader> watches_;
   LockSet locks_{client_};
+  OpenScans scans_{client_};
 };
 
 }  // namespace cantle::api

@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/flow.h"
+#include "lib/client/with_table_uuid.h"
 #include "lib/io/loop.h"
 #include "lib/model/scan_filter.h"
 #include "lib/rpc/peer.h"
@@ -131,6 +132,7 @@ class GetFlow final : public Flow {
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
+    table_uuid_ = map.table;
     const auto* partition = model::find_by_key(map, request_.key);
     if (!partition) give_up({Code::corrupt, "the map has no partition for the key"});
     return partition;
@@ -144,7 +146,7 @@ class GetFlow final : public Flow {
     request_.deadline_ms = deadline_ms;
     request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
-    return wire::encode(request_);
+    return wire::encode(WithTableUuid<model::GetRequest>{request_, table_uuid_});
   }
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::GetReply>(result));
@@ -163,6 +165,7 @@ class GetFlow final : public Flow {
 
   const model::Level level_;
   model::GetRequest request_;
+  model::TableUuid table_uuid_;
   Done<model::GetReply> done_;
 };
 
@@ -180,6 +183,7 @@ class ScanFlow final : public Flow {
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
+    table_uuid_ = map.table;
     auto start = model::scan_start(model::key_mapping(map), request_);
     if (start)
       if (const auto box = model::enter_box(map, request_, *start); !box) start = base::fail(box.error());
@@ -201,7 +205,7 @@ class ScanFlow final : public Flow {
     request_.deadline_ms = deadline_ms;
     request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
-    return wire::encode(request_);
+    return wire::encode(WithTableUuid<model::ScanRequest>{request_, table_uuid_});
   }
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::ScanReply>(result));
@@ -217,6 +221,7 @@ class ScanFlow final : public Flow {
 
   const model::Level level_;
   model::ScanRequest request_;
+  model::TableUuid table_uuid_;
   Done<model::ScanReply> done_;
 };
 

@@ -110,7 +110,8 @@ bool ttl_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
   return true;
 }
 
-bool table_uuid_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+template <class Request>
+bool table_uuid_field(Request& r, std::string_view name, Reader& in, bool* ok) {
   if (name != "table_uuid") return false;
   if (in.nil()) return true;
   std::string_view raw;
@@ -362,6 +363,7 @@ base::Result<GetView> decode_get(std::string_view params) {
     bool ok = true;
     if (name == "key") return in.text(&r.key);
     if (common(r, name, in, &ok)) return ok;
+    if (table_uuid_field(r, name, in, &ok)) return ok;
     if (name == "session") return in.nil() || in.uint(&r.session);
     return in.skip();
   }));
@@ -427,11 +429,20 @@ base::Result<WriteRequest> decode_touch(std::string_view params) {
   return request;
 }
 
-base::Status check_table(const WriteRequest& request, const model::Metadata& map) {
-  if (request.table_uuid.none() || request.table_uuid == map.table) return base::ok();
+base::Status check_table(const model::TableUuid& requested, const model::Metadata& map) {
+  if (requested.none() || requested == map.table) return base::ok();
   return base::fail(Code::stale_route, "table " + map.name + " has UUID " + to_string(map.table) + ", not " +
-                                           to_string(request.table_uuid) +
+                                           to_string(requested) +
                                            "; it was dropped and created again, so fetch its partition map");
+}
+
+base::Status check_table_field(std::string_view params, const model::Metadata& map) {
+  GetView r;
+  TRY(fields(params, [&](std::string_view name, Reader& in) {
+    bool ok = true;
+    return table_uuid_field(r, name, in, &ok) ? ok : in.skip();
+  }));
+  return check_table(r.table_uuid, map);
 }
 
 base::Result<WriteRequest> decode_append(std::string_view params) {

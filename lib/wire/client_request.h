@@ -38,6 +38,7 @@ struct RequestCommon {
 struct GetView : RequestCommon {
   std::string_view key;
   uint64_t session = 0;  // 0: not said
+  model::TableUuid table_uuid{};  // none: any table of that name
 };
 base::Result<GetView> decode_get(std::string_view params);
 
@@ -68,7 +69,12 @@ base::Result<WriteRequest> decode_incr(std::string_view params);
 base::Result<WriteRequest> decode_update(std::string_view params);
 base::Result<WriteRequest> decode_touch(std::string_view params);
 // stale_route: the request was made for another table of the same name.
-base::Status check_table(const WriteRequest& request, const model::Metadata& map);
+base::Status check_table(const model::TableUuid& requested, const model::Metadata& map);
+inline base::Status check_table(const WriteRequest& request, const model::Metadata& map) {
+  return check_table(request.table_uuid, map);
+}
+// The same for a request whose decoded form does not keep the field `table_uuid`.
+base::Status check_table_field(std::string_view params, const model::Metadata& map);
 // The deletion of expired records, which partd submits to itself. `records` is a block payload with their routing keys,
 // versions and expiry times.
 std::string encode_expire(std::string_view table, std::string_view records);

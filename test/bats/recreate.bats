@@ -53,3 +53,19 @@ recreate_without_p3() {
 @test "a server that was paused during the drop discards the old table and leaves the new one alone" {
   recreate_without_p3 STOP server kill p3 --signal CONT
 }
+
+@test "a read names its table, so a server refuses it after the table was created again" {
+  local mode old method
+  for mode in push quorum; do
+    create again "$mode" p1,p2,p3
+    old=$(zkctl table show again --json | jq -r .uuid | tr -d -)
+    partc get again k || [ $? = 3 ]
+    zkctl table drop again --accept-loss
+    create again "$mode" p1,p2,p3
+    for method in get scan; do
+      run ! rpc p1 "$method" '{"table":"again","key":"k","table_uuid":{"hex":"'"$old"'"}}'
+      assert_output --partial STALE_ROUTE
+    done
+    zkctl table drop again --accept-loss
+  done
+}

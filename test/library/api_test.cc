@@ -265,6 +265,31 @@ TEST_F(Cluster, follows_a_table_that_is_recreated) {
   EXPECT_EQ(client.count("again").value(), 0U);
 }
 
+TEST_F(Cluster, a_scan_never_decodes_keys_by_the_map_of_a_dropped_table) {
+  shell("zkctl table create redone --replication quorum");
+  client.put("redone", "k", "old").value();
+  shell("zkctl table drop redone --accept-loss && zkctl table create redone --replication quorum --keyspace space:1");
+  shell("partc put redone k new --point 7");
+  auto page = client.scan("redone");
+  if (code(page) == ErrorCode::invalid) page = client.scan("redone");
+  EXPECT_EQ(page.value().records.at(0).key.name, "k");
+  EXPECT_EQ(page->records.at(0).key.point, Point{7});
+}
+
+TEST_F(Api, an_unfinished_consistent_scan_can_be_ended) {
+  for (const char* key : {"open/1", "open/2", "open/3"}) client.put("orders", key, "v").value();
+  ScanOptions what{.prefix = "open/", .limit = 1, .consistent = true};
+  const auto first_page = [what](Client& reader) { return reader.scan("orders", what).value().cursor; };
+  what.cursor = first_page(client);
+  EXPECT_TRUE(client.end_scan("orders", what.cursor));
+  EXPECT_EQ(code(client.scan("orders", what)), ErrorCode::expired);
+  {
+    auto closing = Client::connect(options()).value();
+    what.cursor = first_page(closing);
+  }
+  EXPECT_EQ(code(client.scan("orders", what)), ErrorCode::expired);
+}
+
 TEST_F(Cluster, threads_count_exactly_across_a_split_and_the_loss_of_the_endpoint) {
   std::atomic<int64_t> counted = 0;
   std::vector<std::jthread> threads(4);

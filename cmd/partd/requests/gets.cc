@@ -46,6 +46,8 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
   if (!request) return responder.fail(request.error());
   count_++;
   const auto map = tables_.installed(request->table);
+  if (map && !map->dropped)
+    if (const auto same = wire::check_table(request->table_uuid, *map); !same) return responder.fail(same.error());
   if (map && !map->dropped && model::dimensions(map->keyspace) != 0)
     if (const auto s = model::check_point_key(model::dimensions(map->keyspace), request->key); !s)
       return responder.fail(s.error());

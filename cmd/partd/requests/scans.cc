@@ -5,6 +5,7 @@
 #include "lib/model/expiry.h"
 #include "lib/model/scan_filter.h"
 #include "lib/proto/quorum/quorum_read.h"
+#include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -171,6 +172,8 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   if (!request) return responder.fail(request.error());
   if (auto ok = check_scan(*request); !ok) return responder.fail(ok.error());
   const auto map = tables_.installed(request->table);
+  if (map && !map->dropped)
+    if (const auto same = wire::check_table_field(params, *map); !same) return responder.fail(same.error());
   if (map) plan.filter = model::ScanFilter(model::key_mapping(*map), *request);
   auto start = model::scan_start(*request);
   if (!start) return responder.fail(start.error());

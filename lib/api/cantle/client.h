@@ -67,6 +67,8 @@ class Client {
 
   Result<Record> get(std::string table, Key key, const ReadOptions& options = {});
   Result<Page> scan(std::string table, const ScanOptions& options = {});
+  // Frees the snapshot of a consistent scan that stops before its last page. `cursor` is that of the latest page.
+  Status end_scan(std::string table, std::string cursor);
   Result<Version> put(std::string table, Key key, std::string value, const WriteOptions& options = {});
   Result<Version> remove(std::string table, Key key, const WriteOptions& options = {});
   // Atomic. All keys must be in one partition.
@@ -102,6 +104,7 @@ class Client {
 
   void get_async(std::string table, Key key, const ReadOptions& options, Callback<Record> done);
   void scan_async(std::string table, const ScanOptions& options, Callback<Page> done);
+  void end_scan_async(std::string table, std::string cursor, Callback<std::monostate> done);
   void put_async(std::string table, Key key, std::string value, const WriteOptions& options, Callback<Version> done);
   void remove_async(std::string table, Key key, const WriteOptions& options, Callback<Version> done);
   void batch_async(std::string table, std::vector<Write> writes, const WriteOptions& options, Callback<Version> done);
