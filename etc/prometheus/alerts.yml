@@ -201,6 +201,14 @@ groups:
           summary: "Automatic splitting or rebalancing on {{ $labels.instance }} keeps failing"
           description: "Read the warnings in the daemon's log."
 
+      - alert: CantleOldLock
+        expr: cantle_txn_oldest_lock_seconds > 35
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction keeps a key locked on {{ $labels.instance }}"
+          description: "Run zkctl status; the transaction's home partition does not answer."
+
       - alert: CantleClockSkew
         expr: abs(cantle_clock_offset_seconds) > 0.25
         for: 10m

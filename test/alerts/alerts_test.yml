@@ -354,6 +354,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cantle_txn_oldest_lock_seconds{instance="bad"}', values: 0+60x90}
+      - {series: 'cantle_txn_oldest_lock_seconds{instance="good"}', values: 0.2x90}
+    alert_rule_test:
+      - alertname: CantleOldLock
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: A transaction keeps a key locked on bad
+              description: Run zkctl status; the transaction's home partition does not answer.
+
+  - interval: 1m
+    input_series:
       - {series: 'cantle_clock_offset_seconds{instance="bad"}', values: -1x90}
       - {series: 'cantle_clock_offset_seconds{instance="good"}', values: 0.01x90}
     alert_rule_test:

@@ -61,6 +61,9 @@ void collect_status(metrics::Scrape& scrape, const model::StatusReply& status, c
   for (const auto& metric : metrics::catalog())
     for (const auto& count : status.counts)
       if (count.name == metric.status_count) scrape.add(metric.name, count.value);
+  for (const auto& count : status.counts)
+    if (count.name == "txn_oldest_lock_ms")
+      scrape.add("cantle_txn_oldest_lock_seconds", static_cast<double>(count.value) / 1000);
   bool has_push_replica = false;
   for (const auto& table : status.tables)
     for (const auto& replica : table.partitions) {
