@@ -5,6 +5,7 @@
 #include "cmd/partc/lock/run_locked.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/top/top.h"
+#include "cmd/partc/txn.h"
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
 #include "lib/daemon/config.h"
@@ -111,6 +112,7 @@ struct AllFlags {
   CasFlags cas, touch;
   AppendFlags append;
   IncrFlags incr;
+  TxnFlags txn;
   ScanFlags scan, count;
   WatchFlags watch;
   LockFlags lock;
@@ -242,6 +244,14 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   add_key_options(incr, f.incr);
   add_ttl(incr, f.incr, "a new record");
   incr->footer("example: partc incr counters visits --by=-2");
+
+  auto* txn = verbs.add("txn", "Run a transaction across partitions and tables (quorum tables)", f.txn, run_txn);
+  txn->add_option("file", f.txn.file, "Operations as JSON lines; - for stdin")->capture_default_str();
+  add_timeout(txn, f.txn, "10s");
+  txn->footer(
+      "The operations are check, put, delete, incr, append and get; see cantle-txn(7).\n"
+      "Exits with status 4 and applies nothing if a check fails.\n"
+      R"(example: echo '{"incr": {"table": "accounts", "key": "ann", "by": -50}}' | partc txn)");
 }
 
 void add_range(CLI::App* sub, ScanFlags& f) {

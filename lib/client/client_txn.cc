@@ -39,7 +39,10 @@ class TxnFlow final : public NumberedFlow {
     for (auto& [table, dimensions] : dimensions_) {
       const auto other = client_.map_in_hand(table);
       if (!other) {
-        wait_for_map(table);
+        if (client_.loop().now() < attempts_.deadline())
+          wait_for_map(table);
+        else
+          give_up({base::Code::unavailable, "timed out waiting for the partition map of table " + table});
         return nullptr;
       }
       if (const auto usable = check_table(table, *other, dimensions); !usable) {

@@ -1,4 +1,4 @@
-// Input from HTTP clients: the request parser, the gateway's checks and its batch reader.
+// Input from HTTP clients: the request parser, the gateway's checks and its batch and transaction readers.
 // The first byte chooses the size of the pieces in which the rest arrives.
 #include <cstdint>
 
@@ -6,6 +6,8 @@
 #include "cmd/httpgate/command.h"
 #include "cmd/httpgate/json_lines.h"
 #include "lib/base/check.h"
+#include "lib/client/json/json.h"
+#include "lib/client/json/txn_json.h"
 #include "lib/http/parser.h"
 
 namespace {
@@ -19,6 +21,10 @@ void examine(const http::Request& request) {
   CHECK(httpgate::bearer_token(request) || request.header("authorization"));
   if (const auto command = httpgate::parse_command(request); command && command->is_write())
     CHECK(command->sequence.has_value() == request.header("cantle-series").has_value());
+  if (const auto txn = client::parse_txn_json(request.body, "")) {
+    CHECK(txn->places.size() == txn->ops.size());
+    CHECK(client::parse_json_object(client::txn_result_json(*txn, {.failed = 0, .current = model::TxnValue()})));
+  }
   for (const size_t dimensions : {0, 2}) {
     if (const auto keys = httpgate::parse_keys(request.body, dimensions, 4)) CHECK(keys->size() <= 4);
     const auto batch = httpgate::parse_batch(request.body, dimensions, false).value_or(httpgate::Batch());

@@ -1,0 +1,15 @@
+// partc txn: runs one transaction from JSON input.
+#pragma once
+
+#include <string>
+
+#include "cmd/partc/tool.h"
+
+namespace cantle::partc {
+
+struct TxnFlags : CommonFlags {
+  std::string file = "-";
+};
+base::Result<int> run_txn(Tool& tool, const TxnFlags& flags);
+
+}  // namespace cantle::partc

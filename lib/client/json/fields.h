@@ -1,0 +1,48 @@
+// Strict reading of requests that are JSON lines or a JSON array, with the field names of partc's output.
+//
+// Each take_ function removes the fields that it reads, so the fields that are left are unknown.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "lib/client/json/json.h"
+#include "lib/daemon/json.h"
+#include "lib/model/space/point.h"
+
+namespace cantle::client {
+
+using JsonFields = std::map<std::string, JsonMember>;
+
+struct JsonItem {
+  std::string_view text;
+  bool in_array = false;
+  size_t number = 0;  // from 1
+  std::string place() const { return (in_array ? "element " : "line ") + std::to_string(number); }
+};
+// Calls `each` for every non-blank line or, if `text` is a JSON array, for every element. An error names the item,
+// and a syntax error ends with `syntax_hint`.
+base::Status for_each_json_item(std::string_view text, std::string_view syntax_hint,
+                                const std::function<base::Status(const JsonItem&)>& each);
+std::string_view trim_json_space(std::string_view text);
+
+// An object with at most 16 fields, none of them repeated.
+base::Result<JsonFields> parse_json_fields(std::string_view text);
+tl::unexpected<base::Error> bad_json_field(const std::string& name, const std::string& problem);
+
+// NAME and NAME_b64. A value that is not a string stands for its JSON text.
+base::Result<std::optional<std::string>> take_json_bytes(JsonFields& fields, const std::string& name);
+base::Result<std::optional<bool>> take_json_boolean(JsonFields& fields, const std::string& name);
+// `point`, which is required unless `dimensions` is 0.
+base::Result<model::Point> take_json_point(JsonFields& fields, size_t dimensions);
+// `expires_ms`.
+base::Result<std::optional<uint64_t>> take_json_expiry(JsonFields& fields);
+
+// Writes `key` and, unless it is empty, `point`.
+void add_json_key(daemon::Json& json, std::string_view name, const model::Point& point);
+
+}  // namespace cantle::client

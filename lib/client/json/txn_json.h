@@ -1,0 +1,25 @@
+// Transactions as JSON, for partc txn and POST /v1/txn. cantle-txn(7) describes the format.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/client/txn_builder.h"
+
+namespace cantle::client {
+
+struct TxnInput : TxnBuilder {
+  std::vector<std::string> places{};  // of each operation: "line 3" or "element 3"
+};
+
+// `text` is JSON lines or a JSON array. An error names the first bad line or element.
+base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint);
+
+// For a reply that is not committed: condition_failed, with the check's place and its key's state.
+base::Error failed_check_error(const TxnInput& input, const model::TxnReply& reply);
+
+// One JSON object. If a check failed, it also has the fields of an error.
+std::string txn_result_json(const TxnInput& input, const model::TxnReply& reply);
+
+}  // namespace cantle::client
