@@ -3,6 +3,7 @@
 
 #include "lib/base/random.h"
 #include "lib/model/client_messages.h"
+#include "lib/model/txn_messages.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
 #include "test/peers/protocols.h"
@@ -10,7 +11,7 @@
 namespace cantle::peers {
 namespace {
 
-class Cantle final : public Protocol {
+class Cantle : public Protocol {
  public:
   Cantle(std::string table, Read read, size_t value_size)
       : table_(std::move(table)), value_(value_size, 'v'), read_(read) {
@@ -28,8 +29,7 @@ class Cantle final : public Protocol {
     w.bin_head(kKeySize);
     append_key(params_, key);
     if (op == Op::put) {
-      under_way_.resize(std::max<size_t>(under_way_.size(), tag + 1));
-      under_way_[tag] = ++series_;
+      next_series(tag);
       w.str("value");
       w.bin(value_);
       w.str("client");
@@ -78,6 +78,7 @@ class Cantle final : public Protocol {
         refused.push_back({frame.msgid, std::max<uint32_t>(error.retry_after_ms, 1) / 1e3});
         continue;
       }
+      TRY(check_result(frame.result));
       if (frame.msgid < under_way_.size()) under_way_[frame.msgid] = 0;
       done->push_back(frame.msgid);
     }
@@ -85,7 +86,12 @@ class Cantle final : public Protocol {
     return base::ok();
   }
 
- private:
+ protected:
+  virtual base::Status check_result(std::string_view) const { return base::ok(); }
+  void next_series(uint32_t tag) {
+    under_way_.resize(std::max<size_t>(under_way_.size(), tag + 1));
+    under_way_[tag] = ++series_;
+  }
   uint64_t lowest() const {
     uint64_t low = series_;
     for (const uint64_t n : under_way_)
@@ -99,7 +105,45 @@ class Cantle final : public Protocol {
   std::vector<uint64_t> under_way_;  // by tag; 0: none
 };
 
+class CantleTxn final : public Cantle {
+ public:
+  CantleTxn(const std::string& first, std::string second)
+      : Cantle(first, Read::linearizable, 0), second_(std::move(second)) {}
+
+  void request(Op op, uint64_t key, uint32_t tag, std::string* out) override {
+    model::TxnRequest txn;
+    txn.ops.resize(op == Op::put ? 2 : kTxnReadKeys);
+    for (size_t i = 0; i < txn.ops.size(); i++) {
+      txn.ops[i].op = op == Op::put ? model::TxnOpKind::incr : model::TxnOpKind::get;
+      txn.ops[i].table = i % 2 == 0 ? table_ : second_;
+      append_key(txn.ops[i].key, txn_key(op, key, i));
+    }
+    if (op == Op::put) {
+      next_series(tag);
+      txn.ops[0].by = -1;
+      txn.client = client_;
+      txn.series = series_;
+      txn.series_low = lowest();
+    }
+    wire::append_request(*out, tag, "txn", wire::encode(txn));
+  }
+
+ private:
+  base::Status check_result(std::string_view result) const override {
+    TRY_ASSIGN(const auto reply, wire::decode<model::TxnReply>(result));
+    const auto found = [](const model::TxnValue& value) { return value.found; };
+    if (reply.committed && std::all_of(reply.values.begin(), reply.values.end(), found)) return base::ok();
+    return base::fail(base::Code::condition_failed, "cantle: a transaction failed or missed a key");
+  }
+
+  std::string second_;
+};
+
 }  // namespace
+
+MakeProtocol cantle_txn_protocol(const std::string& first, const std::string& second) {
+  return [first, second] { return std::make_unique<CantleTxn>(first, second); };
+}
 
 MakeProtocol cantle_protocol(std::string table, Read read, size_t value_size) {
   return [table = std::move(table), read, value_size] { return std::make_unique<Cantle>(table, read, value_size); };

@@ -179,6 +179,60 @@ class Etcd final : public Protocol {
   bool get_ = false;
 };
 
+// TxnRequest 1: compare {1: result, 3: key, 4: version}, 2: success {1: range or 2: put}; TxnResponse 2: succeeded.
+// A connection has one request in flight.
+class EtcdTxn final : public Protocol {
+ public:
+  void begin(std::string* out) override { grpc_.write(out); }
+
+  void request(Op op, uint64_t key, uint32_t, std::string*) override {
+    get_ = op == Op::get;
+    std::string message;
+    for (uint64_t i = 0; i < (get_ ? kTxnReadKeys : 2); i++) {
+      std::string name, request, wrapped;
+      append_key(name, txn_key(op, key, i));
+      append_bytes_field(request, 1, name);
+      if (!get_) {
+        append_bytes_field(message, 1, always_true(name));
+        append_bytes_field(request, 2, "1");
+      }
+      append_bytes_field(wrapped, get_ ? 1 : 2, request);
+      append_bytes_field(message, 2, wrapped);
+    }
+    grpc_.begin(call_, "/etcdserverpb.KV/Txn", message);
+  }
+  void sent(std::string* out) override { grpc_.write(out); }
+
+  base::Status take(std::string_view bytes, std::vector<uint32_t>* done, std::string* out) override {
+    TRY_ASSIGN(const auto ended, grpc_.read(bytes));
+    if (!ended.empty()) {
+      TRY_ASSIGN(const auto message, message_of(call_));
+      if (proto_number(message, 2) != 1 || (get_ && message.size() < kTxnReadKeys * kValueSize))
+        return base::fail(base::Code::condition_failed, "etcd: a transaction failed or missed a key");
+      done->push_back(0);
+    }
+    grpc_.write(out);
+    return base::ok();
+  }
+
+ private:
+  // The key's version is less than 2^40.
+  static std::string always_true(const std::string& key) {
+    constexpr uint64_t kLess = 2;
+    std::string compare;
+    append_varint(compare, 1 << 3);
+    append_varint(compare, kLess);
+    append_bytes_field(compare, 3, key);
+    append_varint(compare, 4 << 3);
+    append_varint(compare, uint64_t{1} << 40);
+    return compare;
+  }
+
+  Call call_;
+  Grpc grpc_;
+  bool get_ = false;
+};
+
 // WatchRequest 1: create_request {1: key, 2: range_end}; WatchResponse 1: header {3: revision}, 3: created.
 class EtcdWatch final : public Protocol {
  public:
@@ -225,6 +279,10 @@ class EtcdWatch final : public Protocol {
 MakeProtocol etcd_watch_protocol(std::function<void()> created, std::function<void()> event) {
   return
       [created = std::move(created), event = std::move(event)] { return std::make_unique<EtcdWatch>(created, event); };
+}
+
+MakeProtocol etcd_txn_protocol() {
+  return [] { return std::make_unique<EtcdTxn>(); };
 }
 
 MakeProtocol etcd_protocol() {

@@ -14,6 +14,7 @@
 #include "test/peers/catch_up.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"
+#include "test/peers/txn.h"
 #include "test/peers/watch.h"
 #include "test/peers/ycsb.h"
 
@@ -208,7 +209,7 @@ int usage() {
 int run(const Options& options) {
   const Janitor janitor(options.dir);
   int missed = 0;
-  if (options.only != "ycsb" && options.only != "watch") {
+  if (options.only != "ycsb" && options.only != "watch" && options.only != "txn") {
     Peers peers(options);
     peers.run();
     missed += peers.missed();
@@ -216,6 +217,7 @@ int run(const Options& options) {
   bench::Bench report(0, "");
   if (options.only.empty() || options.only == "ycsb") run_ycsb(options.ycsb, options.dir, report);
   if (options.only == "watch") run_watch(options.rounds, options.seconds, options.dir, report);
+  if (options.only == "txn") run_txn(options.rounds, options.seconds, options.dir, report);
   missed += report.missed();
   std::printf("bench-peers: %d bars missed\n", missed);
   return missed != 0 ? 2 : 0;

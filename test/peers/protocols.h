@@ -10,6 +10,14 @@ namespace cantle::peers {
 enum class Read : uint8_t { linearizable, session };
 // Writes go under numbers, each connection being a client of its own, as partc's do. Values are of so many bytes.
 MakeProtocol cantle_protocol(std::string table, Read read = Read::linearizable, size_t value_size = kValueSize);
+// Transactions whose keys alternate between two tables. Op::put moves 1 from one counter to another, and Op::get reads
+// kTxnReadKeys records.
+MakeProtocol cantle_txn_protocol(const std::string& first, const std::string& second);
+constexpr uint64_t kTxnReadKeys = 10;
+// The nth key of a transaction. Counters lie after the records that puts write.
+constexpr uint64_t txn_key(Op op, uint64_t key, uint64_t n) {
+  return ((key + (n * 9973)) % kKeys) + (op == Op::put ? kKeys : 0);
+}
 // The same request without a hop: ok only from the leader.
 std::string cantle_probe(const std::string& table);
 // What the leader at that port says of another server's replica of a table of one partition: trailing, joined, …;
@@ -22,6 +30,8 @@ MakeProtocol redis_protocol(Wait wait, size_t value_size = kValueSize);
 std::string redis_command(const std::vector<std::string>& words);
 
 MakeProtocol etcd_protocol();
+// The same as cantle_txn_protocol(), but a transfer is two comparisons and two puts.
+MakeProtocol etcd_txn_protocol();
 // Watches all keys. Each request waits for the next response.
 MakeProtocol etcd_watch_protocol(std::function<void()> created, std::function<void()> event);
 // One call without fields; its answer's message, or nothing.
