@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # `make demo`: loads this machine's Debian package index into a hash table, then goes from three servers to five to
 # four under load. One server is killed while replicas are moving. At the end every record is verified on every replica.
+# Meanwhile, transactions move money between accounts in a second table, and their total must not change.
 set -euo pipefail
 
 COORD=${COORD:-file}               # file (embedded) or zk (a private ZooKeeper ensemble)
@@ -12,6 +13,7 @@ export PATH=$BIN:$PATH
 
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/cantle-demo.XXXXXX")
 INPUT=$WORK/packages.deb822
+readonly ACCOUNTS=20 BALANCE=150
 export CANTLE_LOCAL_DIR=$WORK/cluster
 
 main() {
@@ -35,12 +37,18 @@ rebalance_under_load() {
   WRITER=$!
   step "Add two servers and plan their share"
   plan_growth
+  step "Keep transferring money between $ACCOUNTS accounts in a quorum table, with transactions"
+  open_accounts
+  transfer_until_stopped &
+  TELLER=$!
   step "Apply the plan, and kill p1 while replicas are moving"
   apply_with_crash
   step "Remove p2"
   remove_server
   step "Stop writing and verify every record on every replica"
   verify_records
+  step "Check the total of the accounts"
+  check_accounts
 }
 
 step() { printf '%d. %s\n' "$((++STEP))" "$*"; }
@@ -77,6 +85,44 @@ write_until_stopped() {
       >>"$WORK/writes.json" 2>>"$WORK/commands.log"
     cat "$WORK/batch" >>"$INPUT"
   done
+}
+
+account_op() { printf '{"%s": {"table": "accounts", "key": "%s"%s}}\n' "$1" "$2" "${3:+, $3}"; }
+
+open_accounts() {
+  local n
+  quietly zkctl table create accounts --keyspace hash --buckets 8 --replication quorum
+  for ((n = 0; n < ACCOUNTS; n++)); do account_op put "a$n" "\"value\": $BALANCE"; done | quietly partc txn --timeout 120s
+  : >"$WORK/transfers"
+}
+
+# Each transfer also increments a counter, so the check notices one that is lost or applied twice.
+transfer_until_stopped() {
+  local amount from to
+  while [ -d "$WORK" ] && [ ! -e "$WORK/stop" ]; do
+    amount=$((1 + RANDOM % 50)) from=$((RANDOM % ACCOUNTS))
+    to=$(((from + 1 + RANDOM % (ACCOUNTS - 1)) % ACCOUNTS))
+    {
+      account_op incr "a$from" "\"by\": -$amount"
+      account_op incr "a$to" "\"by\": $amount"
+      account_op incr transfers
+    } | partc txn --timeout 120s 2>>"$WORK/commands.log"
+    echo >>"$WORK/transfers"
+    sleep 0.05
+  done
+}
+
+check_accounts() {
+  local n total
+  wait "$TELLER" || fail "a transfer failed"
+  TELLER=
+  TRANSFERS=$(wc -l <"$WORK/transfers")
+  total=$(for ((n = 0; n < ACCOUNTS; n++)); do account_op get "a$n"; done | partc txn --timeout 120s --json |
+    jq '.records | map(.value | tonumber) | add')
+  [ "$total" = $((ACCOUNTS * BALANCE)) ] || fail "the total changed from $((ACCOUNTS * BALANCE)) to $total"
+  [ "$(partc get accounts transfers)" = "$TRANSFERS" ] ||
+    fail "the number of applied transfers differs from the number of acknowledged ones"
+  say "the total is still $total after $TRANSFERS transfers, each applied once"
 }
 
 plan_growth() {
@@ -136,17 +182,18 @@ summary() {
     "5 to 4 servers" "$REMOVED replicas moved in $SHRINK_SECONDS s" \
     "writes during the moves" "$(jq -rs '"\(map(.records) | add) acknowledged, \(map(.rejected) | add) rejected"' "$WORK/writes.json")" \
     "longest write pause" "$(jq -s 'map(.longest_gap_ms) | max | round' "$WORK/writes.json") ms" \
+    "transfers" "$TRANSFERS, with the total unchanged" \
     "records verified" "$RECORDS"
 }
 
-STEP=0 SUCCEEDED=0 WRITER=
+STEP=0 SUCCEEDED=0 WRITER='' TELLER=''
 finish() {
-  local status=$?
+  local status=$? job
   trap - EXIT
-  if [ -n "$WRITER" ]; then
+  for job in $WRITER $TELLER; do
     # shellcheck disable=SC2046  # one word per process ID
-    kill $(pgrep -P "$WRITER") "$WRITER" 2>/dev/null || true
-  fi
+    kill $(pgrep -P "$job") "$job" 2>/dev/null || true
+  done
   if [ "$SUCCEEDED" = 0 ] && [ "$status" != 130 ]; then
     tail -n 10 "$CANTLE_LOCAL_DIR"/run/*.log "$WORK/commands.log" >&2 || true
   fi
