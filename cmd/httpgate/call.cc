@@ -72,7 +72,8 @@ void Call::stream(std::string_view lines) {
 
 void Call::fail(base::Error error) {
   const bool may_have_written =
-      map && (command.is_write() || (command.operation == Operation::delete_prefix && !command.dry_run));
+      command.operation == Operation::txn ||
+      (map && (command.is_write() || (command.operation == Operation::delete_prefix && !command.dry_run)));
   if (error.code == Code::outcome_unknown && !may_have_written) error.code = Code::unavailable;
   if (map && (error.code == Code::invalid || error.code == Code::conflict))
     client().refresh_in_background(command.table);

@@ -133,6 +133,8 @@ base::Status read_condition(const http::Request& request, Command& command) {
   auto match = request.header("if-match");
   const auto none_match = request.header("if-none-match");
   if (!match && !none_match) return base::ok();
+  if (command.operation == Operation::txn)
+    return base::fail(Code::invalid, "a transaction takes its conditions as check operations, not as headers");
   if (!takes_condition(command.operation))
     return base::fail(Code::invalid,
                       std::string(command.name) + " cannot be conditional; use PUT or DELETE of one key");
@@ -197,7 +199,8 @@ base::Status read_body(const http::Request& request, Command& command) {
     if (request.body.size() > model::kValueMax)
       return base::fail(Code::too_large,
                         "the value exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
-  } else if (operation != Operation::batch && operation != Operation::multi_get && !request.body.empty()) {
+  } else if (operation != Operation::batch && operation != Operation::multi_get && operation != Operation::txn &&
+             !request.body.empty()) {
     return base::fail(Code::invalid, std::string(command.name) + " takes no body; put parameters in the URL");
   }
   return base::ok();

@@ -5,6 +5,7 @@
 #include "cmd/httpgate/openapi.h"
 #include "cmd/httpgate/records.h"
 #include "cmd/httpgate/scans.h"
+#include "cmd/httpgate/txn.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 
@@ -47,6 +48,10 @@ void Gateway::handle(const http::ExchangePtr& exchange) {
   if (call->command.operation == Operation::health) return report_health(*call);
   if (call->command.operation == Operation::openapi) return call->respond({.body = openapi_description()});
   if (call->command.operation == Operation::tables) return list_tables(call);
+  if (call->command.operation == Operation::txn) {
+    if (const auto started = run_txn(call); !started) call->fail(started.error());
+    return;
+  }
   find_map(call, loop_.now() + (call->command.timeout.count() > 0 ? call->command.timeout : options_.timeout));
 }
 

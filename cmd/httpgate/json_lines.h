@@ -6,6 +6,9 @@
 
 namespace cantle::httpgate {
 
+constexpr std::string_view kJsonBodyHint =
+    "send a JSON array, or one UTF-8 JSON object per line (with curl, use --data-binary)";
+
 struct Batch {
   std::vector<model::BatchOp> ops;
   bool has_versions = false;  // some records come from a scan

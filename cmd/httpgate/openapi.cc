@@ -42,11 +42,12 @@ void add_responses(daemon::Json& json, const Route& route) {
   error(true, "400", "The request is invalid.");
   error(needs_cluster(op), "401", "The token is missing or unknown.");
   error(true, "403", "The token lacks the role, or a web page sent the request.");
-  error(route.has_table(), "404", "No such record (NOT_FOUND) or table (NO_SUCH_TABLE).");
+  error(route.has_table() || op == Operation::txn, "404", "No such record (NOT_FOUND) or table (NO_SUCH_TABLE).");
   error(true, "408", "The request arrived too slowly.");
   error(is_write(op), "409", "The write cannot be deduplicated, or the table was recreated with another keyspace.");
   error(op == Operation::watch, "410", "The cursor has expired.");
   error(op == Operation::get || takes_condition(op), "412", "The condition failed.");
+  if (op == Operation::txn) add_reference(json.key("412"), "responses", "FailedCheck");
   error(true, "413", "The key or body is too large.");
   error(true, "431", "The headers are too large.");
   error(true, "501", "The transfer encoding is not supported.");

@@ -63,6 +63,9 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "Batch": {"required": true, "content": {
     "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/Write"}}},
     "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/Write"}}}},
+  "Txn": {"required": true, "description": "Checks, and either writes or gets. See cantle-txn(7).", "content": {
+    "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/TxnOperation"}}},
+    "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/TxnOperation"}}}},
   "Keys": {"required": true, "content": {
     "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/Key"}}},
     "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/Key"}}}}
@@ -74,6 +77,19 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "content": {"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}}},
   "Written": {"description": "The write was applied.", "headers": {"ETag": {"schema": {"type": "string"}}},
     "content": {"application/json": {"schema": {"$ref": "#/components/schemas/WriteResult"}}}},
+  "TxnResult": {"description": "The transaction committed.", "content": {"application/json": {"schema": {
+    "type": "object", "required": ["committed", "repeat", "records"], "properties": {
+      "committed": {"type": "boolean", "enum": [true]},
+      "repeat": {"type": "boolean", "description": "An earlier attempt was applied."},
+      "records": {"type": "array", "items": {"$ref": "#/components/schemas/TxnRecord"},
+        "description": "One for each get, in order."}}}}}},
+  "FailedCheck": {"description": "A check failed, and nothing was applied.", "content": {"application/json": {
+    "schema": {"type": "object", "required": ["committed", "repeat", "code", "error"], "properties": {
+      "committed": {"type": "boolean", "enum": [false]},
+      "repeat": {"type": "boolean", "description": "An earlier attempt failed; failed and current are absent."},
+      "code": {"type": "string"}, "error": {"type": "string"},
+      "failed": {"type": "integer", "description": "The index of the check among the operations, from 0."},
+      "current": {"$ref": "#/components/schemas/TxnRecord"}}}}}},
   "Records": {"description": "One record per line. After a failure, the response is truncated.",
     "content": {"application/x-ndjson": {"schema": {"anyOf": [
       {"$ref": "#/components/schemas/Record"}, {"$ref": "#/components/schemas/Error"}]}}}},
@@ -106,6 +122,27 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "expires_ms": {"type": "integer", "format": "int64", "nullable": true,
                    "description": "Unix time, or 0 for never. Null: never, unless the request has a ttl."},
     "version": {"type": "string", "description": "Marks a record copied from a scan. It is not a condition."}}},
+  "TxnOperation": {"type": "object", "minProperties": 1, "maxProperties": 1, "properties": {
+    "check": {"$ref": "#/components/schemas/TxnArguments"}, "put": {"$ref": "#/components/schemas/TxnArguments"},
+    "delete": {"$ref": "#/components/schemas/TxnArguments"}, "incr": {"$ref": "#/components/schemas/TxnArguments"},
+    "append": {"$ref": "#/components/schemas/TxnArguments"}, "get": {"$ref": "#/components/schemas/TxnArguments"}}},
+  "TxnArguments": {"type": "object", "required": ["table"], "properties": {
+    "table": {"type": "string"}, "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
+    "point": {"$ref": "#/components/schemas/Point"},
+    "value": {"description": "check, put, append: a string, or other JSON as text."},
+    "value_b64": {"type": "string", "format": "byte"},
+    "version": {"type": "string", "description": "check: the record has this version."},
+    "absent": {"type": "boolean", "enum": [true], "description": "check: the key does not exist."},
+    "present": {"type": "boolean", "enum": [true], "description": "check: the key exists."},
+    "by": {"type": "integer", "format": "int64", "description": "incr: the amount; 1 if absent."},
+    "ttl": {"type": "string", "example": "1h30m", "description": "put, incr, append: the lifetime, or never."},
+    "expires_ms": {"type": "integer", "format": "int64", "description": "Instead of ttl: Unix time, or 0 for never."},
+    "keep_ttl": {"type": "boolean", "description": "put: an existing record keeps its expiry time."}}},
+  "TxnRecord": {"type": "object", "required": ["table", "key", "found"], "properties": {
+    "table": {"type": "string"}, "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
+    "point": {"$ref": "#/components/schemas/Point"}, "found": {"type": "boolean"},
+    "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
+    "version": {"type": "string"}, "expires_ms": {"type": "integer", "format": "int64"}}},
   "WriteResult": {"type": "object", "properties": {
     "version": {"type": "string"},
     "versions": {"type": "array", "items": {"type": "string"}, "description": "batch: of each record, in order."},

@@ -16,6 +16,7 @@ enum class Operation : uint8_t {
   append,
   touch,
   batch,
+  txn,
   scan,
   watch,
   multi_get,
@@ -27,7 +28,7 @@ enum class Operation : uint8_t {
 };
 
 // The writes that are one request to the cluster, and so can carry a sequence number.
-constexpr bool is_write(Operation op) { return op >= Operation::put && op <= Operation::batch; }
+constexpr bool is_write(Operation op) { return op >= Operation::put && op <= Operation::txn; }
 constexpr bool takes_condition(Operation op) {
   return op == Operation::put || op == Operation::del || op == Operation::touch;
 }
@@ -48,7 +49,7 @@ struct Route {
 
 constexpr std::string_view kScanParameters =
     "prefix begin end after point box limit reverse keys_only consistent level timeout";
-inline constexpr std::array<Route, 17> kRoutes{{
+inline constexpr std::array<Route, 18> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
      "Write a record"},
@@ -68,6 +69,7 @@ inline constexpr std::array<Route, 17> kRoutes{{
     {"GET", "watch", Operation::watch, "watch", "prefix box from initial timeout", "", "Events", "Stream changes"},
     {"POST", "watch", Operation::watch, "watch", "prefix box timeout", "Cursor", "Events",
      "Stream changes from a long cursor"},
+    {"POST", "/v1/txn", Operation::txn, "txn", "timeout", "Txn", "TxnResult", "Run a transaction"},
     {"GET", "/v1/tables", Operation::tables, "tables", "timeout", "", "Tables", "List the tables"},
     {"GET", "/v1/health", Operation::health, "health", "", "", "Health", "Check the gateway"},
     {"GET", "/v1/openapi.json", Operation::openapi, "openapi", "", "", "Description", "Get this description"},

@@ -68,7 +68,8 @@ class Operation:
         defaults = {'key': 'k', 'ttl': '1h', 'prefix': 'k'}
         query = {**{name: value for name, value in defaults.items() if name in self.query}, **(query or {})}
         if body is None and 'requestBody' in self.description:
-            body = {'batch': '[{"key":"k","value":"1"}]', 'multi_get': '["k","none"]', 'watch_from_body': CURSOR}
+            body = {'batch': '[{"key":"k","value":"1"}]', 'multi_get': '["k","none"]', 'watch_from_body': CURSOR,
+                    'txn': json.dumps([{'put': {'table': table, 'key': 'k', 'value': '1'}}])}
             body = body.get(self.id, '1')
         target = self.path.format(table=table, key='k') + '?' + '&'.join(f'{k}={v}' for k, v in query.items())
         return start(self.method, target, headers, body or '', end)
@@ -128,6 +129,9 @@ def provoke_statuses(op):
     for headers in [{'Host': None}, {'Authorization': 'Basic x'}, {'Origin': 'null'}, {'Content-Length': 1 << 30},
                     {'Padding': 'x' * 33000}, {'Transfer-Encoding': 'other', 'Content-Length': None}]:
         op.call(headers=headers)
+    if op.id == 'txn':
+        assert op.call(body='{"get": {"table": "t", "key": "k"}}')[0] == 200
+        assert op.call(body='{"check": {"table": "t", "key": "k", "absent": true}}')[0] == 412
     if 'watch' in op.id:
         op.call(**({'query': {'from': STALE_CURSOR}} if 'from' in op.query else {'body': STALE_CURSOR}))
 
