@@ -35,6 +35,7 @@ Result<Changes> Watch::next(Duration wait) {
 struct Client::Impl {
   std::shared_ptr<api::IoThread> thread;
   std::atomic<uint64_t> last_watch = 0, last_lock = 0;
+  Duration timeout{0};
 };
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -60,6 +61,7 @@ Result<Client> Client::connect(const ClientOptions& options) {
   const auto started = api::IoThread::start(std::move(*addresses), options);
   if (!started) return started.error();
   auto impl = std::make_unique<Impl>();
+  impl->timeout = options.timeout;
   const auto thread = impl->thread = started.value();
   Client result(std::move(impl));
   const auto status =
@@ -67,6 +69,8 @@ Result<Client> Client::connect(const ClientOptions& options) {
   if (!status) return status.error();
   return result;
 }
+
+Duration Client::timeout() const { return impl_->timeout; }
 
 Status Client::reload_tls() { return impl_->thread->reload_tls(); }
 
@@ -302,6 +306,14 @@ void Client::increment_counter_async(std::string table, Key key, int64_t by, con
 Result<Counter> Client::increment_counter(std::string table, Key key, int64_t by, const UpdateOptions& options) {
   return impl_->thread->wait<Counter>(
       [&](auto done) { increment_counter_async(std::move(table), std::move(key), by, options, done); });
+}
+
+void Client::txn_async(std::vector<TxnOp> ops, const TxnOptions& options, Callback<TxnResult> done) {
+  impl_->thread->request(std::move(done), &api::Session::txn, std::move(ops), options);
+}
+
+Result<TxnResult> Client::txn(std::vector<TxnOp> ops, const TxnOptions& options) {
+  return impl_->thread->wait<TxnResult>([&](auto done) { txn_async(std::move(ops), options, done); });
 }
 
 }  // namespace v0

@@ -47,6 +47,37 @@ std::string prefix_end(std::string prefix) {
   return prefix;
 }
 
+model::TxnOpKind internal_kind(TxnOp::Kind kind) {
+  switch (kind) {
+    case TxnOp::Kind::check: return model::TxnOpKind::check;
+    case TxnOp::Kind::put: return model::TxnOpKind::put;
+    case TxnOp::Kind::remove: return model::TxnOpKind::del;
+    case TxnOp::Kind::increment: return model::TxnOpKind::incr;
+    case TxnOp::Kind::append: return model::TxnOpKind::append;
+    case TxnOp::Kind::get: break;
+  }
+  return model::TxnOpKind::get;
+}
+
+base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op) {
+  model::TxnOp internal{.op = internal_kind(op.kind),
+                        .table = op.table,
+                        .key = op.key.name,
+                        .value = op.value,
+                        .by = op.by,
+                        .keep_ttl = op.keep_ttl};
+  TRY_ASSIGN(internal.ttl_ms, to_ttl_ms(op.ttl));
+  if (op.expect) {
+    TRY_ASSIGN(internal.expect, to_internal(*op.expect));
+  }
+  return txn.add(std::move(internal), op.key.point);
+}
+
+std::optional<Record> txn_record(const Key& key, model::TxnValue state) {
+  if (!state.found) return std::nullopt;
+  return make_record(key, std::move(state.value), state.version, state.expires_ms.value_or(0));
+}
+
 }  // namespace
 
 Error to_public(const base::Error& error) { return {public_code(error.code), base::printable(to_string(error))}; }
@@ -72,6 +103,16 @@ Page make_page(model::ScanReply reply, size_t dimensions) {
                                        record.version, record.expires_ms.value_or(0)));
   }
   return page;
+}
+
+TxnResult make_txn_result(const std::vector<TxnOp>& ops, model::TxnReply reply) {
+  TxnResult result{.committed = reply.committed, .failed = reply.failed};
+  if (reply.failed && reply.current) result.current = txn_record(ops.at(*reply.failed).key, std::move(*reply.current));
+  if (!reply.committed) return result;
+  for (const auto& op : ops)
+    if (op.kind == TxnOp::Kind::get)
+      result.records.push_back(txn_record(op.key, std::move(reply.values.at(result.records.size()))));
+  return result;
 }
 
 base::Duration to_internal(Duration duration) {
@@ -131,6 +172,14 @@ base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const mod
   request.level = options.level == Level::table_default ? model::default_read_level(map, model::Level::majority)
                                                         : to_internal(options.level);
   return request;
+}
+
+base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops) {
+  client::TxnBuilder txn;
+  for (const auto& op : ops)
+    if (auto added = add_txn_op(txn, op); !added)
+      return base::fail(std::move(added).error().wrap("operation " + std::to_string(txn.ops.size() + 1)));
+  return txn;
 }
 
 }  // namespace cantle::api

@@ -3,6 +3,7 @@
 
 #include "lib/api/cantle/result.h"
 #include "lib/api/cantle/types.h"
+#include "lib/client/txn_builder.h"
 #include "lib/model/client_messages.h"
 
 namespace cantle::api {
@@ -11,6 +12,7 @@ Error to_public(const base::Error& error);
 Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms);
 Written make_written(const model::WriteReply& reply);
 Page make_page(model::ScanReply reply, size_t dimensions);
+TxnResult make_txn_result(const std::vector<TxnOp>& ops, model::TxnReply reply);
 
 // Clamped, so that Duration::max() cannot overflow a deadline.
 base::Duration to_internal(Duration duration);
@@ -18,5 +20,6 @@ model::Level to_internal(Level level);
 base::Result<model::Expect> to_internal(const Expect& expect);
 base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl);
 base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map);
+base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops);
 
 }  // namespace cantle::api

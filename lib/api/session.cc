@@ -289,6 +289,16 @@ void Session::increment(const std::string& table, Key key, int64_t by, const Upd
   });
 }
 
+void Session::txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callback<TxnResult>& done) {
+  auto built = make_txn(ops);
+  if (!built) return done(to_public(built.error()));
+  client_.txn(std::move(built->ops),
+              {.timeout = to_internal(options.timeout.value_or(timeout_)), .dimensions = std::move(built->dimensions)},
+              converting(done, [sent = std::move(ops)](model::TxnReply reply) {
+                return make_txn_result(sent, std::move(reply));
+              }));
+}
+
 void Session::lock(uint64_t id, const std::string& table, Key key, const LockOptions& options,
                    const Callback<Grant>& done) {
   auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration) -> base::Status {

@@ -39,6 +39,7 @@ class Session {
   void remove_existing(const std::string& table, Key key, std::optional<Duration> timeout, const Callback<bool>& done);
   void increment_counter(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
                          const Callback<Counter>& done);
+  void txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callback<TxnResult>& done);
 
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }

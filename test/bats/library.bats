@@ -36,7 +36,7 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -I"$PREFIX/include" -x c++ - <<<'#include <cantle/client.h>'
   nm -DC --defined-only "$PREFIX/lib/libcantle.so" >symbols
   grep -q 'Client::connect' symbols
-  run -1 grep -vE ' cantle::v0::(Client|Lock|Watch)::| CANTLE_0$' symbols
+  run -1 grep -vE ' cantle::v0::(Client|Lock|Transaction|Watch)::| CANTLE_0$' symbols
 }
 
 @test "the installed example builds and runs" {
@@ -52,6 +52,7 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   orders_up 3
   zkctl table create pushed --replication push
   zkctl table create places --replication quorum --keyspace space:2
+  zkctl table create ledger --replication quorum --keyspace hash --buckets 2
   api_test 'Api.*:Cluster.*'
 }
 

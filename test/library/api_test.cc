@@ -127,7 +127,110 @@ TEST_F(Api, reads_counts_and_deletes_many_keys) {
   }
   Names tables;
   for (const auto& table : client.tables().value()) tables.push_back(table.name + " " + table.replication);
-  EXPECT_EQ(tables, (Names{"orders quorum", "places quorum", "pushed push"}));
+  EXPECT_EQ(tables, (Names{"ledger quorum", "orders quorum", "places quorum", "pushed push"}));
+}
+
+TEST_F(Api, runs_transactions_across_tables) {
+  const Key far{"txn", {900, 900}};
+  const auto version = client.put("orders", "txn", "10").value();
+  const std::vector<TxnOp> ops{TxnOp::increment("orders", "txn", -3), TxnOp::put("places", far, "here", 1h),
+                               TxnOp::check("orders", "txn", Expect::version(version))};
+  EXPECT_TRUE(client.txn(ops)->committed);
+  const auto again = client.txn(ops).value();
+  EXPECT_FALSE(again.committed);
+  EXPECT_EQ(again.failed, 2U);
+  EXPECT_EQ(again.current.value().value, "7");
+  const auto read = client.txn({TxnOp::get("places", far), TxnOp::get("ledger", "none")}).value();
+  EXPECT_EQ(read.records.at(0).value().key.point, far.point);
+  EXPECT_TRUE(read.records.at(0).value().expires);
+  EXPECT_FALSE(read.records.at(1));
+  EXPECT_TRUE(client.txn({TxnOp::remove("places", far), TxnOp::remove("orders", "txn")})->committed);
+  EXPECT_EQ(code(client.txn({TxnOp::get("pushed", "k")})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.txn({TxnOp::get("places", "k")})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.txn({TxnOp::get("missing", "k")})), ErrorCode::no_such_table);
+}
+
+TEST_F(Api, a_transaction_reads_its_own_writes) {
+  client.put("ledger", "own/n", "5").value();
+  client.put("ledger", "own/gone", "x").value();
+  const auto body = [&](Transaction& txn) -> Status {
+    txn.increment("ledger", "own/n", 2);
+    txn.append("ledger", "own/n", "0");
+    txn.put("ledger", "own/new", "a");
+    txn.append("ledger", "own/new", "b");
+    txn.remove("ledger", "own/gone");
+    const auto records = txn.get_many("ledger", {"own/n", "own/new", "own/gone"}).value();
+    EXPECT_EQ(records.at(0).value().value, "70");
+    EXPECT_EQ(records.at(1).value().value, "ab");
+    EXPECT_FALSE(records.at(2));
+    EXPECT_EQ(client.get("ledger", "own/n")->value, "5");
+    return std::monostate();
+  };
+  client.transact(body).value();
+  EXPECT_EQ(client.get("ledger", "own/n")->value, "70");
+  EXPECT_EQ(client.get("ledger", "own/new")->value, "ab");
+  EXPECT_EQ(code(client.get("ledger", "own/gone")), ErrorCode::not_found);
+}
+
+TEST_F(Api, no_outcome_of_a_transaction_rests_on_inconsistent_reads) {
+  const auto set_both = [&](const std::string& value) {
+    EXPECT_TRUE(client.txn({TxnOp::put("ledger", "pair/a", value), TxnOp::put("ledger", "pair/b", value)})->committed);
+  };
+  for (const std::string ending : {"write", "read", "error", "throw"}) {
+    set_both("old");
+    Names seen;
+    const auto body = [&](Transaction& txn) -> Status {
+      const auto first = txn.get("ledger", "pair/a").value().value().value;
+      if (seen.empty()) set_both("new");
+      seen.push_back(first + " " + txn.get("ledger", "pair/b").value().value().value);
+      if (ending != "read") txn.append("ledger", "pair/" + ending, seen.back());
+      if (ending == "throw") throw std::logic_error(seen.back());
+      return ending == "error" ? Status(Error{ErrorCode::condition_failed, seen.back()}) : Status(std::monostate());
+    };
+    if (ending == "throw")
+      EXPECT_THROW((void)client.transact(body), std::logic_error);
+    else if (ending == "error")
+      EXPECT_EQ(client.transact(body).error().message, "new new");
+    else
+      EXPECT_TRUE(client.transact(body));
+    EXPECT_EQ(seen, (Names{"old new", "new new"})) << ending;
+  }
+  EXPECT_EQ(client.get("ledger", "pair/write")->value, "new new");
+  EXPECT_EQ(client.count("ledger", {.prefix = "pair/"}).value(), 3U);
+}
+
+TEST_F(Api, a_transaction_ends_after_a_failed_read_or_at_its_timeout) {
+  const auto ignores_error = [](Transaction& txn) -> Status {
+    (void)txn.get("missing", "k");
+    txn.put("ledger", "never", "v");
+    return std::monostate();
+  };
+  EXPECT_EQ(code(client.transact(ignores_error)), ErrorCode::no_such_table);
+  const auto always_conflicts = [&](Transaction& txn) -> Status {
+    txn.put("ledger", "never", txn.get("ledger", "busy").value() ? "found" : "absent");
+    client.increment("ledger", "busy").value();
+    return std::monostate();
+  };
+  EXPECT_FALSE(client.transact(always_conflicts, {.timeout = 1s}));
+  EXPECT_EQ(code(client.get("ledger", "never")), ErrorCode::not_found);
+}
+
+TEST_F(Api, concurrent_transactions_lose_no_update) {
+  const auto add_one = [](Transaction& txn) -> Status {
+    for (const char* table : {"ledger", "orders"}) {
+      const auto record = txn.get(table, "shared").value();
+      txn.put(table, "shared", std::to_string((record ? std::stoi(record->value) : 0) + 1));
+    }
+    return std::monostate();
+  };
+  std::vector<std::jthread> threads(4);
+  for (auto& thread : threads)
+    thread = std::jthread([&] {
+      for (int i = 0; i < 5; ++i) EXPECT_TRUE(client.transact(add_one));
+    });
+  threads.clear();
+  EXPECT_EQ(client.get("ledger", "shared")->value, "20");
+  EXPECT_EQ(client.get("orders", "shared")->value, "20");
 }
 
 TEST_F(Api, rejects_bad_arguments) {

@@ -3,8 +3,8 @@
 //   auto client = cantle::Client::connect({.endpoints = {"db1:7410", "db2:7410"}}).value();
 //   if (auto record = client.get("orders", "2024-001")) use(record->value);
 //
-// Every request has a blocking form and an _async form. Callbacks run on the client's own thread, except that a
-// request refused at once (overloaded or cancelled) calls back on the caller's.
+// Every request but transact() has a blocking form and an _async form. Callbacks run on the client's own thread, except
+// that a request refused at once (overloaded or cancelled) calls back on the caller's.
 #pragma once
 
 #include <memory>
@@ -54,6 +54,31 @@ class Lock {
   struct Impl;
   explicit Lock(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
+};
+
+// The reads and buffered writes of one run of a Client::transact() callback. Only that callback may use it.
+class Transaction {
+ public:
+  Transaction(const Transaction&) = delete;
+  Transaction& operator=(const Transaction&) = delete;
+
+  // Unset: the key does not exist. Reads are repeatable and show this transaction's writes, without a version or an
+  // expiry time. After an error the transaction cannot commit.
+  Result<std::optional<Record>> get(const std::string& table, const Key& key);
+  Result<Records> get_many(const std::string& table, const std::vector<Key>& keys);  // one request
+
+  // These send nothing and cause no conflicts. transact() reports their errors. `ttl` is as in UpdateOptions.
+  void put(std::string table, Key key, std::string value, std::optional<Duration> ttl = {});
+  void put_keep_ttl(std::string table, Key key, std::string value, std::optional<Duration> ttl = {});
+  void remove(std::string table, Key key);
+  void increment(std::string table, Key key, int64_t by = 1, std::optional<Duration> ttl = {});
+  void append(std::string table, Key key, std::string bytes, std::optional<Duration> ttl = {});
+
+ private:
+  friend class Client;
+  struct Impl;
+  explicit Transaction(Impl& impl) : impl_(impl) {}
+  Impl& impl_;
 };
 
 // Any number of threads may share a client.
@@ -126,6 +151,14 @@ class Client {
   void increment_counter_async(std::string table, Key key, int64_t by, const UpdateOptions& options,
                                Callback<Counter> done);
 
+  // Applies checks, and either writes or gets, atomically in any quorum tables. A failed check is not an Error: test
+  // TxnResult::committed.
+  Result<TxnResult> txn(std::vector<TxnOp> ops, const TxnOptions& options = {});
+  void txn_async(std::vector<TxnOp> ops, const TxnOptions& options, Callback<TxnResult> done);
+  // Runs `body` on this thread, and commits its writes if it succeeds. If something that it read has changed, runs it
+  // again instead, even if it returned an error or threw. unavailable: conflicts lasted until the timeout.
+  Status transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options = {});
+
   // Needs a quorum table. condition_failed: another holder kept the lock for all of `options.wait`.
   Result<Lock> lock(std::string table, Key key, const LockOptions& options = {});
   void lock_async(std::string table, Key key, const LockOptions& options, Callback<Lock> done);
@@ -139,6 +172,7 @@ class Client {
  private:
   struct Impl;
   explicit Client(std::unique_ptr<Impl> impl);
+  Duration timeout() const;
   std::unique_ptr<Impl> impl_;
 };
 

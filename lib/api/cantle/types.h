@@ -130,6 +130,48 @@ struct ScanOptions {
 
 using Records = std::vector<std::optional<Record>>;  // unset: the key does not exist
 
+// One operation of a transaction; see cantle-txn(7). `ttl` is as in UpdateOptions.
+struct TxnOp {
+  enum class Kind { check, put, remove, increment, append, get };
+  static TxnOp check(std::string in, Key at, Expect condition) {
+    return {Kind::check, std::move(in), std::move(at), {}, 0, {}, false, std::move(condition)};
+  }
+  static TxnOp put(std::string in, Key at, std::string bytes, std::optional<Duration> lifetime = {}) {
+    return {Kind::put, std::move(in), std::move(at), std::move(bytes), 0, lifetime};
+  }
+  static TxnOp put_keep_ttl(std::string in, Key at, std::string bytes, std::optional<Duration> lifetime = {}) {
+    return {Kind::put, std::move(in), std::move(at), std::move(bytes), 0, lifetime, true};
+  }
+  static TxnOp remove(std::string in, Key at) { return {Kind::remove, std::move(in), std::move(at)}; }
+  static TxnOp increment(std::string in, Key at, int64_t amount = 1, std::optional<Duration> lifetime = {}) {
+    return {Kind::increment, std::move(in), std::move(at), {}, amount, lifetime};
+  }
+  static TxnOp append(std::string in, Key at, std::string bytes, std::optional<Duration> lifetime = {}) {
+    return {Kind::append, std::move(in), std::move(at), std::move(bytes), 0, lifetime};
+  }
+  static TxnOp get(std::string in, Key at) { return {Kind::get, std::move(in), std::move(at)}; }
+
+  Kind kind = Kind::get;
+  std::string table{};
+  Key key{};
+  std::string value{};  // put, append
+  int64_t by = 1;       // increment
+  std::optional<Duration> ttl{};
+  bool keep_ttl = false;           // put
+  std::optional<Expect> expect{};  // check
+};
+
+struct TxnOptions {
+  std::optional<Duration> timeout{};
+};
+
+struct [[nodiscard]] TxnResult {
+  bool committed = false;           // false: a check failed, and nothing was applied
+  std::optional<size_t> failed{};   // that check's index; unset if the first response was lost
+  std::optional<Record> current{};  // with `failed`: the record of its key, if there is one
+  Records records{};                // one for each get, in order
+};
+
 struct Page {
   std::vector<Record> records;  // may be empty before the scan is complete
   std::string cursor;           // empty: the scan is complete
