@@ -154,7 +154,19 @@ on_leader() { has "$(leader)" "$@"; }
 
 query() { fetch -fG "http://$(logged prometheus 'Listening on' | grep -oP 'address=\K\S+')/api/v1/query" --data-urlencode "query=$1" | jq -e '.data.result[0]'; }
 
-@test "Prometheus scrapes every daemon over mutual TLS and raises an alert" {
+# Runs each query of the panels and variables, with the values that Grafana would fill in.
+dashboard_has_data() {
+  local expression
+  run -3 partc get q missing
+  jq -r '.panels[].targets[]?.expr, (.templating.list[] | select(.type == "query").query |
+      capture("^label_values[(](?<series>.*), (?<name>[a-z]+)[)]$") // error("not label_values") |
+      "\(.series) unless on (\(.name)) vector(0)") |
+    gsub("[$](job|instance|table)"; ".+") | gsub("[$]__rate_interval"; "5m")' "$ROOT/etc/grafana/cantle.json" >queries
+  assert [ "$(wc -l <queries)" -gt 30 ]
+  while read -r expression; do wait_for 90 query "$expression"; done <queries
+}
+
+@test "Prometheus scrapes every daemon over mutual TLS, answers the dashboard's queries and raises an alert" {
   up --tls --auto
   CANTLE_TLS_CERT=$CLUSTER_DIR/tls/p1.pem CANTLE_TLS_KEY=$CLUSTER_DIR/tls/p1.key start gate httpgate run --listen 127.0.0.1:0
   run ! scrape p1
@@ -175,6 +187,7 @@ query() { fetch -fG "http://$(logged prometheus 'Listening on' | grep -oP 'addre
     --listen 127.0.0.1:0 --https-cert "$CLUSTER_DIR/tls/p1.pem" --https-key "$CLUSTER_DIR/tls/p1.key"
   run -0 fetch -f --cacert "$CANTLE_TLS_CA" "https://$(address https)/metrics"
   assert_line "cantle_certificate_expiry_timestamp_seconds{certificate=\"https\"} $expiry"
+  dashboard_has_data
   server stop r2
   wait_for 60 query "ALERTS{alertname='CantleReplpushMissing', instance='$(address p2)'}"
   # The table has been idle for seconds, which must not look like a missing leader.
