@@ -22,7 +22,8 @@ constexpr std::array kMethods = {
     "push.scan",     "bulk.begin",    "bulk.block",      "bulk.end",   "digest",     "epochs",
     "storage.usage", "storage.purge", "storage.compact", "watch",      "put.ttl",    "batch.ttl",
     "cas.ttl",       "append.ttl",    "incr.ttl",        "servers",    "update",     "touch",
-    "tables",        "health", "txn", "txn.prepare", "txn.resolve", "txn.read", "txn.status", "txn.drain"};
+    "trash.list",    "trash.read",    "tables",          "health",     "txn",        "txn.prepare",
+    "txn.resolve",   "txn.read",      "txn.status",      "txn.drain"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

@@ -5,8 +5,10 @@
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
+#include "cmd/zkctl/setup/commands.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"
+#include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/daemon/access/access_flags.h"
 
@@ -48,6 +50,7 @@ struct AllFlags {
   TableFlags show;
   TableChangeFlags table_set;
   TableDropFlags drop;
+  undrop::UndropFlags undrop;
   WaitFlags wait;
   NodeFlags node;
   NodeAcceptFlags accept;
@@ -62,6 +65,8 @@ struct AllFlags {
   StatusFlags status;
   StorageFlags storage;
   SecurityFlags security;
+  setup::CertFlags cert;
+  setup::SetupFlags setup;
   FsckFlags fsck;
   ExplainFlags explain;
   recovery::RecoverFlags recover;
@@ -103,7 +108,7 @@ void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
 }
 
 void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
-  auto* table = app.add_subcommand("table", "Tables: create, list, show, size, set, drop");
+  auto* table = app.add_subcommand("table", "Tables: create, list, show, size, set, drop, undrop");
   table->require_subcommand(1);
   auto* create = verbs.add(table, "create", "Create a table", f.create, zkctl::table_create);
   create->add_option("name", f.create.name, "[a-z][a-z0-9_-]{0,62}")->required();
@@ -319,6 +324,18 @@ void add_rebuild_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   sub->footer("example: zkctl rebuild --dry-run *.inventory");
 }
 
+void add_undrop_verb(CLI::App& app, Verbs& verbs, undrop::UndropFlags& f) {
+  auto* sub = verbs.add(app.get_subcommand("table"), "undrop", "Restore a dropped table from the servers' trash", f,
+                        undrop::table_undrop);
+  sub->add_option("table", f.table, "Name or UUID, as in zkctl trash list")->required();
+  sub->add_option("--as", f.as, "Name of the restored table; default: its old name");
+  sub->add_option("--replicas", f.replicas, "Replicas per partition; default: as before")->check(CLI::Range(1, 9));
+  sub->add_flag("--accept-loss", f.accept_loss, "Restore what is left, even if records may be missing or outdated");
+  sub->add_flag("--force", f.force, "Proceed even if a server may lack the space for a second copy");
+  sub->add_option("--timeout", f.timeout, "Time limit for each step and request")->capture_default_str();
+  sub->footer("Keep clients away from the table until this succeeds.\nexample: zkctl table undrop orders");
+}
+
 void add_storage_verbs(CLI::App& app, Verbs& verbs, StorageFlags& f) {
   auto* size =
       verbs.add(app.get_subcommand("table"), "size", "Show the size of each table on each server", f, table_size);
@@ -373,6 +390,42 @@ void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
       ->footer("example: zkctl acl open --coord-auth-file /etc/cantle/zk.auth");
 }
 
+CLI::App* add_cert_verbs(CLI::App& app, Verbs& verbs, setup::CertFlags& f) {
+  auto* cert = app.add_subcommand("cert", "TLS certificates: ca, issue, renew, list")->require_subcommand(1);
+  auto* ca = verbs.add(cert, "ca", "Create a certificate authority in ca.pem and ca.key", f, setup::cert_ca);
+  ca->footer("example: zkctl cert ca --dir certs");
+  auto* issue = verbs.add(cert, "issue", "Create a certificate in NAME.pem and NAME.key", f, setup::cert_issue);
+  issue->add_option("name", f.name, "Common name, as used in the roles file")->required();
+  issue->add_option("--host", f.hosts, "Host name or IP address of a server; repeatable. Omit it for a client")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  issue->footer("example: zkctl cert issue db1 --host db1.example.com --dir certs");
+  auto* renew = verbs.add(cert, "renew", "Extend certificates and keep their keys", f, setup::cert_renew);
+  auto* names = renew->add_option("name", f.names, "Certificates to renew; default: those that expire soon");
+  renew->add_option("--within", f.within, "Renew the certificates that expire within this time")
+      ->capture_default_str()
+      ->excludes(names);
+  renew->footer("example: zkctl cert renew --dir certs");
+  auto* list = verbs.add(cert, "list", "List the certificates and their expiry times", f, setup::cert_list);
+  list->footer("example: zkctl cert list --dir certs");
+  for (auto* sub : {ca, issue, renew})
+    sub->add_option("--valid", f.valid, "Period of validity; default: 365d, or 3650d for the CA");
+  for (auto* sub : {ca, issue, renew, list})
+    sub->add_option("--dir", f.directory, "Directory of the CA and its certificates")->capture_default_str();
+  return cert;
+}
+
+CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
+  auto* sub = verbs.add(&app, "setup", "Write each host's configuration, certificate and roles", f, setup::write_setup);
+  sub->add_option("directory", f.directory, "Where to keep the files; name it again to add hosts or update them")
+      ->required();
+  sub->add_option("host", f.hosts, "Host name or IP address, optionally as HOST=RACK");
+  sub->add_option("--config-dir", f.config_dir, "Where the hosts will keep their files; default: /etc/cantle");
+  sub->add_option("--user", f.user, "User that runs the servers; default: cantle");
+  sub->footer("example: zkctl setup site db1 db2 db3 --coord zk://db1:2181,db2:2181,db3:2181");
+  return sub;
+}
+
 void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below")->required();
@@ -423,8 +476,12 @@ int main(int argc, char** argv) {
   add_recover_verb(app, verbs, flags.recover);
   add_md_verbs(app, verbs, flags);
   add_storage_verbs(app, verbs, flags.storage);
+  add_undrop_verb(app, verbs, flags.undrop);
   add_rebuild_verbs(app, verbs, flags);
   add_security_verbs(app, verbs, flags.security);
+  // These connect to nothing, and must work while the configured certificate is missing or expired.
+  for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup)})
+    sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
   return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
 }

@@ -1,6 +1,7 @@
 #include "cmd/zkctl/storage.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cmd/zkctl/poll.h"
 #include "lib/coord/format_survey.h"
@@ -22,21 +23,27 @@ constexpr base::Duration kStorageCallTimeout = std::chrono::seconds(30), kStorag
 // The servers and tables that the flags select, and the command's deadline.
 class StorageCommand {
  public:
-  static base::Result<StorageCommand> start(Tool& tool, const StorageFlags& flags) {
+  // When a name also selects the dropped tables that had it.
+  enum class Dropped : uint8_t { never, unless_live, always };
+
+  static base::Result<StorageCommand> start(Tool& tool, const StorageFlags& flags, Dropped dropped = Dropped::never) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
     StorageCommand command(tool, tool.loop().refresh_now() + timeout);
     TRY_ASSIGN(const auto tables, tool.tables());
     for (const auto& entry : tables) {
       if (!entry.config) continue;
       command.names_[entry.config->table_uuid] = entry.name;
-      if (entry.name == flags.table) command.table_ = entry.config->table_uuid;
+      if (entry.name == flags.table && !entry.config->dropped) command.tables_.insert(entry.config->table_uuid);
     }
-    if (!flags.table.empty() && command.table_.none()) {
-      command.table_ = model::parse_id<model::TableUuid>(flags.table).value_or(model::TableUuid{});
-      if (command.table_.none())
+    // Purging the trash of a table must not end the chance to undrop its predecessors.
+    if (dropped == Dropped::always || (dropped == Dropped::unless_live && command.tables_.empty()))
+      TRY(command.add_dropped(flags.table));
+    if (!flags.table.empty() && command.tables_.empty()) {
+      const auto uuid = model::parse_id<model::TableUuid>(flags.table);
+      if (!uuid || uuid->none())
         return fail(Code::no_such_table,
-                    "table " + flags.table +
-                        " does not exist; for a dropped table, give the UUID that zkctl trash list prints");
+                    "table " + flags.table + " does not exist; see zkctl table list and zkctl trash list");
+      command.tables_.insert(*uuid);
     }
     TRY_ASSIGN(const auto nodes, tool.nodes());
     for (const auto& [id, node] : nodes)
@@ -48,7 +55,8 @@ class StorageCommand {
     return command;
   }
 
-  const model::TableUuid& table() const { return table_; }
+  bool selects_all() const { return tables_.empty(); }
+  bool is_dropped(const model::TableUuid& table) const { return dropped_.contains(table); }
   std::string name_of(const model::TableUuid& table) const {
     return names_.contains(table) ? names_.at(table) : to_string(table);
   }
@@ -81,9 +89,9 @@ class StorageCommand {
     poll.wait([this] { return tool_.interrupted(); });
     if (tool_.interrupted()) return fail(detached());
     TRY_ASSIGN(auto usage, std::move(replies.at(server)));
-    if (table_.none()) return usage;
+    if (selects_all()) return usage;
     for (auto* list : {&usage.tables, &usage.trash})
-      std::erase_if(*list, [&](const model::TableUsage& t) { return t.table != table_; });
+      std::erase_if(*list, [&](const model::TableUsage& t) { return !tables_.contains(t.table); });
     usage.files.clear();
     return usage;
   }
@@ -102,9 +110,24 @@ class StorageCommand {
 
   StorageCommand(Tool& tool, base::Instant deadline) : tool_(tool), deadline_(deadline) {}
 
+  base::Status add_dropped(const std::string& selected) {
+    TRY_ASSIGN(auto* session, tool_.coord());
+    TRY_ASSIGN(const auto values, values_under(*session, tool_.at().dropped()));
+    for (const auto& [id, text] : values) {
+      const auto uuid = model::parse_id<model::TableUuid>(id);
+      const auto table = coord::parse_dropped(text);
+      if (!uuid || !table) continue;
+      names_[*uuid] = table->table;
+      dropped_.insert(*uuid);
+      if (table->table == selected) tables_.insert(*uuid);
+    }
+    return base::ok();
+  }
+
   Tool& tool_;
   base::Instant deadline_;
-  model::TableUuid table_;
+  std::set<model::TableUuid> tables_;  // empty: all
+  std::set<model::TableUuid> dropped_;
   std::map<model::TableUuid, std::string> names_;
   std::vector<ServerId> servers_;
 };
@@ -142,22 +165,23 @@ base::Result<int> table_size(Tool& tool, const StorageFlags& flags) {
 }
 
 base::Result<int> trash_list(Tool& tool, const StorageFlags& flags) {
-  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
-  daemon::Printer out(tool.format(), {"name", "server", "kind", "count", "bytes", "expires_in_s"});
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags, StorageCommand::Dropped::always));
+  daemon::Printer out(tool.format(), {"name", "server", "kind", "count", "bytes", "expires_in_s", "dropped", "uuid"});
   return command.each_server([&](const ServerId& server) -> base::Status {
     TRY_ASSIGN(const auto usage, command.ask(server));
     const uint64_t now_ms = tool.loop().wall_ms();
     for (const auto& t : usage.trash)
       out.row({command.name_of(t.table), server.name, "replica", t.replicas, t.bytes,
-               (std::max(t.expires_ms, now_ms) - now_ms) / 1000});
-    for (const auto& f : usage.files) out.row({f.path, server.name, f.kind, f.files, f.bytes, daemon::Missing{}});
+               (std::max(t.expires_ms, now_ms) - now_ms) / 1000, command.is_dropped(t.table), to_string(t.table)});
+    for (const auto& f : usage.files)
+      out.row({f.path, server.name, f.kind, f.files, f.bytes, daemon::Missing{}, daemon::Missing{}, daemon::Missing{}});
     return base::ok();
   });
 }
 
 base::Result<int> trash_purge(Tool& tool, const StorageFlags& flags) {
   if (!flags.accept_loss) return fail(daemon::unsafe("purging deletes the trash permanently", "--accept-loss"));
-  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
+  TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags, StorageCommand::Dropped::unless_live));
   daemon::Printer out(tool.format(), {"server", "purged_bytes"});
   return command.each_server([&](const ServerId& server) -> base::Status {
     TRY_ASSIGN(auto usage, command.ask(server));
@@ -165,7 +189,10 @@ base::Result<int> trash_purge(Tool& tool, const StorageFlags& flags) {
     for (const auto& t : usage.trash) bytes += t.bytes;
     for (const auto& f : usage.files) bytes += f.bytes;
     while (!usage.trash.empty() || !usage.files.empty() || usage.freeing) {
-      TRY(command.ask(server, "storage.purge", {command.table(), true}));
+      if (command.selects_all())
+        TRY(command.ask(server, "storage.purge", {{}, true}));
+      else
+        for (const auto& t : usage.trash) TRY(command.ask(server, "storage.purge", {t.table, true}));
       TRY(command.pause("the purge"));
       TRY_ASSIGN(usage, command.ask(server));
     }

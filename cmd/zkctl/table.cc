@@ -6,6 +6,7 @@
 
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
+#include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
@@ -150,6 +151,7 @@ base::Result<std::vector<std::string>> read_points(const std::string& path, size
 
 // Returns the partition boundaries, and adds the options that the keyspace needs.
 base::Result<std::vector<std::string>> lay_out_keyspace(const TableCreateFlags& flags, model::ops::CreateTable& op) {
+  if (flags.boundaries) return *flags.boundaries;
   if (op.keyspace != model::Keyspace::hash) {
     if (flags.buckets != 0 || !flags.hash.empty())
       return fail(Code::usage, "--buckets and --hash need --keyspace hash");
@@ -335,7 +337,7 @@ base::Status enough_metadata_servers(Tool& tool) {
   return base::ok();
 }
 
-base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags) {
+base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool quiet = false) {
   if (auto valid = model::validate_table_name(flags.name); !valid) return fail(Code::usage, valid.error().text);
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
@@ -358,10 +360,11 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags) {
   if (!created && created.error().code == Code::faulted && tool.table(flags.name))
     return fail(Code::exists, "table " + flags.name + " already exists");
   TRY_ASSIGN(const auto reply, created);
-  daemon::print_object(tool.format(), {{"table", flags.name},
-                                       {"uuid", to_string(op.table)},
-                                       {"servers", join(servers)},
-                                       {"txnseq", reply.txnseq.value}});
+  if (!quiet)
+    daemon::print_object(tool.format(), {{"table", flags.name},
+                                         {"uuid", to_string(op.table)},
+                                         {"servers", join(servers)},
+                                         {"txnseq", reply.txnseq.value}});
   if (!flags.no_wait) TRY(wait_until_served(tool, flags.name, servers, timeout));
   return daemon::kExitDone;
 }
@@ -391,6 +394,11 @@ base::Result<int> use_existing(Tool& tool, const TableCreateFlags& flags, const 
 }
 
 }  // namespace
+
+base::Status create_quietly(Tool& tool, const TableCreateFlags& flags) {
+  TRY(create_new(tool, flags, true));
+  return base::ok();
+}
 
 base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
   auto created = create_new(tool, flags);
@@ -603,6 +611,7 @@ base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   TRY_ASSIGN(const auto table, tool.table(flags.name));
   if (!flags.accept_loss)
     return fail(daemon::unsafe("dropping " + flags.name + " deletes all its records", "--accept-loss"));
+  drain_transactions(tool, flags.name);
   client::ChangeSpec spec;
   spec.table = flags.name;
   spec.operations = {model::ops::DropTable{true}};

@@ -1,6 +1,7 @@
 // The verbs of zkctl, each a function of the tool and its flags; the exit status or the error.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -60,6 +61,7 @@ struct TableCreateFlags {
   std::string group{};
   bool has_keyspace = false, has_replicas = false;  // given, and so not to be taken from the group
   bool has_replication = false, if_not_exists = false;
+  std::optional<std::vector<std::string>> boundaries{};  // routing keys, in place of `points` or `buckets`
 };
 struct TableFlags {
   std::string name, timeout = "15s";
@@ -112,6 +114,8 @@ base::Result<int> fsck(Tool& tool, const FsckFlags& flags);
 base::Result<int> explain(Tool& tool, const ExplainFlags& flags);
 base::Result<int> arrivals(Tool& tool, const NoFlags& flags);
 
+// As table_create, but prints nothing.
+base::Status create_quietly(Tool& tool, const TableCreateFlags& flags);
 base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags);
 base::Result<int> table_list(Tool& tool, const NoFlags& flags);
 base::Result<int> table_show(Tool& tool, const TableFlags& flags);

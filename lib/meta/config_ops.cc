@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/coord/dropped_table.h"
+
 namespace cantle::meta {
 namespace {
 
@@ -205,7 +207,7 @@ SwapOps swap_ops(const coord::Layout& layout, const std::string& d, model::Table
     if (was_child && there) append_government(out.ops, layout, d, after, region, to.writer);
   }
   if (before != nullptr && !before->dropped && after.dropped)
-    out.ops.emplace_back(coord::OpCreate{layout.dropped(after.table), coord::dropped_text({after.name, after.txnseq})});
+    out.ops.emplace_back(coord::OpCreate{layout.dropped(after.table), coord::dropped_table_text(after)});
   return out;
 }
 

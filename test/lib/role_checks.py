@@ -17,15 +17,18 @@ PRINCIPALS = ["anonymous", "reader", "writer", "other", "operator", "server"]
 ALLOWED = {
     "reader writer server": "get scan watch",
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
+    "server writer": "txn",
     "reader writer operator server": "route hash md.get md.fetch md.find",
     "reader writer other operator server": "servers tables",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
         md.change md.outcome md.discover list wake""",
-    "operator": "drain storage.purge storage.compact md.join md.leave md.restore hold release requeue",
+    "reader writer": "trash.read",
+    "operator": """drain storage.purge storage.compact md.join md.leave md.restore hold release requeue trash.list
+        txn.drain""",
     "server": """drop mover.view map.changed md.store md.abort repair.read horizon.sync beacon health digest epochs
         push.write push.read push.scan bulk.begin bulk.block bulk.end pipe.open pipe.cut pipe.block pipe.commit
         pipe.ack quorum.beacon quorum.suspect quorum.release quorum.outside quorum.snapshot quorum.blocks
-        quorum.lend""",
+        quorum.lend txn.prepare txn.resolve txn.read txn.status""",
 }
 RULES = {method: who.split() for who, methods in ALLOWED.items() for method in methods.split()}
 
@@ -78,6 +81,8 @@ def walk(*addresses):
             for method in status["methods"]:
                 # Parameters that are not a map stop an allowed administrative call before its handler.
                 params = {"table": "orders"} if "writer" in RULES[method] else 0
+                if method == "txn":
+                    params = {"ops": [{"op": 2, "table": "orders", "key": "k", "value": "v"}]}
                 assert client.denial(method, params) == (None if who in RULES[method] else refusal), (who, method)
             assert client.denial("no.such", {}) == (None if who in ("operator", "server") else refusal), who
             for method in status["notifications"]:
@@ -131,6 +136,12 @@ def other_tables(mdserver, *partds):
         outsider = Client(address, "reader")
         assert outsider.call("scan", {"table": "orders", "cursor": cursor, **scan})[0]
         assert outsider.call("hash", {"table": "orders", "partition": partition})[0]
+
+
+def trash(address, uuid):
+    """`mover` may read the table mine. `uuid` is that of a dropped table with another name."""
+    error = plain(Client(address, "mover").call("trash.read", {"table": "mine", "table_uuid": bytes.fromhex(uuid)})[0])
+    assert error["code"] == "NO_SUCH_TABLE", error
 
 
 def token_only(address):

@@ -26,6 +26,8 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({.roles = kOperator, .audited = true},
       {"drain", "storage.purge", "storage.compact", "md.join", "md.leave", "hold", "release", "requeue"});
   add({.roles = kOperator, .audited = true}, {"md.restore"});
+  add({kOperator}, {"trash.list"});
+  add({kReader}, {"trash.read"});
 
   add({.roles = kServer, .audited = true}, {"drop"});
   add({kServer}, {"md.store", "md.abort", "map.changed", "mover.view", "repair.read"});

@@ -1,0 +1,67 @@
+#include "cmd/partd/requests/trash_requests.h"
+
+#include <memory>
+#include <utility>
+
+#include "lib/store/index/trash_reader.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+constexpr size_t kTrashReadsMax = 8;
+
+void TrashRequests::add_handlers(rpc::Server& server) {
+  server.handle("trash.list", std::bind_front(&TrashRequests::serve_list, this));
+  server.handle("trash.read", std::bind_front(&TrashRequests::serve_read, this));
+}
+
+void TrashRequests::serve_list(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::TrashListRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  respond_with(responder, [list = *request](store::Source& index) -> base::Result<std::string> {
+    TRY_ASSIGN(const auto reply, store::list_trash(index, list));
+    return wire::encode(reply);
+  });
+}
+
+// The caller was authorized for the name in the request, so the UUID must be that of a dropped table of this name.
+void TrashRequests::serve_read(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto request = wire::decode<model::TrashReadRequest>(call.params);
+  if (!request) return responder.fail(request.error());
+  const auto checked = [this, alive = alive_.flag(), page = *request, responder](base::Result<coord::Node> node) {
+    if (!*alive) return;
+    if (!node && node.error().code != base::Code::not_found)
+      return responder.fail({base::Code::unavailable, "cannot reach the coordination service: " + node.error().text});
+    if (!node || coord::parse_dropped(node->value).value_or(coord::Dropped{}).table != page.table)
+      return responder.fail({base::Code::no_such_table, "no dropped table of that name has this UUID"});
+    respond_with(responder, [page](store::Source& index) -> base::Result<std::string> {
+      TRY_ASSIGN(const auto reply, store::read_trash(index, page));
+      return wire::encode(reply);
+    });
+  };
+  session_.get(layout_.dropped(request->table_uuid), nullptr, checked);
+}
+
+void TrashRequests::respond_with(const rpc::Responder& responder,
+                                 std::function<base::Result<std::string>(store::Source&)> read) {
+  if (reading_ == kTrashReadsMax)
+    return responder.fail({base::Code::overloaded,
+                           "too many reads of the trash (limit " + std::to_string(kTrashReadsMax) + "); retry later"});
+  const std::shared_ptr<store::Reader> reader = storage_.engine().index().reader();
+  if (const auto opened = reader->renew(); !opened) return responder.fail(opened.error());
+  ++reading_;
+  const auto reply = std::make_shared<base::Result<std::string>>();
+  storage_.executor().run(
+      store::Lane::read,
+      [reader, reply, read = std::move(read)] {
+        *reply = read(*reader);
+        reader->reset();
+      },
+      [this, alive = alive_.flag(), reply, responder] {
+        if (!*alive) return;
+        --reading_;
+        *reply ? responder.ok(**reply) : responder.fail(reply->error());
+      });
+}
+
+}  // namespace cantle::partd

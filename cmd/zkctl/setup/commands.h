@@ -1,0 +1,29 @@
+// zkctl cert and zkctl setup. They only write local files.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cmd/zkctl/tool.h"
+
+namespace cantle::zkctl::setup {
+
+struct CertFlags {
+  std::string directory = ".", name;
+  std::vector<std::string> names, hosts;
+  std::string valid;  // empty: the default for the kind of certificate
+  std::string within = "30d";
+};
+base::Result<int> cert_ca(Tool& tool, const CertFlags& flags);
+base::Result<int> cert_issue(Tool& tool, const CertFlags& flags);
+base::Result<int> cert_renew(Tool& tool, const CertFlags& flags);
+base::Result<int> cert_list(Tool& tool, const CertFlags& flags);
+
+struct SetupFlags {
+  std::string directory;
+  std::vector<std::string> hosts;  // HOST or HOST=RACK
+  std::string config_dir, user;    // empty: as before, or the default
+};
+base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
+
+}  // namespace cantle::zkctl::setup

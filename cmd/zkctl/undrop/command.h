@@ -1,0 +1,19 @@
+// zkctl table undrop: creates a table with the definition of a dropped one, and copies its records out of the trash.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "cmd/zkctl/tool.h"
+
+namespace cantle::zkctl::undrop {
+
+struct UndropFlags {
+  std::string table, as, timeout = "30s";
+  uint32_t replicas = 0;  // 0: as many as the dropped table had
+  bool accept_loss = false, force = false;
+};
+
+base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags);
+
+}  // namespace cantle::zkctl::undrop

@@ -1,0 +1,66 @@
+#include "lib/coord/dropped_table.h"
+
+#include <algorithm>
+
+#include "lib/coord/layout.h"
+#include "lib/model/table_config.h"
+
+namespace cantle::coord {
+namespace {
+
+constexpr size_t kReplicaTagDigits = 10;
+
+std::vector<std::string> split_at(std::string_view text, char separator) {
+  std::vector<std::string> parts;
+  while (!text.empty()) {
+    parts.emplace_back(text.substr(0, text.find(separator)));
+    text.remove_prefix(std::min(parts.back().size() + 1, text.size()));
+  }
+  return parts;
+}
+
+}  // namespace
+
+std::string replica_tag(const model::AssignmentId& assignment) {
+  return to_string(assignment).substr(0, kReplicaTagDigits);
+}
+
+std::string dropped_table_text(const model::Metadata& final_map) {
+  Lines lines;
+  lines.add("keyspace", to_string(final_map.keyspace)).add("replication", to_string(final_map.replication));
+  lines.add("replicas", final_map.replicas);
+  for (const auto& [name, value] : final_map.options) lines.add("option." + name, value);
+  std::string tags;
+  size_t count = 0;
+  for (const auto& partition : final_map.partitions) {
+    const char* separator = tags.empty() ? "" : " ";
+    for (const auto& assignment : partition.assignments) {
+      if (!model::answers_reads(assignment.state)) continue;
+      tags.append(separator).append(replica_tag(assignment.id));
+      separator = ",";
+      ++count;
+    }
+  }
+  if (count <= kDroppedReplicasMax) lines.add("assignments", tags);
+  return dropped_text({final_map.name, final_map.txnseq}) + lines.text();
+}
+
+base::Result<DroppedTable> parse_dropped_table(std::string_view text) {
+  TRY_ASSIGN(const auto dropped, parse_dropped(text));
+  DroppedTable table{.name = dropped.table};
+  const auto lines = Lines::parse(text);
+  if (lines.find("keyspace") == nullptr) return table;
+  auto& definition = table.definition.emplace();
+  TRY_ASSIGN(definition.keyspace, model::parse_keyspace(lines.get("keyspace")));
+  definition.replication = lines.get("replication") == "quorum" ? model::Replication::quorum : model::Replication::push;
+  TRY_ASSIGN(const auto replicas, lines.need_number("replicas"));
+  definition.replicas = static_cast<uint32_t>(replicas);
+  for (const auto& rule : model::option_rules())
+    if (const auto* value = lines.find("option." + std::string(rule.name)))
+      definition.options[std::string(rule.name)] = *value;
+  for (const auto& partition : split_at(lines.get("assignments"), ' '))
+    table.partitions.push_back(split_at(partition, ','));
+  return table;
+}
+
+}  // namespace cantle::coord
