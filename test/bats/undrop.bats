@@ -5,10 +5,17 @@ load ../lib/cluster
 setup_file() { cluster_up --servers 4 --mdservers 1 --roles; }
 teardown_file() { cluster_down; }
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
-teardown() { cluster_diagnose; }
+teardown() {
+  cluster_diagnose
+  if [ -n "${MOUNTED:-}" ]; then cluster_down && umount "$MOUNTED"; fi
+}
 
 drop() { zkctl table drop "$1" --accept-loss; }
 definition() { zkctl table show "$1" --json | jq -c '[.keyspace, .replication, .replicas, .options, [.partitions[].begin]]'; }
+index_has_less_free_than() {
+  "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" status |
+    jq -e --argjson bytes "$1" '.counts[] | select(.name == "index_disk_free_bytes") | .value < $bytes'
+}
 trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
 
 @test "a dropped table returns with its records, expiry times, options and partitions" {
@@ -113,4 +120,23 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   wait_for 60 trashed_on lagging p1
   zkctl table undrop lagging
   assert_equal "$(partc dump lagging --format tsv)" $'changed\tnew'
+}
+
+@test "a copy that may not fit needs --force, because a full disk empties the trash" {
+  mkdir small
+  mount -t tmpfs -o size=48m tmpfs small || skip "cannot mount a tmpfs here"
+  MOUNTED=$PWD/small
+  export CLUSTER_DIR=$PWD/c
+  unset CANTLE_TOKEN_FILE CANTLE_ROLES_FILE CANTLE_AUDIT_LOG
+  cluster_up --servers 1 --mdservers 1 --replpush-arg "--index-dir=$MOUNTED" --partd-arg "--index-dir=$MOUNTED"
+  zkctl table create large --replicas 1
+  for n in {1..14}; do printf 'k%s\t%01000000d\n' "$n" "$n"; done >input
+  partc load large input --format tsv --timeout 2m
+  drop large
+  wait_for 60 index_has_less_free_than 40000000
+  run -5 zkctl table undrop large
+  assert_output --partial 'may not fit on p1'
+  mount -o remount,size=200m small
+  zkctl table undrop large --force --timeout 2m
+  partc verify large --against input --format tsv
 }
