@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/printable.h"
+#include "lib/client/gateway/sessions.h"
 #include "lib/io/address.h"
 #include "lib/rpc/identity.h"
 
@@ -10,7 +11,7 @@ namespace cantle::httpgate {
 
 namespace {
 
-constexpr size_t kTokenMax = 4096;
+using gateway::kTokenMax;
 
 std::string_view without_port(std::string_view host) {
   return host.starts_with('[') ? host.substr(1, host.find(']') - 1) : host.substr(0, host.rfind(':'));

@@ -1,42 +1,19 @@
 #include "cmd/httpgate/config.h"
 
 #include "lib/base/printable.h"
-#include "lib/daemon/duration.h"
+#include "lib/client/gateway/setup.h"
 
 namespace cantle::httpgate {
 
 using base::Code;
-
-namespace {
-
-base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text) {
-  auto duration = daemon::parse_duration(text);
-  if (!duration) return base::fail(std::move(duration).error().wrap(flag));
-  if (duration->count() == 0) return base::fail(Code::usage, flag + " must be greater than 0");
-  return duration;
-}
-
-}  // namespace
+using gateway::positive_duration;
 
 base::Result<std::vector<io::Address>> listen_addresses(const Flags& flags) {
-  std::vector<io::Address> addresses;
-  for (const auto& text : flags.listen) {
-    const auto address = io::parse_address(text);
-    if (!address) return base::fail(Code::usage, "--listen: " + address.error().text);
-    addresses.push_back(*address);
-  }
-  if (addresses.empty()) return base::fail(Code::usage, "--listen needs at least one address");
-  return addresses;
+  return gateway::listen_addresses(flags.listen);
 }
 
 base::Result<io::TlsSettings> https_settings(const Flags& flags) {
-  if (flags.https_cert.empty() != flags.https_key.empty())
-    return base::fail(Code::usage, "set both --https-cert and --https-key, or neither");
-  io::TlsSettings settings{.cert = flags.https_cert, .key = flags.https_key};
-  if (const auto& cluster = flags.global.tls; settings.cert.empty() && !cluster.cert.empty())
-    settings = {.cert = cluster.cert, .key = cluster.key, .mode = cluster.mode};
-  settings.client_auth = "none";
-  return settings;
+  return gateway::listener_tls(flags.global, {"https", flags.https_cert, flags.https_key});
 }
 
 base::Result<GatewayOptions> gateway_options(const Flags& flags) {

@@ -3,9 +3,7 @@
 
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
-#include "lib/base/log.h"
-#include "lib/client/endpoints/endpoints.h"
-#include "lib/coord/sync_session.h"
+#include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/loop.h"
@@ -17,46 +15,11 @@ namespace {
 using namespace cantle;
 using namespace cantle::httpgate;
 
-// Owns what a Discovery points to.
-struct Cluster {
-  std::unique_ptr<coord::SyncSession> session;
-  std::unique_ptr<client::CoordServers> servers;
-  Discovery discovery;
-};
-
-base::Result<Cluster> find_cluster(io::Loop& loop, const Flags& flags) {
-  Cluster cluster;
-  if (!flags.endpoints.empty()) {
-    TRY_ASSIGN(cluster.discovery.endpoints, client::parse_endpoints(flags.endpoints));
-    return cluster;
-  }
-  TRY_ASSIGN(const auto url, daemon::need_coord(flags.global));
-  TRY_ASSIGN(cluster.session, coord::SyncSession::open(loop, {.url = url, .must_exist = true, .read_only = true}));
-  const coord::Layout layout(flags.global.cluster);
-  const auto node = cluster.session->get(layout.format());
-  if (!node && node.error().code == base::Code::not_found)
-    return base::fail(base::Code::not_found,
-                      "no cluster " + flags.global.cluster + " at " + url + "; create it with zkctl init");
-  if (!node) return base::fail(node.error());
-  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
-  cluster.servers = std::make_unique<client::CoordServers>(loop, cluster.session->session(), layout);
-  cluster.servers->refresh([] {});
-  cluster.discovery = {.servers = cluster.servers.get(), .cluster = format.cluster};
-  return cluster;
-}
-
 base::Status listen_all(http::Server& server, const Flags& flags, const std::shared_ptr<io::Tls>& https) {
   TRY_ASSIGN(const auto addresses, listen_addresses(flags));
   for (const auto& address : addresses) {
     TRY(server.listen(address, https));
-    const bool tcp = address.kind == io::Address::Kind::tcp;
-    const auto bound = server.address();
-    base::log(base::Level::info, "listening",
-              {{"address", to_string(bound)}, {"scheme", tcp && https ? "https" : "http"}});
-    if (tcp && !io::is_loopback(bound) && (!https || https->mode() != io::Tls::Mode::require))
-      base::log(base::Level::warn, "insecure_listener",
-                {{"address", to_string(bound)},
-                 {"hint", "tokens and records can travel without TLS; set --https-cert and --https-key"}});
+    gateway::log_listener(server.address(), https.get(), "http", "https");
   }
   return base::ok();
 }
@@ -74,7 +37,7 @@ base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(const auto settings, https_settings(flags));
   TRY_ASSIGN(const auto https, io::Tls::load(settings));
   io::Loop loop;
-  TRY_ASSIGN(const auto cluster, find_cluster(loop, flags));
+  TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   Monitor monitor(loop);
   monitor.set_slow_ms(flags.monitoring.slow_request_ms);
   options.observe = std::bind_front(&Monitor::record, &monitor);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <ctime>
 
 #include "lib/http/gzip.h"
 #include "lib/io/loop.h"
@@ -22,6 +23,16 @@ base::Code code_of(const Rejection& why) {
   return why.status == 413 || why.status == 431 ? base::Code::too_large : base::Code::malformed;
 }
 
+const std::string& http_date(Context& context) {
+  const auto second = context.loop.wall_ms() / 1000;
+  if (std::exchange(context.date_second, second) == second && !context.date.empty()) return context.date;
+  const auto seconds = static_cast<std::time_t>(second);
+  std::tm time{};
+  std::array<char, 40> text{};
+  ::gmtime_r(&seconds, &time);
+  return context.date.assign(text.data(), std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &time));
+}
+
 }  // namespace
 
 Connection::Connection(Context& context, std::unique_ptr<io::Conn> conn, std::function<void()> closed)
@@ -37,7 +48,7 @@ Connection::Connection(Context& context, std::unique_ptr<io::Conn> conn, std::fu
 Connection::~Connection() {
   if (exchange_) exchange_->on_closed_ = nullptr;  // the server is being destroyed
   detach();
-  context_.unsent_bytes -= unsent_;
+  context_.unsent.recount(unsent_, 0);
 }
 
 void Connection::on_bytes(io::Conn&, std::string_view bytes) {
@@ -128,7 +139,7 @@ void Connection::write_response(const Response& response, bool stream) {
 
   auto& out = conn_->output();
   out.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ").append(reason_phrase(response.status));
-  out.append("\r\nDate: ").append(context_.date);
+  out.append("\r\nDate: ").append(http_date(context_));
   // No response may be cached, or rendered or embedded by a browser as anything but its declared type.
   out.append(
       "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
@@ -163,20 +174,19 @@ void Connection::write_chunk(std::string_view bytes) {
 void Connection::wrote() {
   conn_->wrote();
   if (!std::exchange(delivering_, true)) active_ = context_.loop.now();
-  count_unsent();
-  if (context_.unsent_bytes > context_.options.unsent_bytes_max) context_.output_over_limit();
+  count_buffered();
+  if (context_.unsent.used > context_.unsent.limit) context_.unsent.exceeded();
 }
 
-size_t Connection::count_unsent() {
-  context_.unsent_bytes -= std::exchange(unsent_, conn_->unsent());
-  context_.unsent_bytes += unsent_;
+size_t Connection::count_buffered() {
+  context_.unsent.recount(unsent_, conn_->unsent());
   return unsent_;
 }
 
 bool Connection::congested() {
   // Once half of the total is in use, each connection buffers only one write.
-  const bool scarce = context_.unsent_bytes > context_.options.unsent_bytes_max / 2;
-  if (count_unsent() < (scarce ? 1 : io::kOutputHigh)) return false;
+  const bool scarce = context_.unsent.used > context_.unsent.limit / 2;
+  if (count_buffered() < (scarce ? 1 : io::kOutputHigh)) return false;
   conn_->request_drained();
   return true;
 }

@@ -11,7 +11,7 @@
 #include "lib/http/exchange.h"
 #include "lib/http/options.h"
 #include "lib/http/parser.h"
-#include "lib/io/conn.h"
+#include "lib/io/connection_set.h"
 
 namespace cantle::http {
 
@@ -21,9 +21,9 @@ struct Context {
   Options options;
   Handler handler;
   std::shared_ptr<Usage> usage = std::make_shared<Usage>();
-  std::string date{};       // for the Date header
-  size_t unsent_bytes = 0;  // of all connections, as last counted
-  std::function<void()> output_over_limit{};
+  io::BufferBudget unsent{options.unsent_bytes_max};
+  base::WallMs date_second = 0;
+  std::string date{};  // the Date header for that second
 };
 
 class Connection final : public io::ConnHandler, public std::enable_shared_from_this<Connection> {
@@ -33,9 +33,9 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   ~Connection();
 
   void check_deadlines();
-  void drain();           // closes after the current response; cuts a stream short
-  void close();           // at once
-  size_t count_unsent();  // also updates the total in the context
+  void drain();             // closes after the current response; cuts a stream short
+  void close();             // at once
+  size_t count_buffered();  // also updates the total in the context
   base::Instant last_active() const { return active_; }
   // Answers the first request with this error. Waiting for the request lets a TLS handshake finish.
   void refuse(Rejection why) { refusal_ = std::move(why); }
@@ -69,7 +69,7 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   std::optional<Rejection> refusal_;
   std::unique_ptr<Reservation> reservation_;  // of the request being received
   int64_t delivered_ = 0;                     // bytes_delivered() at the last deadline check
-  size_t unsent_ = 0;                         // this connection's part of Context::unsent_bytes
+  size_t unsent_ = 0;                         // this connection's part of Context::unsent
   base::Instant request_start_, active_;
   bool receiving_ = false, continued_ = false, processing_ = false, paused_ = false;
   bool eof_ = false, last_request_ = false, draining_ = false;

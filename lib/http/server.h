@@ -7,13 +7,9 @@
 // Threads: the loop's.
 #pragma once
 
-#include <map>
-
 #include "lib/http/exchange.h"
 #include "lib/http/options.h"
-#include "lib/io/listener.h"
-#include "lib/io/log_gate.h"
-#include "lib/io/timer.h"
+#include "lib/io/connection_set.h"
 
 namespace cantle::http {
 
@@ -26,25 +22,15 @@ class Server {
 
   base::Status listen(const io::Address& address);                                // with the loop's TLS settings
   base::Status listen(const io::Address& address, std::shared_ptr<io::Tls> tls);  // null: plaintext
-  io::Address address() const { return listeners_.back()->address(); }  // of the last listen(), with its actual port
+  io::Address address() const { return address_; }  // of the last listen(), with its actual port
   size_t connections() const { return connections_.size(); }
   // Stops accepting, answers the requests in progress, cuts streams short and calls `done` when no connection is left.
   void drain(std::function<void()> done);
 
  private:
-  void accept(std::unique_ptr<io::Conn> conn);
-  void remove(uint64_t id);
-  void tick();
-  void shed_output();
-
   std::unique_ptr<Context> context_;
-  std::map<uint64_t, std::shared_ptr<Connection>> connections_;
-  uint64_t next_id_ = 0;
-  std::vector<std::unique_ptr<io::Listener>> listeners_;
-  std::function<void()> drained_;
-  io::Timer timer_;  // runs while there are connections
-  io::Timer shed_timer_;
-  io::LogGate shed_log_;
+  io::ConnectionSet<Connection> connections_;
+  io::Address address_;
 };
 
 }  // namespace cantle::http

@@ -1,4 +1,4 @@
-#include "cmd/httpgate/sessions.h"
+#include "lib/client/gateway/sessions.h"
 
 #include <algorithm>
 #include <tuple>
@@ -7,7 +7,7 @@
 #include "lib/client/route_maps.h"
 #include "lib/io/loop.h"
 
-namespace cantle::httpgate {
+namespace cantle::gateway {
 
 namespace {
 
@@ -98,4 +98,4 @@ void Sessions::close_idle() {
   });
 }
 
-}  // namespace cantle::httpgate
+}  // namespace cantle::gateway

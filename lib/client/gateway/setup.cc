@@ -1,0 +1,70 @@
+#include "lib/client/gateway/setup.h"
+
+#include "lib/base/log.h"
+#include "lib/client/endpoints/endpoints.h"
+#include "lib/daemon/duration.h"
+
+namespace cantle::gateway {
+
+base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& global,
+                                   const std::vector<std::string>& endpoints) {
+  Cluster cluster;
+  if (!endpoints.empty()) {
+    TRY_ASSIGN(cluster.discovery.endpoints, client::parse_endpoints(endpoints));
+    return cluster;
+  }
+  TRY_ASSIGN(const auto url, daemon::need_coord(global));
+  TRY_ASSIGN(cluster.session, coord::SyncSession::open(loop, {.url = url, .must_exist = true, .read_only = true}));
+  const coord::Layout layout(global.cluster);
+  const auto node = cluster.session->get(layout.format());
+  if (!node && node.error().code == base::Code::not_found)
+    return base::fail(base::Code::not_found,
+                      "no cluster " + global.cluster + " at " + url + "; create it with zkctl init");
+  if (!node) return base::fail(node.error());
+  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
+  cluster.servers = std::make_unique<client::CoordServers>(loop, cluster.session->session(), layout);
+  cluster.servers->refresh([] {});
+  cluster.discovery = {.servers = cluster.servers.get(), .cluster = format.cluster};
+  return cluster;
+}
+
+base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text) {
+  auto duration = daemon::parse_duration(text);
+  if (!duration) return base::fail(std::move(duration).error().wrap(flag));
+  if (duration->count() == 0) return base::fail(base::Code::usage, flag + " must be greater than 0");
+  return duration;
+}
+
+base::Result<std::vector<io::Address>> listen_addresses(const std::vector<std::string>& texts) {
+  std::vector<io::Address> addresses;
+  for (const auto& text : texts) {
+    const auto address = io::parse_address(text);
+    if (!address) return base::fail(base::Code::usage, "--listen: " + address.error().text);
+    addresses.push_back(*address);
+  }
+  if (addresses.empty()) return base::fail(base::Code::usage, "--listen needs at least one address");
+  return addresses;
+}
+
+base::Result<io::TlsSettings> listener_tls(const daemon::GlobalFlags& global, const ListenerCertificate& own) {
+  if (own.cert.empty() != own.key.empty())
+    return base::fail(base::Code::usage, "set both --" + own.prefix + "-cert and --" + own.prefix + "-key, or neither");
+  io::TlsSettings settings{.cert = own.cert, .key = own.key};
+  if (const auto& cluster = global.tls; settings.cert.empty() && !cluster.cert.empty())
+    settings = {.cert = cluster.cert, .key = cluster.key, .mode = cluster.mode};
+  settings.client_auth = "none";
+  return settings;
+}
+
+void log_listener(const io::Address& bound, const io::Tls* tls, const std::string& scheme, const std::string& prefix) {
+  const bool tcp = bound.kind == io::Address::Kind::tcp;
+  base::log(base::Level::info, "listening",
+            {{"address", to_string(bound)}, {"scheme", tcp && tls != nullptr ? scheme + "s" : scheme}});
+  if (tcp && !io::is_loopback(bound) && (tls == nullptr || tls->mode() != io::Tls::Mode::require))
+    base::log(
+        base::Level::warn, "insecure_listener",
+        {{"address", to_string(bound)},
+         {"hint", "tokens and records can travel without TLS; set --" + prefix + "-cert and --" + prefix + "-key"}});
+}
+
+}  // namespace cantle::gateway

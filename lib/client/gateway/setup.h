@@ -1,0 +1,33 @@
+// What httpgate and respgate derive from their flags in the same way.
+#pragma once
+
+#include "lib/client/gateway/sessions.h"
+#include "lib/coord/sync_session.h"
+#include "lib/daemon/app.h"
+#include "lib/io/tls.h"
+
+namespace cantle::gateway {
+
+// Owns what its Discovery points to.
+struct Cluster {
+  std::unique_ptr<coord::SyncSession> session;
+  std::unique_ptr<client::CoordServers> servers;
+  Discovery discovery;
+};
+// Uses the coordination service if there are no endpoints.
+base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& global,
+                                   const std::vector<std::string>& endpoints);
+
+base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text);
+base::Result<std::vector<io::Address>> listen_addresses(const std::vector<std::string>& texts);
+
+// The flags that give the gateway's own certificate for its clients: --PREFIX-cert and --PREFIX-key.
+struct ListenerCertificate {
+  std::string prefix, cert, key;
+};
+// Without that certificate, the listeners use the certificate and mode of the cluster connections.
+base::Result<io::TlsSettings> listener_tls(const daemon::GlobalFlags& global, const ListenerCertificate& own);
+// Logs the address, with a warning if other hosts can reach it without TLS.
+void log_listener(const io::Address& bound, const io::Tls* tls, const std::string& scheme, const std::string& prefix);
+
+}  // namespace cantle::gateway
