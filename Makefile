@@ -20,16 +20,18 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 # --- what it needs (Debian 12) ---------------------------------------------------------------
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
-  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev
+  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev \
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-14-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema
+  libclang-rt-14-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
+  redis-server redis-tools python3-redis python3-django-redis
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
-PEERS_DEPS := redis-server etcd-server etcd-client time libnghttp2-dev wrk
+PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -82,6 +84,7 @@ NEEDS_meta := store coord wire io route proto model base
 NEEDS_host := store coord wire io model base
 NEEDS_client := daemon coord rpc wire io route proto model base
 NEEDS_partd := metrics http client host store $(NEEDS_client)
+NEEDS_respgate := client $(NEEDS_client)
 NEEDS_zkctl := client meta $(NEEDS_meta) $(NEEDS_client)
 # What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
 NEEDS_support := base
@@ -105,7 +108,7 @@ objects = $(call obj,$(foreach v,$(sort $(filter UNITS_$(1) UNITS_$(1)/%,$(.VARI
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG)$(SAN),)
 $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ cmd/partd/main cmd/partc/main \
-  cmd/replpush/main cmd/httpgate/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
+  cmd/replpush/main cmd/httpgate/main cmd/respgate/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og -Wno-maybe-uninitialized
 # Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
@@ -180,6 +183,7 @@ endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
+$(B)/bin/respgate $(B)/test/unit_respgate: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 LIBRARY := libcantle.so.0
@@ -286,6 +290,7 @@ FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(ad
 FUZZ_SOURCES += lib/proto/watch/cursor.cc
 FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc)
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
+FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/data/value.cc
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc

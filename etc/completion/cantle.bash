@@ -16,4 +16,4 @@ _cantle() {
   mapfile -t COMPREPLY < <("${1/#\~\//$HOME/}" __complete "${words[@]:1}" 2>/dev/null | cut -f1)
 }
 
-complete -o default -F _cantle cantle-local httpgate mdserver partc partd replpush routegen splitter zkctl
+complete -o default -F _cantle cantle-local httpgate mdserver partc partd replpush respgate routegen splitter zkctl

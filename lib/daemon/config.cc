@@ -10,8 +10,8 @@
 namespace cantle::daemon {
 namespace {
 
-constexpr auto kPrograms = std::to_array<std::string_view>(
-    {"mdserver", "partd", "replpush", "splitter", "routegen", "zkctl", "partc", "cantle-local", "httpgate"});
+constexpr auto kPrograms = std::to_array<std::string_view>({"mdserver", "partd", "replpush", "splitter", "routegen",
+                                                            "zkctl", "partc", "cantle-local", "httpgate", "respgate"});
 // May stand at the top of the file although not every program has them.
 constexpr auto kSharedKeys = std::to_array<std::string_view>(
     {"coord", "cluster", "log-level", "output", "json", "token-file", "id", "data-dir", "listen", "socket", "advertise",
@@ -90,8 +90,8 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
   std::map<const CLI::Option*, ConfigLine> own, of_partd, shared;
   for (auto& setting : read_settings(input)) {
     const std::string section = setting.sections.empty() ? "" : setting.sections.front();
-    // These two run next to a server, which already uses the host's address.
-    if (section.empty() && setting.name == "listen" && (program_ == "replpush" || program_ == "httpgate")) continue;
+    // These run next to a server, which already uses the host's address.
+    if (section.empty() && setting.name == "listen" && (program_ == "replpush" || program_.ends_with("gate"))) continue;
     if (program_ == "replpush" && section == "partd" && setting.name == "index-dir") {
       setting.sections.clear();
       if (const auto* option = option_of(setting)) add_setting(of_partd, *option, setting);

@@ -2,7 +2,7 @@
 # Command-line behaviour that all programs share: JSON errors, subcommand help and shell completion.
 load ../lib/cluster
 
-PROGRAMS=(mdserver partd replpush routegen splitter zkctl partc httpgate)
+PROGRAMS=(mdserver partd replpush routegen splitter zkctl partc httpgate respgate)
 COMPLETION=$BATS_TEST_DIRNAME/../../etc/completion
 
 setup() {

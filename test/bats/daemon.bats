@@ -2,7 +2,7 @@
 # What all programs do alike: flags, configuration, exit statuses, readiness, sockets from the service manager, units.
 load ../lib/cluster
 
-PROGRAMS=(mdserver partd replpush routegen splitter zkctl partc httpgate)
+PROGRAMS=(mdserver partd replpush routegen splitter zkctl partc httpgate respgate)
 DAEMONS=(mdserver partd replpush)
 
 setup() {

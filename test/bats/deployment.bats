@@ -56,6 +56,7 @@ host_works() {
     [[ $unit == */mdserver@.service ]] || start_unit "$(basename "$unit" .service)" p1
   done
   wait_for 30 grep -q ' ready ' httpgate.log
+  wait_for 30 grep -q ' ready ' respgate.log
   host_works
   assert_exists var/lib/cantle-index/p1/data.mdb
 }

@@ -41,7 +41,7 @@ page() { zkctl status --html >page.html && "$ROOT/test/lib/page_text.py" <page.h
 page_matches() { page | grep -E "$1"; }
 
 @test "the manual lists exactly the metrics and alerts that exist" {
-  for program in partd mdserver replpush splitter routegen httpgate; do
+  for program in partd mdserver replpush splitter routegen httpgate respgate; do
     "$program" --list-metrics --json >>catalog
   done
   jq -r '"\(.name){\(.labels)} \(.type)" | sub("{}"; "")' catalog | sort -u >listed
@@ -66,6 +66,7 @@ page_matches() { page | grep -E "$1"; }
 @test "every daemon exports what it lists, and counts requests exactly" {
   up --auto
   start gate httpgate run --listen 127.0.0.1:0
+  start resp respgate run --listen 127.0.0.1:0 --table t
   wait_for 30 has p1 'cantle_replicas{table="t",state="serving"}' '== 1'
   for key in a b c; do rpc p1 put '{"table": "t", "key": "'$key'", "value": "v"}'; done
   run -1 rpc p1 get '{"table": "t", "key": "none"}'
@@ -86,7 +87,7 @@ page_matches() { page | grep -E "$1"; }
   wait_for 30 has routegen cantle_controller_active '== 1'
 
   optional='cantle_conditions|cantle_certificate_expiry|cantle_clock_offset'
-  for pair in p1:partd m1:mdserver r1:replpush splitter:splitter routegen:routegen gate:httpgate; do
+  for pair in p1:partd m1:mdserver r1:replpush splitter:splitter routegen:routegen gate:httpgate resp:respgate; do
     scrape "${pair%:*}" >scraped
     promtool check metrics <scraped
     diff <("${pair#*:}" --list-metrics -o name | grep -vE "$optional" | sort) \

@@ -1,0 +1,174 @@
+#include "cmd/respgate/commands/arguments.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kPatternMax = 1024;
+
+char lower_char(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
+
+// Consumes the pattern's first element, which is not a star, and reports whether it matches `c`.
+bool take_match(std::string_view& pattern, char c) {
+  const auto take = [&] {
+    const char first = pattern[0];
+    pattern.remove_prefix(1);
+    return first;
+  };
+  const char first = take();
+  if (first == '\\' && !pattern.empty()) return take() == c;
+  if (first != '[') return first == '?' || first == c;
+  const bool negated = pattern.starts_with('^');
+  if (negated) take();
+  bool found = false;
+  while (!pattern.empty()) {
+    const char low = take();
+    if (low == ']') break;
+    if (low == '\\' && !pattern.empty()) {
+      found = take() == c || found;
+    } else if (pattern.size() >= 2 && pattern[0] == '-') {
+      take();
+      const char high = take();
+      found = found || (c >= std::min(low, high) && c <= std::max(low, high));
+    } else {
+      found = found || low == c;
+    }
+  }
+  return found != negated;
+}
+
+}  // namespace
+
+tl::unexpected<base::Error> subcommand_error(const Args& args) {
+  return refuse("unknown subcommand '" + args[1].substr(0, 128) + "' or wrong number of arguments for '" +
+                lower(args[0]) + "'; respgate(8) lists the supported subcommands");
+}
+
+std::string lower(std::string_view text) {
+  std::string out(text);
+  std::ranges::transform(out, out.begin(), lower_char);
+  return out;
+}
+
+bool is_word(std::string_view arg, std::string_view lower_case_word) {
+  return std::ranges::equal(arg, lower_case_word, {}, lower_char);
+}
+
+bool glob_matches(std::string_view pattern, std::string_view text) {
+  // Only the last star needs backtracking.
+  std::optional<std::string_view> after_star;
+  std::string_view resume;
+  while (!text.empty()) {
+    if (pattern.starts_with('*')) {
+      pattern.remove_prefix(1);
+      after_star = pattern;
+      resume = text;
+    } else if (!pattern.empty() && take_match(pattern, text[0])) {
+      text.remove_prefix(1);
+    } else if (after_star) {
+      pattern = *after_star;
+      resume.remove_prefix(1);
+      text = resume;
+    } else {
+      return false;
+    }
+  }
+  return pattern.find_first_not_of('*') == std::string_view::npos;
+}
+
+base::Status check_pattern(std::string_view pattern) {
+  if (pattern.size() > kPatternMax) return refuse("a pattern is limited to " + std::to_string(kPatternMax) + " bytes");
+  return base::ok();
+}
+
+base::Result<int64_t> integer_arg(std::string_view arg) {
+  return integer_arg(arg, INT64_MIN, "value is not an integer or out of range");
+}
+
+base::Result<int64_t> integer_arg(std::string_view arg, int64_t least, const char* message) {
+  const auto value = parse_integer(arg);
+  if (!value || *value < least) return refuse(message);
+  return *value;
+}
+
+base::Result<int64_t> count_arg(std::string_view arg) {
+  return integer_arg(arg, 0, "value is out of range, must be positive");
+}
+
+base::Result<int64_t> negatable_arg(std::string_view arg) {
+  TRY(integer_arg(arg));
+  return integer_arg(arg, -INT64_MAX,
+                     "value is out of range, value must between -9223372036854775807 and 9223372036854775807");
+}
+
+base::Result<double> score_arg(const std::string& arg) {
+  if (const auto score = parse_double(arg)) return *score;
+  return refuse("value is not a valid float");
+}
+
+base::Result<int64_t> checked_sum(int64_t a, int64_t b) {
+  int64_t sum = 0;
+  if (__builtin_add_overflow(a, b, &sum)) return refuse("increment or decrement would overflow");
+  return sum;
+}
+
+base::Result<std::string> checked_float_sum(long double a, long double b) {
+  if (!std::isfinite(a + b)) return refuse("increment would produce NaN or Infinity");
+  return format_long_double(a + b);
+}
+
+Slice slice(int64_t start, int64_t stop, size_t size) {
+  const auto length = static_cast<int64_t>(size);
+  start = start < 0 ? std::max<int64_t>(start + length, 0) : start;
+  stop = stop < 0 ? stop + length : std::min(stop, length - 1);
+  if (start > stop) return {};
+  return {static_cast<size_t>(start), static_cast<size_t>(stop) + 1};
+}
+
+base::Result<MultiPop> multi_pop_args(const Args& args, std::string_view front, std::string_view back) {
+  TRY_ASSIGN(const auto keys, integer_arg(args[1], 1, "numkeys should be greater than 0"));
+  const size_t end_at = 2 + static_cast<size_t>(keys);
+  if (end_at >= args.size() || !(is_word(args[end_at], front) || is_word(args[end_at], back))) return syntax_error();
+  MultiPop pop{std::span(args).subspan(2, keys), is_word(args[end_at], front)};
+  if (end_at + 1 == args.size()) return pop;
+  if (end_at + 2 == args.size() || !is_word(args[end_at + 1], "count")) return syntax_error();
+  TRY_ASSIGN(pop.count, integer_arg(args[end_at + 2], 1, "count should be greater than 0"));
+  if (end_at + 3 < args.size()) return syntax_error();
+  return pop;
+}
+
+base::Result<uint64_t> cursor_arg(std::string_view arg) {
+  uint64_t cursor = 0;
+  const auto [end, error] = std::from_chars(arg.data(), arg.data() + arg.size(), cursor);
+  if (error != std::errc() || end != arg.data() + arg.size()) return refuse("invalid cursor");
+  return cursor;
+}
+
+base::Result<ScanOptions> scan_options(const Args& args, size_t first) {
+  ScanOptions options;
+  for (size_t i = first; i < args.size(); ++i) {
+    if ((is_word(args[0], "hscan") && is_word(args[i], "novalues")) ||
+        (is_word(args[0], "zscan") && is_word(args[i], "noscores"))) {
+      options.names_only = true;
+    } else if (i + 1 == args.size()) {
+      return syntax_error();
+    } else if (is_word(args[i], "count")) {
+      TRY_ASSIGN(options.count, integer_arg(args[++i]));
+      if (options.count < 1) return syntax_error();
+    } else if (is_word(args[i], "match")) {
+      options.pattern = args[++i];
+      TRY(check_pattern(options.pattern));
+    } else if (is_word(args[0], "scan") && is_word(args[i], "type")) {
+      options.type = lower(args[++i]);
+    } else {
+      return syntax_error();
+    }
+  }
+  return options;
+}
+
+}  // namespace cantle::respgate

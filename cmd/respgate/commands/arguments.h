@@ -1,0 +1,63 @@
+// Parsing of the arguments that several commands share, with the error replies of Redis.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "cmd/respgate/commands/command.h"
+
+namespace cantle::respgate {
+
+inline auto refuse(const std::string& text) { return base::fail(base::Code::invalid, "ERR " + text); }
+inline auto syntax_error() { return refuse("syntax error"); }
+inline auto arity_error(std::string_view name) {
+  return refuse("wrong number of arguments for '" + std::string(name) + "' command");
+}
+inline Reply reply_of(Outcome outcome) { return outcome ? std::move(*outcome) : Reply::error(outcome.error().text); }
+// For a command with subcommands.
+tl::unexpected<base::Error> subcommand_error(const Args& args);
+
+std::string lower(std::string_view text);
+bool is_word(std::string_view arg, std::string_view lower_case_word);
+inline bool is_flush_mode(std::span<const std::string> rest) {
+  return rest.empty() || (rest.size() == 1 && (is_word(rest[0], "sync") || is_word(rest[0], "async")));
+}
+// Redis's glob patterns: *, ?, [a-z], [^a] and backslash.
+bool glob_matches(std::string_view pattern, std::string_view text);
+base::Status check_pattern(std::string_view pattern);  // limits its length, and with that the time of a match
+
+base::Result<int64_t> integer_arg(std::string_view arg);
+// `message` is the error for anything but an integer of at least `least`.
+base::Result<int64_t> integer_arg(std::string_view arg, int64_t least, const char* message);
+base::Result<int64_t> count_arg(std::string_view arg);      // not negative
+base::Result<int64_t> negatable_arg(std::string_view arg);  // not the lowest integer
+base::Result<double> score_arg(const std::string& arg);
+base::Result<int64_t> checked_sum(int64_t a, int64_t b);
+base::Result<std::string> checked_float_sum(long double a, long double b);
+
+// Converts inclusive indexes, which count from the end if negative, to a half-open range within `size`.
+struct Slice {
+  size_t begin = 0, end = 0;
+};
+Slice slice(int64_t start, int64_t stop, size_t size);
+
+// LMPOP and ZMPOP: numkeys key... END [COUNT count], where END is `front` or `back`.
+struct MultiPop {
+  std::span<const std::string> keys{};
+  bool from_front = false;
+  int64_t count = 1;
+};
+base::Result<MultiPop> multi_pop_args(const Args& args, std::string_view front, std::string_view back);
+
+// SCAN and its relatives: cursor [MATCH pattern] [COUNT count] [TYPE type], and NOVALUES or NOSCORES.
+struct ScanOptions {
+  std::string pattern = "*";
+  int64_t count = 10;
+  std::optional<std::string> type{};
+  bool names_only = false;
+};
+base::Result<uint64_t> cursor_arg(std::string_view arg);
+base::Result<ScanOptions> scan_options(const Args& args, size_t first);
+
+}  // namespace cantle::respgate

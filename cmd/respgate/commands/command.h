@@ -1,0 +1,88 @@
+// The command table. Dispatch, COMMAND, scripts and the check of the manual all use it.
+//
+// Each family of commands defines its rows next to its handlers.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <span>
+#include <utility>
+#include <variant>
+
+#include "cmd/respgate/data/view.h"
+#include "cmd/respgate/protocol/parser.h"
+#include "cmd/respgate/protocol/reply.h"
+
+namespace cantle::respgate {
+
+struct Caller;
+struct Command;
+
+using Outcome = base::Result<Reply>;  // an error's text is the whole error reply, such as "ERR syntax error"
+using Respond = std::function<void(Outcome)>;
+
+struct Call {
+  const Command& command;
+  const Args& args;
+  View& view;
+  bool resp3 = false;
+
+  const std::string& key() const { return args[1]; }
+};
+
+// Reads and writes the view and has no other effect, because it may run several times.
+using DataHandler = Outcome (*)(const Call&);
+// Uses only the state of the connection and the gateway. Runs once.
+using LocalHandler = Outcome (*)(Caller&, const Args&);
+// Sends its own requests, after the connection's earlier commands have finished. Not allowed in MULTI.
+using AsyncHandler = void (*)(const std::shared_ptr<Caller>&, const Args&, const Respond&);
+
+struct Command {
+  enum Flag : uint8_t {
+    read = 1,
+    write = 2,
+    script = 4,     // runs a script
+    no_auth = 8,    // allowed before authentication
+    unqueued = 16,  // runs at once in MULTI
+  };
+  struct Keys {
+    int first = 0, last = 0, step = 0;  // a negative `last` counts from the end
+    int count_at = 0;                   // the argument that says how many further keys follow it
+  };
+
+  std::string_view name;
+  int arity = 0;  // including the name; negative: at least that many
+  unsigned flags = 0;
+  Keys keys{};
+  std::variant<std::monostate, DataHandler, LocalHandler, AsyncHandler> handler{};
+
+  std::vector<size_t> key_positions(const Args& args) const;
+  bool has(Flag flag) const { return (flags & flag) != 0; }
+  bool accepts(size_t count) const {
+    return arity < 0 ? std::cmp_greater_equal(count, -arity) : std::cmp_equal(count, arity);
+  }
+};
+
+constexpr Command::Keys kNoKeys{}, kOneKey{1, 1, 1}, kTwoKeys{1, 2, 1}, kAllKeys{1, -1, 1};
+constexpr unsigned kRead = Command::read, kWrite = Command::write;
+
+const Command* find_command(std::string_view name);  // in any case; null if unknown
+std::span<const Command> all_commands();
+
+using Commands = std::vector<Command>;
+Commands string_commands();
+Commands key_commands();
+Commands hash_commands();
+Commands list_commands();
+Commands set_commands();
+Commands sorted_set_commands();
+Commands sorted_range_commands();
+Commands combining_commands();
+Commands sampling_commands();
+Commands script_commands();
+Commands connection_commands();
+Commands transaction_commands();
+Commands server_commands();
+Commands keyspace_commands();
+
+}  // namespace cantle::respgate

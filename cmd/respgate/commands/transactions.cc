@@ -1,0 +1,54 @@
+// MULTI and WATCH. admit() queues the commands and handles EXEC.
+#include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/server/caller.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+Outcome multi(Caller& caller, const Args&) {
+  if (caller.multi) return refuse("MULTI calls can not be nested");
+  caller.multi.emplace();
+  return Reply::ok();
+}
+
+Outcome unwatch(Caller& caller, const Args&) {
+  caller.unwatch();
+  return Reply::ok();
+}
+
+Outcome discard(Caller& caller, const Args& args) {
+  if (!caller.multi) return refuse("DISCARD without MULTI");
+  caller.multi.reset();
+  return unwatch(caller, args);
+}
+
+void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
+  const auto record = [caller, done](base::Result<Snapshot> snapshot) {
+    if (!snapshot) {
+      caller->watch_failed = true;
+      return done(base::fail(resp_error(snapshot.error(), false)));
+    }
+    for (const auto& [key, state] : *snapshot) caller->watched[key] = {.found = state.found, .version = state.version};
+    done(Reply::ok());
+  };
+  Set keys;
+  for (const auto& key : std::span(args).subspan(1))
+    if (is_storable(key) && !caller->watched.contains(key)) keys.insert(key);
+  if (keys.size() + caller->watched.size() > model::kTxnKeysMax)
+    return record(base::fail(base::Code::too_large, "a connection can watch at most 1000 keys"));
+  if (keys.empty()) return done(Reply::ok());
+  caller->table->read({keys.begin(), keys.end()}, caller->table->timeout(), record);
+}
+
+}  // namespace
+
+Commands transaction_commands() {
+  return {
+      {"discard", 1, Command::unqueued, kNoKeys, discard}, {"exec", 1, Command::unqueued},
+      {"multi", 1, Command::unqueued, kNoKeys, multi},     {"unwatch", 1, 0, kNoKeys, unwatch},
+      {"watch", -2, Command::unqueued, kAllKeys, watch},
+  };
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,141 @@
+// respgate: a stateless gateway that serves one table to Redis clients.
+#include <CLI/CLI.hpp>
+
+#include "cmd/respgate/server/server.h"
+#include "lib/client/gateway/setup.h"
+#include "lib/daemon/config.h"
+#include "lib/daemon/duration.h"
+#include "lib/daemon/supervisor.h"
+#include "lib/metrics/endpoint.h"
+#include "lib/metrics/requests.h"
+
+namespace {
+
+using namespace cantle;
+using namespace cantle::respgate;
+
+struct Flags {
+  daemon::GlobalFlags global;
+  metrics::Flags monitoring;
+  Options options;
+  std::vector<std::string> listen{"127.0.0.1:6379"}, endpoints;
+  gateway::ListenerCertificate certificate{"resp", "", ""};
+  std::string timeout = "10s", idle_timeout = "0";
+  size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
+  uint32_t drain_seconds = 30;
+};
+
+base::Result<Options> server_options(const Flags& flags) {
+  auto options = flags.options;
+  options.buffered_bytes_max = flags.max_buffer_mib << 20;
+  TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
+  auto idle = daemon::parse_duration(flags.idle_timeout);
+  if (!idle) return base::fail(std::move(idle).error().wrap("--idle-timeout"));
+  options.idle_timeout = *idle;
+  return options;
+}
+
+std::set<std::string_view> logged_as_slow() {
+  std::set<std::string_view> names;
+  for (const auto& command : all_commands()) names.insert(command.name);
+  return names;
+}
+
+base::Status reload(const Flags& flags, io::Tls* tls) {
+  if (tls == nullptr) return flags.global.reload({"slow-request-ms"});
+  TRY(flags.global.reload({"slow-request-ms", "resp-cert", "resp-key"}));
+  TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
+  if (settings.cert.empty()) return base::fail(base::Code::usage, "turning TLS off requires a restart");
+  return tls->reload(settings);
+}
+
+base::Result<int> serve(const Flags& flags) {
+  TRY_ASSIGN(auto options, server_options(flags));
+  TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
+  TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
+  TRY_ASSIGN(const auto tls, io::Tls::load(settings));
+  io::Loop loop;
+  TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
+  metrics::Requests requests(logged_as_slow());
+  requests.set_slow_ms(flags.monitoring.slow_request_ms);
+  options.observe = [&](std::string_view command, std::string_view error, base::Duration took) {
+    requests.record({command, took, error, flags.options.table}, loop.now());
+  };
+  Server server(loop, cluster.discovery, options);
+  auto& connections = server.connections();
+  metrics::Endpoint endpoint(loop, "respgate", [&](metrics::Scrape& scrape) {
+    requests.collect(scrape);
+    scrape.add("cantle_connections", connections.size());
+    scrape.add("cantle_gateway_tokens", server.tokens());
+    if (const auto at = tls ? tls->expiry() : std::nullopt)
+      scrape.add("cantle_certificate_expiry_timestamp_seconds", *at, {"resp"});
+  });
+  TRY(endpoint.listen(flags.monitoring, tls));
+
+  daemon::Life about;
+  about.name = "respgate";
+  about.drain = [&](std::function<void()> done) { connections.drain(std::move(done)); };
+  about.reload = [&]() -> base::Status {
+    TRY(reload(flags, tls.get()));
+    requests.set_slow_ms(flags.monitoring.slow_request_ms);
+    return base::ok();
+  };
+  about.status = [&] { return std::to_string(connections.size()) + " connections"; };
+  about.drain_limit = std::chrono::seconds(flags.drain_seconds);
+  daemon::Supervisor life(loop, std::move(about));
+  for (const auto& address : addresses) {
+    TRY_ASSIGN(const auto bound, connections.listen(address, tls));
+    gateway::log_listener(bound, tls.get(), "redis", "resp");
+  }
+  life.ready();
+  TRY(life.run());
+  return daemon::kExitDone;
+}
+
+void add_gateway_flags(CLI::App& app, Flags& f) {
+  const auto list = [&](const char* name, std::vector<std::string>& values, const char* help) {
+    app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false);
+  };
+  const auto setting = [&](const char* name, auto& value, const char* help) {
+    return app.add_option(name, value, help)->capture_default_str();
+  };
+  setting("--table", f.options.table, "Quorum hash table to serve");
+  list("--listen", f.listen,
+       "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:6379)");
+  list("--endpoints", f.endpoints, "Comma-separated partd addresses to use instead of the coordination service");
+  setting("--resp-cert", f.certificate.cert, "PEM certificate chain for client connections (default: --tls-cert)");
+  setting("--resp-key", f.certificate.key, "PEM private key of --resp-cert");
+  setting("--timeout", f.timeout, "Time limit of a command, including retries");
+  setting("--idle-timeout", f.idle_timeout, "Close a connection that is idle for this long; 0: never");
+  setting("--max-connections", f.options.connections_max, "Maximum number of connections")
+      ->check(CLI::Range(1, 1000000));
+  setting("--max-buffer-mib", f.max_buffer_mib, "Maximum buffered requests and replies of all connections together")
+      ->check(CLI::Range(16, 1 << 20));
+  setting("--max-tokens", f.options.tokens_max, "Maximum number of different tokens in use")
+      ->check(CLI::Range(1, 10000));
+  setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for commands in progress on shutdown");
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  CLI::App app("Serve a table of a cantle cluster to Redis clients.");
+  Flags flags;
+  daemon::add_global_flags(app, flags.global);
+  app.get_option("--token-file")->group("");  // tolerated in the configuration and environment that programs share
+  add_gateway_flags(app, flags);
+  metrics::add_flags(app, flags.monitoring, "respgate");
+  metrics::add_slow_request_flag(app, flags.monitoring);
+  app.require_subcommand(1);
+  app.add_subcommand("run", "Run the daemon")
+      ->footer("example: respgate run --table resp --listen 127.0.0.1:6379 --endpoints db1:7410,db2:7410");
+  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
+    const auto source = [&](const char* name) {
+      return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
+    };
+    if (source("--token-file") == daemon::Source::command_line)
+      return base::fail(base::Code::usage, "respgate has no token of its own; remove --token-file and send AUTH TOKEN");
+    if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
+    return serve(flags);
+  });
+}

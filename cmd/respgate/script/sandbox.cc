@@ -1,0 +1,203 @@
+#include "cmd/respgate/script/sandbox.h"
+
+#include <algorithm>
+#include <climits>
+#include <cmath>
+#include <initializer_list>
+
+extern "C" {
+#include <lua5.1/lua-bitop.h>
+#include <lua5.1/lua-cjson.h>
+}
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr ptrdiff_t kPatternItemsMax = 200;
+constexpr int kJsonDepthMax = 1000;
+constexpr const char* kReadOnly = "Attempt to modify a readonly table";
+
+// Runs the library function that the running guard replaces. It shares the guard's stack frame, so its errors name the
+// script's line. The guard has the function's own upvalue first, if there is one.
+int call_guarded(lua_State* lua) { return lua_tocfunction(lua, lua_upvalueindex(2))(lua); }
+
+void guard(lua_State* lua, const char* library, const char* name, lua_CFunction check) {
+  lua_getglobal(lua, library);
+  lua_getfield(lua, -1, name);
+  if (lua_getupvalue(lua, -1, 1) == nullptr) lua_pushnil(lua);
+  lua_insert(lua, -2);
+  lua_pushcclosure(lua, check, 2);
+  lua_setfield(lua, -2, name);
+  lua_pop(lua, 1);
+}
+
+// Lua's matcher recurses on the C stack for each of these characters, with no limit of its own.
+template <bool kMayBePlain>
+int guard_pattern(lua_State* lua) {
+  const auto recurses = [](char c) { return std::string_view("?*+-()").find(c) != std::string_view::npos; };
+  if (!(kMayBePlain && lua_toboolean(lua, 4) != 0) &&
+      std::ranges::count_if(text_at(lua, 2), recurses) > kPatternItemsMax)
+    return luaL_error(lua, "pattern too complex");
+  return call_guarded(lua);
+}
+
+int guard_unpack(lua_State* lua) {
+  const auto first = luaL_optnumber(lua, 2, 1), last = luaL_optnumber(lua, 3, 0);
+  if (!(std::abs(first) < INT_MAX / 2 && std::abs(last) < INT_MAX / 2))
+    return luaL_error(lua, "too many results to unpack");
+  return call_guarded(lua);
+}
+
+// The library overruns a buffer if the width is the lowest integer.
+int guard_tohex(lua_State* lua) {
+  if (lua_gettop(lua) >= 2) {
+    const auto width = luaL_checknumber(lua, 2);
+    lua_pushnumber(lua, std::abs(width) <= 8 ? width : std::copysign(8, width));
+    lua_replace(lua, 2);
+  }
+  return call_guarded(lua);
+}
+
+// These two would loop billions of times without allocating memory.
+int guard_rep(lua_State* lua) {
+  if (lua_type(lua, 1) != LUA_TSTRING || lua_objlen(lua, 1) > 0) return call_guarded(lua);
+  lua_settop(lua, 1);
+  return 1;
+}
+int guard_insert(lua_State* lua) {
+  if (lua_gettop(lua) == 3) luaL_argcheck(lua, luaL_checkint(lua, 2) >= 0, 2, "position out of bounds");
+  return call_guarded(lua);
+}
+
+int guard_loadstring(lua_State* lua) {
+  if (!text_at(lua, 1).starts_with(LUA_SIGNATURE[0])) return call_guarded(lua);
+  lua_pushnil(lua);
+  push_text(lua, "bytecode is not allowed");
+  return 2;
+}
+
+int refuse_change(lua_State* lua) { return luaL_error(lua, kReadOnly); }
+
+int guard_setmetatable(lua_State* lua) {
+  const int top = lua_gettop(lua);
+  if (top > 0 && luaL_getmetafield(lua, 1, "__newindex") != 0 && lua_tocfunction(lua, -1) == refuse_change) {
+    push_text(lua, kReadOnly);
+    return lua_error(lua);
+  }
+  lua_settop(lua, top);
+  return call_guarded(lua);
+}
+
+// Replaces the table on top of the stack with a read-only proxy. getmetatable() of a proxy returns the proxy.
+void make_read_only(lua_State* lua) {
+  wrap_in_table(lua, "__index");
+  lua_pushcfunction(lua, refuse_change);
+  lua_setfield(lua, -2, "__newindex");
+  lua_newtable(lua);
+  lua_pushvalue(lua, -1);
+  lua_setfield(lua, -3, "__metatable");
+  lua_insert(lua, -2);
+  lua_setmetatable(lua, -2);
+}
+
+// cjson's buffer is outside the script's memory limit, and a table can refer to one large value many times.
+void measure_json(lua_State* lua, int depth, size_t& bytes) {
+  bytes += 8 + (lua_type(lua, -1) == LUA_TSTRING ? lua_objlen(lua, -1) : 0);
+  if (bytes > kScriptMemoryMax / 4) luaL_error(lua, "Cannot serialise, the value is larger than 16 MiB");
+  if (!lua_istable(lua, -1)) return;
+  if (depth > kJsonDepthMax) luaL_error(lua, "Cannot serialise, excessive nesting (%d)", depth);
+  luaL_checkstack(lua, 3, "JSON");
+  for (lua_pushnil(lua); lua_next(lua, -2) != 0;) {
+    measure_json(lua, depth + 1, bytes);
+    lua_pop(lua, 1);
+    if (lua_type(lua, -1) == LUA_TSTRING) bytes += lua_objlen(lua, -1);
+  }
+}
+
+int guard_encode(lua_State* lua) {
+  size_t bytes = 0;
+  if (lua_gettop(lua) == 1) measure_json(lua, 1, bytes);
+  return call_guarded(lua);
+}
+
+// As in Redis, an error from redis.call() is caught as its text.
+int protected_call(lua_State* lua) {
+  luaL_checkany(lua, 1);
+  const bool ok = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0) == 0;
+  if (!ok && lua_istable(lua, 1)) lua_remove(lua, push_field(lua, 1, "err") == LUA_TSTRING ? 1 : 2);
+  lua_pushboolean(lua, int{ok});
+  lua_insert(lua, 1);
+  return lua_gettop(lua);
+}
+
+// The standard xpcall would run its handler inside the instruction hook, where no limit applies.
+int protected_call_with_handler(lua_State* lua) {
+  luaL_checkany(lua, 2);
+  lua_settop(lua, 2);
+  lua_insert(lua, 1);
+  const bool ok = lua_pcall(lua, 0, LUA_MULTRET, 0) == 0;
+  if (ok)
+    lua_remove(lua, 1);
+  else
+    lua_pcall(lua, 1, 1, 0);
+  lua_pushboolean(lua, int{ok});
+  lua_insert(lua, 1);
+  return lua_gettop(lua);
+}
+
+void open_library(lua_State* lua, lua_CFunction open, int results = 0) {
+  lua_pushcfunction(lua, open);
+  lua_call(lua, 0, results);
+}
+
+void open_json(lua_State* lua) {
+  open_library(lua, luaopen_cjson, 1);
+  for (const char* name : {"new", "encode_sparse_array"}) {  // these would bypass guard_encode
+    lua_pushnil(lua);
+    lua_setfield(lua, -2, name);
+  }
+  lua_setglobal(lua, "cjson");
+  guard(lua, "cjson", "encode", guard_encode);
+}
+
+}  // namespace
+
+void open_sandbox(lua_State* lua) {
+  for (const auto open : {luaopen_base, luaopen_table, luaopen_string, luaopen_math, luaopen_bit})
+    open_library(lua, open);
+  open_json(lua);
+  for (const char* name : {"coroutine", "dofile", "load", "loadfile", "newproxy", "print"}) {
+    lua_pushnil(lua);
+    lua_setglobal(lua, name);
+  }
+  lua_register(lua, "pcall", protected_call);
+  lua_register(lua, "xpcall", protected_call_with_handler);
+  guard(lua, "_G", "unpack", guard_unpack);
+  guard(lua, "_G", "setmetatable", guard_setmetatable);
+  guard(lua, "_G", "loadstring", guard_loadstring);
+  guard(lua, "bit", "tohex", guard_tohex);
+  guard(lua, "table", "insert", guard_insert);
+  guard(lua, "string", "rep", guard_rep);
+  guard(lua, "string", "find", guard_pattern<true>);
+  for (const char* name : {"match", "gmatch", "gfind", "gsub"}) guard(lua, "string", name, guard_pattern<false>);
+}
+
+void push_environment(lua_State* lua) {
+  for (const char* name : {"redis", "cjson", "bit"}) {
+    lua_getglobal(lua, name);
+    make_read_only(lua);
+    lua_setglobal(lua, name);
+  }
+  lua_pushcfunction(lua, [](lua_State* l) {
+    return luaL_error(l, "Script attempted to access nonexistent global variable '%s'", luaL_checkstring(l, 2));
+  });
+  wrap_in_table(lua, "__index");
+  lua_setmetatable(lua, LUA_GLOBALSINDEX);
+  lua_pushvalue(lua, LUA_GLOBALSINDEX);
+  make_read_only(lua);
+  lua_pushvalue(lua, -1);
+  lua_setglobal(lua, "_G");
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,29 @@
+// Server: serves one table to Redis clients. See respgate(8). It stores nothing that another gateway would need.
+#pragma once
+
+#include "cmd/respgate/server/connection.h"
+
+namespace cantle::respgate {
+
+class Server {
+ public:
+  Server(io::Loop& loop, gateway::Discovery discovery, const Options& options)
+      : state_{.loop = loop,
+               .options = options,
+               .started = loop.now(),
+               .sessions = {loop, std::move(discovery), options.tokens_max}},
+        budget_{options.buffered_bytes_max},
+        connections_(loop, options.connections_max, budget_, [this](auto conn, auto closed, bool refused) {
+          return std::make_shared<Connection>(state_, budget_, std::move(conn), std::move(closed), refused);
+        }) {}
+
+  io::ConnectionSet<Connection>& connections() { return connections_; }
+  size_t tokens() const { return state_.sessions.size(); }
+
+ private:
+  GatewayState state_;
+  io::BufferBudget budget_;
+  io::ConnectionSet<Connection> connections_;
+};
+
+}  // namespace cantle::respgate

@@ -1,0 +1,38 @@
+// Table: the served table, as accessed with one token. It keeps that token's session open.
+//
+// Callbacks are never called from inside the call.
+#pragma once
+
+#include "cmd/respgate/data/view.h"
+#include "lib/client/gateway/sessions.h"
+
+namespace cantle::respgate {
+
+// The error reply for a failed request.
+base::Error resp_error(const base::Error& error, bool wrote);
+
+class Table {
+ public:
+  Table(gateway::Session& session, std::string name, base::Duration timeout)
+      : session_(session), lease_(session.lease()), name_(std::move(name)), timeout_(timeout) {}
+
+  // Checks that the servers accept the token, and that this is a quorum table with a hash keyspace.
+  void verify(client::Done<base::Nothing> done) const;
+  // Reads the keys at one instant, linearizably.
+  void read(std::vector<std::string> keys, base::Duration timeout, client::Done<Snapshot> done) const;
+  void commit(std::vector<model::TxnOp> ops, base::Duration timeout, client::Done<model::TxnReply> done) const;
+
+  client::Client& client() const { return session_.client(); }
+  const std::string& name() const { return name_; }
+  base::Duration timeout() const { return timeout_; }
+
+ private:
+  void verify_until(base::Instant deadline, client::Done<base::Nothing> done) const;
+
+  gateway::Session& session_;
+  gateway::Session::Lease lease_;
+  std::string name_;
+  base::Duration timeout_;
+};
+
+}  // namespace cantle::respgate
