@@ -95,8 +95,8 @@ served_certificate() { s_client "$1" 2>/dev/null | openssl x509; }
 }
 
 @test "the certificates from the manual's example are accepted" {
-  sed -n '/^issue() {/,/^\.Ed/p' "$BATS_TEST_DIRNAME/../../man/cantle-security.7" |
-    sed '$d; s/\\e/\\/; s/db1.example.com/localhost/' | sh -e
+  sed -n '/^zkctl cert ca/,/^\.Ed/p' "$BATS_TEST_DIRNAME/../../man/cantle-security.7" |
+    sed '$d; s/db1.example.com/localhost/' | sh -e
   cluster_up --servers 1 --mdservers 1
   server stop p1
   server start p1 -- --tls-ca ca.pem --tls-cert db1.pem --tls-key db1.key --tls-mode allow \
