@@ -364,6 +364,7 @@ install-programs:
 	install -D -m 644 systemd/cantle.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/cantle.conf
 	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/prometheus etc/prometheus/*.yml
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/grafana etc/grafana/*.json
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 
