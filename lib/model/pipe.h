@@ -9,6 +9,7 @@
 //   pipe.open     who leads from now on; answered with where the replica's log stands, once all of that is durable
 //   pipe.cut      cut what lies behind `keep`, if the log still ends at `end`; answered like pipe.open
 //   pipe.block    one block; goes on to the first of `route`, with the rest of it. Acknowledged by pipe.ack
+//   pipe.relay    asks a caught-up follower to send committed blocks to a lagging one, as the leader's pipe.block
 //   pipe.commit   the commit notice when no block follows; acknowledged by pipe.ack
 //   pipe.ack      a notification to the leader, whoever the block came from
 #pragma once
@@ -70,6 +71,22 @@ struct PipeBlock {
   uint64_t urgent = 1;     // the receiver and those after it: so many sync at once, the others soon
   std::string block;       // header and payload (lib/wire/block.h)
   CANTLE_FIELDS(envelope, epoch, generation, commit, route, urgent, block)
+};
+
+struct PipeRelay {
+  Envelope envelope;
+  Epoch epoch;
+  uint64_t generation = 0;  // of the stream to `to`
+  Lsn commit;
+  Hop to;
+  Lsn from, through;  // the leader has verified the receiver's log up to `through`
+  uint64_t bytes = 0;
+  CANTLE_FIELDS(envelope, epoch, generation, commit, to, from, through, bytes)
+};
+struct PipeRelayReply {
+  std::vector<LogPoint> ends;  // of the blocks that were sent
+  uint64_t bytes = 0;
+  CANTLE_FIELDS(ends, bytes)
 };
 
 struct PipeCommit {

@@ -3,6 +3,7 @@
 //
 //   quorum.outside    a notification of the leader: you need a snapshot
 //   quorum.snapshot   the next part of one, please; pulled, part after part, from whoever has the copy
+//   quorum.retain     a notification to the leader: keep the log for a snapshot that is being fetched from a follower
 //   quorum.blocks     some blocks of the log, please, which cannot be read here (lib/proto/quorum/quorum_mend.h)
 //   quorum.lend       what the log here lacks, please, so that somebody can be elected (lib/proto/quorum/quorum_borrow.h)
 //
@@ -22,6 +23,7 @@
 #include "lib/model/fields.h"
 #include "lib/model/ids.h"
 #include "lib/model/messages.h"
+#include "lib/model/pipe.h"
 #include "lib/model/quorum.h"
 
 namespace cantle::model {
@@ -36,7 +38,14 @@ constexpr size_t kLendBytes = size_t{2} << 20;  // payloads lent at a time, abou
 struct QuorumOutside {
   Envelope envelope;
   Epoch epoch;
-  CANTLE_FIELDS(envelope, epoch)
+  std::vector<Hop> sources{};  // caught-up followers to fetch it from, in order of preference
+  CANTLE_FIELDS(envelope, epoch, sources)
+};
+
+struct QuorumRetain {
+  Envelope envelope;
+  uint64_t snapshot = 0;
+  CANTLE_FIELDS(envelope, snapshot)
 };
 
 // How far somebody has come with one.

@@ -43,6 +43,9 @@ void messages(std::string_view bytes) {
   decode_twice<model::PipeOpenReply>(bytes);
   decode_twice<model::PipeCut>(bytes);
   decode_twice<model::PipeBlock>(bytes);
+  decode_twice<model::PipeRelay>(bytes);
+  decode_twice<model::PipeRelayReply>(bytes);
+  decode_twice<model::QuorumRetain>(bytes);
   decode_twice<model::PipeCommit>(bytes);
   decode_twice<model::PipeAck>(bytes);
   decode_twice<model::QuorumBeacon>(bytes);

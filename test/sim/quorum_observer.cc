@@ -79,6 +79,10 @@ void QuorumObserver::see(const Replica&, Build& e) {
 // In parts that are often of one block, so that several are under way.
 void QuorumObserver::see(const Replica&, SendOld& e) { e.bytes = 1 + host_.process.random().below(1500); }
 
+void QuorumObserver::see(const Replica&, SendOutside& e) {
+  if (world_.leader_sends_snapshots) e.sources.clear();
+}
+
 void QuorumObserver::see(const Replica& r, proto::election::SwapGovernment& e) {
   world_.swapping(host_, table_of(r), r.region, e.to);
 }

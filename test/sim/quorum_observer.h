@@ -49,6 +49,7 @@ class QuorumObserver {
   void see(const Replica& r, proto::quorum::Build& e);
   void see(const Replica& r, proto::quorum::Commit& e);
   void see(const Replica& r, proto::quorum::SendOld& e);
+  void see(const Replica& r, proto::quorum::SendOutside& e);
   void see(const Replica& r, proto::quorum::AnswerOpen& e);
   void see(const Replica& r, proto::quorum::SendAck& e);
   void see(const Replica& r, proto::quorum::InstallSnapshot& e);

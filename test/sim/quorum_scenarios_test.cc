@@ -264,6 +264,7 @@ class QuorumDamagedSource : public QuorumForgets {
 };
 
 TEST_F(QuorumDamagedSource, a_snapshot_that_meets_a_damaged_record_starts_again_after_the_repair) {
+  world.leader_sends_snapshots = true;
   auto* away = followers().first;
   ASSERT_TRUE(world.wait([&] { return level(*away); }, 2s));
   const auto end = end_of(*away);

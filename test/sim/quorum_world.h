@@ -226,6 +226,7 @@ class QuorumWorld {
   SimExecutor::Times times;
   store::EngineConfig engine;
   std::optional<uint32_t> transfer_bytes;  // of snapshot parts and lent blocks; random if unset
+  bool leader_sends_snapshots = false;     // as a leader of release 0.4.0 does
   coord::Layout layout{"c"};
   model::ClusterUuid cluster;
   QuorumLedger ledger;

@@ -6,7 +6,6 @@
 #include "lib/base/log.h"
 #include "lib/model/table_config.h"
 #include "lib/wire/block.h"
-#include "lib/wire/pipe_block.h"
 
 namespace cantle::partd::quorum {
 
@@ -29,6 +28,12 @@ void CatchUp::add_handlers(rpc::Server& server) {
   transport_.handle_notify<model::QuorumOutside>(server, "quorum.outside", [this](Replica& r, const auto& message) {
     replicas_.run(r, [&](Out& out) { r.machine->outside(loop_.now(), message, out); });
   });
+  transport_.handle_notify<model::QuorumRetain>(server, "quorum.retain", [this](Replica& r, const auto& message) {
+    engine_.retain_log(r.partition, message.snapshot);
+  });
+  transport_.handle<model::PipeRelay>(
+      server, "pipe.relay",
+      [this](Replica&, const auto& message, const rpc::Responder& responder) { old_.relay(message, responder); });
   transport_.handle<model::QuorumSnapshot>(server, "quorum.snapshot", std::bind_front(&CatchUp::serve_snapshot, this));
   transport_.handle<model::QuorumBlocks>(server, "quorum.blocks", std::bind_front(&CatchUp::serve_blocks, this));
   transport_.handle<model::QuorumLend>(server, "quorum.lend", std::bind_front(&CatchUp::serve_lend, this));
@@ -43,31 +48,7 @@ void CatchUp::perform(Replica& r, proto::quorum::FindPoint& e) {
   replicas_.run(r, [&](Out& out) { r.machine->point_found(loop_.now(), e.peer, e.epoch, e.generation, found, out); });
 }
 
-void CatchUp::perform(Replica& r, proto::quorum::SendOld& e) {
-  old_.emplace_back(r.assignment, std::move(e));
-  read_old();
-}
-
-// So few at a time, and none for a link that still has much to send: whatever is missed, and in however many
-// partitions, requests are served beside it.
-void CatchUp::read_old() {
-  for (auto it = old_.begin(); it != old_.end() && old_reading_ < kOldReadsMax;) {
-    const auto* r = replicas_.find(it->first);
-    const auto& e = it->second;
-    if (r != nullptr && r->machine->election().leads() == e.epoch) {
-      const auto grant = transport_.unsent(e.to.server) < kOldUnsentMax
-                             ? throttle_.take(r->table, copy_rate(*r, e.to.assignment), e.bytes, loop_.now())
-                             : std::nullopt;
-      if (!grant) {
-        ++it;
-        continue;
-      }
-      read_old(*r, e, *grant);
-    }
-    it = old_.erase(it);
-  }
-  if (!old_.empty() && old_reading_ < kOldReadsMax) old_timer_.start(kOldLook);
-}
+void CatchUp::perform(Replica& r, proto::quorum::SendOld& e) { old_.send(r, std::move(e)); }
 
 // Only the target of a move is throttled. A voter that catches up may be needed for the majority.
 uint64_t CatchUp::copy_rate(const Replica& r, const model::AssignmentId& to) const {
@@ -77,44 +58,11 @@ uint64_t CatchUp::copy_rate(const Replica& r, const model::AssignmentId& to) con
   return a != nullptr && !model::answers_reads(a->state) ? model::number_option(*map, "move_rate") : 0;
 }
 
-// On a thread, which makes of each block the message that it is sent in.
-void CatchUp::read_old(const Replica& r, const proto::quorum::SendOld& e, const proto::CopyThrottle::Grant& grant) {
-  struct Part {
-    model::PipeBlock message;
-    std::vector<std::string> blocks;
-    std::vector<model::LogPoint> ends;
-  };
-  const auto part = std::make_shared<Part>();
-  part->message = {transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, {}, 1, ""};
-  old_reading_++;
-  const auto see = [part](const model::BlockHeader& h, std::string_view bytes) {
-    part->blocks.push_back(wire::encode_pipe_block(part->message, bytes));
-    part->ends.push_back(point_of(h));
-  };
-  engine_.stream_log(r.partition, e.from, grant.bytes, see,
-                     [this, alive = std::weak_ptr(alive_), id = r.assignment, to = e.to, epoch = e.epoch,
-                      generation = e.generation, part, grant](const base::Status& status) {
-                       if (alive.expired()) return;
-                       old_reading_--;
-                       size_t bytes = 0;
-                       for (const auto& block : part->blocks) bytes += block.size();
-                       throttle_.settle(grant, bytes);
-                       base::Result<std::vector<model::LogPoint>> sent = std::move(part->ends);
-                       if (!status) sent = base::fail(status.error());
-                       if (replicas_.find(id) == nullptr) return read_old();
-                       for (const auto& block : part->blocks) transport_.send_block(to.server, block);
-                       replicas_.run(id, [&](Replica& now, Out& out) {
-                         now.machine->old_sent(loop_.now(), to, epoch, generation, sent, out);
-                       });
-                       read_old();
-                     });
-}
-
 // --- a snapshot in the place of the own copy ---------------------------------------------------------
 
 void CatchUp::perform(Replica& r, proto::quorum::SendOutside& e) {
   transport_.notify(e.to.server, "quorum.outside",
-                    model::QuorumOutside{transport_.envelope(r, e.to.assignment), e.epoch});
+                    model::QuorumOutside{transport_.envelope(r, e.to.assignment), e.epoch, std::move(e.sources)});
 }
 
 // Whoever has the copy may give it: there is nothing in it but what is committed.
@@ -126,8 +74,14 @@ void CatchUp::serve_snapshot(const Replica& r, const model::QuorumSnapshot& mess
 }
 
 void CatchUp::perform(Replica& r, proto::quorum::PullSnapshot& e) {
-  const auto told = [this, id = r.assignment, number = e.number](const base::Result<model::SnapshotPlace>& place) {
-    replicas_.run(id, [&](Replica& to, Out& out) { to.machine->snapshot_pulled(loop_.now(), number, place, out); });
+  const auto told = [this, id = r.assignment, number = e.number,
+                     leader = e.leader](const base::Result<model::SnapshotPlace>& place) {
+    replicas_.run(id, [&](Replica& to, Out& out) {
+      if (place && leader)
+        transport_.notify(leader->server, "quorum.retain",
+                          model::QuorumRetain{transport_.envelope(to, leader->assignment), place->snapshot});
+      to.machine->snapshot_pulled(loop_.now(), number, place, out);
+    });
   };
   const model::QuorumSnapshot ask{transport_.envelope(r, e.from.assignment), e.place,
                                   std::min<uint32_t>(model::kSnapshotPartBytes, transfer_bytes_)};

@@ -2,19 +2,14 @@
 // damaged blocks, and the end of a longer log during an election.
 #pragma once
 
-#include <deque>
-#include <utility>
+#include <functional>
 
 #include "cmd/partd/quorum/log_writer.h"
+#include "cmd/partd/quorum/old_blocks.h"
 #include "cmd/partd/quorum/snapshot_queue.h"
 #include "cmd/partd/quorum/transport.h"
 
 namespace cantle::partd::quorum {
-
-// Of blocks that replicas miss: reads of the journal under way, and bytes that wait for a link before another begins.
-constexpr size_t kOldReadsMax = 16;
-constexpr size_t kOldUnsentMax = size_t{2} << 20;
-constexpr base::Duration kOldLook = std::chrono::milliseconds(1);
 
 class CatchUp {
  public:
@@ -38,8 +33,6 @@ class CatchUp {
   void perform(Replica& r, proto::quorum::MarkWhole& e);
 
  private:
-  void read_old();
-  void read_old(const Replica& r, const proto::quorum::SendOld& e, const proto::CopyThrottle::Grant& grant);
   uint64_t copy_rate(const Replica& r, const model::AssignmentId& to) const;
   void serve_snapshot(const Replica& r, const model::QuorumSnapshot& message, const rpc::Responder& responder);
   void serve_blocks(const Replica& r, const model::QuorumBlocks& message, const rpc::Responder& responder);
@@ -51,13 +44,10 @@ class CatchUp {
   ReplicaSet& replicas_;
   Transport& transport_;
   LogWriter& log_;
-  std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> old_;  // not begun
-  size_t old_reading_ = 0;
   uint32_t transfer_bytes_ = UINT32_MAX;
   proto::CopyThrottle throttle_;
   SnapshotQueue snapshots_{loop_, engine_, throttle_};
-  io::Timer old_timer_{loop_, [this] { read_old(); }};
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  OldBlocks old_{loop_, engine_, replicas_, transport_, throttle_, std::bind_front(&CatchUp::copy_rate, this)};
 };
 
 }  // namespace cantle::partd::quorum

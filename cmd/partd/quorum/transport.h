@@ -39,6 +39,7 @@ class Transport {
   void send_block(const model::ServerId& to, const model::PipeBlock& message, const model::BlockHeader& header,
                   std::string_view payload);
   void send_block(const model::ServerId& to, std::string_view encoded) { links_.notify(to, "pipe.block", encoded); }
+  bool connected(const model::ServerId& to) const { return links_.up(to); }
   size_t unsent(const model::ServerId& to) const { return links_.unsent(to); }
 
   // Registers serve(replica, message, responder) for well-formed requests to a running replica.

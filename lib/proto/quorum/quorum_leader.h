@@ -19,6 +19,10 @@
 // joined replica, which passes it on; star: to each. One that misses its deadline is taken out, opened anew, and what
 // the others have not acknowledged is sent to them again.
 //
+// A long catch-up is relayed: the leader sends the first part after each open, a joined follower sends the committed
+// blocks that follow, and the leader compares the last of them with its own log before it sends the rest. Every open
+// therefore makes progress, even if no follower can help.
+//
 // Invariants
 //   * Committed is what is durable on a majority of the voters, the leader among them, and not before the epoch start
 //   is
@@ -213,6 +217,12 @@ class Leader {
     std::deque<model::Lsn> parts;  // where those of the journal end that are in flight
     bool reading = false;          // SendOld is not answered yet
     bool cut = false;              // was asked of it since it was opened
+    // The follower that sends the old blocks now, and those that have failed since the peer last joined.
+    std::optional<model::Hop> source;
+    std::vector<model::Hop> failed_sources;
+    std::optional<model::PipeAck> early_ack;  // overtook the source's reply
+    uint64_t part_records = 0;                // in the last part; 0: none was sent yet
+    bool relay_done = false;                  // the leader sends the rest
     base::Duration took = std::chrono::milliseconds(1);
     base::Instant resent{};
     base::Instant notice{};
@@ -247,6 +257,9 @@ class Leader {
   void outside(base::Instant now, Peer& peer, const std::string& why, Effects& out);
   void start_sending(base::Instant now, Peer& peer, const model::LogPoint& from, Effects& out);
   void go_on(base::Instant now, Peer& peer, Effects& out);
+  void compare_at(base::Instant now, Peer& peer, model::Lsn lsn, Effects& out);
+  std::vector<model::Hop> sources_for(const Peer& peer) const;
+  std::optional<model::Hop> choose_source(Peer& peer) const;
   bool is_spare_voter(const Peer& peer) const;
   bool kept_from(const model::Lsn& first) const;
   void send_kept(base::Instant now, Peer& peer, const model::Lsn& from, Effects& out);

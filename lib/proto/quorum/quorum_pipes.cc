@@ -127,12 +127,15 @@ void Leader::open(Peer& peer, Effects& out) {
   peer.generation = ++generation_;
   peer.flight.clear();
   peer.parts.clear();
-  peer.reading = peer.cut = false;
+  peer.reading = peer.cut = peer.relay_done = false;
+  peer.source.reset();
+  peer.early_ack.reset();
   out.emplace_back(SendOpen{peer.hop, epoch_, peer.generation, log_.commit()});
 }
 
 void Leader::reopen(Instant now, Peer& peer, std::string why) {
   std::erase(order_, static_cast<size_t>(&peer - peers_.data()));
+  if (const auto source = std::exchange(peer.source, std::nullopt)) peer.failed_sources.push_back(*source);
   peer.state = PeerState::waiting;
   peer.why = std::move(why);
   peer.flight.clear();
@@ -149,7 +152,18 @@ void Leader::outside(Instant now, Peer& peer, const std::string& why, Effects& o
   peer.state = PeerState::outside;
   peer.why = why;
   peer.again = now + kOutsideAgain;
-  out.emplace_back(SendOutside{peer.hop, epoch_});
+  peer.source.reset();
+  out.emplace_back(SendOutside{peer.hop, epoch_, sources_for(peer)});
+}
+
+// The joined followers. Assignment IDs are random, so the rotation spreads a server's partitions over them.
+std::vector<model::Hop> Leader::sources_for(const Peer& peer) const {
+  std::vector<model::Hop> sources;
+  for (const auto& other : peers_)
+    if (other.state == PeerState::joined && other.acked.lsn.value != 0) sources.push_back(other.hop);
+  if (!sources.empty())
+    std::rotate(sources.begin(), sources.begin() + peer.hop.assignment.hash() % sources.size(), sources.end());
+  return sources;
 }
 
 void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
@@ -180,11 +194,15 @@ void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
     point_found(now, hop, generation, LogPoint{}, out);
     return;
   }
-  peer->state = PeerState::finding;
-  if (const auto ours = log_.recent(common))
-    point_found(now, hop, generation, *ours, out);
+  compare_at(now, *peer, common, out);
+}
+
+void Leader::compare_at(Instant now, Peer& peer, Lsn lsn, Effects& out) {
+  peer.state = PeerState::finding;
+  if (const auto ours = log_.recent(lsn))
+    point_found(now, peer.hop, peer.generation, *ours, out);
   else
-    out.emplace_back(FindPoint{hop, epoch_, generation, common});
+    out.emplace_back(FindPoint{peer.hop, epoch_, peer.generation, lsn});
 }
 
 void Leader::point_found(Instant now, const model::Hop& hop, uint64_t generation, const base::Result<LogPoint>& point,
@@ -201,6 +219,7 @@ void Leader::point_found(Instant now, const model::Hop& hop, uint64_t generation
   if (peer->end == *point) return start_sending(now, *peer, *point, out);
   if (peer->end.lsn == point->lsn) {
     // One leader appended in an epoch, so this is not the work of a fault that we know.
+    peer->source.reset();
     peer->state = PeerState::faulted;
     peer->again = now + kOutsideAgain;
     const auto why =
@@ -220,6 +239,8 @@ void Leader::start_sending(Instant now, Peer& peer, const LogPoint& from, Effect
   peer.why.clear();
   peer.backoff = kReopenFirst;
   peer.matched = peer.acked = from;
+  peer.source.reset();
+  peer.part_records = 0;
   peer.again = now;
   peer.notice = now + kNoticeAfter;
   peer.noticed = false;
@@ -239,11 +260,38 @@ bool Leader::is_spare_voter(const Peer& peer) const {
   return model::majority_of(voters_, [&](const model::Voter& v) { return has_joined(v.server); });
 }
 
+// Nothing: the leader sends the next part. A relay is used only while at least one more part is committed.
+std::optional<model::Hop> Leader::choose_source(Peer& peer) const {
+  if (peer.part_records == 0 || peer.relay_done) return std::nullopt;
+  if (kept_from(peer.matched.lsn.next()) || log_.commit().value < peer.matched.lsn.value + peer.part_records) {
+    peer.relay_done = peer.source.has_value();
+    return std::nullopt;
+  }
+  auto sources = sources_for(peer);
+  std::erase_if(sources, [&](const model::Hop& hop) {
+    return find(hop)->acked.lsn <= peer.matched.lsn || std::ranges::count(peer.failed_sources, hop) != 0;
+  });
+  if (sources.empty()) return std::nullopt;
+  return peer.source && std::ranges::count(sources, *peer.source) != 0 ? *peer.source : sources.front();
+}
+
 void Leader::go_on(Instant now, Peer& peer, Effects& out) {
   if (peer.state != PeerState::trailing || peer.reading) return;
+  if (const auto source = choose_source(peer); source != peer.source) {
+    if (!peer.flight.empty()) return;  // blocks from two senders could overtake each other
+    if (peer.source) {
+      peer.end = peer.matched;
+      return compare_at(now, peer, peer.end.lsn, out);
+    }
+    peer.source = source;
+    if (source)
+      out.emplace_back(
+          Say{base::Level::info, "catch-up", peer.hop.server.name + " receives the log from " + source->server.name});
+  }
   const Lsn next = peer.matched.lsn.next();
   if (kept_from(next)) {
     peer.state = PeerState::joined;
+    peer.failed_sources.clear();
     order_.push_back(static_cast<size_t>(&peer - peers_.data()));
     return send_kept(now, peer, next, out);
   }
@@ -252,8 +300,10 @@ void Leader::go_on(Instant now, Peer& peer, Effects& out) {
   if (paced && now < peer.paced_until) return;
   if (paced) peer.paced_until = now + CatchUpPacer::kInterval;
   peer.reading = true;
-  out.emplace_back(
-      SendOld{peer.hop, epoch_, peer.generation, log_.commit(), next, paced ? CatchUpPacer::kPartBytes : kOldBytes});
+  SendOld part{peer.hop, epoch_, peer.generation, log_.commit(), next, paced ? CatchUpPacer::kPartBytes : kOldBytes};
+  part.source = peer.source;
+  if (peer.source) part.through = std::min(log_.commit(), find(*peer.source)->acked.lsn);
+  out.emplace_back(std::move(part));
 }
 
 void Leader::old_sent(Instant now, const model::Hop& hop, uint64_t generation,
@@ -262,13 +312,21 @@ void Leader::old_sent(Instant now, const model::Hop& hop, uint64_t generation,
   Peer* peer = find(hop);
   if (stopped_ || peer == nullptr || peer->generation != generation || !peer->reading) return;
   peer->reading = false;
+  if (const auto& source = peer->source) {
+    if (!sent) return reopen(now, *peer, "relay by " + source->server.name + ": " + sent.error().text);
+    if (sent->empty() || sent->back().lsn <= peer->matched.lsn || sent->back().lsn > log_.commit())
+      return reopen(now, *peer, source->server.name + " did not relay the requested blocks");
+  }
   if (!sent && lost(sent.error())) return outside(now, *peer, sent.error().text, out);
   if (!sent) return reopen(now, *peer, sent.error().text);
   for (const auto& end : *sent) peer->flight.push_back({end, now});
-  if (sent->empty())
+  if (sent->empty()) {
     peer->again = now + kReopenFirst;
-  else
+  } else {
+    peer->part_records = sent->back().lsn.value - peer->matched.lsn.value;
     peer->parts.push_back((peer->matched = sent->back()).lsn);
+  }
+  if (const auto ack = std::exchange(peer->early_ack, std::nullopt)) acked(now, *ack, out);
   go_on(now, *peer, out);
 }
 
@@ -343,7 +401,14 @@ void Leader::acked(Instant now, const model::PipeAck& ack, Effects& out) {
   if (peer->state == PeerState::outside && ack.generation == 0) return open(*peer, out);  // its snapshot is installed
   if (peer->state != PeerState::joined && peer->state != PeerState::trailing) return;
   if (ack.generation < peer->generation) return;
-  if (!ack.error.empty()) return take_out(now, *peer, ack.error, out);
+  if (!ack.error.empty()) {
+    peer->source.reset();  // the receiver's problem, or one block, which the leader then sends itself
+    return take_out(now, *peer, ack.error, out);
+  }
+  if (peer->source && peer->reading && ack.durable.lsn > peer->matched.lsn) {
+    if (!peer->early_ack || ack.durable.lsn >= peer->early_ack->durable.lsn) peer->early_ack = ack;
+    return;
+  }
   peer->commit = std::max(peer->commit, ack.commit);
   // Only a block that was sent, with its checksum.
   const auto it =
@@ -395,8 +460,10 @@ void Leader::link_lost(Instant now, const model::ServerId& server, Effects& out)
   now_ = now;
   if (stopped_) return;
   for (auto& peer : peers_)
-    if (peer.hop.server == server && (peer.state == PeerState::joined || peer.state == PeerState::trailing))
+    if (peer.hop.server == server && (peer.state == PeerState::joined || peer.state == PeerState::trailing)) {
+      peer.source.reset();
       take_out(now, peer, "the connection was lost", out);
+    }
 }
 
 // Of what it was not sent yet it would say that it misses it; each block that it is sent tells a commit, too.
@@ -422,7 +489,8 @@ void Leader::forget(Effects& out) {
   const auto any = [&](auto... states) {
     return std::any_of(peers_.begin(), peers_.end(), [&](const Peer& p) { return ((p.state == states) || ...); });
   };
-  const bool trailing = any(PeerState::trailing);
+  const bool trailing =
+      any(PeerState::trailing) || std::ranges::any_of(peers_, [](const Peer& p) { return p.source.has_value(); });
   // In a new epoch that is the epoch start: from the journal, thousands of leaders would read it for each replica.
   const bool coming = any(PeerState::opening, PeerState::finding, PeerState::cutting);
   const size_t share = room_ == nullptr ? SIZE_MAX : room_->share();

@@ -8,8 +8,10 @@
 //   rebuild.installed(now, status, out);
 //   rebuild.tick(now, out);                     // at next_tick()
 //
-// Parts are pulled one after the other from the leader that said so: it keeps the log behind its snapshot, so that its
-// pipe can go on from there. A part that did not come is asked for again; a snapshot that is not there any more is
+// Parts are pulled one after the other from a follower that the leader has named, or from the leader if none is left.
+// A follower is skipped when it keeps failing, or when the leader could not continue from its snapshot. The leader
+// keeps the log after the snapshot, so that its pipe can go on from there.
+// A part that did not come is asked for again; a snapshot that is not there any more is
 // begun anew, and so is one that turned out to be older than the log here. The leader says it every time that it opens
 // the pipe and finds nothing in common; when it has not for kToldMost, nothing is asked for any more, and what came
 // stays.
@@ -21,6 +23,8 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "lib/model/quorum_snapshot.h"
 #include "lib/proto/quorum/quorum_types.h"
@@ -30,12 +34,15 @@ namespace cantle::proto::quorum {
 constexpr base::Duration kToldMost = std::chrono::seconds(5);     // the leader's word counts
 constexpr base::Duration kPartTimeout = std::chrono::seconds(5);  // the shell's, for one part
 constexpr base::Duration kRebuildAgain = std::chrono::milliseconds(100), kRebuildAgainMost = std::chrono::seconds(2);
+// A follower is skipped after this many consecutive errors, or this many restarts of its transfer.
+constexpr unsigned kSourceErrorsMax = 3, kSourceRestartsMax = 2;
 
 class Rebuild {
  public:
   explicit Rebuild(model::SnapshotPlace place) : place_(std::move(place)) {}
 
-  void told(base::Instant now, const model::Hop& leader, Effects& out);
+  void told(base::Instant now, const model::Hop& leader, Effects& out) { told(now, leader, {}, out); }
+  void told(base::Instant now, const model::Hop& leader, std::vector<model::Hop> followers, Effects& out);
   void pulled(base::Instant now, uint64_t number, const base::Result<model::SnapshotPlace>& place, Effects& out);
   void installed(base::Instant now, const base::Status& status, Effects& out);
   void tick(base::Instant now, Effects& out);
@@ -44,6 +51,7 @@ class Rebuild {
 
   bool busy() const { return from_.has_value(); }
   const std::optional<model::Hop>& source() const { return from_; }
+  const model::Hop& leader() const { return leader_; }  // valid while busy()
   bool installing() const { return installing_; }
   const model::SnapshotPlace& place() const { return place_; }
   base::Instant next_tick(base::Instant now) const {
@@ -53,8 +61,14 @@ class Rebuild {
  private:
   void go_on(base::Instant now, Effects& out);
   void later(base::Instant now);
+  void choose_source(base::Instant now, Effects& out);
+  void skip_source(base::Instant now, Effects& out);
+  bool gives_up_on(const base::Error& error, bool restarts);
 
   std::optional<model::Hop> from_;
+  model::Hop leader_;
+  std::vector<model::Hop> followers_, skipped_;
+  unsigned errors_ = 0, restarts_ = 0;  // of the current source
   base::Instant told_at_{}, again_{};
   base::Duration backoff_ = kRebuildAgain;
   model::SnapshotPlace place_;

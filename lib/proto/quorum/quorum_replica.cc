@@ -515,8 +515,18 @@ void QuorumReplica::ack(Instant now, const model::PipeAck& m, Out& out) {
 void QuorumReplica::outside(Instant now, const model::QuorumOutside& m, Out& out) {
   if (!admit(now, m.envelope, m.epoch, out)) return;
   Effects effects;
-  rebuild_.told(now, {m.envelope.from, m.envelope.from_assignment}, effects);
+  rebuild_.told(now, {m.envelope.from, m.envelope.from_assignment}, m.sources, effects);
   pass(now, effects, out);
+}
+
+base::Result<model::Lsn> QuorumReplica::may_relay(const model::PipeRelay& m) const {
+  if (follower_.leader() != Hop{m.envelope.from, m.envelope.from_assignment} || follower_.epoch() != m.epoch ||
+      !election_.admits(m.epoch) || follower_.faulted() || hole_ || rebuild_.installing())
+    return base::fail(Code::unavailable, "this replica is not an intact follower in epoch " + to_string(m.epoch));
+  const auto last = std::min(m.through, log_.commit());
+  if (m.from > last)
+    return base::fail(Code::catching_up, "LSN " + to_string(m.from) + " is not committed on this replica yet");
+  return last;
 }
 
 void QuorumReplica::link_lost(Instant now, const model::ServerId& server, Out& out) {
@@ -636,8 +646,8 @@ void QuorumReplica::snapshot_installed(Instant now, base::Result<Rebuilt> log, O
     hole_ = false;
     mend_.stop();
     // Prompts the leader to reopen the stream now instead of after kOutsideAgain.
-    if (const auto& source = rebuild_.source(); source && election_.admits(election_.follows()))
-      effects.emplace_back(SendAck{*source, election_.follows(), 0, {}, false, {}, {}, {}});
+    if (rebuild_.busy() && election_.admits(election_.follows()))
+      effects.emplace_back(SendAck{rebuild_.leader(), election_.follows(), 0, {}, false, {}, {}, {}});
   } else {
     status = base::fail(log.error());
   }

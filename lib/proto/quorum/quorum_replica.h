@@ -154,6 +154,9 @@ class QuorumReplica {
   // so that the log may change.
   base::Result<model::Lsn> may_lend(const model::QuorumLend& message) const;
 
+  // The last LSN that this replica may send on the leader's behalf: committed here, and verified by that leader.
+  base::Result<model::Lsn> may_relay(const model::PipeRelay& message) const;
+
   // --- clients
   // not_leader (detail: the leader's server, if one is known): it did not happen.
   base::Status may_write() const;

@@ -127,6 +127,9 @@ struct SendOld {
   uint64_t generation = 0;
   model::Lsn commit, from;
   size_t bytes = 0;
+  // If set, this follower sends the blocks instead of the leader, up to `through` at most.
+  std::optional<model::Hop> source{};
+  model::Lsn through{};
 };
 struct FindPoint {
   model::Hop peer;
@@ -164,12 +167,14 @@ struct Release {
 struct SendOutside {
   model::Hop to;
   model::Epoch epoch;
+  std::vector<model::Hop> sources{};
 };
 // The part behind that place, asked for and put into the store; answered with snapshot_pulled(), once it is durable.
 struct PullSnapshot {
   model::Hop from;
   uint64_t number = 0;
   model::SnapshotPlace place;
+  std::optional<model::Hop> leader{};  // set if `from` is a follower: the leader must keep its log meanwhile
 };
 // The blocks of the gap, asked for and put into the store; answered with mended().
 struct FetchBlocks {

@@ -280,6 +280,9 @@ std::optional<model::LogPoint> Engine::applied(const model::PartitionId& partiti
 }
 model::Version Engine::highest_version() const { return impl_->catalog.highest(); }
 void Engine::set_needed(const TenureId& id, model::Lsn from) { impl_->segments.set_needed(id, from); }
+void Engine::retain_log(const model::PartitionId& partition, uint64_t snapshot) {
+  impl_->retention.retain_log(partition, snapshot);
+}
 void Engine::drain(Done done) { impl_->applier.drain(std::move(done)); }
 
 void Engine::enable_checksums() { impl_->integrity.enable_checksums(); }

@@ -376,6 +376,9 @@ class Engine {
   // any more: begin anew; overloaded: as many as may be are open, or the last part is not read yet; corrupt: not whole.
   void read_snapshot(const model::PartitionId& partition, const model::SnapshotPlace& place, uint32_t bytes,
                      std::function<void(base::Result<model::QuorumSnapshotPart>)> done);
+  // Keeps the log for a replica that is fetching that snapshot from another server, for as long after the last call as
+  // read_snapshot() would. A disk that is short of space overrides it.
+  void retain_log(const model::PartitionId& partition, uint64_t snapshot);
   // Puts a part into the new copy that is made beside the old one; durable when called back. Another snapshot's begins
   // anew; one that is there already is only confirmed. invalid: it does not follow what is there.
   base::Status refill(const model::PartitionId& partition, model::QuorumSnapshotPart part, Done done);

@@ -12,7 +12,19 @@ constexpr uint64_t kRetentionMax = uint64_t{64} << 30;
 
 }  // namespace
 
+// The snapshot is as old as its source's last flush, so the log is kept from the older checkpoint on.
+void Retention::retain_log(const model::PartitionId& partition, uint64_t snapshot) {
+  const auto [it, first] = retained_.try_emplace({partition, snapshot});
+  it->second.until = env_.clock.now() + kSnapshotIdle + kSnapshotLog;
+  const Root* older = superblock_.roots().older();
+  const Log* log = catalog_.find_log(partition);
+  if (!first || older == nullptr || log == nullptr) return;
+  it->second.segment = older->applied.segment;
+  for (const auto& at : needs_of(log->row)) it->second.segment = std::min(it->second.segment, at.segment);
+}
+
 void Retention::retire() {
+  std::erase_if(retained_, [now = env_.clock.now()](const auto& entry) { return now >= entry.second.until; });
   const Root* older = superblock_.roots().older();
   if (older == nullptr || health_.closing()) return;
   const uint64_t bytes_max = env_.config.retention_bytes != 0 ? env_.config.retention_bytes
@@ -42,6 +54,8 @@ uint64_t Retention::pinned_segment() const {
   for (const auto& [partition, log] : catalog_.live())
     for (const auto& at : needs_of(log->row)) first = std::min(first, at.segment);
   for (const auto& [number, open] : snapshots_.all()) first = std::min(first, open.log_segment);
+  if (!health_.wants_space())
+    for (const auto& [snapshot, retained] : retained_) first = std::min(first, retained.segment);
   return first;
 }
 

@@ -1,6 +1,9 @@
 // Retention: releases journal segments and dropped replicas that are no longer needed.
 #pragma once
 
+#include <map>
+#include <utility>
+
 #include "lib/store/engine/catalog.h"
 #include "lib/store/engine/checkpoints.h"
 #include "lib/store/engine/deduplication.h"
@@ -33,6 +36,7 @@ class Retention {
         snapshots_(snapshots) {}
 
   void retire();
+  void retain_log(const model::PartitionId& partition, uint64_t snapshot);
   void expire_trash(bool all, const model::TableUuid& table = {});  // none: of every table
 
  private:
@@ -49,6 +53,12 @@ class Retention {
   LogReader& log_reader_;
   Checkpoints& checkpoints_;
   Snapshots& snapshots_;
+
+  struct Retained {
+    uint64_t segment = 0;
+    base::Instant until{};
+  };
+  std::map<std::pair<model::PartitionId, uint64_t>, Retained> retained_;  // by snapshot
 };
 
 }  // namespace cantle::store

@@ -18,6 +18,8 @@ namespace {
 constexpr uint32_t kRetryAfterMs = 50;
 constexpr uint64_t kLastPartsKept = 32;  // for requests whose answer was lost
 constexpr unsigned kNumberBits = 24;     // of a life's snapshots
+// Numbers also differ between servers, so that a transfer never continues in another server's snapshot.
+constexpr unsigned kServerShift = 48;
 
 base::Error later(Code code, std::string text) {
   base::Error e(code, std::move(text));
@@ -143,7 +145,8 @@ base::Result<std::pair<uint64_t, OpenSnapshot*>> Snapshots::find_snapshot(const 
   if (health_.failed() || health_.closing()) return base::fail(Code::unavailable, "the store is closing");
   if (number == 0) {
     TRY_ASSIGN(auto opened, open_snapshot(partition));
-    number = (env_.epoch.value << kNumberBits) + ++last_snapshot_;
+    number =
+        (uint64_t{env_.identity.number.value} << kServerShift) + (env_.epoch.value << kNumberBits) + ++last_snapshot_;
     snapshots_[number] = std::move(opened);
     // A move reads thousands of small snapshots; their last parts must not all stay in memory.
     if (const auto old = snapshots_.find(number - kLastPartsKept); old != snapshots_.end()) old->second.last.reset();

@@ -581,9 +581,10 @@ class PipelineWorld {
         n.leader->old_sent(now_, e.to, e.generation, base::fail(base::Code::unavailable, "cannot be read now"), out);
         return perform(n, out);
       }
-      for (size_t i = 0; i < n.durable && ends.size() < 5; ++i) {
-        const auto& b = n.log[i];
-        if (b.header.first < e.from) continue;
+      const Node& source = e.source ? *find(*e.source) : n;
+      for (size_t i = 0; i < source.durable && ends.size() < 5; ++i) {
+        const auto& b = source.log[i];
+        if (b.header.first < e.from || (e.source && b.header.last() > e.through)) continue;
         send(n, e.to, b, {envelope(n, e.to), e.epoch, e.generation, e.commit, {}, 1, ""});
         ends.push_back(end_of(b));
       }

@@ -465,6 +465,13 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
     for (const auto& e : std::exchange(r.out, {}))
       if (const auto* old = std::get_if<SendOld>(&e)) {
         r.leader->old_sent(r.now, lagging, generation, std::vector{at(1, ++sent)}, r.out);
+        model::PipeAck ack;
+        ack.envelope.from = lagging.server;
+        ack.envelope.from_assignment = lagging.assignment;
+        ack.epoch = Epoch{2};
+        ack.generation = generation;
+        ack.durable = at(1, sent);
+        r.leader->acked(r.now, ack, r.out);
         return old->bytes;
       }
     return 0;
@@ -474,6 +481,8 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
   r.now = r.now + CatchUpPacer::kInterval;
   EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
   r.leader->link_lost(r.now, r.hops[0].server, r.out);
+  r.leader->tick(r.now, r.out);
+  r.leader->point_found(r.now, lagging, generation, at(1, sent), r.out);
   EXPECT_EQ(next_part(), kOldBytes);
 }
 

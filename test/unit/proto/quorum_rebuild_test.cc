@@ -136,5 +136,64 @@ TEST(Rebuild, a_snapshot_that_is_older_than_the_log_is_given_up) {
   EXPECT_TRUE(take(out).install);
 }
 
+TEST(Rebuild, prefers_followers_and_falls_back_to_the_leader) {
+  const model::Hop third{{"p3"}, {}};
+  Rebuild r({});
+  Effects out;
+  Instant now = t0;
+  r.told(now, kLeader, {kOther, third}, out);
+  r.pulled(now, take(out).pull->number, place(7, "k"), out);
+  for (unsigned i = 0; i < kSourceErrorsMax; i++) {
+    const auto pull = take(out).pull;
+    ASSERT_TRUE(pull);
+    EXPECT_EQ(pull->from, kOther);
+    EXPECT_EQ(pull->leader, kLeader);
+    EXPECT_EQ(pull->place, place(7, "k"));
+    r.pulled(now, pull->number, refused(Code::unavailable), out);
+    r.told(now = now + 1000 * kMs, kLeader, {kOther, third}, out);
+  }
+  auto pull = take(out).pull;
+  EXPECT_EQ(pull->from, third);
+  EXPECT_EQ(pull->place, SnapshotPlace{});
+  r.pulled(now, pull->number, refused(Code::corrupt), out);
+  pull = take(out).pull;
+  EXPECT_EQ(pull->from, kLeader);
+  EXPECT_FALSE(pull->leader);
+}
+
+TEST(Rebuild, stays_with_a_follower_that_is_throttled) {
+  Rebuild r(place(7, "k"));
+  Effects out;
+  for (int i = 0; i < 10; i++) {
+    const auto now = t0 + i * kRebuildAgainMost;
+    r.told(now, kLeader, {kOther}, out);
+    const auto pull = take(out).pull;
+    ASSERT_EQ(pull->from, kOther);
+    r.pulled(now, pull->number, refused(Code::overloaded), out);
+  }
+}
+
+TEST(Rebuild, asks_the_leader_if_it_cannot_continue_from_a_followers_snapshot) {
+  Rebuild r({});
+  Effects out;
+  r.told(t0, kLeader, {kOther}, out);
+  r.pulled(t0, take(out).pull->number, place(7, "z", true), out);
+  ASSERT_TRUE(take(out).install);
+  r.installed(t0, base::ok(), out);
+  r.told(t0 + kMs, kLeader, {kOther}, out);
+  EXPECT_EQ(take(out).pull->from, kLeader);
+}
+
+TEST(Rebuild, leaves_a_follower_that_a_new_leader_does_not_name) {
+  const model::Hop third{{"p3"}, {}};
+  Rebuild r({});
+  Effects out;
+  r.told(t0, kLeader, {kOther}, out);
+  r.told(t0, third, {kLeader, kOther}, out);
+  EXPECT_EQ(r.source(), kOther);
+  r.told(t0, kLeader, {}, out);
+  EXPECT_EQ(r.source(), kLeader);
+}
+
 }  // namespace
 }  // namespace cantle::proto::quorum

@@ -342,5 +342,25 @@ TEST(QuorumSnapshot, of_a_divided_copy_brings_its_ancestors_series) {
   }
 }
 
+TEST(QuorumSnapshot, the_log_is_retained_for_a_snapshot_from_another_server) {
+  SnapshotStore leader;
+  leader.config.segment_bytes = 16 << 10;
+  leader.config.retention_bytes = 1;
+  ASSERT_TRUE(leader.open());
+  fill(leader);
+  leader.settle();
+  const uint64_t next = leader.log().end.lsn.value + 1;
+  for (uint64_t n = 200; n < 260; n++) {
+    leader.engine->retain_log(partition(1), 7);
+    leader.write_as(kClient, n, "k", std::string(1000, 'x'));
+    leader.pass(std::chrono::seconds(2));
+  }
+  EXPECT_TRUE(leader.read_log(next));
+  for (int i = 0; i < 100; i++) leader.pass(std::chrono::seconds(1));
+  leader.write_as(kClient, 300, "k", std::string(15000, 'x'));
+  for (int i = 0; i < 30; i++) leader.pass(std::chrono::seconds(1));
+  EXPECT_EQ(leader.read_log(next).error().code, Code::not_found);
+}
+
 }  // namespace
 }  // namespace cantle::store

@@ -1,0 +1,73 @@
+// OldBlocks: sends blocks from the journal to a lagging replica, as its leader or on the leader's behalf (pipe.relay).
+//
+// Few reads run at once, and none for a link that still has much to send, so that requests are served during a
+// catch-up of any size. The leader applies the table's move_rate to both kinds of transfer.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/quorum/transport.h"
+#include "lib/io/loop.h"
+#include "lib/io/timer.h"
+#include "lib/proto/quorum/copy_throttle.h"
+#include "lib/store/engine/engine.h"
+
+namespace cantle::partd::quorum {
+
+constexpr size_t kOldReadsMax = 16;                // of the journal, and relay requests to each follower
+constexpr size_t kOldUnsentMax = size_t{2} << 20;  // bytes waiting for a link
+constexpr base::Duration kOldLook = std::chrono::milliseconds(1);
+constexpr size_t kRelaysWaitingMax = 1024;
+constexpr base::Duration kRelayWait = std::chrono::seconds(1), kRelayTimeout = std::chrono::seconds(2);
+
+class OldBlocks {
+ public:
+  // Bytes per second for the given assignment; 0 is no limit.
+  using Rate = std::function<uint64_t(const Replica&, const model::AssignmentId&)>;
+  OldBlocks(io::Loop& loop, store::Engine& engine, ReplicaSet& replicas, Transport& transport,
+            proto::CopyThrottle& throttle, Rate rate)
+      : loop_(loop),
+        engine_(engine),
+        replicas_(replicas),
+        transport_(transport),
+        throttle_(throttle),
+        rate_(std::move(rate)) {}
+
+  void send(const Replica& r, proto::quorum::SendOld e);
+  void relay(const model::PipeRelay& message, const rpc::Responder& responder);
+
+ private:
+  struct Relay {
+    model::PipeRelay message;
+    rpc::Responder responder;
+    base::Instant deadline{};
+  };
+  using Sent = std::function<void(base::Result<model::PipeRelayReply>)>;
+
+  void dispatch();
+  // False: it has to wait.
+  bool begin(const model::AssignmentId& id, const proto::quorum::SendOld& e);
+  bool begin(const Relay& waiting);
+  bool can_read_for(const model::ServerId& to) const;
+  void read(const model::AssignmentId& id, const model::PipeRelay& what, Sent done);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  ReplicaSet& replicas_;
+  Transport& transport_;
+  proto::CopyThrottle& throttle_;
+  Rate rate_;
+  std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> own_;  // at most one for each lagging replica
+  std::deque<Relay> relays_;
+  size_t reading_ = 0;
+  std::map<model::ServerId, size_t> asked_;  // unanswered relay requests
+  io::Timer timer_{loop_, [this] { dispatch(); }};
+  Alive alive_;
+};
+
+}  // namespace cantle::partd::quorum
