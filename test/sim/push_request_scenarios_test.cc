@@ -80,5 +80,27 @@ TEST(SimPushRequests, a_shutdown_finishes_accepted_writes_and_closes_the_store_c
   s.settle();
 }
 
+TEST(SimPushRequests, concurrent_majority_gets_share_their_requests_to_a_peer) {
+  constexpr size_t kGets = 20;
+  Scenario s(6);
+  s.fill(kGets);
+  size_t batches = 0, singles = 0, right = 0;
+  s.world.cluster().network.taps().sent = [&](const auto&, const auto&, const std::any& message) {
+    const auto* rpc = std::any_cast<Rpc>(&message);
+    if (rpc && rpc->method == "push.reads") ++batches;
+    if (rpc && rpc->method == "push.read") ++singles;
+  };
+  s.world.host("p1").partd.pause(100ms);
+  for (size_t i = 0; i < kGets; ++i)
+    s.world.client().get("p1", "t", Scenario::name(i), model::Level::majority,
+                         [&right, version = s.held("p1", Scenario::name(i))](const auto& r) {
+                           if (r && r->version == version) ++right;
+                         });
+  EXPECT_TRUE(s.world.wait([&] { return right == kGets; }, 5s));
+  EXPECT_EQ(batches, 2U);
+  EXPECT_EQ(singles, 0U);
+  s.settle();
+}
+
 }  // namespace
 }  // namespace cantle::sim

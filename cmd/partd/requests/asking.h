@@ -1,15 +1,25 @@
 // What gets and scans of push tables have in common.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "cmd/partd/push/feed.h"
+#include "lib/model/expiry.h"
+#include "lib/model/messages.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::partd {
 
 inline base::Error quorum_level(model::Level level) {
   return {base::Code::invalid, "level " + std::string(to_string(level)) + " is for quorum tables"};
+}
+
+// `Record` is store::Found or store::Engine::Fetched.
+template <class Record>
+model::PushReadReply read_reply(const std::optional<Record>& found) {
+  if (!found) return {};
+  return {true, found->deleted, found->version, std::string(found->value), model::expiry_field(found->expires_ms)};
 }
 
 // A read at several replicas, while answers come in.

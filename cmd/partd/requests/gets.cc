@@ -3,7 +3,6 @@
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
-#include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
 #include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
@@ -27,12 +26,6 @@ void encode_get(std::string& out, std::string_view value, const model::Version& 
   if (expires_ms == 0) return;
   w.str("expires_ms");
   w.uint(expires_ms);
-}
-
-model::PushReadReply page_of(const std::optional<store::Engine::Fetched>& found) {
-  model::PushReadReply r;
-  if (!found) return r;
-  return {true, found->deleted, found->version, found->value, model::expiry_field(found->expires_ms)};
 }
 
 }  // namespace
@@ -156,26 +149,24 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
     answer_with(state->params, level, {false, result->version, result->value, 0, result->expires_ms.value_or(0)},
                 state->responder);
   };
-  if (plan->here) {
-    engine_.get_async(plan->log, request.key,
-                      [this, alive = alive_.flag(), take, state, log = plan->log, key = std::string(request.key),
-                       slot = plan->own_slot](base::Result<std::optional<store::Engine::Fetched>> found) {
-                        if (!*alive) return;
-                        if (!found && store::is_record_damage(found.error()))
-                          state->repair = [this, log, key, kept = state->params, to = state->responder] {
-                            repair_.retry_key(log, key, to, [this, kept, to] { get(kept, to, true); });
-                          };
-                        if (!found) return take(slot, base::fail(found.error()));
-                        take(slot, page_of(*found));
-                      });
-  }
   const auto timeout = std::min<base::Duration>(request.deadline(), kReadTimeout);
   for (const auto& ask : plan->asks)
-    peers_.links().call(ask.to, "push.read", wire::encode(model::PushRead{ask.envelope, std::string(request.key)}),
-                        timeout, [take, slot = ask.slot](base::Result<std::string_view> answer) {
-                          if (!answer) return take(slot, base::fail(answer.error()));
-                          take(slot, wire::decode<model::PushReadReply>(*answer));
-                        });
+    peer_reads_.read(
+        ask.to, ask.envelope, request.key, timeout,
+        [take, slot = ask.slot](base::Result<model::PushReadReply> reply) { take(slot, std::move(reply)); });
+  if (!plan->here) return;
+  const auto take_own = [this, alive = alive_.flag(), take, state, log = plan->log, key = std::string(request.key),
+                         slot = plan->own_slot](const auto& found) {
+    if (!*alive) return;
+    if (!found && store::is_record_damage(found.error()))
+      state->repair = [this, log, key, kept = state->params, to = state->responder] {
+        repair_.retry_key(log, key, to, [this, kept, to] { get(kept, to, true); });
+      };
+    if (!found) return take(slot, base::fail(found.error()));
+    take(slot, read_reply(*found));
+  };
+  if (budget_.get_on_loop()) return take_own(engine_.get(plan->log, request.key));
+  engine_.get_async(plan->log, request.key, take_own);
 }
 
 }  // namespace cantle::partd

@@ -5,6 +5,7 @@
 #include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
+#include "cmd/partd/requests/peer_reads.h"
 #include "cmd/partd/requests/read_budget.h"
 
 namespace cantle::partd {
@@ -52,6 +53,7 @@ class Gets {
   Repair& repair_;
   Expiry& expiry_;
   const bool report_tombstones_;
+  PeerReads peer_reads_{loop_, peers_.links()};
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;
   Alive alive_;

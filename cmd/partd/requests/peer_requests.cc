@@ -1,6 +1,7 @@
 #include "cmd/partd/requests/peer_requests.h"
 
-#include "lib/model/expiry.h"
+#include "cmd/partd/requests/asking.h"
+#include "lib/model/push_read_batch.h"
 #include "lib/model/space/box.h"
 #include "lib/proto/push/hlc.h"
 #include "lib/store/engine/digest_ranges.h"
@@ -76,6 +77,7 @@ void leave_out_known(store::Engine& engine, const model::PartitionId& log, model
 void PeerRequests::add_handlers(rpc::Server& server) {
   server.handle("push.write", std::bind_front(&PeerRequests::serve_push_write, this));
   server.handle("push.read", std::bind_front(&PeerRequests::serve_push_read, this));
+  server.handle("push.reads", std::bind_front(&PeerRequests::serve_push_reads, this));
   server.handle("push.scan", std::bind_front(&PeerRequests::serve_push_scan, this));
   server.handle("bulk.begin", std::bind_front(&PeerRequests::serve_bulk_begin, this));
   server.handle("bulk.block", std::bind_front(&PeerRequests::serve_bulk_block, this));
@@ -270,12 +272,32 @@ void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, co
       return repair_.retry_key(log, message->key, responder,
                                [this, message, responder] { push_read(message, responder); });
     if (!found) return responder.fail(found.error());
-    model::PushReadReply reply;
-    if (*found)
-      reply = {true, (*found)->deleted, (*found)->version, std::string((*found)->value),
-               model::expiry_field((*found)->expires_ms)};
-    responder.ok(wire::encode(reply));
+    responder.ok(wire::encode(read_reply(*found)));
   });
+}
+
+void PeerRequests::serve_push_reads(const rpc::Call& call, const rpc::Responder& responder) {
+  const auto message = decode<model::PushReadBatch>(call, responder);
+  if (!message) return;
+  size_t keys = 0, bytes = 0;
+  for (const auto& group : message->groups) keys += group.keys.size();
+  if (keys > model::kReadBatchKeysMax)
+    return responder.fail({Code::too_large, "the request has " + std::to_string(keys) + " keys; the limit is " +
+                                                std::to_string(model::kReadBatchKeysMax)});
+  model::PushReadBatchReply reply;
+  reply.results.reserve(keys);
+  for (const auto& group : message->groups) {
+    const auto admission = push_.machine().admit(group.envelope, push::Purpose::read);
+    for (const auto& key : group.keys) {
+      auto& result = reply.results.emplace_back();
+      if (admission.kind != push::Admission::Kind::ok || bytes >= model::kReadBatchBytes || !wire::check_key(key))
+        continue;
+      const auto found = engine_.get(admission.log, key);
+      if (!found) continue;
+      bytes += result.emplace(read_reply(*found)).value.size();
+    }
+  }
+  responder.ok(wire::encode(reply));
 }
 
 void PeerRequests::serve_push_scan(const rpc::Call& call, rpc::Responder responder) {

@@ -27,6 +27,7 @@ class PeerRequests {
  private:
   void serve_push_write(const rpc::Call& call, rpc::Responder responder);
   void serve_push_read(const rpc::Call& call, rpc::Responder responder);
+  void serve_push_reads(const rpc::Call& call, const rpc::Responder& responder);
   void serve_push_scan(const rpc::Call& call, rpc::Responder responder);
   void push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder);
   void push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder);
