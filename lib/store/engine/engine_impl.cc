@@ -84,6 +84,7 @@ void Engine::Impl::tick() {
   if (!health.index_full()) applier.resume();
   reclaimer.tick();
   maintenance.background();
+  if (!health.closing()) readers.find_tombstone_runs();
   if (now - last_second < kSecond) return;
   last_second = now;
   if (health.index_full()) applier.resume();

@@ -63,6 +63,7 @@ void Memtable::begin_pending(const JournalPosition& from) {
 void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlace* place, uint64_t time_ms) {
   wire::RecordReader in(payload);
   const Part* part = nullptr;
+  Deletes* deletes = nullptr;
   for (model::RecordView r; in.next(r);) {
     if (part == nullptr || !part->interval.contains(r.key)) {
       const auto it = std::find_if(log.row.parts.begin(), log.row.parts.end(),
@@ -77,6 +78,13 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
     if (model::changes_record(r.op)) {
       overlay_.put(part->extent, r, newest, left);
       cache_.erase(part->extent, r.key);
+      if (r.op == model::Op::del) {
+        if (deletes == nullptr) deletes = &deletes_[log.row.partition];
+        deletes->count++;
+        deletes->key = r.key;
+      } else {
+        runs_.put(part->extent, r.key);
+      }
     }
     if (log.quorum && model::is_txn_record(r.op)) note_txn(part->extent, r);
     if (log.quorum && r.client != 0) note_series(log, r, time_ms);

@@ -2,13 +2,16 @@
 #pragma once
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <string>
 
 #include "lib/store/engine/catalog.h"
 #include "lib/store/engine/environment.h"
 #include "lib/store/engine/segments.h"
 #include "lib/store/index/apply.h"
 #include "lib/store/index/record_cache.h"
+#include "lib/store/index/tombstone_runs.h"
 
 namespace cantle::store {
 
@@ -35,7 +38,18 @@ class Memtable {
   bool has_overlay_room(uint64_t payload_bytes) const;
   void note_row(const model::PartitionId& partition, QuorumRow row) { pending_.rows[partition] = std::move(row); }
   void note_partition(const model::PartitionId& partition) { pending_.points.try_emplace(partition); }
-  void distrust() { overlay_.distrust(); }
+  void distrust() {
+    overlay_.distrust();
+    runs_.clear();
+  }
+  TombstoneRuns& tombstone_runs() { return runs_; }
+  // The deletes since a partition was last searched for a run of tombstones, and a key to search around.
+  struct Deletes {
+    size_t count = 0;
+    std::string key;
+    bool in_bulk = false;  // the last search followed many deletes
+  };
+  std::map<model::PartitionId, Deletes>& deletes() { return deletes_; }
   void end_job() {
     overlay_.drop_sealed();
     job_.reset();
@@ -65,6 +79,8 @@ class Memtable {
 
   Listener listener_;
   Overlay overlay_;
+  TombstoneRuns runs_;
+  std::map<model::PartitionId, Deletes> deletes_;
   Pending pending_;  // of the active half; sealed's goes with the job
   base::Instant active_since_{};
   std::shared_ptr<ApplyJob> job_;

@@ -1,5 +1,8 @@
 #include "lib/store/engine/readers.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "lib/store/index/content.h"
 #include "lib/store/index/scan.h"
 
@@ -12,6 +15,7 @@ namespace {
 
 // Reads under way on read threads: each holds one of the index's slots for readers (512 for all processes).
 constexpr size_t kReadsMax = 64;
+constexpr size_t kPartitionsPerSearch = 256;  // checked for recent deletes in one tick
 
 const Part* part_of(const TenureRow& row, std::string_view key) {
   for (const auto& part : row.parts)
@@ -50,11 +54,71 @@ base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const S
                                     const Engine::Each& each) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   TRY_ASSIGN(Reader * reader, turn_reader());
-  auto plan = plan_scan(log->row.parts, range);
-  collect(plan, memtable_.overlay());
-  TRY_ASSIGN(auto end, merge(*reader, plan, each));
+  std::vector<TombstoneRun> found;
+  TRY_ASSIGN(auto end, merge(*reader, plan_for(*log, range), each, found));
+  if (!turn_stale_) memtable_.tombstone_runs().add(found);
   end.at = log->seen();
   return end;
+}
+
+ScanPlan Readers::plan_for(const Log& log, const ScanRange& range) {
+  auto plan = plan_scan(log.row.parts, range);
+  if (ingesting_ == 0) skip_tombstones(plan, memtable_.tombstone_runs());
+  collect(plan, memtable_.overlay());
+  return plan;
+}
+
+// While deletes go on, a partition is searched once per kRunTombstonesMin of them at most. One more search follows,
+// because the last few deletes of a mass delete can join many runs.
+void Readers::find_tombstone_runs() {
+  if (searching_ || ingesting_ != 0 || reads_under_way_ >= kReadsMax) return;
+  auto& all = memtable_.deletes();
+  auto it = all.upper_bound(searched_);
+  for (size_t left = std::min(all.size(), kPartitionsPerSearch); left > 0; left--) {
+    if (it == all.end()) it = all.begin();
+    searched_ = it->first;
+    const auto log = catalog_.readable(searched_);
+    auto& deletes = it->second;
+    if (log && (deletes.count >= kRunTombstonesMin || (deletes.count != 0 && deletes.in_bulk))) {
+      deletes.in_bulk = std::exchange(deletes.count, 0) >= kRunTombstonesMin;
+      return search_around(**log, deletes.key);
+    }
+    it = log ? std::next(it) : all.erase(it);
+  }
+}
+
+void Readers::search_around(const Log& log, const std::string& key) {
+  struct Work {
+    std::vector<ScanPlan> plans;
+    std::shared_ptr<Index> index;  // outlives the reader
+    std::shared_ptr<Reader> reader;
+    std::vector<TombstoneRun> found;
+  };
+  auto reader = pooled_reader();
+  if (!reader) return;
+  auto work = std::make_shared<Work>(Work{{}, catalog_.index(), std::move(*reader), {}});
+  for (const bool reverse : {false, true}) {
+    ScanRange range;
+    (reverse ? range.to : range.from) = reverse ? key + '\0' : key;
+    range.reverse = reverse;
+    range.records_max = 1;
+    range.bytes_max = SIZE_MAX;
+    work->plans.push_back(plan_for(log, range));
+  }
+  searching_ = true;
+  memtable_.tombstone_runs().begin_scan();
+  const auto task = [work] {
+    const auto stop = [](std::string_view, const Found&) { return false; };
+    for (const auto& plan : work->plans)
+      if (!merge(*work->reader, plan, stop, work->found)) work->found.clear();
+    work->reader->reset();
+  };
+  env_.executor.run(Lane::read, task, env_.guarded([this, work] {
+    searching_ = false;
+    work->plans.clear();
+    memtable_.tombstone_runs().end_scan(work->found);
+    give_back(std::move(work->reader));
+  }));
 }
 
 base::Result<std::vector<uint32_t>> Readers::lacking(const model::PartitionId& partition,
@@ -132,7 +196,7 @@ base::Result<Reader*> Readers::turn_reader() {
 
 void Readers::end_turn() {
   turn_->reset();
-  turn_open_ = false;
+  turn_open_ = turn_stale_ = false;
   turn_values_.clear();
 }
 
@@ -153,34 +217,37 @@ void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& r
     ScanPlan plan;
     std::shared_ptr<Reader> reader;
     base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
+    std::vector<TombstoneRun> found;
     model::Lsn at;
   };
   auto work = std::make_shared<Work>();
   const auto prepare = [&]() -> base::Status {
     TRY_ASSIGN(const Log* log, catalog_.readable(partition));
     TRY_ASSIGN(work->reader, pooled_reader());
-    work->plan = plan_scan(log->row.parts, range);
-    collect(work->plan, memtable_.overlay());
+    work->plan = plan_for(*log, range);
     work->at = log->seen();
     return ok();
   };
   if (auto s = prepare(); !s)
     return env_.executor.defer(env_.guarded([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
   auto task = [work] {
-    auto end = merge(*work->reader, work->plan, [&](std::string_view key, const Found& f) {
+    const auto each = [&](std::string_view key, const Found& f) {
       work->rows->rows.push_back(
           {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
       return true;
-    });
+    };
+    auto end = merge(*work->reader, work->plan, each, work->found);
     work->reader->reset();
     if (end)
       work->rows->end = std::move(*end);
     else
       work->rows = base::fail(std::move(end).error());
   };
-  env_.executor.run(Lane::read, std::move(task), env_.guarded([this, work, done = std::move(done)] {
+  env_.executor.run(Lane::read, std::move(task), env_.guarded([this, work, partition, done = std::move(done)] {
     give_back(std::move(work->reader));
     work->plan = {};
+    // Records may have been written meanwhile, so the run has to be searched again.
+    if (!work->found.empty()) memtable_.deletes()[partition] = {kRunTombstonesMin, work->found.front().keys.begin};
     if (work->rows) work->rows->end.at = work->at;
     done(std::move(work->rows));
   }));

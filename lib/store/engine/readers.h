@@ -12,6 +12,7 @@
 #include "lib/store/engine/memtable.h"
 #include "lib/store/engine/superblock.h"
 #include "lib/store/index/record_cache.h"
+#include "lib/store/index/scan.h"
 
 namespace cantle::store {
 
@@ -37,11 +38,18 @@ class Readers {
                   std::function<void(base::Result<Engine::ScanRows>)> done);
   void begin_sample(const model::PartitionId& partition, uint32_t n,
                     std::function<void(base::Result<std::vector<std::string>>)> done);
+  // Searches around recent deletes on a read thread, so that the first scan after a mass delete is fast too.
+  void find_tombstone_runs();
   void open_reader() { turn_ = catalog_.index()->reader(); }
-  void end_ingest() { ingesting_--; }
+  void end_ingest() {
+    ingesting_--;
+    turn_stale_ = turn_open_;
+  }
 
  private:
   base::Result<std::optional<Found>> found_in(const Entry& e);
+  ScanPlan plan_for(const Log& log, const ScanRange& range);
+  void search_around(const Log& log, const std::string& key);
   std::optional<Found> find_cached(model::ExtentId extent, std::string_view key);
 
   const Environment& env_;
@@ -52,6 +60,9 @@ class Readers {
 
   std::unique_ptr<Reader> turn_;
   bool turn_open_ = false;
+  bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
+  bool searching_ = false;
+  model::PartitionId searched_;  // partitions take turns
   std::deque<std::string> turn_values_;
   size_t ingesting_ = 0;  // chunks on their way into the index, past the overlay: the cache is not asked meanwhile
   std::vector<std::shared_ptr<Reader>> pool_;

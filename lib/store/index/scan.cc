@@ -22,8 +22,18 @@ bool skip_gap_at(std::string_view key, const ScanRange& range, model::Interval& 
   return range.box->skip_gap(rest, range.reverse);
 }
 
+// What follows the run in the order of the scan. False if nothing does.
+bool skip_run(const TombstoneRuns::Ranges::value_type& run, bool reverse, model::Interval& rest) {
+  (reverse ? rest.end : rest.begin) = reverse ? run.first : run.second;
+  return !rest.empty();
+}
+
+const TombstoneRuns::Ranges* runs_of(const ScanPlan& plan, size_t part) {
+  return plan.runs.empty() ? nullptr : plan.runs[part].get();
+}
+
 // The newer half's and the older half's entries of one part, merged.
-OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& range) {
+OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& range, const TombstoneRuns::Ranges* runs) {
   OverlayRows out;
   std::vector<Half::Walk> walks;
   walks.emplace_back(*overlay.active(), part.extent);
@@ -50,6 +60,12 @@ OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& rang
       seek(rest);
       continue;
     }
+    if (const auto* run = TombstoneRuns::find(runs, entry->key())) {
+      auto rest = part.interval;
+      if (!skip_run(*run, range.reverse, rest)) return out;
+      seek(rest);
+      continue;
+    }
     if (live >= range.records_max || bytes >= range.bytes_max) {
       out.bound = std::string(out.entries.back()->key());
       return out;
@@ -65,18 +81,21 @@ OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& rang
 
 class Merge {
  public:
-  Merge(Source& source, const ScanPlan& plan, const EachFound& each)
-      : source_(source), plan_(plan), range_(plan.range), each_(each) {}
+  Merge(Source& source, const ScanPlan& plan, const EachFound& each, std::vector<TombstoneRun>& found)
+      : source_(source), plan_(plan), range_(plan.range), each_(each), found_(found) {}
 
   base::Result<ScanEnd> run() {
     static const OverlayRows kNone;
-    for (size_t i = 0; i < plan_.parts.size() && !end_.more; i++)
-      TRY(one(plan_.parts[i], plan_.overlay.empty() ? kNone : plan_.overlay[i]));
+    for (size_t i = 0; i < plan_.parts.size() && !end_.more; i++) {
+      extent_ = plan_.parts[i].extent;
+      TRY(one(plan_.parts[i], plan_.overlay.empty() ? kNone : plan_.overlay[i], runs_of(plan_, i)));
+      end_run();
+    }
     return std::move(end_);
   }
 
  private:
-  base::Status one(const Part& part, const OverlayRows& overlay) {
+  base::Status one(const Part& part, const OverlayRows& overlay, const TombstoneRuns::Ranges* runs) {
     RecordKey keys(part.extent);
     size_t next = 0;
     std::optional<Part> after_gap;
@@ -88,6 +107,11 @@ class Merge {
       if (overlay.bound && before(*overlay.bound, row.key, range_.reverse)) return false;
       if (outside_box(row.key)) {
         after_gap = skip_gap(part, row.key);
+        return false;
+      }
+      if (const auto* run = TombstoneRuns::find(runs, row.key)) {
+        join_run(run->first, run->second);
+        if (auto rest = part; skip_run(*run, range_.reverse, rest.interval)) after_gap = std::move(rest);
         return false;
       }
       const Entry* same =
@@ -103,6 +127,30 @@ class Merge {
       if (!give(*overlay.entries[next++])) break;
     if (overlay.bound && !end_.more) stop_behind(*overlay.bound);
     return failed_ ? base::Status(base::fail(std::move(*failed_))) : ok();
+  }
+
+  void extend_run(std::string_view key) {
+    if (plan_.runs.empty()) return;
+    if (run_length_++ == 0) run_first_ = key;
+    run_last_ = key;
+  }
+
+  // Any tombstone next to a known run is worth adding to it, or a queue would leave many short runs.
+  void join_run(const std::string& begin, const std::string& end) {
+    auto& keys = joined_ ? *joined_ : joined_.emplace(model::Interval{begin, end});
+    keys.begin = std::min(keys.begin, begin);
+    keys.end = std::max(keys.end, end);
+  }
+
+  void end_run() {
+    if (run_length_ >= (joined_ ? 1 : kRunTombstonesMin)) {
+      const auto& [low, high] = std::minmax(run_first_, run_last_);
+      model::Interval keys{low, high + '\0'};
+      if (joined_) keys = {std::min(keys.begin, joined_->begin), std::max(keys.end, joined_->end)};
+      found_.push_back({extent_, std::move(keys)});
+    }
+    run_length_ = 0;
+    joined_.reset();
   }
 
   bool outside_box(std::string_view key) const { return range_.box && !range_.box->contains(key); }
@@ -135,7 +183,11 @@ class Merge {
 
   template <class MakeFound>
   bool emit(std::string_view key, bool deleted, size_t value_size, MakeFound&& found) {
-    if (deleted && !range_.tombstones) return true;
+    if (deleted && !range_.tombstones) {
+      extend_run(key);
+      return true;
+    }
+    end_run();
     const size_t size = key.size() + value_size;
     if (given_ > 0 && (given_ >= range_.records_max || bytes_ + size > range_.bytes_max)) {
       end_.more = true;
@@ -162,6 +214,12 @@ class Merge {
   const ScanPlan& plan_;
   const ScanRange& range_;
   const EachFound& each_;
+  std::vector<TombstoneRun>& found_;
+  // The tombstones and known runs since the last live record.
+  model::ExtentId extent_;
+  size_t run_length_ = 0;
+  std::string run_first_, run_last_;
+  std::optional<model::Interval> joined_;
   ScanEnd end_;
   uint32_t given_ = 0, gaps_ = 0;
   size_t bytes_ = 0;
@@ -183,15 +241,27 @@ ScanPlan plan_scan(const std::vector<Part>& parts, const ScanRange& range) {
   return plan;
 }
 
+void skip_tombstones(ScanPlan& plan, const TombstoneRuns& runs) {
+  if (plan.range.tombstones || plan.range.box || plan.range.skip_damaged) return;
+  for (const auto& part : plan.parts) plan.runs.push_back(runs.view(part.extent));
+}
+
 void collect(ScanPlan& plan, const Overlay& overlay) {
   overlay.settle();
-  for (const auto& part : plan.parts) plan.overlay.push_back(take(overlay, part, plan.range));
+  for (size_t i = 0; i < plan.parts.size(); i++)
+    plan.overlay.push_back(take(overlay, plan.parts[i], plan.range, runs_of(plan, i)));
   plan.held.push_back(overlay.active());
   if (overlay.sealed()) plan.held.push_back(overlay.sealed());
 }
 
 base::Result<ScanEnd> merge(Source& source, const ScanPlan& plan, const EachFound& each) {
-  return Merge(source, plan, each).run();
+  std::vector<TombstoneRun> unused;
+  return merge(source, plan, each, unused);
+}
+
+base::Result<ScanEnd> merge(Source& source, const ScanPlan& plan, const EachFound& each,
+                            std::vector<TombstoneRun>& found) {
+  return Merge(source, plan, each, found).run();
 }
 
 }  // namespace cantle::store

@@ -17,6 +17,7 @@
 #include "lib/store/index/content.h"
 #include "lib/store/index/overlay.h"
 #include "lib/store/index/tenure.h"
+#include "lib/store/index/tombstone_runs.h"
 
 namespace cantle::store {
 
@@ -33,13 +34,19 @@ struct ScanPlan {
   std::vector<Part> parts;           // clipped to the range, in the order of the scan
   std::vector<OverlayRows> overlay;  // one a part; empty: no overlay
   std::vector<std::shared_ptr<Half>> held;
+  std::vector<std::shared_ptr<const TombstoneRuns::Ranges>> runs;  // one a part; empty: none are skipped or reported
 };
 
 ScanPlan plan_scan(const std::vector<Part>& parts, const ScanRange& range);
+// Call before collect(). Has no effect on a scan with a box, with tombstones, or that leaves out damaged records.
+void skip_tombstones(ScanPlan& plan, const TombstoneRuns& runs);
 void collect(ScanPlan& plan, const Overlay& overlay);
 
 using EachFound = std::function<bool(std::string_view key, const Found& found)>;
 // Views given to `each` are valid during the call.
 base::Result<ScanEnd> merge(Source& source, const ScanPlan& plan, const EachFound& each);
+// The same, and appends the long runs of tombstones that it had to read. They are invalid after an error.
+base::Result<ScanEnd> merge(Source& source, const ScanPlan& plan, const EachFound& each,
+                            std::vector<TombstoneRun>& found);
 
 }  // namespace cantle::store
