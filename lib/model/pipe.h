@@ -9,13 +9,16 @@
 //   pipe.open     who leads from now on; answered with where the replica's log stands, once all of that is durable
 //   pipe.cut      cut what lies behind `keep`, if the log still ends at `end`; answered like pipe.open
 //   pipe.block    one block; goes on to the first of `route`, with the rest of it. Acknowledged by pipe.ack
+//   pipe.part     a piece of a large block; passed on as it arrives, and treated as a pipe.block once complete
 //   pipe.relay    asks a caught-up follower to send committed blocks to a lagging one, as the leader's pipe.block
 //   pipe.commit   the commit notice when no block follows; acknowledged by pipe.ack
 //   pipe.ack      a notification to the leader, whoever the block came from
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "lib/model/block.h"
@@ -51,7 +54,8 @@ struct PipeOpenReply {
   Lsn commit;    // that it knows of
   std::vector<EpochStart> epochs;
   bool faulted = false;  // it wants an operator: it would have to cut what was committed
-  CANTLE_FIELDS(refused, incarnation, end, commit, epochs, faulted)
+  std::optional<bool> parts{};  // true: it understands pipe.part
+  CANTLE_FIELDS(refused, incarnation, end, commit, epochs, faulted, parts)
 };
 
 struct PipeCut {
@@ -71,6 +75,13 @@ struct PipeBlock {
   uint64_t urgent = 1;     // the receiver and those after it: so many sync at once, the others soon
   std::string block;       // header and payload (lib/wire/block.h)
   CANTLE_FIELDS(envelope, epoch, generation, commit, route, urgent, block)
+};
+
+struct PipePart {
+  PipeBlock message;    // its `block` is the header alone
+  uint64_t offset = 0;  // in the payload
+  std::string_view bytes;
+  CANTLE_FIELDS(message, offset, bytes)
 };
 
 struct PipeRelay {

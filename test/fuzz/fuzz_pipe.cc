@@ -43,6 +43,7 @@ void messages(std::string_view bytes) {
   decode_twice<model::PipeOpenReply>(bytes);
   decode_twice<model::PipeCut>(bytes);
   decode_twice<model::PipeBlock>(bytes);
+  decode_twice<model::PipePart>(bytes);
   decode_twice<model::PipeRelay>(bytes);
   decode_twice<model::PipeRelayReply>(bytes);
   decode_twice<model::QuorumRetain>(bytes);

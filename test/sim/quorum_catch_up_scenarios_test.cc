@@ -1,4 +1,4 @@
-// Catch-up from followers, and its fallback to the leader.
+// Catch-up from followers, its fallback to the leader, and large blocks on the chain.
 #include <map>
 #include <tuple>
 
@@ -88,6 +88,23 @@ TEST_F(QuorumCatchUp, a_follower_relays_only_what_is_committed_and_only_for_its_
   request.from = {1};
   request.epoch = request.epoch.next();
   EXPECT_FALSE(replica.may_relay(request));
+}
+
+TEST_F(QuorumCatchUp, the_chain_forwards_a_large_block_before_its_end_arrives) {
+  world.part_bytes = 100;
+  world.network.hold([](const std::any& message, bool) {
+    const auto* rpc = std::any_cast<Rpc>(&message);
+    return rpc != nullptr && rpc->method == "pipe.part" && wire::decode<model::PipePart>(rpc->params)->offset >= 500;
+  });
+  const auto before = end_of(*leader);
+  Answer answer;
+  send(*leader, put("k9", std::string(1000, '.')), &answer);
+  ASSERT_TRUE(world.wait([&] { return count(away, other, "pipe.part") + count(other, away, "pipe.part") == 5; }, 80ms));
+  EXPECT_EQ(end_of(*away), before);
+  EXPECT_EQ(end_of(*other), before);
+  world.network.hold([](const std::any&, bool) { return false; });
+  ASSERT_TRUE(world.wait([&] { return told_yes(answer) && shows_all(*away) && shows_all(*other); }, 5s));
+  EXPECT_EQ(count(leader, away, "pipe.block") + count(leader, other, "pipe.block"), 0U);
 }
 
 class QuorumCatchUpBySnapshot : public QuorumCatchUp {

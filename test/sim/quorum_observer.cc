@@ -76,6 +76,10 @@ void QuorumObserver::see(const Replica&, Build& e) {
   if (e.kind == model::BlockKind::data && world_.refuses_block()) e.commit = model::Lsn{UINT64_MAX};
 }
 
+void QuorumObserver::see(const Replica&, SendBlock& e) {
+  if (e.part_bytes != 0) e.part_bytes = world_.part_bytes.value_or(world_.chaos().lossy ? 48 : e.part_bytes);
+}
+
 // In parts that are often of one block, so that several are under way.
 void QuorumObserver::see(const Replica&, SendOld& e) { e.bytes = 1 + host_.process.random().below(1500); }
 

@@ -48,6 +48,7 @@ class QuorumObserver {
   void see(const Replica& r, proto::election::SwapGovernment& e);
   void see(const Replica& r, proto::quorum::Build& e);
   void see(const Replica& r, proto::quorum::Commit& e);
+  void see(const Replica& r, proto::quorum::SendBlock& e);
   void see(const Replica& r, proto::quorum::SendOld& e);
   void see(const Replica& r, proto::quorum::SendOutside& e);
   void see(const Replica& r, proto::quorum::AnswerOpen& e);

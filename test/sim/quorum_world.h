@@ -226,6 +226,7 @@ class QuorumWorld {
   SimExecutor::Times times;
   store::EngineConfig engine;
   std::optional<uint32_t> transfer_bytes;  // of snapshot parts and lent blocks; random if unset
+  std::optional<size_t> part_bytes;        // of a block on the chain; small in a lossy world if unset
   bool leader_sends_snapshots = false;     // as a leader of release 0.4.0 does
   coord::Layout layout{"c"};
   model::ClusterUuid cluster;

@@ -1,6 +1,7 @@
 #include "cmd/partd/quorum/pipes.h"
 
 #include "lib/base/testing.h"
+#include "lib/wire/block.h"
 #include "lib/wire/pipe_block.h"
 
 namespace cantle::partd::quorum {
@@ -17,6 +18,7 @@ void Pipes::add_handlers(rpc::Server& server) {
         replicas_.run(r, [&](Out& out) { r.machine->cut(loop_.now(), last_id_, message, out); });
       });
   server.handle_notify("pipe.block", [this](const rpc::Call& call) { serve_block(call); });
+  server.handle_notify("pipe.part", [this](const rpc::Call& call) { serve_part(call); });
   transport_.handle_notify<model::PipeCommit>(server, "pipe.commit", [this](Replica& r, const auto& message) {
     replicas_.run(r, [&](Out& out) { r.machine->commit(loop_.now(), message, out); });
   });
@@ -70,10 +72,17 @@ void Pipes::perform(Replica& r, proto::quorum::SendCut& e) {
 void Pipes::perform(Replica& r, proto::quorum::SendBlock& e) {
   const auto& block = log_.kept(r, e.last);
   CRASH_POINT("partd.before_pipe");
-  transport_.send_block(
-      e.to.server,
-      {transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, std::move(e.route), e.urgent, ""},
-      block.header, block.payload);
+  model::PipeBlock message{
+      transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, std::move(e.route), e.urgent, ""};
+  if (e.part_bytes == 0 || block.payload.size() <= 2 * e.part_bytes)
+    return transport_.send_block(e.to.server, message, block.header, block.payload);
+  model::PipePart part{std::move(message), 0, {}};
+  part.message.block.resize(wire::kBlockHeaderSize);
+  wire::encode_header(block.header, part.message.block.data());
+  for (; part.offset < block.payload.size(); part.offset += e.part_bytes) {
+    part.bytes = std::string_view(block.payload).substr(part.offset, e.part_bytes);
+    transport_.notify(e.to.server, "pipe.part", part);
+  }
 }
 
 void Pipes::perform(Replica& r, proto::quorum::SendCommit& e) {
@@ -88,15 +97,41 @@ void Pipes::serve_block(const rpc::Call& call) {
   if (!in) return;
   auto* r = transport_.admit(in->message.envelope, nullptr);
   if (r == nullptr || in->header.partition != r->partition) return;
-  const auto block = log_.receive({std::move(in->message), in->header, std::string(in->payload)});
-  replicas_.run(*r, [&](Out& out) {
-    r->machine->block(loop_.now(), block.call, block.header, log_.received(block.call).message, out, block.attempt);
+  deliver(*r, {std::move(in->message), in->header, std::string(in->payload)});
+}
+
+// Passing a part on needs no check of the epoch or the payload: every replica checks the complete block itself.
+void Pipes::serve_part(const rpc::Call& call) {
+  auto part = wire::decode<model::PipePart>(call.params);
+  if (!part) return;
+  auto& message = part->message;
+  const auto header = wire::decode_header(message.block);
+  auto* r = transport_.admit(message.envelope, nullptr);
+  if (r == nullptr || !header || !model::is_log_block(header->kind) || header->partition != r->partition) return;
+  if (const auto route = std::exchange(message.route, {}); !route.empty()) {
+    auto onward = *part;
+    onward.message.envelope.to_assignment = route.front().assignment;
+    onward.message.route.assign(route.begin() + 1, route.end());
+    if (onward.message.urgent > 0) onward.message.urgent--;
+    transport_.notify(route.front().server, "pipe.part", onward);
+  }
+  auto payload = assembler_.add(loop_.now(), r->assignment, *header, part->offset, part->bytes);
+  if (!payload) return;
+  message.block.clear();
+  deliver(*r, {std::move(message), *header, std::move(*payload)});
+}
+
+void Pipes::deliver(Replica& r, Block block) {
+  const auto held = log_.receive(std::move(block));
+  replicas_.run(r, [&](Out& out) {
+    r.machine->block(loop_.now(), held.call, held.header, log_.received(held.call).message, out, held.attempt);
   });
 }
 
 void Pipes::perform(Replica&, proto::quorum::AnswerOpen& e) {
   auto node = opens_.extract(e.call);
   if (node.empty()) return;
+  if (e.reply) e.reply->parts = true;
   if (e.reply)
     node.mapped().ok(wire::encode(*e.reply));
   else

@@ -7,6 +7,7 @@
 
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/transport.h"
+#include "lib/proto/quorum/block_assembler.h"
 
 namespace cantle::partd::quorum {
 
@@ -39,6 +40,8 @@ class Pipes {
                  const Message& message, const std::function<void()>& answered);
   void open_pipes(const model::ServerId& server);
   void serve_block(const rpc::Call& call);
+  void serve_part(const rpc::Call& call);
+  void deliver(Replica& r, Block block);
 
   io::Loop& loop_;
   ReplicaSet& replicas_;
@@ -47,6 +50,7 @@ class Pipes {
   std::map<model::ServerId, Opening> opening_;  // pipes to it
   std::unordered_map<proto::quorum::CallId, rpc::Responder> opens_;
   proto::quorum::CallId last_id_ = 0;
+  proto::quorum::BlockAssembler assembler_;
 };
 
 }  // namespace cantle::partd::quorum

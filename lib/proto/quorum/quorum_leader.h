@@ -75,6 +75,7 @@ constexpr size_t kKeptTogether = size_t{128} << 20;  // by all leaders of a serv
 // Of the journal, read and sent to a trailing replica at a time; and how many such parts it has not acknowledged.
 constexpr size_t kOldBytes = size_t{1} << 20;
 constexpr size_t kOldParts = 16;
+constexpr size_t kPipePartBytes = size_t{64} << 10;  // of a large block on its way along the chain
 constexpr size_t kWaitingMax = 16384;  // writes that wait outside the log
 constexpr size_t kWaitingBytesMax = size_t{64} << 20;
 constexpr uint32_t kNoQuorumRetryMs = 100;
@@ -222,6 +223,7 @@ class Leader {
     std::vector<model::Hop> failed_sources;
     std::optional<model::PipeAck> early_ack;  // overtook the source's reply
     uint64_t part_records = 0;                // in the last part; 0: none was sent yet
+    bool takes_parts = false;                 // understands pipe.part
     bool relay_done = false;                  // the leader sends the rest
     base::Duration took = std::chrono::milliseconds(1);
     base::Instant resent{};

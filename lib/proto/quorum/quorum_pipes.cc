@@ -185,6 +185,7 @@ void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
   }
   peer->end = reply->end;
   peer->commit = reply->commit;
+  peer->takes_parts = reply->parts.value_or(false);
   if (hop.assignment == by_snapshot_ && peer->end.lsn.value == 0 && log_.commit() > kShortLog) {
     peer->why = "it is a new replica";  // expected, so outside() logs no warning
     return outside(now, *peer, peer->why, out);
@@ -373,7 +374,9 @@ void Leader::send_new(Instant now, const Kept& block, Effects& out) {
   if (pipeline_ == Pipeline::chain) {
     const auto first = route.front();
     route.erase(route.begin());
-    out.emplace_back(SendBlock{first, std::move(route), epoch_, generation_, log_.commit(), block.end.lsn, urgent});
+    const bool parts = !route.empty() && std::ranges::all_of(order_, [&](size_t at) { return peers_[at].takes_parts; });
+    out.emplace_back(SendBlock{first, std::move(route), epoch_, generation_, log_.commit(), block.end.lsn, urgent,
+                               parts ? kPipePartBytes : 0});
     return;
   }
   for (const auto& hop : route) {

@@ -107,6 +107,7 @@ struct SendBlock {
   uint64_t generation = 0;
   model::Lsn commit, last;
   size_t urgent = 1;  // of those that it is sent to, so many are to sync at once
+  size_t part_bytes = 0;  // if not 0, a payload of more than twice this size is sent in parts
 };
 struct ForgetBlocks {
   model::Lsn through;
