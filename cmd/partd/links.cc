@@ -49,6 +49,15 @@ void Links::notify(const model::ServerId& to, std::string_view method, std::stri
   if (auto* p = peer(to)) p->notify(method, params);
 }
 
+void Links::notify(const model::ServerId& to, std::string_view method, std::string_view params, io::FileRange tail) {
+  if (auto* p = peer(to)) p->notify(method, params, std::move(tail));
+}
+
+bool Links::sends_files(const model::ServerId& server) const {
+  const auto it = peers_.find(server);
+  return it != peers_.end() && it->second->sends_files();
+}
+
 size_t Links::unsent(const model::ServerId& server) const {
   const auto it = peers_.find(server);
   return it == peers_.end() ? 0 : it->second->unsent();

@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "lib/client/servers.h"
+#include "lib/io/file_range.h"
 #include "lib/model/ids.h"
 #include "lib/rpc/peer.h"
 
@@ -33,6 +34,8 @@ class Links {
   void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
             rpc::Peer::Done done);
   void notify(const model::ServerId& to, std::string_view method, std::string_view params);
+  void notify(const model::ServerId& to, std::string_view method, std::string_view params, io::FileRange tail);
+  bool sends_files(const model::ServerId& server) const;
   size_t unsent(const model::ServerId& server) const;  // bytes waiting in this process
   bool up(const model::ServerId& server) const;
 

@@ -4,12 +4,16 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
+#include <list>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -17,6 +21,7 @@
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/io/dialer.h"
+#include "lib/io/file_range.h"
 #include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
@@ -27,6 +32,7 @@ namespace {
 
 constexpr size_t kKeepBuffer = size_t{16} << 20;   // a buffer that grew beyond this is given back once it is sent
 constexpr size_t kLingerBytes = size_t{16} << 20;  // discarded of what a peer sends behind our last word
+constexpr size_t kFileCopy = size_t{16} << 10;     // of a file range, copied when sendfile() takes nothing
 
 base::Error broken(std::string_view what, int uv_error) {
   return {base::Code::unavailable, std::string(what) + ": " + uv_strerror(uv_error)};
@@ -82,6 +88,11 @@ struct Large {
   std::shared_ptr<const std::string> bytes;
 };
 
+struct QueuedFile {
+  std::string before;
+  FileRange range;
+};
+
 }  // namespace
 
 void ConnHandler::on_eof(Conn& conn) { conn.finish(); }
@@ -108,6 +119,8 @@ struct Conn::Core final : Flushable {
   std::string sending;                      // held by the one uv_write under way
   std::vector<Large> large, sending_large;  // likewise
   size_t large_bytes = 0;
+  std::list<QueuedFile> files;  // go out before `large`
+  size_t file_bytes = 0;
   std::vector<uv_buf_t> pieces;  // of one system call
   uv_write_t write_request{};
   uv_connect_t connect_request{};
@@ -148,6 +161,8 @@ struct Conn::Core final : Flushable {
   void throttle(size_t n);
   void cut(const std::vector<Large>& before, std::string_view last, size_t done);
   void flush() override;
+  bool flush_files();
+  void start_write();
   void sent(int status);
   void check_drained();
   void finish_if_sent();
@@ -167,10 +182,10 @@ struct Conn::Core final : Flushable {
     if (std::exchange(resets, on) != on) (void)setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &option, sizeof option);
   }
   bool has_output() const {
-    return (!negotiating && (!out.empty() || !large.empty())) || (tls && !tls->output().empty());
+    return (!negotiating && (!out.empty() || !large.empty() || !files.empty())) || (tls && !tls->output().empty());
   }
   size_t unsent() const {
-    return out.size() + large_bytes + (writing ? uv_stream_get_write_queue_size(&uv.stream) : 0);
+    return out.size() + large_bytes + file_bytes + (writing ? uv_stream_get_write_queue_size(&uv.stream) : 0);
   }
 
   static Core& of(uv_handle_t* h) { return *static_cast<Core*>(h->data); }
@@ -333,6 +348,8 @@ void Conn::Core::clear_output() {
   out.clear();
   large.clear();
   large_bytes = 0;
+  files.clear();
+  file_bytes = 0;
   if (out.capacity() > kKeepBuffer) out.shrink_to_fit();
 }
 
@@ -371,8 +388,60 @@ void Conn::Core::cut(const std::vector<Large>& before, std::string_view last, si
   add(last);
 }
 
+// False: the socket is full, or the connection has ended. libuv reports a writable socket only by completing a write,
+// so a full socket is given a small copied piece.
+bool Conn::Core::flush_files() {
+  const auto handed_over = [this](size_t n) {
+    file_bytes -= n;
+    bytes_out += n;
+    wire_bytes += n;
+  };
+  while (!files.empty()) {
+    auto& [before, range] = files.front();
+    if (!before.empty()) {
+      handed_over(before.size());
+      sending = std::exchange(before, {});
+      const int more = range.size != 0 ? MSG_MORE : 0;
+      const ssize_t n = ::send(descriptor(), sending.data(), sending.size(), MSG_DONTWAIT | MSG_NOSIGNAL | more);
+      if (n != std::ssize(sending)) {
+        cut({}, sending, static_cast<size_t>(std::max<ssize_t>(n, 0)));
+        start_write();
+        return false;
+      }
+      sending.clear();
+    }
+    if (range.size == 0) {
+      files.pop_front();
+      continue;
+    }
+    auto offset = static_cast<off_t>(range.offset);
+    ssize_t n = ::sendfile(descriptor(), range.descriptor, &offset, range.size);
+    if (n > 0) {
+      handed_over(static_cast<size_t>(n));
+    } else {
+      before.resize(std::min(range.size, kFileCopy));
+      n = ::pread(range.descriptor, before.data(), before.size(), offset);
+      if (n <= 0) {
+        end(broken("read a file to send", n == 0 ? UV_EOF : uv_translate_sys_error(errno)));
+        return false;
+      }
+      before.resize(static_cast<size_t>(n));
+    }
+    range.offset += static_cast<uint64_t>(n);
+    range.size -= static_cast<size_t>(n);
+  }
+  return true;
+}
+
 void Conn::Core::flush() {
   if (closed || connecting || writing || !has_output()) return;
+  if (!files.empty()) {
+    if (!flush_files()) return;
+    if (!has_output()) {
+      check_drained();
+      return finish_if_sent();
+    }
+  }
   if (tls && !encrypt_output()) return;
   std::vector<Large> none;
   auto& head = tls ? none : large;
@@ -400,6 +469,10 @@ void Conn::Core::flush() {
   tail.swap(sending);
   head.swap(sending_large);
   cut(sending_large, sending, done);
+  start_write();
+}
+
+void Conn::Core::start_write() {
   writing = true;
   write_request.data = this;
   const auto written = [](uv_write_t* r, int status) { static_cast<Core*>(r->data)->sent(status); };
@@ -547,6 +620,23 @@ void Conn::write_shared(std::shared_ptr<const std::string> bytes) {
   if (core_->closed || core_->finishing) return;
   core_->large_bytes += core_->out.size() + bytes->size();
   core_->large.push_back({std::exchange(core_->out, {}), std::move(bytes)});
+  wrote();
+}
+
+bool Conn::sends_files() const { return !core_->connecting && !core_->negotiating && !core_->tls; }
+
+void Conn::write_file(FileRange range) {
+  CHECK(sends_files());
+  auto& core = *core_;
+  if (core.closed || core.finishing) return;
+  std::string before;
+  for (const auto& l : core.large) before.append(l.before).append(*l.bytes);
+  before += core.out;
+  core.out.clear();
+  core.large.clear();
+  core.large_bytes = 0;
+  core.file_bytes += before.size() + range.size;
+  core.files.push_back({std::move(before), std::move(range)});
   wrote();
 }
 

@@ -27,6 +27,7 @@
 namespace cantle::io {
 
 class Conn;
+struct FileRange;
 class Loop;
 class Tls;
 
@@ -70,6 +71,9 @@ class Conn {
   void write(std::string_view bytes);
   // A large message that is kept elsewhere and does not change: sent from there, behind what was written before.
   void write_shared(std::shared_ptr<const std::string> bytes);
+  // Requires sends_files(). If the file cannot be read, the connection ends.
+  void write_file(FileRange range);
+  bool sends_files() const;  // connected, and without TLS
   // The buffer that is sent next: append to it, then call wrote(). Saves a copy of what is encoded in place.
   std::string& output();
   void wrote();

@@ -10,6 +10,7 @@
 #include "lib/base/log.h"
 #include "lib/base/random.h"
 #include "lib/io/conn.h"
+#include "lib/io/file_range.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
@@ -434,6 +435,19 @@ void Peer::call(std::string_view method, std::string_view params, Tail tail, bas
   core_->call(method, params, std::move(tail), timeout, std::move(done));
 }
 void Peer::notify(std::string_view method, std::string_view params) { core_->notify(method, params); }
+
+bool Peer::sends_files() const { return core_->can_send() && core_->conn->sends_files(); }
+
+void Peer::notify(std::string_view method, std::string_view params, io::FileRange tail) {
+  auto& core = *core_;
+  if (!sends_files() || core.conn->unsent() + params.size() + tail.size > core.options.output_max) return;
+  auto& out = core.conn->output();
+  const auto before = out.size();
+  wire::append_notification(out, method, params);
+  core.stream += out.size() - before + tail.size;
+  core.conn->write_file(std::move(tail));
+}
+
 void Peer::on_notify(Notify fn) { core_->on_notify = std::move(fn); }
 void Peer::on_state(std::function<void(bool)> fn) { core_->on_state = std::move(fn); }
 

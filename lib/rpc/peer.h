@@ -30,8 +30,9 @@
 #include "lib/rpc/identity.h"
 
 namespace cantle::io {
+struct FileRange;
 class Loop;
-}
+}  // namespace cantle::io
 
 namespace cantle::rpc {
 
@@ -64,6 +65,9 @@ class Peer {
   void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done);
   // Best effort: connects if need be; dropped if it cannot be sent.
   void notify(std::string_view method, std::string_view params);
+  // The params end with the bytes of `tail`. Dropped unless sends_files().
+  void notify(std::string_view method, std::string_view params, io::FileRange tail);
+  bool sends_files() const;  // connected, and without TLS
   void on_notify(Notify fn);  // from the server
   void on_state(std::function<void(bool connected)> fn);
 

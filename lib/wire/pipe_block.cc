@@ -32,9 +32,9 @@ struct Fields {
   }
 };
 
-}  // namespace
-
-std::string encode_pipe_block(const model::PipeBlock& message, std::string_view header, std::string_view payload) {
+// `block` is the last field, so `following` more bytes of it can be sent after the result.
+std::string encode_around(const model::PipeBlock& message, std::string_view header, std::string_view payload,
+                          size_t following) {
   CHECK(message.block.empty());
   std::string out;
   out.reserve(kAround + message.envelope.table.size() + message.route.size() * kHopSize + header.size() +
@@ -46,11 +46,23 @@ std::string encode_pipe_block(const model::PipeBlock& message, std::string_view 
   message.each_field([&](const char* name, const auto& field) {
     w.str(name);
     if (!is_block(message, field)) return put(w, field);
-    w.bin_head(header.size() + payload.size());
+    w.bin_head(header.size() + payload.size() + following);
     w.raw(header);
     w.raw(payload);
   });
   return out;
+}
+
+}  // namespace
+
+std::string encode_pipe_block(const model::PipeBlock& message, std::string_view header, std::string_view payload) {
+  return encode_around(message, header, payload, 0);
+}
+
+std::string encode_pipe_block_head(const model::PipeBlock& message, const model::BlockHeader& header) {
+  char bytes[kBlockHeaderSize];
+  encode_header(header, bytes);
+  return encode_around(message, {bytes, sizeof bytes}, {}, header.length);
 }
 
 base::Result<PipeBlockView> decode_pipe_block(std::string_view params) {

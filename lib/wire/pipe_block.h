@@ -35,6 +35,8 @@ struct PipeBlockView {
 
 // The message with `header` and `payload` one behind the other as its block. `message.block` is empty (CHECKed).
 std::string encode_pipe_block(const model::PipeBlock& message, std::string_view header, std::string_view payload = {});
+// The bytes of that message up to the payload, which the caller sends after them.
+std::string encode_pipe_block_head(const model::PipeBlock& message, const model::BlockHeader& header);
 // malformed: as the codec says it, and a block that is cut short, has something behind it, or whose header is not one.
 base::Result<PipeBlockView> decode_pipe_block(std::string_view params);
 

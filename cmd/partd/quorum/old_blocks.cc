@@ -62,7 +62,7 @@ bool OldBlocks::begin(const model::AssignmentId& id, const proto::quorum::SendOl
     asked_[e.source->server]++;
     transport_.call<model::PipeRelayReply>(e.source->server, "pipe.relay", what, kRelayTimeout, done);
   } else {
-    read(id, what, done);
+    read(id, what, e.unchecked, done);
   }
   return true;
 }
@@ -85,7 +85,7 @@ bool OldBlocks::begin(const Relay& waiting) {
   auto what = waiting.message;
   what.through = *last;
   what.bytes = std::clamp<uint64_t>(what.bytes, 1, proto::quorum::kOldBytes);
-  read(r->assignment, what, [this, responder](const base::Result<model::PipeRelayReply>& reply) {
+  read(r->assignment, what, true, [this, responder](const base::Result<model::PipeRelayReply>& reply) {
     reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
     dispatch();
   });
@@ -93,32 +93,52 @@ bool OldBlocks::begin(const Relay& waiting) {
 }
 
 // A read thread encodes the messages.
-void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what, Sent done) {
+void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what, bool unchecked, Sent done) {
+  struct Message {
+    std::string bytes;
+    io::FileRange payload{};  // if not in `bytes`
+  };
   struct Part {
     model::PipeBlock message;
-    std::vector<std::string> blocks;
+    std::vector<Message> blocks;
     model::PipeRelayReply reply;
+    void add(const model::BlockHeader& header, Message block) {
+      reply.ends.push_back(point_of(header));
+      reply.bytes += block.bytes.size() + block.payload.size;
+      blocks.push_back(std::move(block));
+    }
   };
   const auto part = std::make_shared<Part>();
   part->message = {what.envelope, what.epoch, what.generation, what.commit, {}, 1, ""};
   part->message.envelope.to_assignment = what.to.assignment;
   const auto see = [part, through = what.through](const model::BlockHeader& h, std::string_view bytes) {
     if (h.last() > through) return;
-    part->blocks.push_back(wire::encode_pipe_block(part->message, bytes));
-    part->reply.ends.push_back(point_of(h));
-    part->reply.bytes += part->blocks.back().size();
+    part->add(h, {wire::encode_pipe_block(part->message, bytes)});
   };
+  store::Engine::LocateBlock locate;
+  if (unchecked && transport_.sends_files(what.to.server))
+    locate = [part, through = what.through](const model::BlockHeader& h, const std::shared_ptr<store::File>& file,
+                                            uint64_t offset) {
+      if (h.last() > through) return;
+      part->add(h, {wire::encode_pipe_block_head(part->message, h),
+                    {file, file->prepare_send(offset, h.length), offset, h.length}});
+    };
   const auto send_all = [this, alive = alive_.flag(), id, to = what.to.server, part,
                          done = std::move(done)](const base::Status& status) {
     if (!*alive) return;
     reading_--;
     if (!status) return done(base::fail(status.error()));
     if (replicas_.find(id) == nullptr) return done(base::fail(Code::unavailable, "the replica was removed"));
-    for (const auto& block : part->blocks) transport_.send_block(to, block);
+    for (auto& block : part->blocks) {
+      if (block.payload.size == 0)
+        transport_.send_block(to, block.bytes);
+      else
+        transport_.send_block(to, block.bytes, std::move(block.payload));
+    }
     done(std::move(part->reply));
   };
   reading_++;
-  engine_.stream_log(what.envelope.partition, what.from, what.bytes, see, send_all);
+  engine_.stream_log(what.envelope.partition, what.from, what.bytes, see, std::move(locate), send_all);
 }
 
 }  // namespace cantle::partd::quorum

@@ -2,6 +2,7 @@
 //
 // Few reads run at once, and none for a link that still has much to send, so that requests are served during a
 // catch-up of any size. The leader applies the table's move_rate to both kinds of transfer.
+// Without TLS, large payloads go from the journal to the socket without a copy, and only the receiver checks them.
 #pragma once
 
 #include <deque>
@@ -54,7 +55,7 @@ class OldBlocks {
   bool begin(const model::AssignmentId& id, const proto::quorum::SendOld& e);
   bool begin(const Relay& waiting);
   bool can_read_for(const model::ServerId& to) const;
-  void read(const model::AssignmentId& id, const model::PipeRelay& what, Sent done);
+  void read(const model::AssignmentId& id, const model::PipeRelay& what, bool unchecked, Sent done);
 
   io::Loop& loop_;
   store::Engine& engine_;

@@ -39,6 +39,10 @@ class Transport {
   void send_block(const model::ServerId& to, const model::PipeBlock& message, const model::BlockHeader& header,
                   std::string_view payload);
   void send_block(const model::ServerId& to, std::string_view encoded) { links_.notify(to, "pipe.block", encoded); }
+  void send_block(const model::ServerId& to, std::string_view head, io::FileRange payload) {
+    links_.notify(to, "pipe.block", head, std::move(payload));
+  }
+  bool sends_files(const model::ServerId& to) const { return links_.sends_files(to); }
   bool connected(const model::ServerId& to) const { return links_.up(to); }
   size_t unsent(const model::ServerId& to) const { return links_.unsent(to); }
 

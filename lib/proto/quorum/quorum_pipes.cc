@@ -302,6 +302,7 @@ void Leader::go_on(Instant now, Peer& peer, Effects& out) {
   if (paced) peer.paced_until = now + CatchUpPacer::kInterval;
   peer.reading = true;
   SendOld part{peer.hop, epoch_, peer.generation, log_.commit(), next, paced ? CatchUpPacer::kPartBytes : kOldBytes};
+  part.unchecked = peer.part_records != 0;
   part.source = peer.source;
   if (peer.source) part.through = std::min(log_.commit(), find(*peer.source)->acked.lsn);
   out.emplace_back(std::move(part));

@@ -131,6 +131,9 @@ struct SendOld {
   // If set, this follower sends the blocks instead of the leader, up to `through` at most.
   std::optional<model::Hop> source{};
   model::Lsn through{};
+  // The sender may leave the checksums to the receiver. Never set for the first part after an open, so that a block
+  // which the receiver has rejected is checked next.
+  bool unchecked = false;
 };
 struct FindPoint {
   model::Hop peer;

@@ -47,6 +47,8 @@ class File {
   virtual base::Status reserve(uint64_t size);
   // Forgets cached pages, so that the next read comes from the medium (POSIX_FADV_DONTNEED).
   virtual void drop_cache() = 0;
+  // Waits until the range is in the page cache, without copying it. Returns the descriptor for sendfile(2), or -1.
+  virtual int prepare_send(uint64_t /*offset*/, size_t /*size*/) { return -1; }
 };
 
 // A shared mapping of a whole file: several processes of one host see the same bytes.

@@ -111,6 +111,14 @@ class RealFile final : public File {
     return fail(errno_error("reserving " + path_, errno));
   }
   void drop_cache() override { ::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED); }
+  // readahead(2) would return before the pages have been read.
+  int prepare_send(uint64_t offset, size_t size) override {
+    const uint64_t lead = offset % static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+    const auto start = static_cast<off_t>(offset - lead);
+    void* at = ::mmap(nullptr, lead + size, PROT_READ, MAP_SHARED | MAP_POPULATE, fd_.get(), start);
+    if (at != MAP_FAILED) ::munmap(at, lead + size);
+    return fd_.get();
+  }
 
  private:
   // In whole blocks of the device, by way of memory that lies as it wants it. Sets direct_ to false, and gives what it

@@ -179,7 +179,11 @@ base::Result<std::vector<model::Block>> Engine::read_log(const model::PartitionI
 }
 void Engine::stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, SeeBlock see,
                         Done done) {
-  impl_->log_reader.stream_log(partition, from, bytes_max, std::move(see), std::move(done));
+  impl_->log_reader.stream_log(partition, from, bytes_max, std::move(see), nullptr, std::move(done));
+}
+void Engine::stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, SeeBlock see,
+                        LocateBlock locate, Done done) {
+  impl_->log_reader.stream_log(partition, from, bytes_max, std::move(see), std::move(locate), std::move(done));
 }
 base::Result<Engine::Behind> Engine::read_behind(const model::PartitionId& partition, model::Lsn after,
                                                  size_t bytes_max) {

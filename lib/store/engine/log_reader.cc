@@ -116,7 +116,7 @@ base::Status LogReader::walk(const Log& log, Lsn from, JournalPosition at, bool 
 }
 
 void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t bytes_max, Engine::SeeBlock see,
-                           Done done) {
+                           Engine::LocateBlock locate, Done done) {
   struct Work {
     LogWalk walk;
     LogIndex index;
@@ -125,6 +125,7 @@ void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t
     size_t bytes_max = 0;
     uint64_t last_mark = UINT64_MAX;  // journal sequence
     Engine::SeeBlock see;
+    Engine::LocateBlock locate;
   };
   auto work = std::make_shared<Work>();
   const auto prepare = [&]() -> base::Status {
@@ -133,9 +134,10 @@ void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t
     work->end = durable_of(*log).lsn;
     work->bytes_max = bytes_max;
     work->see = std::move(see);
+    work->locate = std::move(locate);
     if (work->next > work->end) return ok();
     TRY_ASSIGN(const auto at, place_of(*log, work->next));
-    work->walk = {partition, log->quorum->begins, work->next, at, journal_.durable()};
+    work->walk = {partition, log->quorum->begins, work->next, at, journal_.durable(), work->locate != nullptr};
     work->index = log->quorum->index.ahead(work->next);
     // Past the copied marks, the thread would have to read every other partition's blocks to find the next one.
     if (work->index.marks() == kMarksAhead) work->last_mark = work->index.find(work->end)->sequence;
@@ -147,19 +149,22 @@ void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t
     return env_.executor.defer(env_.guarded([prepared, done = std::move(done)] { done(prepared); }));
   auto task = [work, &disk = env_.disk] {
     size_t bytes = 0;
-    const auto open = [&disk](uint64_t segment) -> base::Result<std::shared_ptr<File>> {
+    std::shared_ptr<File> current;
+    const auto open = [&](uint64_t segment) -> base::Result<std::shared_ptr<File>> {
       TRY_ASSIGN(auto file, disk.open(segment_path(segment), OpenMode::read));
-      return std::shared_ptr<File>(std::move(file));
+      return current = std::move(file);
     };
     const auto each = [&](const Frame& f, std::string_view payload) -> base::Result<bool> {
       const auto& h = f.header;
       if (h.last() > work->end || h.first > work->next) return false;
-      work->see(h, {payload.data() - wire::kBlockHeaderSize, wire::kBlockHeaderSize + payload.size()});
+      if (payload.size() < h.length)
+        work->locate(h, current, f.at.offset + kFrameAndHeader);
+      else
+        work->see(h, {payload.data() - wire::kBlockHeaderSize, wire::kBlockHeaderSize + payload.size()});
       work->next = h.last().next();
       if (f.at.sequence >= work->last_mark) work->end = h.last();
-      bytes += payload.size();
-      return bytes < work->bytes_max && work->next <= work->end &&
-             !work->index.lies_far(work->next, f.at, payload.size());
+      bytes += h.length;
+      return bytes < work->bytes_max && work->next <= work->end && !work->index.lies_far(work->next, f.at, h.length);
     };
     // What cannot be read is looked at once more, below.
     for (Lsn begun; work->next <= work->end && bytes < work->bytes_max && begun != work->next;) {

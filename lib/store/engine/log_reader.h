@@ -26,7 +26,7 @@ class LogReader {
   // Shows the log's durable blocks that end at or behind `from`, until `each` says false.
   base::Status walk(const Log& log, model::Lsn from, JournalPosition at, bool payload, const LogWalk::Each& each);
   void stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, Engine::SeeBlock see,
-                  Done done);
+                  Engine::LocateBlock locate, Done done);
   base::Result<std::vector<model::Block>> read_gap(const model::PartitionId& partition, const model::LogGap& missing);
   base::Result<Engine::Behind> read_behind(const model::PartitionId& partition, model::Lsn after, size_t bytes_max);
   void forget_segment(uint64_t segment);

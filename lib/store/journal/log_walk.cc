@@ -18,10 +18,11 @@ base::Status LogWalk::run(const LogIndex& index, const EpochTable& epochs, const
     TRY_ASSIGN(const auto size, (*file)->size());
     SegmentScanner scanner(**file, place.segment, place.offset,
                            place.segment == end.segment ? std::min(size, end.offset) : size);
+    if (skip_large) scanner.headers_only();
     for (;;) {
       TRY_ASSIGN(auto frame, scanner.look(false));
       const bool want = frame && frame->at.sequence >= place.sequence && wanted(*frame);
-      if (want && payload) {
+      if (want && payload && !(skip_large && frame->header.length >= kSparseFrame)) {
         TRY_ASSIGN(frame, scanner.look(true));
       }
       if (!frame || frame->at.sequence < place.sequence) {

@@ -30,6 +30,7 @@ struct LogWalk {
   uint64_t begins = 0;  // frames before are of an older tenure
   model::Lsn from;      // blocks that end before are not wanted
   JournalPosition at, end;
+  bool skip_large = false;  // payloads of kSparseFrame bytes or more are neither read nor checked
 
   using Open = std::function<base::Result<std::shared_ptr<File>>(uint64_t segment)>;
   // False: that is enough. The payload is empty unless asked for; in front of it lies its block's header.

@@ -1,4 +1,6 @@
 // io::Conn and io::Listener on simulated sockets. Kernel buffers and descriptors are unlimited.
+#include "lib/base/check.h"
+#include "lib/io/file_range.h"
 #include "test/sim/io/socket.h"
 
 namespace cantle::io {
@@ -30,6 +32,8 @@ void Conn::write(std::string_view bytes) {
 
 void Conn::start(ConnHandler& handler) { core_->socket->attach(*this, handler); }
 void Conn::write_shared(std::shared_ptr<const std::string> bytes) { write(*bytes); }
+bool Conn::sends_files() const { return false; }
+void Conn::write_file(FileRange) { CHECK(sends_files()); }
 std::string& Conn::output() { return core_->socket->output(); }
 void Conn::wrote() { core_->socket->wrote(); }
 void Conn::send_now() { core_->socket->flush(); }

@@ -15,6 +15,7 @@
 #include <functional>
 #include <optional>
 
+#include "lib/io/file_range.h"
 #include "lib/io/listener.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
@@ -92,6 +93,32 @@ TEST_P(Io, bytes_go_both_ways) {
   EXPECT_EQ(server->bytes_in(), 4u);
   EXPECT_EQ(server->bytes_out(), 4u);
   EXPECT_FALSE(server->peer().empty());
+}
+
+TEST_P(Io, file_ranges_keep_their_place_in_the_stream) {
+  join();
+  ASSERT_EQ(client->sends_files(), !loop.tls());
+  if (loop.tls()) return;
+  std::string content, expected;
+  for (int i = 0; content.size() < size_t{9} << 20; i++) content += std::to_string(i);  // more than the kernel takes
+  std::ofstream(dir + "/file") << content;
+  const int fd = ::open((dir + "/file").c_str(), O_RDONLY | O_CLOEXEC);
+  const auto owner = std::make_shared<int>(fd);
+  for (const size_t size : {size_t{1}, content.size() - 3, size_t{70000}}) {
+    client->write("<");
+    client->write_shared(std::make_shared<const std::string>("shared"));
+    client->write_file({owner, fd, 3, size});
+    client->write(">");
+    expected += "<shared" + content.substr(3, size) + ">";
+  }
+  EXPECT_EQ(client->unsent(), expected.size());
+  ASSERT_TRUE(wait([&] { return there.bytes.size() == expected.size() && here.drained; }));
+  EXPECT_TRUE(there.bytes == expected);
+  EXPECT_EQ(client->bytes_out(), expected.size());
+  EXPECT_EQ(owner.use_count(), 1);
+  client->write_file({owner, fd, content.size() - 1, 2});
+  ASSERT_TRUE(wait([&] { return here.closed.has_value(); })) << "a short file must end the connection";
+  ::close(fd);
 }
 
 TEST_P(Io, send_now_does_not_wait_for_the_end_of_the_turn) {

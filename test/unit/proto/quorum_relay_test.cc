@@ -155,5 +155,13 @@ TEST(Relay, partitions_are_spread_over_the_followers) {
   EXPECT_EQ(snapshots, logs);
 }
 
+TEST(Relay, the_first_part_after_an_open_is_checked_by_the_leader) {
+  RelayRig r;
+  EXPECT_TRUE(r.first_part(20).unchecked);
+  r.ack(r.lagging, 20, "wrong checksum");
+  r.reopen(20);
+  EXPECT_FALSE(r.take<SendOld>().value().unchecked);
+}
+
 }  // namespace
 }  // namespace cantle::proto::quorum

@@ -159,5 +159,30 @@ TEST(QuorumStream, of_no_log_here_there_is_nothing) {
   EXPECT_EQ(got->status->error().code, Code::not_found);
 }
 
+TEST(QuorumStream, locates_large_payloads_instead_of_reading_them) {
+  Streams s(256 << 10);
+  for (const size_t size : {100, 70000, 100, 150000, 150000, 100}) {
+    ASSERT_TRUE(s.build(1, "k", std::string(size, 'v')));
+    s.run();
+  }
+  std::vector<std::string> payloads;
+  size_t located = 0;
+  s.engine->stream_log(
+      partition(1), {1}, size_t{1} << 30,
+      [&](const model::BlockHeader&, std::string_view all) {
+        payloads.emplace_back(all.substr(wire::kBlockHeaderSize));
+      },
+      [&](const model::BlockHeader& h, const std::shared_ptr<File>& file, uint64_t offset) {
+        payloads.push_back(file->read(offset, h.length).value());
+        located++;
+      },
+      [](const base::Status& status) { EXPECT_TRUE(status); });
+  s.run();
+  EXPECT_EQ(located, 3U);
+  const auto blocks = s.read_log(1).value();
+  ASSERT_EQ(payloads.size(), blocks.size());
+  for (size_t i = 0; i < blocks.size(); i++) EXPECT_TRUE(payloads[i] == blocks[i].payload) << i;
+}
+
 }  // namespace
 }  // namespace cantle::store
