@@ -30,6 +30,8 @@ works() {
     assert_equal "$(old partc get "busy-$kind" "$1" --level majority)" new
     partc verify "$kind" --against "$INPUT" --format tsv --timeout 60s
   done
+  # A new server batches these reads, and an old peer does not know the method.
+  cut -f1 "$INPUT" | "$BATS_TEST_DIRNAME/../lib/pipelined_gets.py" "$CLUSTER_DIR/run/p1.sock" push | cmp - "$INPUT"
 }
 
 @test "old servers refuse a write whose meaning they would ignore" {
