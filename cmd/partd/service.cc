@@ -18,7 +18,7 @@ constexpr std::string_view kRole = "partd";
 constexpr std::array kMethods = {
     "get",           "put",           "delete",          "batch",      "cas",        "append",
     "incr",          "scan",          "route",           "status",     "hash",       "sample",
-    "drop",          "drain",         "quorum.report",   "mover.view", "push.write", "push.read",
+    "drop",          "drain",         "quorum.report",   "mover.view", "push.write", "push.read", "push.reads",
     "push.scan",     "bulk.begin",    "bulk.block",      "bulk.end",   "digest",     "epochs",
     "storage.usage", "storage.purge", "storage.compact", "watch",      "put.ttl",    "batch.ttl",
     "cas.ttl",       "append.ttl",    "incr.ttl",        "servers",    "update",     "touch",
