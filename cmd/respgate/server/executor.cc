@@ -1,5 +1,7 @@
 #include "cmd/respgate/server/executor.h"
 
+#include <algorithm>
+
 #include "cmd/respgate/server/transaction.h"
 #include "lib/io/loop.h"
 
@@ -7,60 +9,55 @@ namespace cantle::respgate {
 
 namespace {
 
-// Null if there is none.
-const std::string* first_written_key(const std::vector<Unit*>& units) {
-  for (const auto* unit : units) {
-    for (const auto& step : unit->steps) {
-      if (step.ready || step.command->has(Command::read)) continue;
-      const auto positions = step.command->key_positions(step.args);
-      if (!positions.empty()) return &step.args[positions[0]];
-    }
-  }
-  return nullptr;
-}
+constexpr int kDeadlineLossDivisor = 10;
 
-bool is_plain_set(const std::vector<Unit*>& units) {
-  return units.size() == 1 && !units[0]->exec && units[0]->name == "set" && units[0]->steps[0].args.size() == 3;
+bool is_blind_write(const Unit* unit) {
+  return unit->name == "mset" || unit->name == "setex" || (unit->name == "set" && unit->steps[0].args.size() == 3);
 }
 
 }  // namespace
 
 void Executor::submit(const Table& table, std::vector<Unit*> units, std::function<void()> done) {
   const auto deadline = table.client().loop().now() + table.timeout();
-  const auto* key = first_written_key(units);
-  // A plain SET cannot be aborted, so it waits only to avoid aborting others.
-  if (key == nullptr || (is_plain_set(units) && !queues_.contains({&table.client(), *key})))
+  std::vector<Key> keys;
+  for (const auto* unit : units)
+    for (const auto& step : unit->steps)
+      if (!step.ready && !step.command->has(Command::read))
+        for (const auto at : step.command->key_positions(step.args)) keys.emplace_back(&table.client(), step.args[at]);
+  const auto held = std::ranges::find_if(keys, [this](const Key& key) { return holders_.contains(key); });
+  const bool wait = held != keys.end();
+  // A blind write cannot be aborted, so nothing needs to wait for it.
+  if (!wait && (keys.empty() || std::ranges::all_of(units, is_blind_write)))
     return run_transaction(table, std::move(units), deadline, std::move(done));
-  const auto [queue, idle] = queues_.try_emplace({&table.client(), *key});
-  queue->second.push_back({table, std::move(units), deadline, std::move(done)});
-  if (idle) run_next(queue);
+  const auto queue = wait ? holders_[*held] : std::make_shared<Queue>();
+  queue->waiting.push_back({table, std::move(units), std::move(keys), deadline, std::move(done)});
+  if (!wait) run_next(queue);
 }
 
-void Executor::run_next(Queues::iterator queue) {
-  auto& waiting = queue->second;
-  if (waiting.empty()) {
-    queues_.erase(queue);
-    return;
-  }
-  // The oldest job's deadline applies, so a job joins only if it loses little time.
+void Executor::run_next(const std::shared_ptr<Queue>& queue) {
+  for (const auto& job : std::exchange(queue->running, {}))
+    for (const auto& key : job.keys)
+      if (const auto held = holders_.find(key); held != holders_.end() && held->second == queue) holders_.erase(held);
+  auto& waiting = queue->waiting;
+  if (waiting.empty()) return;
+
+  // The oldest job's deadline applies, so another joins only if it loses little time.
   const auto table = waiting.front().table;
   const auto deadline = waiting.front().deadline;
   std::vector<Unit*> units;
-  std::vector<std::function<void()>> callbacks;
   do {
-    auto& job = waiting.front();
-    units.insert(units.end(), job.units.begin(), job.units.end());
-    callbacks.push_back(std::move(job.done));
+    const auto& job = queue->running.emplace_back(std::move(waiting.front()));
     waiting.pop_front();
+    units.insert(units.end(), job.units.begin(), job.units.end());
+    for (const auto& key : job.keys) holders_.emplace(key, queue);
   } while (!waiting.empty() && units.size() + waiting.front().units.size() <= kUnitsPerTransaction &&
-           waiting.front().deadline - deadline < table.timeout() / 10);
-  run_transaction(table, std::move(units), deadline,
-                  [this, queue, &loop = table.client().loop(), callbacks = std::move(callbacks)] {
-                    for (const auto& done : callbacks) done();
-                    loop.defer([this, queue, alive = std::weak_ptr(alive_)] {
-                      if (!alive.expired()) run_next(queue);
-                    });
-                  });
+           waiting.front().deadline - deadline < table.timeout() / kDeadlineLossDivisor);
+  run_transaction(table, std::move(units), deadline, [this, queue, &loop = table.client().loop()] {
+    for (auto& job : queue->running) std::exchange(job.done, nullptr)();
+    loop.defer([this, queue, alive = std::weak_ptr(alive_)] {
+      if (!alive.expired()) run_next(queue);
+    });
+  });
 }
 
 }  // namespace cantle::respgate

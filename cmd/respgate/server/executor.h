@@ -1,7 +1,8 @@
 // Executor: starts the transactions of all connections.
 //
-// Writers of one key would abort each other, so they queue by the first key that they name. When a transaction ends,
-// those that waited for it commit together as the next one. Readers never wait here.
+// Writers of one key would abort each other. So a job that names a key of a writing transaction in progress waits for
+// it, and the jobs that waited then commit together as one transaction. This affects only speed: the version checks
+// keep every order correct. Readers never wait here, and a job never waits for a second transaction's keys.
 #pragma once
 
 #include <deque>
@@ -21,18 +22,23 @@ class Executor {
   void submit(const Table& table, std::vector<Unit*> units, std::function<void()> done);
 
  private:
+  // Jobs with different tokens cannot share a transaction.
+  using Key = std::pair<const client::Client*, std::string>;
   struct Job {
     Table table;
     std::vector<Unit*> units;
+    std::vector<Key> keys;  // named by commands that may write
     base::Instant deadline;
     std::function<void()> done;
   };
-  // Jobs with different tokens cannot share a transaction.
-  using Queues = std::map<std::pair<const client::Client*, std::string>, std::deque<Job>>;
+  struct Queue {
+    std::vector<Job> running;
+    std::deque<Job> waiting;
+  };
 
-  void run_next(Queues::iterator queue);
+  void run_next(const std::shared_ptr<Queue>& queue);
 
-  Queues queues_;  // an entry exists while a transaction for its key is in progress
+  std::map<Key, std::shared_ptr<Queue>> holders_;  // the keys of running jobs
   std::shared_ptr<bool> alive_ = std::make_shared<bool>();
 };
 

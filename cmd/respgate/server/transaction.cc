@@ -10,7 +10,6 @@ using base::Code;
 
 namespace {
 
-constexpr unsigned kBackoffDoublingsMax = 5;  // from 1 ms
 // A commit that starts later would risk an unknown outcome where a clean failure is possible.
 constexpr int kCommitMarginDivisor = 4;
 
@@ -23,12 +22,15 @@ class Transaction : public std::enable_shared_from_this<Transaction> {
     View view(snapshot_, static_cast<int64_t>(loop().wall_ms()), loop().random());
     const size_t count = run_units(units_, view);
     if (!view.missing().empty()) return fetch(view.missing());
+    auto ops = view.operations(table_.name());
+    if (patched_ && (view.exceeded() || !ops || ops->empty())) return fetch({});  // no commit would validate this run
     units_.resize(count);
     if (view.exceeded()) return count > 1 ? run_first(count - 1) : fail({Code::too_large, *view.exceeded()});
-    auto ops = view.operations(table_.name());
     if (!ops) return fail(ops.error());
     if (ops->empty()) return finish();
     if (time_left().count() <= 0) return time_out();
+    op_keys_.clear();
+    for (const auto& op : *ops) op_keys_.push_back(op.op == model::TxnOpKind::check ? op.key : "");
     table_.commit(std::move(*ops), std::max(time_left(), table_.timeout() / kCommitMarginDivisor),
                   std::bind_front(&Transaction::committed, shared_from_this()));
   }
@@ -44,6 +46,7 @@ class Transaction : public std::enable_shared_from_this<Transaction> {
     table_.read(std::move(keys), time_left(), [self = shared_from_this()](base::Result<Snapshot> snapshot) {
       if (!snapshot) return self->fail(snapshot.error());
       self->snapshot_ = std::move(*snapshot);
+      self->patched_.reset();
       self->run();
     });
   }
@@ -51,13 +54,14 @@ class Transaction : public std::enable_shared_from_this<Transaction> {
   void committed(base::Result<model::TxnReply> reply) {
     if (!reply) return fail(reply.error(), true);
     if (reply->committed) return finish();
-    // Saving the read lets the loser of a conflict commit before the winner's next transaction.
-    if (snapshot_.size() == 1 && reply->current) {
-      snapshot_.begin()->second = std::move(*reply->current);
-      return run();
-    }
-    const auto delay = loop().random().below(uint64_t{2} << std::min(conflicts_++, kBackoffDoublingsMax));
-    table_.client().after(std::chrono::milliseconds(delay), [self = shared_from_this()] { self->fetch({}); });
+    // There is no backoff: a conflict means that another writer succeeded, and waiting would let it win again. Using
+    // the failed check's state saves a read, so the loser can commit first. That helps only if one key is contended.
+    if (!reply->current || !reply->failed || *reply->failed >= op_keys_.size()) return fetch({});
+    const auto& key = op_keys_[*reply->failed];
+    if (key.empty() || patched_.value_or(key) != key) return fetch({});
+    snapshot_[key] = std::move(*reply->current);
+    if (snapshot_.size() > 1) patched_ = key;
+    run();
   }
 
   void time_out() {
@@ -74,6 +78,7 @@ class Transaction : public std::enable_shared_from_this<Transaction> {
   void run_first(size_t count) {
     units_.resize(count);
     snapshot_.clear();
+    patched_.reset();
     run();
   }
 
@@ -87,7 +92,8 @@ class Transaction : public std::enable_shared_from_this<Transaction> {
   const base::Instant deadline_;
   const std::function<void()> done_;
   Snapshot snapshot_;
-  unsigned conflicts_ = 0;
+  std::optional<std::string> patched_;  // the key that is newer than the rest of the snapshot
+  std::vector<std::string> op_keys_;    // of the last commit; empty for a write
 };
 
 }  // namespace

@@ -2,7 +2,7 @@
 // condition that those keys are unchanged, and start again after a conflict.
 //
 // Invariants
-//   * Commands only ever see a state that existed at one instant, so a read-only run needs no commit.
+//   * A fetched snapshot existed at one instant, so a run on it that writes nothing needs no commit.
 //   * A run is repeated only after a definite conflict. The servers deduplicate a retried commit.
 //   * If the units together exceed a limit or are denied, only the first ones run. The caller submits the others again,
 //     so only the unit at fault gets the error.
