@@ -104,6 +104,7 @@ WORDS = {
 }
 UNORDERED = {"smembers", "sunion", "sinter", "sdiff", "spop", "hkeys", "hvals", "keys"}
 RANDOM = {"srandmember", "hrandfield", "zrandmember", "randomkey", "time"}
+LATER_OPTIONS = {"zrank", "zrevrank"}  # they take WITHSCORE, so their arity is that of Redis 7.2
 WRAPPERS = [f"redis.setresp({v}) return redis.{f}(unpack(ARGV))" for v in (2, 3) for f in ("call", "pcall")]
 FAR_SECONDS = 4 * 10**9  # absolute expiry times are later, and every TTL ends earlier
 
@@ -132,7 +133,7 @@ class Generator:
             if not part.startswith("[") or self.random.random() < 0.5:
                 args += map(self.word, self.random.choice(part.strip("[]").split("|")).split(","))
         damage = self.random.random()
-        if choices is self.top_level or args[0] == "spop" or "lex" in args:
+        if choices is self.top_level or args[0] in LATER_OPTIONS | {"spop"} or "lex" in args:
             return args
         if damage < 0.03:
             args.pop(-1 if len(args) > 1 else 0)
@@ -233,7 +234,7 @@ def check_table(urls, used):
         name = ours[0][1].decode()
         theirs = redis.call("command", "info", name)[1][0][1]
         assert name in used, f"{name} was never sent"
-        assert ours[:2] + ours[3:6] == theirs[:2] + theirs[3:6], (ours, theirs)
+        assert ours[3:6] == theirs[3:6] and (ours[1] == theirs[1] or name in LATER_OPTIONS), (ours, theirs)
 
 
 def main():

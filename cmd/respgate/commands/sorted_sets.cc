@@ -79,13 +79,17 @@ Outcome zmscore(const Call& call) {
 }
 
 Outcome zrank(const Call& call) {
+  const bool with_score = call.args.size() == 4;
+  if (call.args.size() > 4) return arity_error(call.command.name);
+  if (with_score && !is_word(call.args[3], "withscore")) return syntax_error();
   TRY_ASSIGN(const auto* members, call.view.open<SortedSet>(call.key()));
   const auto found = members->find(call.args[2]);
-  if (found == members->end()) return Reply::null();
+  if (found == members->end()) return with_score ? Reply::null_array() : Reply::null();
   const auto rank = std::count_if(members->begin(), members->end(), [&](const auto& other) {
     return other.second < found->second || (other.second == found->second && other.first < found->first);
   });
-  return Reply::integer(call.command.name == "zrank" ? rank : std::ssize(*members) - 1 - rank);
+  auto reply = Reply::integer(call.command.name == "zrank" ? rank : std::ssize(*members) - 1 - rank);
+  return with_score ? Reply::array({reply, Reply::real(found->second)}) : reply;
 }
 
 Reply pop_scored(SortedSet& members, bool lowest, int64_t count, bool nested) {
@@ -145,9 +149,9 @@ Commands sorted_set_commands() {
       {"zmscore", -3, kRead, kOneKey, zmscore},
       {"zpopmax", -2, kWrite, kOneKey, zpop},
       {"zpopmin", -2, kWrite, kOneKey, zpop},
-      {"zrank", 3, kRead, kOneKey, zrank},
+      {"zrank", -3, kRead, kOneKey, zrank},
       {"zrem", -3, kWrite, kOneKey, &remove_members<SortedSet>},
-      {"zrevrank", 3, kRead, kOneKey, zrank},
+      {"zrevrank", -3, kRead, kOneKey, zrank},
       {"zscore", 3, kRead, kOneKey, zscore},
   };
 }

@@ -96,11 +96,13 @@ TEST_F(RespCommands, AScriptCannotEscapeItsSandboxOrItsLimits) {
   for (const auto& [source, error] : cases) EXPECT_NE(script_error(source).find(error), std::string::npos) << source;
 }
 
-TEST_F(RespCommands, AScanCanOmitValues) {
+TEST_F(RespCommands, OptionsOfLaterRedisVersions) {
   store("h", Hash{{"a", "1"}, {"b", "2"}});
   std::string out;
   encode_reply(run({"hscan", "h", "0", "novalues", "match", "b"}).items.at(1), false, out);
-  EXPECT_EQ(out, "*1\r\n$1\r\nb\r\n");
+  store("z", SortedSet{{"a", 1.5}, {"b", 2}});
+  encode_reply(run({"zrevrank", "z", "a", "withscore"}), true, out);
+  EXPECT_EQ(out, "*1\r\n$1\r\nb\r\n*2\r\n:1\r\n,1.5\r\n");
 }
 
 TEST_F(RespCommands, RepetitionCannotBuildAnUnboundedReply) {
