@@ -58,6 +58,12 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   resp_python resp_clients.py
 }
 
+@test "the README's Python example runs" {
+  awk '/^```/ { code = /python/; next } code' "$BATS_TEST_DIRNAME/../../README.md" >example.py
+  run -0 /usr/bin/python3 example.py
+  assert_output '[7, 3]'
+}
+
 @test "bad input and exceeded limits get an error and affect nothing else" {
   resp_up --timeout 120s --max-connections 8 --max-buffer-mib 16
   resp_python resp_limits.py
