@@ -15,6 +15,7 @@ using proto::txn::Step;
 namespace {
 
 constexpr uint32_t kTxnRetryMs = 20;
+constexpr size_t kWaitedForAll = SIZE_MAX;  // for the tables, and for the map version of the client
 
 base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   TRY(model::check_txn(request.ops));
@@ -80,20 +81,23 @@ void Coordinators::report(model::StatusReply& reply) const {
 }
 
 bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_view params,
-                                 const rpc::Responder& responder) {
+                                 const rpc::Responder& responder, size_t waited) {
   const auto deadline = parts_.loop.now() + timeout_of(request);
-  const auto again = [&] { return [this, kept = std::string(params), responder] { serve(kept, responder, true); }; };
-  for (const auto& op : request.ops) {
+  const auto again = [&](size_t next) {
+    return [this, kept = std::string(params), responder, next] { serve(kept, responder, next); };
+  };
+  for (size_t i = waited; i < request.ops.size(); i++) {
+    const auto& op = request.ops[i];
     if (const auto map = parts_.tables.installed(op.table); map && !map->dropped) continue;
-    parts_.parked.park_unknown(op.table, deadline, params.size(), again(), [this, responder, table = op.table] {
+    parts_.parked.park_unknown(op.table, deadline, params.size(), again(i + 1), [this, responder, table = op.table] {
       responder.fail(parts_.parked.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
     });
     return true;
   }
   const auto& first = request.ops.front();
   const auto map = parts_.tables.installed(first.table);
-  if (request.txnseq <= map->txnseq || first.table_uuid.value_or(map->table) != map->table) return false;
-  parts_.parked.park(first.table, request.txnseq, deadline, params.size(), again(), [responder] {
+  if (!map || request.txnseq <= map->txnseq || first.table_uuid.value_or(map->table) != map->table) return false;
+  parts_.parked.park(first.table, request.txnseq, deadline, params.size(), again(kWaitedForAll), [responder] {
     responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
   });
   return true;
@@ -118,11 +122,11 @@ base::Status Coordinators::bind_tables(model::TxnRequest& request) const {
   return base::ok();
 }
 
-void Coordinators::serve(std::string_view params, const rpc::Responder& responder, bool parked) {
+void Coordinators::serve(std::string_view params, const rpc::Responder& responder, size_t waited) {
   auto txn = wire::decode<model::TxnRequest>(params);
   if (!txn) return responder.fail(txn.error());
   if (const auto valid = check_request(*txn, parts_.identity.format); !valid) return responder.fail(valid.error());
-  if (!parked && waits_for_map(*txn, params, responder)) return;
+  if (waited != kWaitedForAll && waits_for_map(*txn, params, responder, waited)) return;
   if (const auto bound = bind_tables(*txn); !bound) return responder.fail(bound.error());
   if (load_->requests >= kTxnsMax || load_->bytes + params.size() > kTxnsBytesMax) {
     base::Error full(Code::overloaded, "too many transactions in progress (limit " + std::to_string(kTxnsMax) + " or " +

@@ -31,7 +31,8 @@ class Coordinators {
  public:
   explicit Coordinators(const CoordinatorParts& parts) : parts_(parts), timers_(parts.loop) {}
 
-  void serve(std::string_view params, const rpc::Responder& responder, bool parked = false);
+  // `waited`: how many of the operations have already waited for their table's map.
+  void serve(std::string_view params, const rpc::Responder& responder, size_t waited = 0);
   // For kTxnDrainTime, starts no attempt that spans a partition of the table and any other.
   void drain(const model::TableUuid& table);
   void report(model::StatusReply& reply) const;
@@ -41,7 +42,8 @@ class Coordinators {
   struct Attempt;
   using RequestPtr = std::shared_ptr<Request>;
   using AttemptPtr = std::shared_ptr<Attempt>;
-  bool waits_for_map(const model::TxnRequest& request, std::string_view params, const rpc::Responder& responder);
+  bool waits_for_map(const model::TxnRequest& request, std::string_view params, const rpc::Responder& responder,
+                     size_t waited);
   base::Status bind_tables(model::TxnRequest& request) const;
   base::Result<std::vector<std::vector<uint32_t>>> divide(const model::TxnRequest& request) const;
   void begin_attempt(const RequestPtr& request);
