@@ -1,6 +1,8 @@
 #include "cmd/partd/txn/participant.h"
 
 #include <algorithm>
+#include <map>
+#include <tuple>
 
 #include "cmd/partd/quorum/space_check.h"
 #include "lib/store/engine/txn_entries.h"
@@ -32,7 +34,8 @@ struct Participant::Running {
   base::Instant wait_until{};
   model::PartitionId partition{};
   proto::txn::Evaluation evaluation{};
-  base::WallMs expired_by = 0;  // read: records that had expired by this time have been deleted
+  base::WallMs expired_by = 0;                  // read: records that had expired by this time have been deleted
+  std::map<std::string_view, bool> reserved{};  // its keys, and whether it writes them
 };
 
 bool Participant::has_write_locks(const model::PartitionId& partition) const {
@@ -109,8 +112,33 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
   if (refuses_prepares(running.partition))
     return {base::fail(Code::unavailable, "transactions are paused for a consistent backup")};
-  return proto::txn::prepare(slot, job.request,
-                             [&](std::string_view key) { return quorum_.waits.has_write(running.partition, key); });
+  return proto::txn::prepare(slot, job.request, [&](std::string_view key, bool exclusive) {
+    return (!exclusive && quorum_.waits.has_write(running.partition, key)) || is_reserved(running, key, exclusive);
+  });
+}
+
+// A step needs all its keys unlocked at once. With many keys that might never happen, so while it waits, younger
+// transactions get no conflicting lock on any of them.
+void Participant::reserve_keys(const RunningPtr& running) {
+  const auto& ops = running->job.request.ops;
+  const auto is_other_key = [&](const model::TxnOp& op) { return op.key != ops.front().key; };
+  if (!running->reserved.empty() || std::ranges::none_of(ops, is_other_key)) return;
+  for (const auto& op : ops) running->reserved[op.key] |= model::is_write(op.op);
+  for (auto& [partition, steps] : reservers_) std::erase_if(steps, [](const auto& ended) { return ended.expired(); });
+  std::erase_if(reservers_, [](const auto& entry) { return entry.second.empty(); });
+  reservers_[running->partition].push_back(running);
+}
+
+bool Participant::is_reserved(const Running& asking, std::string_view key, bool exclusive) const {
+  const auto found = reservers_.find(asking.partition);
+  if (found == reservers_.end()) return false;
+  const auto age = [](const Running& r) { return std::tie(r.job.request.started_ms, r.job.request.attempt); };
+  return std::ranges::any_of(found->second, [&](const std::weak_ptr<Running>& weak) {
+    const auto other = weak.lock();
+    if (!other || age(*other) >= age(asking)) return false;
+    const auto wanted = other->reserved.find(key);
+    return wanted != other->reserved.end() && (exclusive || wanted->second);
+  });
 }
 
 void Participant::read(const RunningPtr& running, const quorum::Replica& r) {
@@ -138,6 +166,7 @@ void Participant::evaluated(const RunningPtr& running) {
     status ? step(running) : running->job.done(base::fail(status.error()));
   };
   if (e.blocker) {
+    reserve_keys(running);
     const uint64_t rank = job.action == Action::prepare ? std::max<uint64_t>(job.request.started_ms, 1) : 0;
     return quorum_.waits.add(running->partition, {std::move(*e.blocker), job.action != Action::read, rank,
                                                   log_bytes(job), running->wait_until, again});

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <unordered_map>
+#include <vector>
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/quorum.h"
@@ -49,6 +50,8 @@ class Participant {
   base::Status admit(const quorum::Replica& r, const Job& job) const;
   bool refuses_prepares(const model::PartitionId& partition) const;
   proto::txn::Evaluation evaluate(const Running& running, const proto::txn::Slot& slot) const;
+  void reserve_keys(const RunningPtr& running);
+  bool is_reserved(const Running& asking, std::string_view key, bool exclusive) const;
   void read(const RunningPtr& running, const quorum::Replica& r);
   void evaluated(const RunningPtr& running);
 
@@ -56,6 +59,7 @@ class Participant {
   store::Engine& engine_;
   QuorumRequests quorum_;
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;
+  std::unordered_map<model::PartitionId, std::vector<std::weak_ptr<Running>>> reservers_;
   Alive alive_;
 };
 

@@ -224,14 +224,13 @@ Evaluation look_up(const Slot& slot, const Sequence& sequence) {
 }
 
 Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
-                   const std::function<bool(std::string_view key)>& has_waiting_write) {
+                   const std::function<bool(std::string_view key, bool exclusive)>& is_wanted) {
   if (auto refused = settled(slot, {})) return std::move(*refused);
   PartEvaluator part(slot, request);
-  for (const auto& [key, exclusive] : part.keys())
-    if (!exclusive && has_waiting_write(key))
-      return {base::fail(Code::conflict, "a write is waiting for a locked key")};
   if (!part.run(true)) return std::move(part.out());
   if (!part.passed()) return part.finish({});
+  for (const auto& [key, exclusive] : part.keys())
+    if (is_wanted(key, exclusive)) return {base::fail(Code::conflict, "an earlier request is waiting for a key")};
   std::vector<model::Record> records;
   for (const auto& [key, exclusive] : part.keys()) {
     model::TxnEntry lock{TxnEntryKind::shared_lock, request.attempt, {}, request.started_ms, request.home};

@@ -42,10 +42,10 @@ struct Sequence {
 // `result.repeat` is set if the transaction has an outcome already.
 Evaluation look_up(const Slot& slot, const Sequence& sequence);
 
-// Evaluates the checks and gets, and locks the keys. A key for which `has_waiting_write` is true gets no further shared
-// lock, or the write could wait forever.
+// Evaluates the checks and gets, and locks the keys. Fails with conflict if `is_wanted` says that a lock would further
+// delay a waiting request, which could otherwise wait forever.
 Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
-                   const std::function<bool(std::string_view key)>& has_waiting_write);
+                   const std::function<bool(std::string_view key, bool exclusive)>& is_wanted);
 
 // At the home: evaluates the checks, and appends the writes and a decision that lists `request.locks`. Without
 // `request.commit`, another part has failed: this only evaluates the checks and records the failure.

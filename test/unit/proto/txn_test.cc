@@ -30,7 +30,7 @@ class TxnPartition {
     return r;
   }
   Evaluation lock(const model::TxnPartRequest& r) {
-    return take(prepare(slot(), r, [](std::string_view) { return false; }));
+    return take(prepare(slot(), r, [](std::string_view, bool) { return false; }));
   }
 
   std::map<std::string, quorum::HeldValue, std::less<>> stored;
