@@ -96,6 +96,7 @@ void Quorum::link_changed(const model::ServerId& server, bool up) {
 
 void Quorum::set_unfit(std::set<model::ServerId> servers) {
   const bool fit = !servers.contains(self_);
+  router_.set_unfit(servers);
   elections_.beacons().set_unfit(std::move(servers));
   if (fit) return;
   replicas_.run_each([](const quorum::Replica& r) { return r.machine->election().leads().has_value(); },

@@ -47,6 +47,23 @@ bool Router::leader_known(const Replica& r) const {
   return !leader.name.empty() && leader != self_ && links_.up(leader);
 }
 
+bool Router::relay(const model::Partition& partition, const ClientCall& call, const rpc::Responder& responder) {
+  const auto usable = [&](const model::ServerId& server) {
+    return server != self_ && links_.up(server) && !unfit_.contains(server);
+  };
+  if (const auto* r = replicas_.find(partition.id))
+    if (r->machine->election().leads() || usable(r->machine->election().leader())) return false;
+  std::vector<const model::ServerId*> reachable;
+  for (const auto& a : partition.assignments)
+    if (usable(a.server)) reachable.push_back(&a.server);
+  if (reachable.empty()) return false;
+  links_.call(*reachable[loop_.random().below(reachable.size())], call.method, call.params, call.timeout,
+              [responder](const base::Result<std::string_view>& answer) {
+                answer ? responder.ok(*answer) : responder.fail(answer.error());
+              });
+  return true;
+}
+
 void Router::not_leader(const model::PartitionId& partition, const base::Error& error, const ClientCall& call,
                         const rpc::Responder& responder) {
   auto* r = replicas_.find(partition);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -41,7 +42,7 @@ struct Held {
 
 class Router {
  public:
-  Router(io::Loop& loop, const Links& links, const QuorumHooks& hooks, const proto::QuorumTables& tables,
+  Router(io::Loop& loop, Links& links, const QuorumHooks& hooks, const proto::QuorumTables& tables,
          const ReplicaSet& replicas, model::ServerId self)
       : loop_(loop), links_(links), hooks_(hooks), tables_(tables), replicas_(replicas), self_(std::move(self)) {}
 
@@ -51,6 +52,11 @@ class Router {
   // Forwards the request to the leader, answers with the leader's name, or parks the request.
   void not_leader(const model::PartitionId& partition, const base::Error& error, const ClientCall& call,
                   const rpc::Responder& responder);
+  // Sends a request of this server's own through another replica, which forwards it, unless the leader is known to be
+  // reachable. This works around a broken link between two servers. False: the request was not sent.
+  bool relay(const model::Partition& partition, const ClientCall& call, const rpc::Responder& responder);
+  // Servers that relay() avoids, which includes those that do not answer health probes.
+  void set_unfit(std::set<model::ServerId> servers) { unfit_ = std::move(servers); }
   // Returns the partition's parked requests for a retry, once it has a leader or its replica has stopped.
   std::vector<Held> release_held(const model::PartitionId& partition);
   void expire_held();
@@ -65,11 +71,12 @@ class Router {
   std::vector<Held> take_held(const std::function<bool(const Held&)>& which);
 
   io::Loop& loop_;
-  const Links& links_;
+  Links& links_;
   const QuorumHooks& hooks_;
   const proto::QuorumTables& tables_;
   const ReplicaSet& replicas_;
   model::ServerId self_;
+  std::set<model::ServerId> unfit_;
   std::deque<Held> held_;
   std::unordered_map<model::PartitionId, size_t> held_counts_;
   size_t held_bytes_ = 0;

@@ -53,7 +53,11 @@ void PeerCalls::call(std::string_view method, model::TxnPartRequest request, bas
       done(std::move(reply));
     });
   };
-  serve(method, wire::encode(request), rpc::Responder::local_with_result(replied));
+  const auto params = wire::encode(request);
+  const auto responder = rpc::Responder::local_with_result(replied);
+  const auto* partition = map->find(keys_of(method, request).front());
+  const quorum::ClientCall relayed{method, params, map->txnseq, true, std::chrono::milliseconds(request.deadline_ms)};
+  if (partition == nullptr || !quorum_.router.relay(*partition, relayed, responder)) serve(method, params, responder);
 }
 
 void PeerCalls::check_dropped(const model::TxnPartRequest& request, PartDone done) {
