@@ -13,6 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/model/cut.h"
 #include "lib/model/series.h"
+#include "lib/model/txn_state.h"
 #include "lib/wire/block.h"
 
 namespace {
@@ -51,22 +52,32 @@ void outcome(const model::RecordView& r) {
   if (got->kind == model::ResultKind::number) CHECK(model::parse_number(std::to_string(got->value)) == got->value);
 }
 
+// A valid lock or decision encodes to the same bytes.
+bool txn_entry(const model::RecordView& r) {
+  const auto entry = model::decode_txn_entry(r);
+  if (entry && r.op == model::Op::txn_put) CHECK(model::txn_put_record(r.key, *entry).value == r.value);
+  return entry.has_value();
+}
+
 void records(std::string_view payload) {
   wire::RecordReader in(payload);
   std::string again, middle;
   uint32_t n = 0;
+  bool entries_valid = true;
   for (model::RecordView r; in.next(r); n++) {
-    CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::kValueMax);
+    CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::value_max(r.op));
     CHECK(r.key.data() > payload.data() && r.key.data() + r.key.size() <= payload.data() + payload.size());
     const auto before = again.size();
     wire::append_record(again, r);
     CHECK(again.size() - before == wire::encoded_size(r));
     outcome(r);
+    if (model::is_txn_record(r.op) && !txn_entry(r)) entries_valid = false;
     if (n == 1) middle = r.key;
   }
-  const auto info = wire::check_records(payload);
-  CHECK(info.has_value() == in.status().has_value());
-  const auto twice = wire::check_records(again);
+  const auto info = wire::check_quorum_records(payload);
+  CHECK(info.has_value() == (in.status() && entries_valid));
+  if (!entries_valid) return;
+  const auto twice = wire::check_quorum_records(again);
   CHECK(twice && twice->records == n);
   if (middle.empty()) return;
   uint32_t low = 0, high = 0;

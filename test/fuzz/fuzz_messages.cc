@@ -6,6 +6,7 @@
 // says which message the rest is; seeds name messages by it, so that new ones come last.
 #include <cstdint>
 #include <string_view>
+#include <type_traits>
 
 #include "lib/base/check.h"
 #include "lib/model/client_messages.h"
@@ -13,6 +14,7 @@
 #include "lib/model/md_messages.h"
 #include "lib/model/messages.h"
 #include "lib/model/recovery.h"
+#include "lib/model/txn_peer_messages.h"
 #include "lib/rpc/hello.h"
 #include "lib/store/index/position_store.h"
 #include "lib/wire/codec.h"
@@ -25,6 +27,7 @@ template <class T>
 void decode_twice(std::string_view bytes) {
   const auto once = wire::decode<T>(bytes);
   if (!once) return;
+  if constexpr (std::is_same_v<T, model::TxnRequest>) (void)model::check_txn(once->ops);
   const auto encoded = wire::encode(*once);
   const auto twice = wire::decode<T>(encoded);
   CHECK(twice);
@@ -57,6 +60,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       // partd and replpush
       MoverViewRequest, MoverView, PushListRequest, PushList, PushAsk, PushAsked,
       // connections, files
-      rpc::Hello, rpc::HelloReply, store::Position>(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
+      rpc::Hello, rpc::HelloReply, store::Position,
+      // transactions
+      TxnRequest, TxnReply, TxnPartRequest, TxnPartReply, TxnDrainRequest>(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
   return 0;
 }
