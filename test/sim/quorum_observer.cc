@@ -96,7 +96,8 @@ void QuorumObserver::see(const Replica& r, proto::election::SwapGovernment& e) {
 void QuorumObserver::logged(std::string_view event, Process::LogFields fields) {
   if (fields.size() == 0) return;
   const auto& last = *std::prev(fields.end());
-  const bool failed = last.key == "error" || last.key == "text";
+  const bool disk_full = host_.medium.faults().bytes_max == 0 && last.value.find("READ_ONLY") != std::string::npos;
+  const bool failed = (last.key == "error" || last.key == "text") && !disk_full;
   // A repair must not hide a replication bug.
   const bool repairs = event == "divergence-repaired" || (event == "damage-found" && !world_.chaos().index_damage);
   if (repairs || event == "faulted" || (event == "copy-lost" && host_.wipes == 0) ||

@@ -1,0 +1,115 @@
+// TxnClients: transactions on the tables of a QuorumWorld, mixed with plain appends, gets and scans.
+//
+// Most keys hold lists, and their history must be strictly serializable. Each key takes only a few appends before a
+// fresh one replaces it, so that values stay short and absent keys stay common. A few mirror keys are always put,
+// incremented and deleted together, and every read must find them equal.
+//
+// A write is retried with its sequence number until it is answered or, now and then, abandoned. Copies of it arrive
+// late at other servers. Violations are reported to the world.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/model/txn_messages.h"
+#include "test/sim/quorum_world.h"
+#include "test/sim/rpc.h"
+#include "test/support/serializable.h"
+
+namespace cantle::sim {
+
+// Describes a server's locks or decisions; empty if all servers run and none has any.
+std::string txn_leftovers(QuorumWorld& world);
+
+class TxnClients {
+ public:
+  // Of answers. The first three are of transactions across partitions.
+  struct Counts {
+    uint64_t commits = 0, checked_commits = 0, reads = 0, refusals = 0, repeats = 0, abandoned = 0;
+  };
+  static std::vector<std::string> split_keys() { return {"k1", "k2", "k3", "k4"}; }
+
+  TxnClients(QuorumWorld& world, uint64_t seed);
+
+  void start();
+  void stop() { running_ = false; }  // like a crash of all clients
+  // Runs the world until a transaction on every partition of the range table and on the hash table has committed.
+  void commit_everywhere(Duration limit);
+  // Reads every key and checks the history. The faults must have ended.
+  void verify();
+  const Counts& counts() const { return counts_; }
+
+ private:
+  using Key = std::pair<std::string, std::string>;  // table and key
+  struct Write {
+    model::TxnRequest request{};
+    bool plain = false;  // sent as `append`
+    size_t entry = 0;    // in the history
+    Instant began{};
+    bool sent = false;
+    bool maybe = false;  // an earlier request or a copy may still take effect
+  };
+  struct Client {
+    Client(Scheduler& scheduler, uint64_t number)
+        : process(scheduler, "t" + std::to_string(number), "client"), id(number) {}
+    Process process;
+    uint64_t id, series = 0;
+    std::string server, last_error;
+    bool persistent = false;  // never abandons a write, and starts nothing by itself
+    Write write;
+  };
+
+  Duration up_to(Duration most);
+  int64_t now() const { return world_.scheduler.now().since_boot.count(); }
+  std::string any_server();
+  Key key_at(size_t table, size_t slot);
+  std::vector<Key> draw_keys(size_t most);
+  std::vector<Key> mirrors();
+  bool crosses_partitions(const std::vector<model::TxnOp>& ops) const;
+  template <class Request>
+  void route(Request& request, const std::string& table);
+  void call(Client& client, Rpc rpc, Network::Reply done);
+
+  void plan(Client& client);
+  void act(Client& client);
+
+  void get(Client& client, const Key& key);
+  void scan(Client& client, const Key& key);
+  using Values = std::vector<model::TxnValue>;
+  // `done` gets no values if the read failed.
+  void read(Client& client, const std::vector<Key>& keys, std::function<void(const Values&)> done);
+  void read_lists(Client& client, const std::vector<Key>& keys, std::function<void(const Values&)> done);
+  void check_mirrors(const Values& values);
+  void record_read(int64_t begin, const Key& key, const std::string& value);
+
+  void add_append(std::vector<model::TxnOp>& ops, serializable::Transaction& entry, const Key& key);
+  void append(Client& client, const std::vector<Key>& keys, bool plain);
+  void check_and_append(Client& client, const std::vector<Key>& keys, const Values& values);
+  void write_mirrors(Client& client);
+  void begin_write(Client& client, std::vector<model::TxnOp> ops, serializable::Transaction entry, bool plain);
+  Rpc encode_write(const Write& write);
+  void send(Client& client);
+  void answered(Client& client, const Network::Answer& answer);
+  void refused(Client& client, const model::TxnReply& reply);
+  void retry(Client& client);
+  void end_write(Client& client, serializable::Outcome outcome);
+
+  QuorumWorld& world_;
+  base::SeededRandom random_;
+  size_t slots_;  // keys in use at a time, in each table
+  std::deque<Client> clients_;
+  Client closer_;
+  bool running_ = false;
+  std::map<std::pair<size_t, size_t>, uint64_t> uses_;  // by table and slot
+  std::set<Key> written_;
+  uint64_t elements_ = 0;
+  std::vector<serializable::Transaction> history_;
+  Counts counts_;
+};
+
+}  // namespace cantle::sim

@@ -1,0 +1,129 @@
+// Transactions on a range table and a hash table, under every fault of QuorumWorld and with half-working servers.
+//
+// When the faults end, the clients disappear. The servers must then remove every lock and decision by themselves.
+#include <gtest/gtest.h>
+
+#include "test/sim/txn/txn_clients.h"
+
+namespace cantle::sim {
+namespace {
+
+class TxnWorld {
+ public:
+  enum class Faults : uint8_t { everything, half_working };
+
+  TxnWorld(uint64_t seed, Faults faults)
+      : faults_(faults), random_((seed * 67) + 11), world_(seed, draw_chaos()), clients_(world_, seed) {}
+
+  Verdict run() {
+    world_.network.faults().late_max = kLateMax;
+    world_.set_up();
+    clients_.start();
+    if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
+    world_.run_faults();
+    // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
+    if (faults_ == Faults::half_working && !world_.chaos().moves) clients_.commit_everywhere(15s);
+    under_faults_ = clients_.counts();
+    clients_.stop();
+    for (auto& host : world_.hosts) host->clock->wall_offset_ms = 0;
+    world_.unsettled = [this, quiet = world_.scheduler.now() + 2 * kLateMax] {
+      return world_.scheduler.now() < quiet ? "delayed requests can still arrive" : txn_leftovers(world_);
+    };
+    world_.finish();
+    clients_.commit_everywhere(10s);
+    clients_.verify();
+    for (int i = 0; i < 50 && world_.violated().empty() && !txn_leftovers(world_).empty(); ++i)
+      world_.scheduler.run_for(100ms);
+    if (const auto left = txn_leftovers(world_); !left.empty()) world_.violation(left + " in the end");
+    return world_.verdict();
+  }
+
+  const TxnClients::Counts& under_faults() const { return under_faults_; }
+  size_t rebuilds() const {
+    size_t count = 0;
+    for (const auto& host : world_.hosts) count += host->rebuilt;
+    return count;
+  }
+
+ private:
+  enum class Defect : uint8_t { full_disk, wrong_clock, cut_both_ways, cut_in, cut_out, one_link, count };
+  static constexpr Duration kLateMax = 1s;
+
+  QuorumChaos draw_chaos() {
+    QuorumChaos chaos;
+    if (faults_ == Faults::everything) {
+      chaos = QuorumChaos::draw_everything(random_);
+    } else {
+      chaos.splits = chaos.merges = true;
+      chaos.moves = random_.chance(0.3);
+      chaos.spares = 1;
+      chaos.lasts = 5s;
+    }
+    chaos.clients = 0;
+    chaos.partitions = 2;
+    chaos.last_table_hashed = true;
+    chaos.split_keys = TxnClients::split_keys();
+    chaos.points.clear();
+    if (random_.chance(0.7)) chaos.points = {chaos.split_keys[random_.below(2)]};
+    return chaos;
+  }
+
+  void begin_half_working() {
+    const size_t victim = random_.below(3);
+    const size_t peer = (victim + 1 + random_.below(2)) % 3;
+    const auto defect = static_cast<Defect>(random_.below(static_cast<uint64_t>(Defect::count)));
+    auto& host = *world_.hosts[victim];
+    world_.scheduler.note("half-working", host.id.name, static_cast<int64_t>(defect));
+    if (defect == Defect::full_disk) {
+      host.medium.faults().bytes_max = 0;
+    } else if (defect == Defect::wrong_clock) {
+      host.clock->wall_offset_ms = (random_.chance(0.5) ? 1 : -1) * base::to_ms(24h);
+    } else {
+      for (size_t i = 0; i < world_.hosts.size(); ++i) {
+        if (i == victim || (defect == Defect::one_link && i != peer)) continue;
+        if (defect != Defect::cut_in) world_.network.cut(host.id.name, world_.hosts[i]->id.name);
+        if (defect != Defect::cut_out) world_.network.cut(world_.hosts[i]->id.name, host.id.name);
+      }
+    }
+  }
+
+  Faults faults_;
+  base::SeededRandom random_;
+  QuorumWorld world_;
+  TxnClients clients_;
+  TxnClients::Counts under_faults_;
+};
+
+Verdict run_txn(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::everything).run(); }
+Verdict run_txn_health(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::half_working).run(); }
+const Simulation txn_simulation("txn", run_txn), txn_health_simulation("txn_health", run_txn_health);
+
+TEST(SimTxn, transactions_are_strictly_serializable_under_every_fault) { run_seeds("txn", 200, run_txn); }
+TEST(SimTxn, transactions_commit_around_a_half_working_server) { run_seeds("txn_health", 100, run_txn_health); }
+
+TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
+  TxnClients::Counts sum;
+  size_t rebuilds = 0;
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    TxnWorld world(seed, TxnWorld::Faults::everything);
+    ASSERT_EQ(world.run().violation, "") << "seed " << seed;
+    const auto& counts = world.under_faults();
+    sum.commits += counts.commits;
+    sum.checked_commits += counts.checked_commits;
+    sum.reads += counts.reads;
+    sum.refusals += counts.refusals;
+    sum.repeats += counts.repeats;
+    sum.abandoned += counts.abandoned;
+    rebuilds += world.rebuilds();
+  }
+  EXPECT_GT(sum.commits, 200U);
+  EXPECT_GT(sum.checked_commits, 30U);
+  EXPECT_GT(sum.reads, 200U);
+  EXPECT_GT(sum.refusals, 10U);
+  EXPECT_GT(sum.repeats, 10U);
+  EXPECT_GT(sum.abandoned, 10U);
+  EXPECT_GT(rebuilds, 0U);
+}
+
+}  // namespace
+}  // namespace cantle::sim
