@@ -387,7 +387,8 @@ base::Status mark_dead(Tool& tool, const ServerId& id) {
   return !marked && marked.error().code == Code::not_found ? base::ok() : marked;  // not_found: it never enrolled
 }
 
-// A push replica that is being rebuilt stops waiting for a dead server, and then counts as complete.
+// A push replica that is being rebuilt stops waiting for a server that is marked dead here, and then counts as
+// complete.
 base::Status check_survivors(Tool& tool, const ServerId& id, const std::string& only_table, const std::string& flag) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   std::map<std::string, std::map<model::PartitionId, std::set<ServerId>>> rebuilding;
@@ -435,7 +436,11 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   const auto impossible = plan.impossible;
   const auto idle = report_busy(plan.busy);
   name_impossible(impossible);
-  if (!source.live() && !flags.accept_loss) TRY(check_survivors(tool, from, flags.table, "--accept-loss"));
+  // The loss is accepted by marking the server dead, which --table does not do.
+  if (!source.live() && !flags.table.empty())
+    TRY(check_survivors(tool, from, flags.table, "--accept-loss without --table"));
+  else if (!source.live() && !flags.accept_loss)
+    TRY(check_survivors(tool, from, "", "--accept-loss"));
   if (flags.dry_run) {
     print_plan(tool, plan);
     TRY(idle);

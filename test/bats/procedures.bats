@@ -55,6 +55,7 @@ apply_fix() {
   wait_for 30 reports rebuilding
 
   run -5 zkctl node replace p2 p4
+  run -5 zkctl node replace p2 p4 --table orders --accept-loss
   run -5 zkctl node dead p2
   run -5 zkctl node remove p2 --force
   run -2 zkctl recover
@@ -64,6 +65,37 @@ apply_fix() {
   verified orders --deep
   assert_equal "$(partc hash orders --json | jq -r .server | sort -u | xargs)" "p1 p3 p4"
   assert_equal "$(keys orders)" new
+}
+
+@test "a timeout does not give up the only server with a write while another replica is being rebuilt" {
+  up --mdservers 1
+  zkctl table create fewer
+  server stop r1 p1
+  cp -a --sparse=always c/p1 copy
+  server start p1 r1
+  server stop r3 p3
+  for table in orders fewer; do wait_for 30 partc put $table new 1 --level majority; done
+  server stop r1 p1 r2 p2
+  rm -r c/p1
+  mv copy c/p1
+  server start p3 r3 p1 r1 --no-wait
+  wait_for 60 reports rebuilding
+
+  spawn watch.log routegen watch --level repair --dead-timeout 2s --hold-down 1s --interval 200ms
+  WRITER=$SPAWN_PID
+  wait_for 60 grep -q 'marked-dead server=p2' watch.log
+  zkctl table set fewer replicas 2 --no-wait
+  server add server
+  for name in p1 p4; do wait_for 60 partc get orders old --direct c/$name; done
+  for table in orders fewer; do
+    run partc get $table new --level majority --timeout 2s
+    assert_output --regexp 'CATCHING_UP|NO_QUORUM|UNAVAILABLE'
+    zkctl table show $table --json | jq -e 'any(.partitions[0].assignments[]; .server == "p2")'
+  done
+  server start p2 r2
+  wait_for 60 zkctl status -x
+  for table in orders fewer; do wait_for 60 partc get $table new --level majority; done
+  wait_for 60 partc get orders new --direct c/p4
 }
 
 @test "a metadata server with a damaged store rejoins with an empty directory" {

@@ -87,7 +87,7 @@ void Health::publish() {
     if (!parts_.run.draining()) parts_.membership.update_active();
   }
 
-  push::HealthChanged for_push{verdict.clock, monitor_.unreachable(), {}};
+  push::HealthChanged for_push{verdict.clock, monitor_.unreachable(), {}, members_.written_off()};
   if (parts_.session.connected() || !monitor_.coordination_outage(at))
     for_push.unconfirmed_maps = parts_.maps.unconfirmed_for(kMapTrustedFor);
   if (told_push_ != for_push) parts_.push.input(*(told_push_ = std::move(for_push)));

@@ -16,6 +16,7 @@ void Members::read() {
   reads_left_ = 1;
   failed_ = false;
   found_ = running_;
+  found_written_off_.clear();
   session_.children(layout_.infos(), nullptr, [this, alive = alive_.flag()](const base::Result<coord::Children>& all) {
     if (!*alive) return;
     if (all)
@@ -32,6 +33,7 @@ void Members::read_one(const model::ServerId& id) {
     if (!node) return finish_one(node.error().code == base::Code::not_found);
     const auto info = coord::parse_info(node->value);
     if (info && info->role == coord::Role::partd && !info->dead) found_.insert(id);
+    if (info && info->dead && !info->timed_out) found_written_off_.insert(id);
     finish_one(true);
   });
 }
@@ -39,7 +41,10 @@ void Members::read_one(const model::ServerId& id) {
 void Members::finish_one(bool ok) {
   failed_ = failed_ || !ok;
   if (--reads_left_ != 0) return;
-  if (!failed_) changed_(found_, running_);
+  if (!failed_) {
+    written_off_ = found_written_off_;
+    changed_(found_, running_);
+  }
   if (std::exchange(again_, false)) read();
 }
 

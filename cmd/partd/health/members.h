@@ -19,6 +19,8 @@ class Members {
 
   // Call whenever the registrations have been read. A failed read reports nothing.
   void live_read(const Peers::Live& live);
+  // Servers that are down and that an operator, not a timeout, has marked dead.
+  const Servers& written_off() const { return written_off_; }
 
  private:
   void read();
@@ -29,7 +31,7 @@ class Members {
   const coord::Layout& layout_;
   Peers& peers_;
   Changed changed_;
-  Servers running_, found_;
+  Servers running_, found_, found_written_off_, written_off_;
   size_t reads_left_ = 0;
   bool failed_ = false, again_ = false;
   Alive alive_;

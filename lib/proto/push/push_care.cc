@@ -47,11 +47,12 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
   if (ask) c.ask_next = now.at + kAskEvery;
   // It waits for replicas that are down too, because the live ones may have been emptied as well.
   // Once another replica has refilled it, it stops waiting for one that is being replaced as dead: the replacement
-  // needs this replica as a source.
+  // needs this replica as a source. That can lose writes, so an operator must have marked the server dead. After a
+  // mere timeout, the replacement finishes only if it has enough other sources.
   const auto awaited = [&](const model::Assignment& a) {
     const auto dead = [&](const model::Move& move) { return move.from == a.id && move.from_dead; };
     return a.server != self.server && model::answers_reads(a.state) && !c.healed.contains(a.id) &&
-           std::ranges::none_of(p.moves, dead);
+           !(reach.written_off(a.server) && std::ranges::any_of(p.moves, dead));
   };
   const auto refilled_by = [&](const auto& a) { return model::answers_reads(a.state) && c.healed.contains(a.id); };
   if (c.held.emptied && c.heal != 0 &&
@@ -68,6 +69,19 @@ void PushServer::Impl::catch_up(Table& t, Copy& c, const model::Partition& p) {
           (missing.empty() ? "its replicas (their liveness is unknown)" : missing));
 }
 
+// Removing the slot of a dead server would end the wait in catch_up() as well. Until an operator has given that server
+// up, this one does not report the map as observed, which holds the removal at its barrier.
+bool PushServer::Impl::resists_removal(const Table& t) {
+  for (const auto& p : t.map->partitions)
+    for (const auto& move : p.moves) {
+      const Copy* c = move.removes() && move.from_dead ? live(p.id) : nullptr;
+      if (c != nullptr && c->held.emptied && c->heal != 0 && !c->healed.contains(move.from) &&
+          !reach.written_off(model::find_assignment(p, move.from)->server))
+        return true;
+    }
+  return false;
+}
+
 // After a split, a replica of the parent may hold the only other copy of a record that a damaged child has lost. The
 // child waits until each live one has offered all its records, or has been dropped.
 std::vector<ParentReplica> PushServer::Impl::unheard_parents(const Copy& c, const model::Partition& p) const {
@@ -76,8 +90,7 @@ std::vector<ParentReplica> PushServer::Impl::unheard_parents(const Copy& c, cons
   const auto& map = *table(c.held.table)->map;
   for (const auto* e = model::find_parent(map, p.id); e != nullptr; e = model::find_parent(map, e->id))
     for (const auto& a : e->parent_assignments)
-      if (model::find_assignment(p, a.server) == nullptr && !c.healed.contains(a.id) &&
-          reach.may_be_running(a.server))
+      if (model::find_assignment(p, a.server) == nullptr && !c.healed.contains(a.id) && reach.may_be_running(a.server))
         unheard.emplace_back(e->id, &a);
   return unheard;
 }

@@ -98,6 +98,7 @@ struct Table {
   std::map<TxnSeq, std::shared_ptr<const model::Metadata>> maps;  // from the settled one on
   std::map<TxnSeq, uint32_t> under_way;  // appends, by the map they began under; divides and creations one below theirs
   TxnSeq settled, published;
+  bool withheld = false;     // `settled` is not published because of resists_removal()
   TxnSeq indexing, indexed;  // what ended under this map or before is in the index: asked for, and done
   base::Instant fetch_next;
   TxnSeq fetch_at_least;
@@ -295,6 +296,7 @@ struct PushServer::Impl {
   void start_catch_up(push::Copy& c);
   void catch_up(push::Table& t, push::Copy& c, const model::Partition& p);
   std::vector<push::ParentReplica> unheard_parents(const push::Copy& c, const model::Partition& p) const;
+  bool resists_removal(const push::Table& t);
   void fill(push::Table& t, push::Copy& c);
   model::PartitionId filled_from(const push::Copy& c) const;
   bool filled(const push::Table& t, const push::Copy& c) const;

@@ -493,7 +493,8 @@ void PushServer::Impl::settle(Table& t) {
 // Then what ended here may be forgotten. In the journal it is one block: should that be damaged when nobody knows any
 // more of whose log the children were made, the index has to (S62).
 void PushServer::Impl::publish(Table& t) {
-  if (!wants_observed(t)) return;
+  t.withheld = resists_removal(t);
+  if (t.withheld || !wants_observed(t)) return;
   const TxnSeq at = ended_here(t);
   if (at > t.indexed) {
     if (at > std::exchange(t.indexing, std::max(t.indexing, at))) emit(Index{t.uuid, at});

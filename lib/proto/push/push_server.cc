@@ -104,6 +104,7 @@ void PushServer::Impl::on(const LinkChanged& in) {
 void PushServer::Impl::on(const HealthChanged& in) {
   stamper.set_clock(in.clock);
   reach.set_silent(in.unreachable);
+  reach.set_written_off(in.written_off);
   unconfirmed_maps = in.unconfirmed_maps;
   resend_all();
 }
@@ -148,6 +149,7 @@ void PushServer::Impl::on(const Tick&) {
     }
     if (t->map->dropped) continue;
     look_after(*t);
+    if (t->withheld) publish(*t);
   }
   tick_batches();
   send_beacons();

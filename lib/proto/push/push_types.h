@@ -193,6 +193,7 @@ struct HealthChanged {
   model::ClockState clock = model::ClockState::confirmed;
   std::set<model::ServerId> unreachable;
   std::set<std::string, std::less<>> unconfirmed_maps;  // tables whose map may be out of date
+  std::set<model::ServerId> written_off = {};           // marked dead by an operator
   bool operator==(const HealthChanged&) const = default;
 };
 struct VersionSeen {
