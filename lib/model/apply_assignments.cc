@@ -161,12 +161,14 @@ base::Status apply(Draft& draft, const ops::CancelMove& op) {
   TRY_ASSIGN(const auto i, expect_move(p, op.attempt));
   const auto move = p.moves[i];
   // A cancelled move of a quorum table may become AVAILABLE yet, by a driver that has not seen that: its source votes.
-  if (move.cancelled.value == 0 && given_up(p, move.from))
+  const bool taken_over = move.cancelled.value == 0 && given_up(p, move.from);
+  // Only a recovery sends `undone` for such a move, to keep a source that has returned and is needed after all.
+  if (taken_over && !op.undone)
     return conflict("taken-over",
                     "move " + to_string(op.attempt) +
                         " can only be finished: its target is AVAILABLE and writes no longer wait for its source");
   if (draft.file.replication == Replication::quorum) {
-    if (op.undone && move.cancelled.value == 0)
+    if (op.undone && move.cancelled.value == 0 && !taken_over)
       return conflict("cancelled", "move " + to_string(op.attempt) + " was not cancelled");
     // Nobody gives a vote to what is PROPOSED.
     if (!op.undone && (move.removes() || iterator_of(p, move.to)->state != AssignmentState::proposed)) {

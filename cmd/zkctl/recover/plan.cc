@@ -27,9 +27,7 @@ class PartitionPlanner {
   Step decide() && {
     const bool leaderless = observed_.logs && !proto::assess(*observed_.logs).majority();
     const bool minority = any_replica(&Servers::lost) && complete_slots() <= slots() / 2;
-    if (any_replica(&Servers::lost) && unsafe_move(leaderless || minority)) {
-      set(Action::blocked, "an unfinished move makes recovery unsafe; save the records with partc dump --direct");
-    } else if (!leaderless && !minority) {
+    if (!leaderless && !minority && !voted_out()) {
       keep_majority();
     } else if (const auto* down = awaited_server()) {
       set(Action::blocked, down->name + " is down but not lost; start it, or add it to --lost");
@@ -44,6 +42,8 @@ class PartitionPlanner {
   }
 
  private:
+  enum class Keep : uint8_t { source, target };  // of a move
+
   bool quorum() const { return map_.replication == model::Replication::quorum; }
   bool votes(const model::AssignmentId& id) const { return find_voter(observed_.government.voters, id) != nullptr; }
   bool any_replica(bool (Servers::*is)(const ServerId&) const) const {
@@ -52,29 +52,28 @@ class PartitionPlanner {
   bool adding() const { return !p_.moves.empty() && p_.moves.front().adds(); }
   size_t slots() const { return model::slot_count(p_) - (adding() ? 1 : 0); }
 
+  bool usable(const Assignment& a) const {
+    return servers_.up(a.server) && answers_reads(a.state) && !model::given_up(p_, a.id);
+  }
+
   // A quorum leader rebuilds its followers by itself. A push replica waits for the lost servers.
   size_t complete_slots() const {
     std::set<uint32_t> complete;
     for (const auto& a : p_.assignments)
-      if (servers_.up(a.server) && answers_reads(a.state) && (quorum() || !observed_.rebuilding.contains(a.id)))
-        complete.insert(a.slot);
+      if (usable(a) && (quorum() || !observed_.rebuilding.contains(a.id))) complete.insert(a.slot);
     return complete.size();
   }
 
-  // States in which the metadata server would resume a move and drop the only good replica, or never finish it.
-  bool unsafe_move(bool lost_majority) const {
-    const auto unwanted = [&](const Assignment& a) {
-      return servers_.up(a.server) && !p_.goal.empty() && std::ranges::count(p_.goal, a.server) == 0;
-    };
-    if (lost_majority && slots() > map_.replicas && std::ranges::any_of(p_.assignments, unwanted)) return true;
-    return std::ranges::any_of(p_.moves, [&](const model::Move& move) {
-      const auto *from = find_assignment(p_, move.from), *to = find_assignment(p_, move.to);
-      const bool from_up = from != nullptr && servers_.up(from->server);
-      if (to == nullptr) return lost_majority && from_up;
-      if (servers_.up(to->server)) return lost_majority && (move.cancelled.value != 0 || unwanted(*to));
-      if (from == nullptr) return lost_majority && votes(to->id);
-      return from_up && (answers_reads(to->state) || votes(to->id));
-    });
+  // A forced recovery has left a lost replica without a vote. No leader can settle a move while the map lists it.
+  bool voted_out() const {
+    const auto* move = p_.moves.empty() ? nullptr : &p_.moves.front();
+    const auto& voters = observed_.government.voters;
+    return quorum() && std::ranges::any_of(p_.assignments, [&](const Assignment& a) {
+             const bool changing =
+                 move != nullptr && (move->adds() ? move->to == a.id : move->removes() && move->from == a.id);
+             return servers_.lost(a.server) && !changing &&
+                    std::ranges::count(voters, a.slot, &model::Voter::slot) == 0;
+           });
   }
 
   const ServerId* awaited_server() const {
@@ -136,20 +135,35 @@ class PartitionPlanner {
     return p_.split || p_.merge;
   }
 
+  // Ends a move that cannot finish without a lost server, or that would cost the partition its majority.
+  void clear_move(const model::Move& move, const ServerIds& goal) {
+    const auto *from = find_assignment(p_, move.from), *to = find_assignment(p_, move.to);
+    if (move.cancelled.value != 0) {
+      if (move.adds() && servers_.up(to->server) && votes(to->id) && any_replica(&Servers::lost))
+        end_move(Keep::target);
+      return;
+    }
+    const bool lost_target = to != nullptr && servers_.lost(to->server) && !answers_reads(to->state) && !votes(to->id);
+    const bool lost_goes_first = from != nullptr && servers_.up(from->server) && (move.removes() || move.from_dead) &&
+                                 std::ranges::any_of(p_.assignments, [&](const Assignment& a) {
+                                   return servers_.lost(a.server) && std::ranges::count(goal, a.server) == 0;
+                                 });
+    if (!model::given_up(p_, move.from)) {
+      if (lost_target || lost_goes_first) add(ops::CancelMove{p_.id, move.attempt});
+    } else if (lost_goes_first && votes(move.from)) {
+      end_move(Keep::source);
+    }
+  }
+
   void keep_majority() {
     const bool affected = !lost_servers(p_, servers_).empty();
     if (!affected && model::slot_count(p_) >= map_.replicas && !adding()) return;
     const auto goal = choose_goal();
     if (child_lost_majority()) abort_reshape();
-    for (const auto& move : p_.moves) {
-      const auto* to = find_assignment(p_, move.to);
-      if (to != nullptr && servers_.lost(to->server) && !answers_reads(to->state) && !votes(to->id) &&
-          move.cancelled.value == 0)
-        add(ops::CancelMove{p_.id, move.attempt});
-    }
+    for (const auto& move : p_.moves) clear_move(move, goal);
     // Only a partition with a goal has its cancelled moves resumed.
     const bool needs_goal = !step_.operations.empty() || (p_.goal.empty() && !p_.moves.empty());
-    if (goal != route::target_servers(p_) || needs_goal) set_goal(goal);
+    if (goal != route::target_servers(p_) || needs_goal) set_goal(goal, map_.replicas);
     const auto unfilled = [&](const ServerId& id) {
       const auto* a = find_assignment(p_, id);
       return servers_.up(id) && (a == nullptr || !answers_reads(a->state));
@@ -163,24 +177,38 @@ class PartitionPlanner {
   }
 
   // Ends the partition's move at once, and returns the assignments that remain.
-  std::vector<Assignment> end_move(bool keep_target) {
+  std::vector<Assignment> end_move(Keep keep) {
     auto left = p_.assignments;
     if (p_.moves.empty()) return left;
     const auto& move = p_.moves.front();
+    keep == Keep::source ? undo(move) : finish(move);
+    std::erase_if(left, [&](const Assignment& a) { return a.id == (keep == Keep::source ? move.to : move.from); });
+    for (auto& a : left)
+      if (a.state == AssignmentState::leaving || a.id == move.to) a.state = AssignmentState::available;
+    return left;
+  }
+
+  void undo(const model::Move& move) {
     const auto* to = find_assignment(p_, move.to);
-    const auto erase = [&](const model::AssignmentId& id) { std::erase_if(left, [&](auto& a) { return a.id == id; }); };
-    const bool cancelled = move.cancelled.value != 0;
-    if (!keep_target && (cancelled || !model::given_up(p_, move.from))) {
-      add(ops::CancelMove{p_.id, move.attempt});
-      if (quorum() && (to == nullptr || to->state != AssignmentState::proposed))
-        add(ops::CancelMove{p_.id, move.attempt, true});
-      erase(move.to);
-      for (auto& a : left)
-        if (a.state == AssignmentState::leaving) a.state = AssignmentState::available;
-      return left;
-    }
+    const bool taken_over = move.cancelled.value == 0 && model::given_up(p_, move.from);
+    if (!taken_over) add(ops::CancelMove{p_.id, move.attempt});
+    if (taken_over || (quorum() && (to == nullptr || to->state != AssignmentState::proposed)))
+      add(ops::CancelMove{p_.id, move.attempt, true});
+  }
+
+  void finish(const model::Move& move) {
+    const auto* to = find_assignment(p_, move.to);
     auto attempt = move.attempt;
-    if (cancelled) {
+    if (move.cancelled.value != 0 && move.adds()) {
+      // No operation resumes an addition. Starting it again under the same assignment ID keeps the replica.
+      undo(move);
+      ServerIds all;
+      for (const auto& a : p_.assignments) all.push_back(a.server);
+      set_goal(all, static_cast<uint32_t>(all.size()));
+      attempt = model::AttemptId::draw(random_);
+      add(ops::StartMove{p_.id, attempt, {}, {to->server, to->id}});
+      add(ops::Initialize{p_.id, attempt});
+    } else if (move.cancelled.value != 0) {
       auto resume = model::draw_replace(p_, move, random_);
       attempt = resume.attempt;
       add(std::move(resume));
@@ -190,10 +218,19 @@ class PartitionPlanner {
     }
     if (to != nullptr) add(ops::MarkAvailable{to->id, to->server});
     add(ops::FinalizeMove{p_.id, attempt});
-    erase(move.from);
-    for (auto& a : left)
-      if (a.id == move.to) a.state = AssignmentState::available;
-    return left;
+  }
+
+  // The side of the partition's move that a forced recovery continues with.
+  Keep surviving_side() const {
+    if (p_.moves.empty()) return Keep::source;
+    const auto& move = p_.moves.front();
+    const auto *from = find_assignment(p_, move.from), *to = find_assignment(p_, move.to);
+    const bool has_source = std::ranges::any_of(p_.assignments, [&](const Assignment& a) { return usable(a); });
+    // A push replica that writes no longer waited for is the last resort.
+    if (!quorum() && has_source && model::given_up(p_, move.from)) return Keep::target;
+    if (to == nullptr || !servers_.up(to->server)) return Keep::source;
+    const bool better = answers_reads(to->state) || (!has_source && (from == nullptr || !servers_.up(from->server)));
+    return (quorum() ? votes(to->id) : better) ? Keep::target : Keep::source;
   }
 
   // A slot can only be removed on the way to a lower replica count, so the count is lowered within the transaction.
@@ -215,7 +252,7 @@ class PartitionPlanner {
     if (target == goal.end()) return set(Action::blocked, "no server can take a new replica; start one", Loss::all);
     set(Action::empty, "no replica survives: the partition starts again without records", Loss::all);
     if (abort_reshape()) return;
-    const auto left = end_move(false);
+    const auto left = end_move(Keep::source);
     remove_lost(left, {left.front().server});
     set_goal({left.front().server, *target}, 2);
     const auto attempt = model::AttemptId::draw(random_);
@@ -259,14 +296,6 @@ class PartitionPlanner {
         return set(Action::wait, a.server.name + " has not reported its replica");
       if (quorum() && servers_.lost(a.server) && votes(a.id)) return keep_majority();
     }
-    const auto* move = p_.moves.empty() ? nullptr : &p_.moves.front();
-    const auto* to = move != nullptr ? find_assignment(p_, move->to) : nullptr;
-    const bool has_source = std::ranges::any_of(
-        p_.assignments, [&](const Assignment& a) { return servers_.up(a.server) && answers_reads(a.state); });
-    const bool keep_target = to != nullptr && servers_.up(to->server) &&
-                             (quorum() ? votes(to->id) : answers_reads(to->state) || !has_source);
-    if (keep_target && move->adds() && move->cancelled.value != 0)
-      return set(Action::blocked, "the only voter is being removed; copy its records with partc scan --direct");
     if (quorum())
       set(Action::force, "the lost replicas no longer vote");
     else if (complete_slots() >= proto::push::read_quorum(slots()))
@@ -277,7 +306,9 @@ class PartitionPlanner {
       set(Action::force, "the surviving replica is incomplete: any record may be lost", Loss::possible);
     const auto goal = choose_goal();
     if (abort_reshape()) return;
-    const auto left = end_move(keep_target);
+    const auto left = end_move(surviving_side());
+    const bool has_source =
+        std::ranges::any_of(left, [&](const Assignment& a) { return servers_.up(a.server) && answers_reads(a.state); });
     ServerIds keep;
     for (const auto& a : left) {
       if (!servers_.up(a.server)) continue;

@@ -57,7 +57,12 @@ class MoveBatch {
   bool abandoned(const model::Partition& p, const model::Move& move) const {
     const auto* from = find_assignment(p, move.from);
     const auto* to = find_assignment(p, move.to);
+    // A target that died after it was filled must not take the place of a running source.
+    if (gone(to) && from != nullptr && live(from->server) && (model::answers_reads(to->state) || votes(p, move.to)))
+      return true;
     if (p.goal.empty() || model::target_filled(p, move)) return false;
+    // The target may be all that a recovery can continue from.
+    if (to != nullptr && live(to->server) && !has_source(p)) return false;
     // A source that is down cannot get its vote back (S60).
     if (from != nullptr && !live(from->server) && votes(p, move.to)) return false;
     return (to != nullptr && !in_goal(p, to->server)) || (from != nullptr && in_goal(p, from->server));

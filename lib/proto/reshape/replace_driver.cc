@@ -53,6 +53,32 @@ MoveStep voter_change_step(const World& world, const model::Partition& partition
   return model::ops::FinalizeMove{partition.id, move.attempt};
 }
 
+// Whether the partition has a source, or can elect a leader, without the replica `dropped`.
+bool works_without(const World& world, const model::Partition& partition, const model::Assignment& dropped) {
+  const auto live = [&](const auto& replica) { return world.live.contains(replica.server); };
+  if (world.map->replication == model::Replication::push)
+    return std::ranges::any_of(partition.assignments, [&](const model::Assignment& a) {
+      return a.id != dropped.id && model::answers_reads(a.state) && live(a);
+    });
+  const auto& voters = world.governments.at(partition.id).government.voters;
+  return static_cast<size_t>(std::ranges::count_if(voters, live)) >= majority_of(voters.size());
+}
+
+// Holds back a step that ends the move, if it would drop a running replica in favour of ones that are down.
+MoveStep keep_survivor(const World& world, const model::Partition& partition, const model::Move& move, MoveStep step) {
+  if (std::holds_alternative<driver::Waiting>(step)) return step;
+  const bool cancelled = move.cancelled.value != 0;
+  const auto* dropped = find_assignment(partition, cancelled ? move.to : move.from);
+  if (dropped == nullptr || !world.live.contains(dropped->server)) return step;
+  const auto* to = find_assignment(partition, move.to);
+  if (to != nullptr && !world.live.contains(to->server) && model::answers_reads(dropped->state) &&
+      !model::given_up(partition, move.from))
+    return driver::Waiting{"the new replica is down; the old one is kept until it returns or is marked dead",
+                           {to->server}};
+  if (works_without(world, partition, *dropped)) return step;
+  return driver::Waiting{"too many other replicas are down to drop this one; if they are lost, run zkctl recover", {}};
+}
+
 }  // namespace
 
 std::vector<ServerId> move_barrier_waits_for(const model::Partition& partition, const model::Move& move,
@@ -92,12 +118,12 @@ MoveStep move_step(const World& world, const model::Partition& partition, const 
     if (!who.empty()) return driver::Waiting{"servers of the partition have not observed the replacement", who};
     return model::ops::Initialize{partition.id, move.attempt};
   }
-  if (quorum) return voter_change_step(world, partition, move, changing);
+  if (quorum) return keep_survivor(world, partition, move, voter_change_step(world, partition, move, changing));
   if (move.removes() && !move.from_dead && changing.state == model::AssignmentState::leaving)
     return driver::Waiting{"the removed replica is sending its records to the others", {changing.server}};
   if (!move.removes() && changing.state == model::AssignmentState::initializing)
     return driver::Waiting{"the new replica is being backfilled", {changing.server}};
-  return model::ops::FinalizeMove{partition.id, move.attempt};
+  return keep_survivor(world, partition, move, model::ops::FinalizeMove{partition.id, move.attempt});
 }
 
 DriverBase::Decision ReplaceDriver::decide(const World& world) {

@@ -159,6 +159,24 @@ TEST(MoveBatch, no_replica_is_removed_if_the_rest_has_no_live_majority) {
   EXPECT_EQ(w.round(), 0U);
 }
 
+TEST(MoveBatch, a_filled_target_that_is_down_does_not_replace_its_source) {
+  for (const auto replication : {model::Replication::push, model::Replication::quorum}) {
+    GoalWorld w(1, replication);
+    const auto fill = [&] { replication == model::Replication::push ? w.servers_act() : w.leaders_act(); };
+    w.aim({1, 2, 4});
+    for (int phase = 0; phase < 2; phase++) {
+      ASSERT_EQ(w.round(), 1u);
+      fill();
+    }
+    w.live.erase({"p4"});
+    EXPECT_TRUE(w.batch().empty());
+    w.dead.insert({"p4"});
+    w.converge();
+    EXPECT_TRUE(w.only().moves.empty());
+    EXPECT_EQ(model::settled_servers(w.only()), numbered_servers({1, 2, 3}));
+  }
+}
+
 TEST(MoveBatch, s55_invalid_goals_are_refused) {
   GoalWorld w(2);
   const auto rule = [&](uint32_t replicas, std::initializer_list<int> servers) {

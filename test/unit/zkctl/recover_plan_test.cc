@@ -31,15 +31,36 @@ class LossWorld : public proto::test::DriverWorld {
     const size_t count = kind == 1 ? map->replicas : 1 + 2 * pick(3), first = 1 + pick(3);
     for (size_t i = 0; i < count; i++) goal.push_back({"p" + std::to_string(first + i)});
     must(model::ops::SetGoals{static_cast<uint32_t>(count), {{only().id, goal}}});
-    for (size_t rounds = pick(6); rounds > 0; rounds--) tick();
-    if (!only().moves.empty() && pick(3) == 0) must(model::ops::CancelMove{only().id, only().moves.front().attempt});
+    // A server that is taken for dead, and returns while its replica is being given up.
+    const ServerId returning{"p" + std::to_string(1 + pick(3))};
+    if (pick(4) == 0) dead.insert(live.extract(returning).value());
+    for (size_t rounds = pick(9); rounds > 0; rounds--) tick();
     if (pick(2) == 0) servers_work();
+    if (!only().moves.empty() && !model::given_up(only(), only().moves.front().from) && pick(3) == 0)
+      must(model::ops::CancelMove{only().id, only().moves.front().attempt});
+    if (pick(2) == 0) servers_work();
+    live.merge(dead);
   }
 
   void lose_some() {
     for (int i = 1; i <= 7; i++)
       if (pick(2) == 0) dead.insert({"p" + std::to_string(i)});
     for (const auto& id : dead) live.erase(id);
+  }
+
+  std::string describe() {
+    std::string text;
+    for (const auto& a : only().assignments)
+      text += a.server.name + (live.contains(a.server) ? " up" : " lost") + " in slot " + std::to_string(a.slot) +
+              ", state " + std::to_string(static_cast<int>(a.state)) +
+              (quorum() && find_voter(government().voters, a.id) != nullptr ? ", votes; " : "; ");
+    const auto name = [&](const auto& id) { return id.none() ? "-" : find_assignment(only(), id)->server.name; };
+    for (const auto& m : only().moves)
+      text += "move " + name(m.from) + " to " + name(m.to) + (m.from_dead ? ", from dead" : "") +
+              (m.cancelled.value != 0 ? ", cancelled; " : "; ");
+    text += "goal";
+    for (const auto& id : only().goal) text += " " + id.name;
+    return text;
   }
 
   void tick() {
@@ -83,57 +104,69 @@ class LossWorld : public proto::test::DriverWorld {
     const auto move = only().moves.front();
     if (!move.removes() || move.cancelled.value != 0) return;
     const auto* from = find_assignment(only(), move.from);
-    if (from->state == model::AssignmentState::leaving && live.contains(from->server))
+    const auto up = [&](const auto& a) { return live.contains(a.server); };
+    if (from->state == model::AssignmentState::leaving && std::ranges::all_of(only().assignments, up))
       must(model::ops::FinalizeMove{only().id, move.attempt});
   }
 
+  bool has_majority(const model::Voters& voters) const {
+    const size_t up = std::ranges::count_if(voters, [&](const auto& v) { return live.contains(v.server); });
+    return up > voters.size() / 2;
+  }
+
+  // The leader changes one voter at a time, as QuorumReplica::reform_if_due does.
   void servers_work() {
     if (!quorum()) return push_servers_work();
-    auto& voters = government().voters;
-    const auto up = [&](const auto& replica) { return live.contains(replica.server); };
-    if (static_cast<size_t>(std::ranges::count_if(voters, up)) <= voters.size() / 2) return;
+    auto next = government().voters;
+    if (!has_majority(next)) return;
     const auto wanted = model::should_vote(only());
-    std::erase_if(voters, [&](auto& v) { return std::ranges::count(wanted, v.slot, &model::Assignment::slot) == 0; });
-    bool settled = true;
+    bool due = true;
     for (const auto* a : wanted) {
-      if (find_voter(voters, a->id) != nullptr) continue;
-      settled &= up(*a);
-      if (!up(*a)) continue;
-      std::erase_if(voters, [&](const auto& v) { return v.slot == a->slot; });
-      voters.push_back({a->slot, a->server, a->id});
-      government().txnseq = only().min_txnseq;
+      if (find_voter(next, a->id) != nullptr) continue;
+      due = live.contains(a->server);
+      if (!due) continue;
+      std::erase_if(next, [&](const auto& v) { return v.slot == a->slot; });
+      next.push_back({a->slot, a->server, a->id});
+      break;
     }
-    if (settled) government().txnseq = only().min_txnseq;
+    const auto surplus = std::ranges::find_if(
+        next, [&](const auto& v) { return std::ranges::count(wanted, v.slot, &model::Assignment::slot) == 0; });
+    if (next == government().voters && surplus != next.end()) {
+      next.erase(surplus);
+      due = has_majority(next);
+    }
+    if (!due) return;
+    government().voters = next;
+    government().txnseq = only().min_txnseq;
   }
 };
 
-TEST(RecoverPlan, any_loss_ends_with_all_replicas_on_live_servers_or_is_refused_untouched) {
-  for (uint32_t seed = 1; seed <= 1500; seed++) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    const bool quorum = seed % 2 == 0;
-    LossWorld w(seed, quorum ? 1 + 2 * (seed / 2 % 3) : 1 + seed / 2 % 5,
-                quorum ? model::Replication::quorum : model::Replication::push);
-    w.disturb();
-    w.lose_some();
-    const bool survivor =
-        std::ranges::any_of(w.only().assignments, [&](const auto& a) { return w.live.contains(a.server); });
-    Step step;
-    const bool moving = !w.only().moves.empty() || w.only().assignments.size() > w.map->replicas;
-    bool refused = false;
-    for (int round = 0; round < 60 && !refused; round++) {
-      step = w.recover();
-      refused = round == 0 && moving && step.action == Action::blocked && step.operations.empty();
-      ASSERT_FALSE(survivor && step.action == Action::empty);
-      if (step.action == Action::wait && w.only().split)  // no driver runs here
-        w.must(model::ops::AbortSplit{w.only().id, w.only().split->attempt});
-      w.tick();
-    }
-    ASSERT_FALSE(HasFailure());
-    if (refused) continue;
-    ASSERT_EQ(step.action, Action::none) << step.note;
-    ASSERT_EQ(w.only().assignments.size(), w.map->replicas);
-    for (const auto& a : w.only().assignments) ASSERT_TRUE(w.live.contains(a.server) && answers_reads(a.state));
+void lose_and_recover(uint32_t seed) {
+  const bool quorum = seed % 2 == 0;
+  LossWorld w(seed, quorum ? 1 + 2 * (seed / 2 % 3) : 1 + seed / 2 % 5,
+              quorum ? model::Replication::quorum : model::Replication::push);
+  w.disturb();
+  w.lose_some();
+  SCOPED_TRACE("seed " + std::to_string(seed) + ": " + w.describe());
+  const bool survivor =
+      std::ranges::any_of(w.only().assignments, [&](const auto& a) { return w.live.contains(a.server); });
+  for (size_t rounds = w.pick(3); rounds > 0; rounds--) w.tick();  // the operator comes later
+  Step step{Action::wait};
+  for (int round = 0; round < 80 && (step.action != Action::none || proto::has_moves(*w.map)); round++) {
+    step = w.recover();
+    ASSERT_NE(step.action, Action::blocked) << step.note;
+    ASSERT_FALSE(survivor && step.action == Action::empty) << w.describe();
+    if (step.action == Action::wait && w.only().split)  // no driver runs here
+      w.must(model::ops::AbortSplit{w.only().id, w.only().split->attempt});
+    w.tick();
   }
+  ASSERT_EQ(step.action, Action::none) << step.note << ": " << w.describe();
+  ASSERT_EQ(w.only().assignments.size(), w.map->replicas);
+  for (const auto& a : w.only().assignments) ASSERT_TRUE(w.live.contains(a.server) && answers_reads(a.state));
+}
+
+TEST(RecoverPlan, any_loss_in_any_state_ends_with_all_replicas_on_live_servers) {
+  for (uint32_t seed = 1; seed <= 3000; seed++) lose_and_recover(seed);
 }
 
 }  // namespace
