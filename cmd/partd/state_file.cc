@@ -62,9 +62,6 @@ base::Status parse_line(StateFile& file, const std::string& line) {
     (key == "seen:" ? file.seen : file.quorum_seen)[table] = {txnseq};
   } else if (key == "rolled-back:") {
     TRY_ASSIGN(file.rolled_back_ms, parse_count(a));
-  } else if (key == "run:") {
-    TRY_ASSIGN(const auto incarnation, parse_count(a));
-    TRY_ASSIGN(file.runs[{incarnation}], parse_count(b));
   } else if (key == "child:") {
     TRY_ASSIGN(const auto child, model::parse_id<model::PartitionId>(a));
     TRY_ASSIGN(const auto parent, model::parse_id<model::PartitionId>(b));
@@ -104,7 +101,6 @@ base::Status StateFile::save(store::Disk& disk) const {
     text += "child: " + to_string(c.child) + " " + to_string(c.parent) + " " + to_string(c.attempt) + "\n";
   if (restored) text += "restored: yes\n";
   if (rolled_back_ms != 0) text += "rolled-back: " + std::to_string(rolled_back_ms) + "\n";
-  for (const auto& [incarnation, ms] : runs) text += "run: " + to_string(incarnation) + " " + std::to_string(ms) + "\n";
   CRASH_POINT("state.before_write");
   TRY(write_with_spare(disk, text + crc_line(text)));
   CRASH_POINT("state.after_write");

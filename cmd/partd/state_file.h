@@ -6,7 +6,6 @@
 //   child: <partition> <parent> <attempt>         begun as the child of a split (push_types.h, ChildOf)
 //   restored: yes                                 the directory was stale, and its push replicas are not yet repaired
 //   rolled-back: <wall ms>                        when the directory was last found stale
-//   run: <incarnation> <wall ms>                  a process that served push watches, and when it began to
 //
 // Written whole, aside, synced and renamed. Threads: one.
 #pragma once
@@ -29,8 +28,6 @@ struct StateFile {
   std::vector<proto::push::ChildOf> children;
   bool restored = false;
   uint64_t rolled_back_ms = 0;
-  static constexpr size_t kRunsMax = 256;
-  std::map<model::Incarnation, uint64_t> runs;  // the newest kRunsMax
 
   // Made anew, durably, where there is none. identity: it cannot be read.
   static base::Result<StateFile> load(store::Disk& disk, base::Random& random);

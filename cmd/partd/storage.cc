@@ -100,16 +100,6 @@ void Storage::remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& s
   remember();
 }
 
-uint64_t Storage::remember_run() {
-  const auto incarnation = identity().incarnation;
-  if (state_.runs.try_emplace(incarnation, host_.loop().wall_ms()).second) {
-    if (state_.runs.size() > StateFile::kRunsMax) state_.runs.erase(state_.runs.begin());
-    remember();
-  }
-  const auto run = state_.runs.find(incarnation);
-  return unremembered_ || run == state_.runs.end() ? 0 : run->second;
-}
-
 bool Storage::flush_state() {
   if (unremembered_) remember();
   return !unremembered_;

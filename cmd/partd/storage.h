@@ -39,8 +39,6 @@ class Storage {
   void remember_push(const proto::push::Remember& e);
   void remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen);
   base::Status set_restored(bool restored);
-  // This process's entry in StateFile::runs, which the first call adds. 0: it could not be saved.
-  uint64_t remember_run();
   // Retries a save of the state file that failed on a full disk. False: it is still not saved.
   bool flush_state();
 

@@ -13,6 +13,7 @@
 #include <charconv>
 #include <iostream>
 
+#include "cmd/zkctl/recover/plan.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
@@ -385,6 +386,7 @@ base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
   if (!before) {
     TRY(proto::still_holds(plan, seen.view));
     for (const auto& s : proto::in_words(plan)) std::cerr << s << "\n";
+    if (plan.loss.kind != model::LossKind::none) std::cerr << recovery::kPartialTransactions << "\n";
     if (plan.loss.kind != model::LossKind::none && !flags.accept_loss)
       return fail(daemon::unsafe("the plan loses writes that other replicas acknowledged after LSN " +
                                      to_string(plan.loss.end.lsn) + " (" +

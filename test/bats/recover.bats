@@ -51,6 +51,7 @@ procedure() {
     "first force possible mild copy level-one push force possible quorum force possible second force possible"
   # shellcheck disable=SC2154 # run sets it
   [[ $stderr == *"zkctl recover --lost m2,m3,p2,p3 --accept-loss"* ]]
+  [[ $stderr == *"may end up applied in part"* ]]
   zkctl table list | diff before -
   run -1 grep dead <(zkctl node list)
 
@@ -127,6 +128,7 @@ procedure() {
   cluster_up --servers 2 --mdservers 1
   zkctl table create first --group g --replicas 1 --servers p1
   both_kinds --replicas 1 --servers p2
+  partc watch push --initial --until-synced --json | tail -n 1 | jq -er .cursor >cursor
   lose p2
   run -4 zkctl node remove p2 --force
   run -2 zkctl node replace p2 p1
@@ -138,6 +140,8 @@ procedure() {
 
   recover
   for table in push quorum; do partc put $table new 1 --timeout 30s; done
+  run -1 partc watch push --from @cursor --until-synced
+  assert_output --partial FEED_LOST
   server stop p1
   server start p1
   for table in push quorum; do assert_equal "$(holders $table): $(keys $table)" "p1: new"; done

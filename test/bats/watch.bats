@@ -256,8 +256,12 @@ lost_cursors_fail() {
   roll_back coord m1 p1 p2 p3
   server up
   lost_cursors_fail
-  server stop p1 p2 p3
-  server start p1 p2 p3
+  for name in p1 p2 p3; do # one of them is the server that the cursor followed
+    server stop $name
+    run -1 catch_up push --from @push.lost
+    assert_output --partial 'the cluster was rolled back'
+    server start $name
+  done
   for mode in quorum push; do
     run -1 catch_up $mode --from @$mode.lost
     assert_output --partial FEED_LOST
@@ -277,6 +281,13 @@ lost_cursors_fail() {
   catch_up push | last_cursor >cursor
   server stop p1
   server start p1
+  catch_up push --from @cursor
+
+  server add server
+  zkctl node replace p1 p2 --table push
+  server stop p1
+  run -1 catch_up push --from @push.lost
+  assert_output --partial 'the table was rolled back'
   catch_up push --from @cursor
 }
 

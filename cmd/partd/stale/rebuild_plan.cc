@@ -80,6 +80,7 @@ RebuildPlan plan_rebuild(const model::Metadata& map, const StaleDirectory& dir, 
     if (local.empty() && specs.empty()) continue;
     const auto servers = holders(p, dir.self);
     const bool keep = std::includes(dir.accepted.begin(), dir.accepted.end(), servers.begin(), servers.end());
+    plan.rolls_back = plan.rolls_back || keep;
     if (!keep && !has_source(map, p, dir, intact)) plan.missing.insert(servers.begin(), servers.end());
     for (const auto* t : local) {
       if (keep)

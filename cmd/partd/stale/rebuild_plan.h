@@ -32,6 +32,7 @@ struct RebuildPlan {
   std::vector<store::Tenure> discard;
   std::vector<store::TenureSpec> create;
   std::set<model::ServerId> missing;  // not empty: wait, because none of these has an intact replica of some partition
+  bool rolls_back = false;            // an accepted partition goes back to an older state
 };
 RebuildPlan plan_rebuild(const model::Metadata& map, const StaleDirectory& dir, const IntactReplicas& intact);
 

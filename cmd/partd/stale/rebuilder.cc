@@ -4,6 +4,7 @@
 
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
+#include "lib/coord/watch_history.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -18,8 +19,9 @@ void Rebuilder::run(std::set<model::ServerId> accepted, Done done) {
 }
 
 void Rebuilder::enter(size_t phase) {
-  static constexpr std::array<Phase, 6> kPhases = {&Rebuilder::list,  &Rebuilder::survey,  &Rebuilder::decide,
-                                                   &Rebuilder::retag, &Rebuilder::discard, &Rebuilder::create};
+  static constexpr std::array<Phase, 7> kPhases = {
+      &Rebuilder::list,  &Rebuilder::survey,  &Rebuilder::decide, &Rebuilder::record_rollbacks,
+      &Rebuilder::retag, &Rebuilder::discard, &Rebuilder::create};
   if (phase == kPhases.size() || !outcome_.waiting.empty()) return done_(outcome_);
   phase_ = phase + 1;
   const auto started = begin();
@@ -87,10 +89,22 @@ void Rebuilder::decide() {
     plan_.discard.insert(plan_.discard.end(), plan.discard.begin(), plan.discard.end());
     plan_.create.insert(plan_.create.end(), plan.create.begin(), plan.create.end());
     outcome_.missing.insert(plan.missing.begin(), plan.missing.end());
+    if (plan.rolls_back && map->replication == model::Replication::push) rolled_back_.push_back(map->table);
     if (!plan.missing.empty())
       outcome_.waiting +=
           (outcome_.waiting.empty() ? "no running server has a current replica of table " : ", ") + table;
   }
+}
+
+// Watches must learn of the loss on every server, including those that get a replica later.
+void Rebuilder::record_rollbacks() {
+  if (rolled_back_.empty()) return;
+  const auto add = [tables = rolled_back_, now_ms = loop_.wall_ms()](coord::WatchHistory& history) {
+    for (const auto& table : tables) history.add_rollback(table, now_ms);
+  };
+  coord::update_watch_history(session_, layout_, add, [done = begin()](const auto& history) {
+    done(history.map([](const auto&) { return base::Nothing{}; }));
+  });
 }
 
 // The trash keeps a replica under its assignment ID, which the replacement needs.

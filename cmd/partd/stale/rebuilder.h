@@ -36,6 +36,7 @@ class Rebuilder {
   void survey();
   void read_map(const std::string& table);
   void decide();
+  void record_rollbacks();
   void retag();
   void discard();
   void create();
@@ -52,6 +53,7 @@ class Rebuilder {
   std::vector<std::unique_ptr<rpc::Peer>> connections_;
   IntactReplicas intact_;
   RebuildPlan plan_;
+  std::vector<model::TableUuid> rolled_back_;  // push tables
   Outcome outcome_;
   Alive alive_;
 };

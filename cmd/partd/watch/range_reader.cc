@@ -92,10 +92,12 @@ void add_rows(Page& page, WatchResult& result, const store::Engine::ScanRows& ro
 
 RangeReader::DiskRead RangeReader::advance(Page& page, WatchResult& result) {
   auto& position = result.position;
-  if (position.source && run_is_lost(*position.source)) {
-    refuse(result, {Code::feed_lost, "the cluster was rolled back to a time before the cursor"});
-    result.final = true;
-    return nullptr;
+  if (position.source) {
+    if (const auto valid = rollbacks_.check(page.map->table, *position.source, page.fresh_history); !valid) {
+      refuse(result, valid.error());
+      if (valid.error().code == Code::feed_lost) result.final = true;
+      return nullptr;
+    }
   }
   const auto log = serves_(*page.map, position.keys.begin);
   if (log) {
@@ -176,33 +178,20 @@ void RangeReader::mark_synced(const Page& page, WatchPosition& position, const m
   const auto step = grace_ms(page) == 0 ? kSyncedStepMaxMs : std::min(kSyncedStepMaxMs, grace_ms(page) / 16);
   source.synced_ms = clock_.wall_ms() / step * step;
   source.grace_ms = grace_ms(page);
-  if (source.run_ms == 0) source.run_ms = storage_.remember_run();
+  if (source.run_ms == 0) source.run_ms = rollbacks_.run_ms();
 }
 
 void RangeReader::follow(model::WatchSource& source) {
   source.server = self_.server;
   source.incarnation = self_.incarnation;
   source.generation = changes_.generation();
-  source.run_ms = storage_.remember_run();
+  source.run_ms = rollbacks_.run_ms();
   source.began_ms = clock_.wall_ms();
 }
 
 // This replica may have lost changes that the watch has delivered. Another replica may still have them.
 bool RangeReader::predates_rebuild(const model::WatchSource& source) const {
   return std::max(source.began_ms, source.synced_ms) < storage_.state().rolled_back_ms;
-}
-
-// The directory does not know the process that the position came from, yet it was never found stale. So the
-// coordination service was rolled back with it.
-bool RangeReader::run_is_lost(const model::WatchSource& source) const {
-  const auto directory = [](model::Incarnation i) { return i.value / 1'000'000'000; };  // see data_dir.h
-  if (source.server != self_.server || directory(source.incarnation) < directory(self_.incarnation) ||
-      predates_rebuild(source))
-    return false;
-  if (source.run_ms == 0) return source.incarnation > self_.incarnation;
-  const auto& runs = storage_.state().runs;
-  if (const auto run = runs.find(source.incarnation); run != runs.end()) return run->second != source.run_ms;
-  return runs.size() < StateFile::kRunsMax || source.incarnation > runs.begin()->first;
 }
 
 bool RangeReader::continues(const Page& page, const WatchPosition& position) const {

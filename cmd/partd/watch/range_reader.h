@@ -8,6 +8,7 @@
 #include "cmd/partd/alive.h"
 #include "cmd/partd/storage.h"
 #include "cmd/partd/watch/feeds.h"
+#include "cmd/partd/watch/rollback_check.h"
 #include "lib/model/watch_messages.h"
 #include "lib/store/engine/change_log.h"
 
@@ -19,6 +20,7 @@ struct Page {
   std::shared_ptr<const model::Metadata> map;
   std::string prefix;
   size_t room = kBytesMax;
+  bool fresh_history = false;  // see RollbackCheck::read()
   model::WatchReply reply;
 };
 
@@ -29,8 +31,8 @@ class RangeReader {
   // Disk work. Start it at once or drop it; the page must live until it calls back.
   using DiskRead = std::function<void(std::function<void()> done)>;
 
-  RangeReader(base::Clock& clock, Storage& storage, Feeds& feeds, Serves serves)
-      : clock_(clock), storage_(storage), feeds_(feeds), serves_(std::move(serves)) {}
+  RangeReader(base::Clock& clock, Storage& storage, Feeds& feeds, const RollbackCheck& rollbacks, Serves serves)
+      : clock_(clock), storage_(storage), feeds_(feeds), rollbacks_(rollbacks), serves_(std::move(serves)) {}
 
   // Advances result.position as far as memory allows. Returns the work that would advance it further, if any.
   DiskRead advance(Page& page, model::WatchResult& result);
@@ -43,7 +45,6 @@ class RangeReader {
   void mark_synced(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
   void follow(model::WatchSource& source);
   bool predates_rebuild(const model::WatchSource& source) const;
-  bool run_is_lost(const model::WatchSource& source) const;
   bool continues(const Page& page, const model::WatchPosition& position) const;
   base::Status start_rescan(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
   base::Status check_tombstones(const Page& page, const model::WatchPosition& position,
@@ -59,6 +60,7 @@ class RangeReader {
   store::ChangeLog& changes_ = engine_.changes();
   const store::Identity& self_ = storage_.identity();
   Feeds& feeds_;
+  const RollbackCheck& rollbacks_;
   Serves serves_;
   Alive alive_;
 };

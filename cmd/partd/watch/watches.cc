@@ -61,7 +61,8 @@ struct Watches::Impl : Parts {
 
   store::ChangeLog& changes = storage.engine().changes();
   watch::Feeds feeds{std::bind_front(&Impl::wake, this)};
-  watch::RangeReader reader{loop, storage, feeds, std::bind_front(&Impl::serves, this)};
+  watch::RollbackCheck rollbacks{loop, session, layout, storage.identity()};
+  watch::RangeReader reader{loop, storage, feeds, rollbacks, std::bind_front(&Impl::serves, this)};
 
   std::map<uint64_t, Poll> polls;                                           // by number
   std::map<uint64_t, std::set<std::pair<uint64_t, uint64_t>>> connections;  // the (ID, number) of their polls
@@ -113,6 +114,7 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
     return base::fail(Code::overloaded, "too many watches on this server (limit " +
                                             std::to_string(kPollBytesMax >> 20) + " MiB of requests); retry later");
   bytes += size;
+  const bool reads_history = map->replication == model::Replication::push && rollbacks.wants_read(request.positions);
   auto& poll = polls[++poll_count];
   poll.number = poll_count;
   poll.connection = connection;
@@ -126,7 +128,11 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
   poll.page.reply.results.reserve(request.positions.size());
   for (auto& position : request.positions) poll.page.reply.results.emplace_back().position = std::move(position);
   connections[connection].emplace(poll.id, poll.number);
-  run(poll);
+  const auto begin = [this, &poll](bool fresh) {
+    poll.page.fresh_history = fresh;
+    run(poll);
+  };
+  reads_history ? rollbacks.read(begin) : begin(false);
   return base::ok();
 }
 
@@ -229,6 +235,7 @@ void Watches::Impl::tick() {
   const auto now = loop.now();
   if (now < check_at) return;
   check_at = now + kCheckInterval;
+  rollbacks.expire(false);
   for (const auto& [number, poll] : polls)
     if (now >= poll.deadline || !poll.responder.alive()) wake(number);
   feeds.check(now, [this](const model::PartitionId& partition, const watch::Feed& feed) {
@@ -247,6 +254,7 @@ void Watches::tick() { impl_->tick(); }
 
 void Watches::stop() {
   impl_->stopped = true;
+  impl_->rollbacks.expire(true);
   for (const auto& [number, poll] : impl_->polls) impl_->wake(number);
 }
 

@@ -21,6 +21,7 @@
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
+#include "lib/coord/watch_history.h"
 #include "lib/daemon/duration.h"
 #include "lib/model/md_restore.h"
 #include "lib/route/goals.h"
@@ -62,6 +63,7 @@ class Recovery {
     TRY(choose_lost());
     TRY(round());
     const bool work = print_findings();
+    if (breaks_transactions_) std::fprintf(stderr, "%s\n", kPartialTransactions);
     if (!flags_.accept_loss) {
       report_obstacles();
       if (work)
@@ -219,12 +221,33 @@ class Recovery {
       finding.step = next_step(map, p, *observed, servers_, tool_.random());
       if (finding.step.action == Action::none && observed->logs && !serving(*observed->logs))
         finding.step = {Action::wait, "a leader is being elected"};
+      breaks_transactions_ |= map.replication == model::Replication::quorum && finding.step.action >= Action::force;
       if (finding.step.action != Action::none || finding.step.missing != 0) found.push_back(std::move(finding));
     }
     const bool busy = std::ranges::any_of(found, [](const Finding& f) { return f.step.action != Action::none; });
-    if (apply_) perform(found);
+    if (apply_) {
+      if (const auto recorded = record_emptying(map, found); !recorded) {
+        note_failure({map.name, {}, "", {}, {}}, recorded.error());
+        return true;
+      }
+      perform(found);
+    }
     findings_.insert(findings_.end(), found.begin(), found.end());
     return busy;
+  }
+
+  // A push watch cannot tell from the new replica that the records it has delivered are gone.
+  base::Status record_emptying(const model::Metadata& map, const std::vector<Finding>& found) {
+    const auto empties = [](const Finding& f) { return f.step.action == Action::empty; };
+    if (map.replication != model::Replication::push || std::ranges::none_of(found, empties)) return base::ok();
+    TRY_ASSIGN(auto* session, tool_.coord());
+    const auto add = [table = map.table, now_ms = tool_.loop().wall_ms()](coord::WatchHistory& history) {
+      history.add_rollback(table, now_ms);
+    };
+    TRY(client::wait_for<coord::WatchHistory>(tool_.loop(), kRecoveryRequest, [&](auto done) {
+      coord::update_watch_history(session->session(), tool_.at(), add, done);
+    }));
+    return base::ok();
   }
 
   static bool serving(const proto::RecoveryView& logs) {
@@ -308,7 +331,7 @@ class Recovery {
   zkctl::Tool& tool_;
   client::Rebalancer& cluster_;
   const RecoverFlags& flags_;
-  bool apply_ = false;
+  bool apply_ = false, breaks_transactions_ = false;
   std::map<ServerId, zkctl::NodeEntry> nodes_;
   std::vector<ServerId> lost_;
   Servers servers_;
