@@ -26,17 +26,4 @@ base::Status Connection::open(const daemon::GlobalFlags& flags) {
                                          [&](auto done) { addresses->refresh([done] { done(base::ok()); }); });
 }
 
-base::Result<route::ClusterLoad> Connection::load() {
-  TRY_ASSIGN(const auto names, cluster->table_names());
-  route::Maps maps;
-  bool complete = true;
-  for (const auto& name : names) {
-    if (auto map = cluster->map(name))
-      maps.push_back(std::move(*map));
-    else if (map.error().code != base::Code::no_such_table)
-      complete = false;
-  }
-  return route::ClusterLoad(maps, sizes(), complete);
-}
-
 }  // namespace cantle::routegen

@@ -14,8 +14,7 @@ struct Connection {
   base::Status open(const daemon::GlobalFlags& flags);
   // Asks the running partition servers.
   route::Sizes sizes() { return client::read_sizes(loop, *addresses, identity); }
-  // The load of all tables now. Tables whose map cannot be read are left out.
-  base::Result<route::ClusterLoad> load();
+  base::Result<route::ClusterLoad> load() { return cluster->load(sizes()); }
 
   rpc::Identity identity;
   io::Loop loop;

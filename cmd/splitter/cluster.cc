@@ -101,6 +101,14 @@ base::Result<std::map<model::ServerId, model::TxnSeq>> Cluster::observed(const s
   return out;
 }
 
+base::Result<std::optional<coord::Active>> Cluster::registration(const model::ServerId& server) {
+  const auto node = coord_->get(layout().active(server));
+  if (!node && node.error().code == Code::not_found) return std::nullopt;
+  if (!node) return base::fail(node.error());
+  TRY_ASSIGN(auto active, coord::parse_active(node->value));
+  return active;
+}
+
 base::Result<coord::NodeInfo> Cluster::info(const model::ServerId& server) {
   TRY_ASSIGN(const auto node, coord_->get(layout().info(server)));
   return coord::parse_info(node.value);

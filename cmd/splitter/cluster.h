@@ -45,6 +45,8 @@ class Cluster {
   // Partition servers that are registered now.
   base::Result<std::set<model::ServerId>> live();
   base::Result<std::map<model::ServerId, model::TxnSeq>> observed(const std::string& table);
+  // Empty if the server is not registered.
+  base::Result<std::optional<coord::Active>> registration(const model::ServerId& server);
   base::Result<coord::NodeInfo> info(const model::ServerId& server);
   // One call to one partd; the encoded result.
   base::Result<std::string> call(const model::ServerId& server, const char* method, const std::string& params,

@@ -6,6 +6,7 @@
 #include "lib/base/random.h"
 #include "lib/daemon/duration.h"
 #include "lib/route/place.h"
+#include "lib/route/topology.h"
 
 namespace cantle::splitter {
 
@@ -28,16 +29,22 @@ std::string to_string(const std::vector<Move>& moves) {
   return text;
 }
 
+base::Status check_target(Cluster& cluster, const ServerId& server) {
+  TRY_ASSIGN(const auto active, cluster.registration(server));
+  if (!active || active->role != coord::Role::partd)
+    return base::fail(Code::conflict,
+                      "partition server " + server.name + " is not registered; check the name or start the server");
+  TRY_ASSIGN(const auto info, cluster.info(server));
+  if (info.dead || info.drain)
+    return base::fail(Code::conflict, server.name + " is marked " + (info.dead ? "dead" : "for draining"));
+  if (route::unfit_for_placement(active->verdict))
+    return base::fail(Code::conflict, server.name + " " + std::string(active->verdict.fault()) +
+                                          " and cannot take a replica; see zkctl status, or choose another server");
+  return base::ok();
+}
+
 base::Status check_moves(Cluster& cluster, const std::vector<Move>& moves) {
-  TRY_ASSIGN(const auto live, cluster.live());
-  for (const auto& m : moves) {
-    if (!live.contains(m.to))
-      return base::fail(Code::conflict,
-                        "partition server " + m.to.name + " is not registered; check the name or start the server");
-    TRY_ASSIGN(const auto info, cluster.info(m.to));
-    if (info.dead || info.drain)
-      return base::fail(Code::conflict, m.to.name + " is marked " + (info.dead ? "dead" : "for draining"));
-  }
+  for (const auto& m : moves) TRY(check_target(cluster, m.to));
   return base::ok();
 }
 

@@ -17,7 +17,8 @@ struct Move {
 // each where that can be, else anywhere.
 std::vector<Move> moves_to(const model::Partition& partition, const std::vector<model::ServerId>& servers);
 std::string to_string(const std::vector<Move>& moves);  // "p1 -> p4, p2 -> p5"
-// May they be begun? conflict: one of the servers is not there, or marked dead or to be drained.
+// conflict: the server cannot take a new replica, because it is down, unfit, or marked dead or for draining.
+base::Status check_target(Cluster& cluster, const model::ServerId& server);
 base::Status check_moves(Cluster& cluster, const std::vector<Move>& moves);
 
 // One replica after the other, each to its end, as `zkctl node replace` does. What was moved stays so, whatever comes

@@ -221,17 +221,9 @@ base::Status check_servers(Cluster& cluster, const model::Metadata& map, const m
                                           std::to_string(map.replicas) + " servers of " + name_of(parent) +
                                           " are live; a majority is required");
   for (const auto* child : {&split.low, &split.high})
-    for (const auto& a : child->assignments) {
-      if (live.contains(a.server)) {
-        auto info = cluster.info(a.server);
-        if (info && (info->dead || info->drain) && find_assignment(parent, a.server) == nullptr)
-          return base::fail(Code::conflict, a.server.name + " is marked " + (info->dead ? "dead" : "for draining"));
-        continue;
-      }
-      if (find_assignment(parent, a.server) != nullptr) continue;  // it comes back with the parent, or is replaced
-      return base::fail(Code::conflict,
-                        "partition server " + a.server.name + " is not registered; check the name or start the server");
-    }
+    for (const auto& a : child->assignments)
+      // A server of the parent comes back with the parent, or is replaced.
+      if (find_assignment(parent, a.server) == nullptr) TRY(check_target(cluster, a.server));
   model::ApplyContext context;
   base::SystemRandom random;
   context.txnid = model::TxnId::draw(random);

@@ -6,6 +6,7 @@
 #include "cmd/zkctl/group.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
+#include "lib/client/sizes.h"
 #include "lib/daemon/duration.h"
 
 namespace cantle::zkctl {
@@ -29,6 +30,11 @@ base::Result<route::Server> partition_server(Rebalancer& cluster, const std::str
   for (const auto& s : servers)
     if (s.id.name == id) return s;
   return fail(Code::not_found, "no partition server is named " + base::printable(id) + "; see zkctl node list");
+}
+
+base::Result<route::Sizes> measure_sizes(Tool& tool) {
+  TRY_ASSIGN(auto* servers, tool.servers());
+  return client::read_sizes(tool.loop(), *servers, tool.identity());
 }
 
 base::Result<uint32_t> positive_number(const std::string& what, const std::string& text, uint32_t most) {
@@ -60,6 +66,7 @@ class Evacuation {
       for (const auto& [table, count] : counts) out.row({table, count});
       return counts.empty() ? daemon::kExitDone : daemon::kExitFindings;
     }
+    TRY_ASSIGN(sizes_, measure_sizes(tool_));
     const bool lost = !server.live && !counts.empty();
     if (lost) TRY(check_survivors(tool_, id_, "", "--accept-loss to zkctl recover"));
     TRY(cluster_.edit_server(id_, [&](coord::NodeInfo& info) {
@@ -122,15 +129,18 @@ class Evacuation {
     TRY_ASSIGN(const auto maps, cluster_.maps());
     size_t left = 0;
     std::string obstacle;
+    route::ClusterLoad load(maps, sizes_);
     for (const auto& map : maps) {
       const auto count = route::partitions_on(*map, id_);
       if (count == 0) continue;
       left += count;
       if (route::primary_of(*map, maps) != nullptr) continue;  // it follows its group
-      TRY_ASSIGN(const auto next, route::plan_table(*map, servers, {.repair_only = true}));
+      TRY_ASSIGN(const auto next,
+                 route::plan_table(*map, servers, {.repair_only = true, .background = load.background(map->table)}));
       if (const auto down = client::countdown(*map, servers).down; !down.empty()) obstacle = "down: " + down;
       if (!next.blocked.empty()) obstacle = next.blocked;
       if (next.goals.goals.empty()) continue;
+      load.replace(map->table, route::planned_load(next));
       if (const auto done = cluster_.commit(map->name, {next.goals}); !done) {
         if (done.error().code != Code::conflict || flags_.no_wait) return fail(done.error());
         obstacle = done.error().text;
@@ -169,6 +179,7 @@ class Evacuation {
   Rebalancer& cluster_;
   const NodeDrainFlags& flags_;
   const ServerId id_;
+  route::Sizes sizes_;
 };
 
 }  // namespace
@@ -257,7 +268,10 @@ base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags) {
   auto txnseq = map->txnseq;
   if (replicas != map->replicas) {
     TRY_ASSIGN(auto servers, cluster->servers());
-    TRY_ASSIGN(const auto next, route::plan_table(*map, std::move(servers), {.replicas = replicas}));
+    TRY_ASSIGN(const auto sizes, measure_sizes(tool));
+    TRY_ASSIGN(const auto load, cluster->load(sizes));
+    TRY_ASSIGN(const auto next, route::plan_table(*map, std::move(servers),
+                                                  {.replicas = replicas, .background = load.background(map->table)}));
     TRY_ASSIGN(txnseq, cluster->commit(map->name, {next.goals}));
   }
   if (!flags.no_wait)

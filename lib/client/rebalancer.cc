@@ -97,6 +97,19 @@ base::Result<std::vector<MdClient::MapPtr>> Rebalancer::maps() {
   return all;
 }
 
+base::Result<route::ClusterLoad> Rebalancer::load(const std::optional<route::Sizes>& sizes) {
+  TRY_ASSIGN(const auto names, table_names());
+  route::Maps all;
+  bool complete = true;
+  for (const auto& name : names) {
+    if (auto one = map(name))
+      all.push_back(std::move(*one));
+    else if (one.error().code != Code::no_such_table)
+      complete = false;
+  }
+  return route::ClusterLoad(all, sizes, complete);
+}
+
 base::Status Rebalancer::edit_server(const model::ServerId& id, const std::function<void(coord::NodeInfo&)>& edit) {
   const auto path = md_.layout().info(id);
   for (int tries = 1;; ++tries) {

@@ -29,6 +29,8 @@ class Rebalancer {
   base::Result<std::vector<std::string>> table_names();
   base::Result<MdClient::MapPtr> map(const std::string& table);  // no_such_table also for a dropped table
   base::Result<std::vector<MdClient::MapPtr>> maps();
+  // The load of all tables now. Tables whose map cannot be read are left out. Without `sizes`, it counts replicas only.
+  base::Result<route::ClusterLoad> load(const std::optional<route::Sizes>& sizes);
 
   // Edits nodes/info by compare-and-swap. A server that becomes dead is added to the arrivals log as a departure.
   base::Status edit_server(const model::ServerId& id, const std::function<void(coord::NodeInfo&)>& edit);

@@ -389,6 +389,12 @@ base::Result<TablePlan> plan_table(const model::Metadata& map, std::vector<Serve
   return result;
 }
 
+std::map<ServerId, Load> planned_load(const TablePlan& plan) {
+  std::map<ServerId, Load> servers;
+  for (const auto& s : plan.servers) servers[s.server.id] = {s.planned_replicas, s.planned_leaders, s.planned_kib};
+  return servers;
+}
+
 TablePlan stored_plan(const model::Metadata& map, std::vector<Server> servers) {
   return TablePlanner(map, std::move(servers)).describe_stored();
 }

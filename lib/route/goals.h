@@ -54,6 +54,8 @@ struct TablePlan {
 // invalid: an impossible replica count. conflict: the count cannot be changed with these servers.
 base::Result<TablePlan> plan_table(const model::Metadata& map, std::vector<Server> servers,
                                    const PlanOptions& options = {});
+// What the plan puts on each server, for ClusterLoad::replace.
+std::map<model::ServerId, Load> planned_load(const TablePlan& plan);
 // The stored transition, described as a plan without goals.
 TablePlan stored_plan(const model::Metadata& map, std::vector<Server> servers);
 // Stops the transition; completed moves stay. conflict: the replica count is changing.

@@ -178,9 +178,7 @@ void Watch::relieve(const Observed& seen, const Maps& planned, const model::Serv
 
 void Watch::commit(const model::Metadata& map, TablePlan plan, bool repair, const model::ServerId& relieves,
                    Effects& effects) {
-  std::map<model::ServerId, Load> servers;
-  for (const auto& s : plan.servers) servers[s.server.id] = {s.planned_replicas, s.planned_leaders, s.planned_kib};
-  load_->replace(map.table, std::move(servers));
+  load_->replace(map.table, planned_load(plan));
   effects.emplace_back(Commit{map.name, std::move(plan.goals), plan.moves, repair, relieves});
   auto& t = tables_.at(map.table);
   t.changed = now_;

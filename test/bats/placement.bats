@@ -34,6 +34,19 @@ lacks() { ! "$@"; }
 }
 all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
 
+@test "a drain, a restore and a higher replica count fill the servers that other tables use least" {
+  cluster_up --servers 3 --mdservers 1
+  for table in a b c d; do zkctl table create "$table" --replicas 1 --servers p1; done
+  for table in e f; do zkctl table create "$table" --replicas 1 --servers p2; done
+  zkctl node drain p1
+  assert_equal "$(counts '.servers[]' a b c d e f)" 'p2=3 p3=3'
+  zkctl node undrain p1
+  zkctl table set e replicas 2
+  partc backup a backup
+  partc restore backup --as g
+  assert_equal "$(counts '.servers[]' a b c d e f g)" 'p1=2 p2=3 p3=3'
+}
+
 @test "plans even out the bytes of servers that have equal replica counts" {
   cluster_up --servers 2 --mdservers 1
   records data 240 50000
@@ -135,5 +148,29 @@ systems_are() { [ "$(zkctl ls "distribution/1_$1/regions/1/systems" -o name | xa
   run -2 zkctl recover --accept-loss # no replica is intact
   zkctl table drop q --accept-loss
   wait_for 60 zkctl status -x
+}
+
+@test "status reports a replica that is newer than the map, and the fix that it prints works" {
+  [ "${COORD:-file}" = file ] || skip "copies the embedded coordination store"
+  cluster_up --servers 2 --mdservers 1
+  zkctl table create q --replication quorum --replicas 1 --servers p1
+  partc put q old 1
+  server down
+  cp -a --sparse=always "$CLUSTER_DIR" copy
+  server up
+  splitter split q key:m --at m --high p2
+  server down
+  for dir in coord m1 p1; do rm -r "${CLUSTER_DIR:?}/$dir" && mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
+  server start m1 p1 r1 --no-wait
+  for n in {1..15}; do wait_for 30 zkctl table set q move_copies "$n"; done # p2 ignores a map older than its own
+  server start p2 r2
+  wait_for 60 reports orphan
+  run -2 zkctl status
+  assert_line --regexp "orphan: .*; fix: stop p2, run rm $CLUSTER_DIR/p2/generation and start it"
+  server stop p2
+  rm "$CLUSTER_DIR/p2/generation"
+  server start p2
+  wait_for 60 zkctl status -x
+  assert_equal "$(partc get q old)" 1
 }
 reports() { zkctl status --json | jq -e --arg kind "$1" 'any(.conditions[]; .kind == $kind)'; }

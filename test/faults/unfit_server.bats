@@ -7,8 +7,10 @@ setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
   FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
+  WATCHES=()
 }
 teardown() {
+  for pid in "${WATCHES[@]}"; do kill -KILL "$pid" 2>/dev/null || true; done
   if [ -n "${NET_SERVERS:-}" ]; then
     net_diagnose
     net_down
@@ -98,21 +100,30 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   wait_for 20 registered "$full" 'disk: full'
   wait_for 20 leads_none
   for key in {1..16}; do partc put other "$key" v && partc put t "$key" v; done
+  zkctl table create alone --replicas 1
+  for child in --low --high; do
+    run -4 splitter split alone 1 --at m $child "$full"
+    assert_output --partial "$full has a full disk"
+  done
   rm "$MOUNTED/filler"
   wait_for 20 is_fit "$full"
   verified other
 }
 
-@test "requests go around a server that is cut off, and it stops answering majority reads from an unconfirmed map" {
+@test "requests and watches go around a server that is cut off, and it stops answering majority reads from an unconfirmed map" {
   net_have || skip "$(net_why)"
   net_up 3
   zkctl table create t --servers p3,p1,p2
   zkctl table create alone --replicas 1 --servers p3
   partc put alone k v
+  # Each watch picks a replica at random.
+  for n in {1..8}; do client "watch$n" "$CANTLE_BIN/partc" watch t --json --timeout 120s && WATCHES+=("$SPAWN_PID"); done
+  for n in {1..8}; do wait_for 60 grep -q '"synced"' "watch$n"; done
   for peer in p1 p2; do lose p3 $peer; done
   wait_for 20 registered p3 'peers: unreachable'
   for key in {1..12}; do partc put t "$key" v --timeout 5s; done
   assert_equal "$(partc count t --level majority)" 12
+  for n in {1..8}; do wait_for 60 grep -q '"key":"12"' "watch$n"; done
   run -2 zkctl status -x
   assert_output --regexp "p3.*cannot reach p1, p2"
 

@@ -64,9 +64,11 @@ base::Status create_table(client::Rebalancer& cluster, model::ops::CreateTable c
                              .placement = ring ? route::Placement::ring : route::Placement::spread,
                              .seed = base::crc32c(create.name)};
   const auto& keys = manifest.boundaries;
-  TRY_ASSIGN(const auto rows, route::place_new_table(std::move(servers), keys.size() + 1, policy));
   base::SystemRandom random;
   create.table = model::TableUuid::draw(random);
+  TRY_ASSIGN(const auto load, cluster.load(std::nullopt));
+  TRY_ASSIGN(const auto rows,
+             route::place_new_table(std::move(servers), keys.size() + 1, policy, load.background(create.table)));
   model::ops::SetGoals leaders;
   for (size_t i = 0; i < rows.size(); i++) {
     auto& partition = create.partitions.emplace_back();
