@@ -1,9 +1,11 @@
 #include "lib/host/system_host.h"
 
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
 
 #include <atomic>
+#include <filesystem>
 #include <thread>
 #include <utility>
 
@@ -15,6 +17,7 @@ namespace cantle::host {
 namespace {
 
 constexpr int kPageWaitMs = 200;
+constexpr uint64_t kIndexSpareBytes = uint64_t{4} << 20;
 
 // A busy journal changes the page thousands of times a second, so at most one notification is queued at a time. It
 // covers every change made before the loop handles it.
@@ -85,8 +88,15 @@ uint64_t SystemHost::disk_waits() {
 }
 
 std::unique_ptr<store::IndexFactory> SystemHost::make_index_factory() {
-  return std::make_unique<store::LmdbIndexFactory>(index_dir_,
-                                                   store::LmdbOptions{.write = true, .map_bytes = index_map_bytes_});
+  store::LmdbOptions options{.write = true, .map_bytes = index_map_bytes_};
+  // On a shared disk, the next journal segment is the spare. The index directory may not exist yet.
+  struct stat data {
+  }, index{};
+  const auto parent = std::filesystem::path(index_dir_ + "/..").lexically_normal();
+  if (::stat(data_dir_.c_str(), &data) == 0 &&
+      (::stat(index_dir_.c_str(), &index) == 0 || ::stat(parent.c_str(), &index) == 0) && data.st_dev != index.st_dev)
+    options.spare_bytes = kIndexSpareBytes;
+  return std::make_unique<store::LmdbIndexFactory>(index_dir_, options);
 }
 
 base::Result<std::unique_ptr<store::DirectReader>> SystemHost::open_index_reader() {

@@ -131,7 +131,7 @@ rebuilds_into() { # INDEX_DIR DISCARDED
   MOUNTED=$BATS_TEST_TMPDIR/fast
   one_server --replpush-arg "--index-dir=$MOUNTED" --partd-arg "--index-dir=$MOUNTED"
   rebuilds_into "$MOUNTED" "$MOUNTED/bad"
-  fallocate -l 39M "$MOUNTED/other"
+  fallocate -l 35M "$MOUNTED/other"
   wait_for 30 status_has "free on the index disk"
   rm "$MOUNTED/other"
   wait_for 30 partc put keep more 1

@@ -99,6 +99,25 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 60 partc put small k v --timeout 1s
 }
 
+@test "a drop frees a separate index disk that is completely full while records wait for the index" {
+  mkdir fast
+  mount -t tmpfs -o size=120m tmpfs fast || skip "cannot mount a tmpfs here"
+  MOUNTED+=("$PWD/fast")
+  cluster_up --servers 1 --mdservers 1 --{partd,replpush}-arg="--index-dir=$PWD/fast"
+  zkctl table create bulk --replicas 1 --replication quorum
+  zkctl table create small --replicas 1
+  rows 2000 | partc load bulk --format tsv
+  wait_for 30 applied bulk 2000
+  zkctl node compact
+  rows 3000 | sed 's/^/more/' | partc load bulk --format tsv
+  server kill p1 --signal STOP
+  cat /dev/zero >fast/other || true
+  server kill p1 --signal CONT
+  wait_for 30 read_only p1
+  zkctl table drop bulk --accept-loss
+  wait_for 60 partc put small k v --timeout 1s
+}
+
 @test "a load that fills the disk leaves room for the index, a restart and a drop" {
   cluster_up --servers 1 --mdservers 1
   small_disk 200m p1

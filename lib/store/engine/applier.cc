@@ -1,6 +1,8 @@
 #include "lib/store/engine/applier.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
 #include "lib/base/check.h"
 
@@ -62,7 +64,7 @@ void Applier::applied_step(const base::Result<bool>& result) {
     job_waits_ = true;
     memtable_.job()->shrink_slices();
     health_.set_read_only();
-    return;
+    return check_drains();
   }
   applied_records_ += memtable_.job()->records() - job_records_;
   job_records_ = memtable_.job()->records();
@@ -112,8 +114,13 @@ void Applier::release_half() {
   tails_.let_in_waiting();
 }
 
-void Applier::drain(Done done) {
-  drains_.push_back({queue_.added_n(), std::move(done)});
+bool Applier::has_unapplied(const model::PartitionId& partition) const {
+  return memtable_.pending().points.contains(partition) ||
+         (memtable_.job() && memtable_.job()->pending().points.contains(partition));
+}
+
+void Applier::drain(Done done, bool or_full) {
+  drains_.push_back({queue_.added_n(), std::move(done), or_full});
   env_.executor.defer(env_.guarded([this] {
     maybe_seal();
     check_drains();
@@ -121,7 +128,19 @@ void Applier::drain(Done done) {
   }));
 }
 
+void Applier::end_stalled_drains() {
+  // A split or merge needs the rows of its replicas until it is in the index.
+  if (!health_.index_full() || !memtable_.job() || !memtable_.job()->pending().reshapes.empty() ||
+      !memtable_.pending().reshapes.empty())
+    return;
+  std::vector<Done> ended;
+  for (auto& d : drains_)
+    if (d.or_full && d.done && d.mark <= queue_.durable_n()) ended.push_back(std::exchange(d.done, nullptr));
+  for (const auto& done : ended) done(ok());
+}
+
 void Applier::check_drains() {
+  end_stalled_drains();
   while (!drains_.empty() && !health_.failed()) {
     // Blocks without records or rows need no apply: then being durable is enough.
     const bool applied = applied_n_ >= drains_.front().mark;

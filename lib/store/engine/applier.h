@@ -35,7 +35,9 @@ class Applier {
   void maybe_seal();
   void resume();
   base::Status apply_now();  // recovery: seal and apply here
-  void drain(Done done);
+  // `or_full`: also call back if the blocks are durable but the index has no room for them.
+  void drain(Done done, bool or_full = false);
+  bool has_unapplied(const model::PartitionId& partition) const;
   void check_drains();
 
   bool job_running() const { return job_running_; }
@@ -48,6 +50,7 @@ class Applier {
   void applied_step(const base::Result<bool>& result);
   void finish_apply();
   void release_half();
+  void end_stalled_drains();
 
   const Environment& env_;
   Catalog& catalog_;
@@ -67,6 +70,7 @@ class Applier {
   struct Drain {
     uint64_t mark;
     Done done;
+    bool or_full;
   };
   std::deque<Drain> drains_;
   uint64_t sealed_n_ = 0, applied_n_ = 0;  // blocks, counted

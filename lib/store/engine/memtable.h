@@ -50,6 +50,11 @@ class Memtable {
     bool in_bulk = false;  // the last search followed many deletes
   };
   std::map<model::PartitionId, Deletes>& deletes() { return deletes_; }
+  // A data block of a replica that was dropped before the block was applied. The index must still move past it.
+  void note_dropped(const Frame& frame) {
+    begin_pending(frame.at);
+    note_partition(frame.header.partition);
+  }
   void end_job() {
     overlay_.drop_sealed();
     job_.reset();

@@ -300,7 +300,7 @@ base::Status Replay::data(const Frame& frame, std::string_view payload) {
   const auto& h = frame.header;
   Log* log = e_.catalog.find_log(h.partition);
   if (log == nullptr) {
-    if (rebuild_) follow(frame, payload);
+    rebuild_ ? follow(frame, payload) : e_.memtable.note_dropped(frame);
     return ok();
   }
   if (rebuild_ && frame.at.sequence < log->row.begins) return ok();

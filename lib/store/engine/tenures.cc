@@ -54,6 +54,9 @@ base::Status Tenures::create(const TenureSpec& spec, Done done) {
   if (old == nullptr) {
     if (const auto kept = aside_of(spec))
       adopt(*kept, spec, std::move(done));
+    else if (spec.mode == LogMode::push && applier_.has_unapplied(spec.id.partition))
+      // Otherwise recovery would take the blocks of a dropped replica for this one's.
+      applier_.drain([this, spec, done](const base::Status& s) { s ? create_now(spec, done) : done(s); });
     else
       create_now(spec, std::move(done));
     return ok();
@@ -282,17 +285,20 @@ base::Status Tenures::drop(const TenureId& id, Done done) {
   if (catalog_.busy().contains(id.partition)) return busy_error();
   catalog_.mark_busy(id.partition);
   if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) log->open = false;
-  applier_.drain([this, id, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
+  const auto to_trash = [this, id, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
-    change_state(id, RowState::trash, [this, id, done](const base::Status& t) {
+    const auto dropped = [this, id, done](const base::Status& t) {
       if (t) {
         segments_.forget_needed(id);
         base::log(base::Level::notice, "dropped",
                   {{"partition", model::to_string(id.partition)}, {"assignment", model::to_string(id.assignment)}});
       }
       done(t);
-    });
-  });
+    };
+    change_state(id, RowState::trash, dropped, !applier_.has_unapplied(id.partition));
+  };
+  // A full index may need this replica's space before it can apply anything. Purging then skips its unapplied records.
+  applier_.drain(to_trash, true);
   return ok();
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): a function moved into a function is not lost
 

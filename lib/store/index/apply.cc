@@ -51,6 +51,9 @@ base::Result<bool> ApplyJob::step() {
   const bool last = !slice.full;
   std::set<model::ExtentId> touched;
   if (last) TRY(finish(*txn, touched));
+  // Other transactions may have changed these since an earlier slice did.
+  if (last)
+    for (const auto& [extent, row] : changed_) touched.insert(extent);
   CRASH_POINT("apply.before_commit");
   TRY(txn->commit());
   CRASH_POINT("apply.after_commit");

@@ -50,7 +50,8 @@ struct Env {
   bool watched = false;      // a crash marks it suspect
   bool rebuildable = false;  // a partition server's index
   std::array<MDB_dbi, kDbs> dbi;
-  uint64_t size = 0, page = 4096;
+  uint64_t size = 0, page = 4096, spare_bytes = 0;
+  bool has_spare = false;  // belongs to the writing thread
   std::optional<Prefetcher> prefetcher;  // only in the process that writes
 
   Env() { dbi.fill(kNoDbi); }
@@ -68,7 +69,26 @@ struct Env {
   // The file is always longer than its last page in use, so that a file that is shorter has lost something. LMDB
   // itself does not promise that: pages that were allocated and let go in one transaction are never written.
   base::Status keep_size();
+  // Freeing records takes a few new pages first. The spare provides them when another program has filled the disk.
+  void keep_spare();
+  void release_spare();
 };
+
+void Env::keep_spare() {
+  if (spare_bytes == 0 || has_spare) return;
+  const auto path = dir + "/spare";
+  struct statvfs fs {};
+  const bool room = ::statvfs(dir.c_str(), &fs) == 0 && fs.f_bavail * fs.f_frsize >= 4 * spare_bytes;
+  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | (room ? O_CREAT : 0), 0640);
+  if (fd < 0) return;
+  has_spare = ::posix_fallocate(fd, 0, static_cast<off_t>(spare_bytes)) == 0;
+  ::close(fd);
+  if (!has_spare) ::unlink(path.c_str());
+}
+
+void Env::release_spare() {
+  if (std::exchange(has_spare, false)) ::unlink((dir + "/spare").c_str());
+}
 
 base::Error Env::error(std::string_view what, int rc) const {
   const auto text = "index " + dir + ": " + std::string(what) + ": " + mdb_strerror(rc);
@@ -250,7 +270,11 @@ class LmdbTxn final : public WriteTxn {
       const LmdbCall call(env_->watched);
       rc = mdb_txn_commit(txn);
     }
-    if (rc != 0) return fail(env_->error("commit", rc));
+    if (rc != 0) {
+      auto error = env_->error("commit", rc);
+      if (error.code == Code::no_space && rc != MDB_MAP_FULL) env_->release_spare();
+      return fail(std::move(error));
+    }
     CRASH_POINT("index.after_commit");
     return ok();
   }
@@ -266,6 +290,7 @@ class LmdbIndex final : public Index {
   base::Result<std::unique_ptr<WriteTxn>> begin() override {
     CHECK(env_->write);
     TRY(env_->keep_size());
+    env_->keep_spare();
     if (env_->prefetcher) env_->prefetcher->check_faults();
     MDB_txn* txn = nullptr;
     const int rc = mdb_txn_begin(env_->env, nullptr, 0, &txn);
@@ -466,6 +491,7 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   auto env = std::make_unique<Env>();
   env->dir = dir;
   env->write = options.write;
+  env->spare_bytes = options.spare_bytes;
   env->watched = marks_suspect_on_crash(dir);
   const LmdbCall call(env->watched);
   int rc = mdb_env_create(&env->env);

@@ -100,6 +100,43 @@ TEST(FullDisk, the_index_gets_the_space_of_the_next_segment) {
   EXPECT_EQ(segment_files(s), 2U);
 }
 
+// Replica 1 has a record that the index has had no room for, and is dropped before the next attempt.
+void drop_while_the_index_is_full(Store& s) {
+  ASSERT_TRUE(s.open());
+  ASSERT_TRUE(s.create(1, 1));
+  ASSERT_TRUE(s.create(2, 2));
+  ASSERT_TRUE(s.write(1, "old", "1"));
+  ASSERT_TRUE(s.write(2, "other", "2"));
+  s.files.before_commit = [] { return base::Status(base::fail(Code::no_space, "full")); };
+  s.pass(std::chrono::seconds(2));
+  ASSERT_TRUE(s.engine->status().read_only);
+  s.files.before_commit = nullptr;
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_EQ(s.engine->applied(partition(2)).value().lsn.value, 0U);
+}
+
+TEST(FullDisk, a_drop_does_not_wait_for_records_that_the_index_has_no_room_for) {
+  Store s;
+  drop_while_the_index_is_full(s);
+  s.engine->purge_trash({}, [](const base::Status&) {});
+  s.settle();
+  EXPECT_FALSE(s.engine->status().read_only);
+  EXPECT_EQ(s.engine->status().trash_tenures, 0U);
+  EXPECT_EQ(s.get(2, "other"), "2");
+}
+
+TEST(FullDisk, the_unapplied_blocks_of_a_dropped_replica_never_reach_its_successor) {
+  Store s;
+  drop_while_the_index_is_full(s);
+  ASSERT_TRUE(s.open());
+  ASSERT_TRUE(s.create(1, 3));
+  ASSERT_TRUE(s.write(1, "new", "3"));
+  ASSERT_TRUE(s.open());
+  EXPECT_EQ(s.get(1, "old"), "none");
+  EXPECT_EQ(s.get(1, "new"), "3");
+  EXPECT_EQ(s.get(2, "other"), "2");
+}
+
 TEST(FullDisk, an_idle_store_reuses_a_segment_when_it_cannot_add_one) {
   Store s;
   ASSERT_TRUE(s.open());
