@@ -1,8 +1,9 @@
 #include "lib/proto/health/monitor.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
+
+#include "lib/proto/push/hlc.h"
 
 namespace cantle::proto::health {
 
@@ -134,10 +135,7 @@ std::optional<int64_t> Monitor::median_offset_ms(const Now& now) const {
   std::vector<int64_t> offsets;
   for (const auto& [id, peer] : peers_)
     if (const auto offset = clock_offset_ms(now, id)) offsets.push_back(*offset);
-  if (offsets.empty()) return std::nullopt;
-  std::sort(offsets.begin(), offsets.end());
-  const int64_t low = offsets[(offsets.size() - 1) / 2], high = offsets[offsets.size() / 2];
-  return std::abs(low) <= std::abs(high) ? low : high;
+  return median_offset(std::move(offsets));
 }
 
 }  // namespace cantle::proto::health

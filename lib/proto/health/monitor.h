@@ -56,7 +56,6 @@ class Monitor {
   bool coordination_outage(const Now& now) const;
   // The peer's wall clock minus this server's.
   std::optional<int64_t> clock_offset_ms(const Now& now, const model::ServerId& peer) const;
-  // Of the two middle offsets, the one nearer to zero.
   std::optional<int64_t> median_offset_ms(const Now& now) const;
 
  private:

@@ -32,15 +32,19 @@ void PeerClocks::heard(const model::ServerId& peer, base::WallMs peer_wall, base
   jumped_ = false;
 }
 
-std::optional<int64_t> PeerClocks::median(base::Instant now) const {
-  std::vector<int64_t> offsets;
-  for (const auto& [peer, sample] : samples_)
-    if (now - sample.at <= kClockSampleAge) offsets.push_back(sample.offset_ms);
+std::optional<int64_t> median_offset(std::vector<int64_t> offsets) {
   if (offsets.empty()) return std::nullopt;
   std::sort(offsets.begin(), offsets.end());
   const int64_t high = offsets[offsets.size() / 2], low = offsets[(offsets.size() - 1) / 2];
   // One of two peers that is off must not stop the other two.
   return std::llabs(low) <= std::llabs(high) ? low : high;
+}
+
+std::optional<int64_t> PeerClocks::median(base::Instant now) const {
+  std::vector<int64_t> offsets;
+  for (const auto& [peer, sample] : samples_)
+    if (now - sample.at <= kClockSampleAge) offsets.push_back(sample.offset_ms);
+  return median_offset(std::move(offsets));
 }
 
 std::optional<int64_t> PeerClocks::offset(const model::ServerId& peer, base::Instant now) const {

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
@@ -49,6 +50,9 @@ class Hlc {
   model::Incarnation incarnation_;
   model::Version last_;
 };
+
+// Of the two middle offsets, the one nearer to zero; nothing without offsets.
+std::optional<int64_t> median_offset(std::vector<int64_t> offsets);
 
 // Median of what peers' clocks say. A jump of the own clock makes every older sample void: until a peer has
 // been heard again the clock is `suspect` (there is none to ask: it is taken as it is).
