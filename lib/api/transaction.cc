@@ -1,6 +1,7 @@
 // Client::transact and Transaction: optimistic transactions on top of Client::txn. They run on the caller's thread.
 
 #include <algorithm>
+#include <chrono>
 #include <exception>
 #include <map>
 #include <thread>
@@ -17,8 +18,14 @@ inline namespace v0 {
 
 namespace {
 
-constexpr std::chrono::microseconds kConflictPauseMin = std::chrono::milliseconds(2);
-constexpr std::chrono::microseconds kConflictPauseMax = std::chrono::milliseconds(200);
+constexpr uint64_t kConflictDoublingsMax = 6;
+
+// Competing transactions succeed only if their runs do not overlap, so the pause is measured in run times. The limit
+// leaves time for several more runs.
+base::Duration pause_after_conflict(base::Duration run_time, uint64_t runs, base::Duration timeout) {
+  const auto limit = std::min(run_time * (int64_t{1} << std::min(runs - 1, kConflictDoublingsMax)), timeout / 4);
+  return base::Duration(base::SystemRandom().below(static_cast<uint64_t>(limit.count())));
+}
 
 // What `write` will make of a record. Only the server can assign its version and expiry time.
 Result<std::optional<Record>> preview_write(const std::optional<Record>& before, const TxnOp& write) {
@@ -162,10 +169,11 @@ void Transaction::append(std::string table, Key key, std::string bytes, std::opt
 }
 
 Status Client::transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options) {
-  const auto deadline = std::chrono::steady_clock::now() + api::to_internal(options.timeout.value_or(timeout()));
-  base::SystemRandom random;
-  auto pause_limit = kConflictPauseMin;
+  using Clock = std::chrono::steady_clock;
+  const auto time_limit = api::to_internal(options.timeout.value_or(timeout()));
+  const auto deadline = Clock::now() + time_limit;
   for (uint64_t runs = 1;; ++runs) {
+    const auto started = Clock::now();
     Transaction::Impl state{.client = *this, .options = options};
     Transaction transaction(state);
     Status outcome = std::monostate();
@@ -186,13 +194,12 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
       return outcome;
     }
 
-    const std::chrono::microseconds pause(random.below(static_cast<uint64_t>(pause_limit.count())));
-    if (std::chrono::steady_clock::now() + pause >= deadline)
+    const auto now = Clock::now();
+    if (now >= deadline)
       return api::to_public(
           {base::Code::unavailable, "the transaction conflicted with other writes until its timeout (" +
                                         std::to_string(runs) + " runs); nothing was applied"});
-    std::this_thread::sleep_for(pause);
-    pause_limit = std::min(2 * pause_limit, kConflictPauseMax);
+    std::this_thread::sleep_until(std::min(deadline, now + pause_after_conflict(now - started, runs, time_limit)));
   }
 }
 
