@@ -23,7 +23,8 @@ constexpr std::array kMethods = {
     "storage.usage", "storage.purge", "storage.compact", "watch",      "put.ttl",    "batch.ttl",
     "cas.ttl",       "append.ttl",    "incr.ttl",        "servers",    "update",     "touch",
     "trash.list",    "trash.read",    "tables",          "health",     "txn",        "txn.prepare",
-    "txn.resolve",   "txn.read",      "txn.status",      "txn.drain"};
+    "txn.resolve",   "txn.read",      "txn.status",      "txn.drain",  "mark",       "mark.step",
+    "fence",         "batch.fenced",  "scan.keep"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

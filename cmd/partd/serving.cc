@@ -110,6 +110,7 @@ void Serving::start() {
   trash_requests_.add_handlers(server_);
   gets_.add_handlers(server_);
   scans_.add_handlers(server_);
+  marks_.add_handlers(server_);
   watches_.add_handlers(server_);
   peer_requests_.add_handlers(server_);
   repair_.add_handlers(server_);

@@ -6,6 +6,7 @@
 #include "cmd/partd/cluster/log_ends.h"
 #include "cmd/partd/expiry/expiry_sweeper.h"
 #include "cmd/partd/health/health.h"
+#include "cmd/partd/marks/marks.h"
 #include "cmd/partd/push/pusher_link.h"
 #include "cmd/partd/requests/admin.h"
 #include "cmd/partd/requests/gets.h"
@@ -113,6 +114,8 @@ class Serving {
              expiry_,
              config_.report_tombstones};
   Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_, expiry_};
+  marks::Marks marks_{
+      {loop_, engine_, tables_, quorum_.requests(), transactions_.participant(), scans_.kept()}, storage_, peers_};
   PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "lib/base/bytes.h"
+#include "lib/client/marker.h"
 #include "lib/client/write_flow.h"
 #include "lib/model/key_mapping.h"
 
@@ -25,6 +26,15 @@ struct WithoutLevel : Request {
   }
 };
 
+struct FencedBatch : model::BatchRequest {
+  uint64_t writer = 0;
+  template <class Visitor>
+  void each_field(Visitor&& visitor) const {
+    model::BatchRequest::each_field(visitor);
+    visitor("writer", writer);
+  }
+};
+
 class BatchFlow final : public WriteFlow {
  public:
   BatchFlow(Client& client, const std::string& table, std::vector<model::BatchOp> ops, const WriteOptions& options,
@@ -32,6 +42,8 @@ class BatchFlow final : public WriteFlow {
       : WriteFlow(client, table, options.timeout, std::move(done), options.sequence, options.dimensions),
         options_(options),
         ops_(std::move(ops)) {}
+
+  uint64_t writer = 0;  // a closed fence
 
  private:
   // The parts of a divided batch: the last one to end answers for all.
@@ -114,19 +126,21 @@ class BatchFlow final : public WriteFlow {
             join->ended(positions, std::move(result));
           });
       part->dimensions_ = dimensions_;
+      part->writer = writer;
       part->attempts_ = attempts_;
       part->begin();
     }
   }
 
   uint64_t spread() const override { return base::hash128(ops_.front().key).low; }
-  bool needs_batch() const { return ops_.size() > 1 || ops_.front().expires_ms; }
+  bool needs_batch() const { return ops_.size() > 1 || ops_.front().expires_ms || writer != 0; }
   // See model::kTtlMethodSuffix.
   bool sets_expiry() const {
     return options_.ttl_ms.value_or(0) != 0 ||
            std::any_of(ops_.begin(), ops_.end(), [](const auto& op) { return op.expires_ms.value_or(0) != 0; });
   }
   std::string_view method() const override {
+    if (writer != 0) return "batch.fenced";
     if (needs_batch()) return sets_expiry() ? "batch.ttl" : "batch";
     if (ops_.front().op != model::Op::put) return "delete";
     return sets_expiry() ? "put.ttl" : "put";
@@ -145,6 +159,7 @@ class BatchFlow final : public WriteFlow {
       model::BatchRequest request;
       request.ops = ops_;
       request.ttl_ms = options_.ttl_ms;
+      if (writer != 0) return fill(FencedBatch{std::move(request), writer}, txnseq, deadline_ms);
       return fill(std::move(request), txnseq, deadline_ms);
     }
     if (first.op == model::Op::put) {
@@ -173,6 +188,13 @@ void Client::batch(const std::string& table, std::vector<model::BatchOp> ops, co
     return loop_.defer(
         [done = std::move(done)] { done(base::fail(Code::invalid, "only a put or a cas can keep a TTL")); });
   std::make_shared<BatchFlow>(*this, table, std::move(ops), options, std::move(done))->begin();
+}
+
+void fenced_batch(Client& client, const std::string& table, uint64_t fence, std::vector<model::BatchOp> ops,
+                  const WriteOptions& options, Done<model::WriteReply> done) {
+  const auto flow = std::make_shared<BatchFlow>(client, table, std::move(ops), options, std::move(done));
+  flow->writer = fence;
+  flow->begin();
 }
 
 void Client::put(const std::string& table, std::string key, std::string value, const WriteOptions& options,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
+#include "lib/model/fence.h"
 
 namespace cantle::client {
 
@@ -43,7 +44,7 @@ Next Attempts::failed(const base::Error& error, base::Instant now, size_t others
     case Code::unavailable: return again(now, pause(), true, true);
     case Code::catching_up:
     case Code::no_quorum:  // this server may be the one that is cut off
-    case Code::read_only: return again(now, pause(), false, true);
+    case Code::read_only: return error.detail == model::kStandbyDetail ? Next{} : again(now, pause(), false, true);
     case Code::overloaded: return again(now, std::max(told, backoff(random)), false, false);
     case Code::outcome_unknown: {
       maybe_happened_ = true;

@@ -84,7 +84,8 @@ struct QuorumSnapshotPart {
   std::vector<CutMark> cuts;       // likewise: whether the log ends in a cut there
   std::string records;
   std::vector<SeriesRow> series;
-  CANTLE_FIELDS(place, at, log_time_ms, epochs, cuts, records, series)
+  std::optional<uint64_t> fence{};
+  CANTLE_FIELDS(place, at, log_time_ms, epochs, cuts, records, series, fence)
 };
 
 // What is missing of a log between the end of one block and the end of another. The checksum of the last one's header,

@@ -5,6 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/base/newer_format.h"
+#include "lib/model/fence.h"
 #include "lib/model/txn_state.h"
 #include "lib/wire/msgpack.h"
 
@@ -92,7 +93,7 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
     return "a record must be an array of 7 elements, or 8 with an expiry time";
   uint64_t op = 0, flags = 0;
   std::string_view version;
-  if (!fields.uint(&op) || op < 1 || op > static_cast<uint64_t>(model::Op::txn_del)) return "unknown operation";
+  if (!fields.uint(&op) || op < 1 || op > static_cast<uint64_t>(model::Op::fence)) return "unknown operation";
   if (!fields.text(&r.key)) return "bad key";
   if (!fields.text(&r.value)) return "bad value";
   if (!fields.text(&version) || version.size() != r.version.bytes.size()) return "bad version";
@@ -103,7 +104,8 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   if (r.key.empty() || r.key.size() > model::kRoutingKeyMax) return "key is empty or too long";
   r.op = static_cast<model::Op>(op);
   if (r.value.size() > model::value_max(r.op)) return "value too long";
-  if (r.op != model::Op::put && !model::is_txn_record(r.op) && !r.value.empty()) return "only a put can have a value";
+  if (r.op == model::Op::fence && r.value.size() != model::kFenceBytes) return "bad fence";
+  if ((r.op == model::Op::del || r.op == model::Op::none) && !r.value.empty()) return "only a put can have a value";
   r.flags = static_cast<uint8_t>(flags);
   std::memcpy(r.version.bytes.data(), version.data(), version.size());
   in = fields.rest();

@@ -388,6 +388,7 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
       too_many = !status;
       return ok && !too_many;
     }
+    if (name == "writer") return in.uint(&r.writer);
     if (write_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);

@@ -59,6 +59,7 @@ struct WriteRequest : RequestCommon {
   std::optional<uint64_t> ttl_ms;                               // absent: the table's default; 0: never expires
   model::TableUuid table_uuid;                                  // none: any table of that name
   bool keep_ttl = false, keep_value = false;                    // update and touch, which are of kind cas
+  uint64_t writer = 0;                                          // batch: the closed fence that it names
 };
 base::Result<WriteRequest> decode_put(std::string_view params);
 base::Result<WriteRequest> decode_delete(std::string_view params);

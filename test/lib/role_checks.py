@@ -22,13 +22,16 @@ ALLOWED = {
     "reader writer other operator server": "servers tables",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
         md.change md.outcome md.discover list wake""",
-    "reader writer": "trash.read",
+    "reader writer": "trash.read scan.keep",
+    "writer": "batch.fenced",
+    "reader writer other operator": "mark",
     "operator": """drain storage.purge storage.compact md.join md.leave md.restore hold release requeue trash.list
-        txn.drain""",
+        txn.drain fence job.report""",
     "server": """drop mover.view map.changed md.store md.abort repair.read horizon.sync beacon health digest epochs
         push.write push.read push.scan bulk.begin bulk.block bulk.end pipe.open pipe.cut pipe.block pipe.commit
         pipe.ack quorum.beacon quorum.suspect quorum.release quorum.outside quorum.snapshot quorum.blocks
-        quorum.lend push.reads pipe.part pipe.relay quorum.retain txn.prepare txn.resolve txn.read txn.status""",
+        quorum.lend push.reads pipe.part pipe.relay quorum.retain txn.prepare txn.resolve txn.read txn.status
+        mark.step""",
 }
 RULES = {method: who.split() for who, methods in ALLOWED.items() for method in methods.split()}
 

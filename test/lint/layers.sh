@@ -48,7 +48,7 @@ done
 declare -A siblings=(
   [proto/metadata]='' [proto/election]='metadata' [proto/quorum]='election' [proto/push]='mover' [proto/mover]='push'
   [proto/reshape]='' [proto/watch]='' [proto/tombstones]='' [proto/repair]='push' [proto/expiry]='push'
-  [proto/health]='push' [proto/txn]='quorum'
+  [proto/health]='push' [proto/marks]='watch' [proto/mirror]='' [proto/txn]='quorum'
   [store/disk]='' [store/index]='disk' [store/journal]='disk index' [store/engine]='disk index journal'
 )
 for path in lib/proto/* lib/store/*; do

@@ -127,9 +127,18 @@ void Writes::repair_and_retry(const Replica& r, const Request& request) {
 // Overload is handled before a write gets its log position: refusing a block would invalidate all later positions.
 void Writes::update_throttle(Replica& r) {
   uint64_t unbuilt = 0;
-  if (const auto it = batching_.find(r.assignment); it != batching_.end())
+  bool held = false;
+  if (const auto it = batching_.find(r.assignment); it != batching_.end()) {
     for (const auto& [id, payload] : it->second.batches) unbuilt += payload.size();
-  r.machine->throttle(engine_.overloaded(r.partition, unbuilt));
+    held = it->second.held;
+  }
+  r.machine->throttle(held || engine_.overloaded(r.partition, unbuilt));
+}
+
+void Writes::hold(Replica& r, bool held) {
+  if (std::exchange(batching(r).held, held) == held) return;
+  if (!held) return flush_soon(r);
+  replicas_.run(r, [&](Out& out) { r.machine->flush(loop_.now(), out); });
 }
 
 void Writes::admit_waiting(Replica& r, Out& out) {
@@ -164,6 +173,7 @@ Writes::Batching& Writes::batching(const Replica& r) {
   state.locks = [&entries = engine_.txn_entries(), id = r.partition](std::string_view key) {
     return entries.locks(id, key);
   };
+  state.fence = [this, id = r.partition] { return engine_.fence(id); };
   return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
 }
 
@@ -194,7 +204,7 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
                                      const proto::quorum::WriteSlot& slot) {
   auto& request = requests_.at(slot.request);
   const auto verdict = judge(r).judge({write.kind, write.ops, write.expect, write.by, write.client, write.series,
-                                       write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value},
+                                       write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value, write.writer},
                                       slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;

@@ -55,6 +55,8 @@ class Writes {
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);
   void retry(Held held);
   void submit(Replica& r, LogStep step);
+  // While held, writes and steps wait outside the log. Those that have a position are appended first.
+  void hold(Replica& r, bool held);
   // Up to date with what the store shows.
   proto::quorum::Judge& judge(const Replica& r);
   // Evaluates the queued writes for which the leader now has room.
@@ -88,7 +90,7 @@ class Writes {
   struct Batching {
     proto::quorum::Judge judge;
     std::map<std::pair<model::Epoch, proto::quorum::BatchId>, std::string> batches{};
-    bool flush_planned = false;
+    bool flush_planned = false, held = false;
   };
 
   Batching& batching(const Replica& r);

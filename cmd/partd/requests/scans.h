@@ -31,6 +31,7 @@ class Scans {
   void read_page(const model::PartitionId& log, store::ScanRange range,
                  std::function<void(base::Result<model::PushScanReply>)> done);
   void expire();
+  KeptScans& kept() { return kept_scans_; }
   uint64_t count() const { return count_; }
   size_t kept_count() const { return kept_scans_.count(); }
 

@@ -20,6 +20,7 @@ void Writes::add_handlers(rpc::Server& server) {
   }
   // Every server that has these methods also has TTLs.
   server.handle("update", std::bind_front(&Writes::decode_write, this, "update", wire::decode_update));
+  server.handle("batch.fenced", std::bind_front(&Writes::decode_write, this, "batch", wire::decode_batch));
   server.handle("touch", std::bind_front(&Writes::decode_write, this, "touch", wire::decode_touch));
 }
 
@@ -83,7 +84,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
                              "method cas with 'expect', or remove it"});
     return quorum_.write(request, method, std::move(responder));
   }
-  if (request.kind != model::WriteKind::write)
+  if (request.kind != model::WriteKind::write || request.writer != 0)
     return responder.fail({Code::invalid, std::string(method) + " is for quorum tables, and " +
                                               std::string(request.table) + " is a push table"});
   if (map) wire::map_keys(model::key_mapping(*map), request);

@@ -98,6 +98,11 @@ base::Result<std::optional<model::WatchEvent>> Watch::next() {
   return driver_->machine().next();
 }
 
+void Watch::resync() {
+  driver_->machine().resync();
+  driver_->step_soon();
+}
+
 std::string Watch::cursor() const { return driver_->machine().cursor(); }
 
 }  // namespace cantle::client

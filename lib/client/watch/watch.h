@@ -46,6 +46,8 @@ class Watch {
   // Resumes after the last event that next() returned. URL-safe text whose size grows with the number of partitions.
   // Before the first event it is WatchOptions::from.
   std::string cursor() const;
+  // Asks the servers at once how far their logs go. Another `synced` event follows when the watch has caught up.
+  void resync();
 
  private:
   class Driver;

@@ -17,6 +17,12 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({kWriter | kServer}, {"txn"});  // checks and gets need only the reader role, on their own tables
   add({kServer}, {"txn.prepare", "txn.resolve", "txn.read", "txn.status"});
   add({kOperator}, {"txn.drain"});
+  add({kReader}, {"scan.keep"});
+  add({kWriter}, {"batch.fenced"});
+  // Their handlers check the tables.
+  add({kAnyReader | kOperator}, {"mark", "job.report"});
+  add({.roles = kOperator, .audited = true}, {"fence"});
+  add({kServer}, {"mark.step"});
   add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find"});
   add({kAnyReader | kOperator | kServer}, {"servers", "tables"});
 

@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/model/expiry.h"
+#include "lib/model/fence.h"
 
 namespace cantle::proto::quorum {
 
@@ -56,6 +57,13 @@ KeyLocks Judge::locks(std::string_view key) const {
   return txns_.overlay(key, state_.locks ? state_.locks(key) : std::span<const model::TxnEntry>());
 }
 
+std::optional<Refusal> Judge::check_fence(uint64_t writer) const {
+  uint64_t fence = state_.fence ? state_.fence() : 0;
+  for (const auto& [lsn, pending] : fences_) fence = std::max(fence, pending);
+  if (model::admits(fence, writer)) return std::nullopt;
+  return Refusal{model::fence_error(writer), fences_.empty() ? Lsn{} : fences_.rbegin()->first};
+}
+
 size_t Judge::delete_bucket(std::string_view key) { return base::crc32c(key) % kDeleteBuckets; }
 
 base::Result<std::vector<model::RecordView>> Judge::append(std::vector<model::Record> records, model::Epoch epoch,
@@ -73,6 +81,7 @@ base::Result<std::vector<model::RecordView>> Judge::append(std::vector<model::Re
     const auto& r = pending_.back().record;
     views.push_back({r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms});
     if (model::is_txn_record(r.op)) txns_.add(views.back());
+    if (r.op == model::Op::fence) fences_[lsn] = model::fence_of(r.value);
   }
   return views;
 }
@@ -80,6 +89,8 @@ base::Result<std::vector<model::RecordView>> Judge::append(std::vector<model::Re
 Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
   CHECK(!write.ops.empty());
   if (auto known = begin(write, epoch, first)) return std::move(*known);
+  if (write.kind != WriteKind::expire)
+    if (auto fenced = check_fence(write.writer)) return std::move(*fenced);
   for (const auto& op : write.ops)
     if (const auto held = locks(op.key).held; !held.empty())
       return Refusal{{Code::unavailable, "the key is locked by a transaction; retry"},
@@ -362,6 +373,7 @@ void Judge::follow(const Pending& p, uint64_t before_ms) {
 
 void Judge::cut(Lsn first) {
   txns_.cut(first);
+  fences_.erase(fences_.lower_bound(first), fences_.end());
   while (!pending_.empty() && pending_.back().lsn >= first) {
     const auto& p = pending_.back();
     const uint64_t number = front_ + pending_.size() - 1;
@@ -382,6 +394,7 @@ void Judge::cut(Lsn first) {
 void Judge::committed(Lsn lsn) {
   shown_ = std::max(shown_, lsn);
   txns_.committed(lsn);
+  fences_.erase(fences_.begin(), fences_.upper_bound(lsn));
   const uint64_t before_ms = std::exchange(shown_ms_, state_.log_time());
   while (!pending_.empty() && pending_.front().lsn <= lsn) {
     const auto& p = pending_.front();
@@ -404,6 +417,7 @@ void Judge::reset() {
   series_.clear();
   windows_.clear();
   txns_.cut({});
+  fences_.clear();
   bytes_ = 0;
 }
 

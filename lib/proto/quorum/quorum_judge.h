@@ -78,6 +78,7 @@ struct CommittedState {
   std::function<uint64_t()> log_time;         // ms, through what is shown
   std::function<base::WallMs()> wall_time{};  // called only for records with a TTL
   std::function<std::span<const model::TxnEntry>(std::string_view key)> locks{};
+  std::function<uint64_t()> fence{};
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
@@ -91,6 +92,7 @@ struct Write {
   uint64_t ttl_ms = 0;                  // 0: none
   bool keep_ttl = false;                // cas: an existing record keeps its expiry time
   bool keep_value = false;              // cas: write the existing value again; needs expect.present
+  uint64_t writer = 0;                  // the closed fence that it names
 };
 
 struct NewWrite {
@@ -139,6 +141,8 @@ class Judge {
   };
   base::Result<Key> look(std::string_view key) const;
   KeyLocks locks(std::string_view key) const;
+  // Set if the fence at the end of the log does not admit this writer.
+  std::optional<Refusal> check_fence(uint64_t writer) const;
   base::Result<std::vector<model::RecordView>> append(std::vector<model::Record> records, model::Epoch epoch,
                                                       model::Lsn first);
   const CommittedState& store() const { return state_; }
@@ -186,6 +190,7 @@ class Judge {
   uint64_t shown_ms_ = 0;  // log time then
   Windows windows_;
   UncommittedTxns txns_;
+  std::map<model::Lsn, uint64_t> fences_;  // not committed
   std::array<model::Lsn, kDeleteBuckets> last_deletes_{};
 };
 

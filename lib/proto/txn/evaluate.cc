@@ -106,6 +106,7 @@ class PartEvaluator {
 
   // False if it must wait or cannot go on; out() says which. Otherwise `out().reply` is the outcome.
   bool run(bool with_writes) {
+    if (with_writes && is_fenced()) return false;
     if (meets_lock()) return false;
     auto result = checks_and_gets(request_, std::bind_front(&PartEvaluator::look, this));
     if (result && result->committed && with_writes)
@@ -135,6 +136,14 @@ class PartEvaluator {
   }
 
  private:
+  bool is_fenced() {
+    const auto refusal = slot_.judge.check_fence(0);
+    if (!refusal || std::ranges::none_of(exclusive_, [](const auto& key) { return key.second; })) return false;
+    out_.reply = base::fail(refusal->error);
+    out_.after = refusal->after;
+    return true;
+  }
+
   bool meets_lock() {
     for (const auto& [key, exclusive] : exclusive_) {
       const auto locks = slot_.judge.locks(key);

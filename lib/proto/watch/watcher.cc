@@ -107,6 +107,15 @@ std::string Watcher::cursor() const {
   return format_cursor(now);
 }
 
+void Watcher::resync() {
+  synced_ = false;
+  interrupt_ = true;
+  for (auto& [begin, range] : ranges_) {
+    range.synced = false;
+    if (!range.polled) range.caught_up.reset();
+  }
+}
+
 void Watcher::on_map(const base::Result<MapPtr>& map, std::vector<model::ServerId> servers, base::Instant now) {
   fetching_ = false;
   fetch_at_ = now + kMapInterval;
@@ -143,6 +152,9 @@ Effects Watcher::step(base::Instant now) {
   }
   if (!map_) return effects;
 
+  if (std::exchange(interrupt_, false))
+    for (auto& [server, poll] : polls_)
+      if (std::exchange(poll.interruptible, false)) effects.interrupts.push_back({server, request()});
   const bool starting = !started();
   std::map<model::ServerId, std::vector<Range*>> ready;
   for (auto& [begin, range] : ranges_) {

@@ -51,6 +51,8 @@ class Watcher {
 
   base::Result<std::optional<model::WatchEvent>> next();
   std::string cursor() const;
+  // Ends the waiting polls, and returns another `synced` event when every range has caught up again.
+  void resync();
 
  private:
   // The failures of a range since it last advanced. A round asks each candidate server once.
@@ -113,7 +115,7 @@ class Watcher {
   std::map<model::ServerId, Poll> polls_;
   std::deque<model::ServerId> answered_;
   base::SeededRandom random_{id_};
-  bool synced_ = false, advanced_ = false;
+  bool synced_ = false, advanced_ = false, interrupt_ = false;
   // Push tables: the newest (version, deleted) returned for recent keys, by key hash.
   std::map<std::pair<uint64_t, uint64_t>, std::pair<model::Version, bool>> recent_;
 };

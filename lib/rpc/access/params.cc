@@ -2,6 +2,7 @@
 
 #include "lib/model/client_messages.h"
 #include "lib/model/local.h"
+#include "lib/model/mark_messages.h"
 #include "lib/model/md_messages.h"
 #include "lib/model/repair_messages.h"
 #include "lib/model/storage_messages.h"
@@ -22,6 +23,12 @@ Arguments arguments_of(const model::MdLeave& r) { return "table=" + r.table + " 
 Arguments arguments_of(const model::PurgeRequest& r) { return r.table.none() ? "all" : "table=" + to_string(r.table); }
 Arguments arguments_of(const model::DropRequest& r) {
   return "partition=" + to_string(r.partition) + " table=" + r.table;
+}
+
+Arguments arguments_of(const model::MarkRequest& r) {
+  auto text = "fence=" + std::to_string(r.fence);
+  for (const auto& table : r.tables) text += " table=" + table.name;
+  return text;
 }
 
 Arguments arguments_of(const model::RepairCheck& r) {
@@ -69,6 +76,7 @@ std::optional<std::string> describe_change(std::string_view method, std::string_
   if (method == "md.leave") return describe<model::MdLeave>(params);
   if (method == "drain") return describe<model::DrainRequest>(params);
   if (method == "drop") return describe<model::DropRequest>(params);
+  if (method == "fence") return describe<model::MarkRequest>(params);
   if (method == "repair.check") return describe<model::RepairCheck>(params);
   if (method == "storage.purge") return describe<model::PurgeRequest>(params);
   if (method == "hold" || method == "release" || method == "requeue") return describe<model::PushAsk>(params);

@@ -150,6 +150,11 @@ model::Lsn Engine::visible(const model::PartitionId& partition) const {
   return log == nullptr ? model::Lsn{} : log->seen();
 }
 
+uint64_t Engine::fence(const model::PartitionId& partition) const {
+  const Log* log = impl_->catalog.find_log(partition);
+  return log != nullptr && log->quorum ? log->quorum->fence.value_or(0) : 0;
+}
+
 uint64_t Engine::log_time_ms(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
   return log != nullptr && log->quorum ? log->quorum->log_time_ms : 0;
@@ -211,8 +216,12 @@ base::Result<std::vector<uint32_t>> Engine::lacking(const model::PartitionId& pa
 void Engine::pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done) {
   impl_->applier.drain([self = impl_.get(), partition, done = std::move(done)](base::Status drained) {
     if (!drained) return done(base::fail(std::move(drained).error()));
-    done(self->pins.pin_now(partition));
+    done(self->pins.pin_now({partition}).map([](const std::vector<Pin>& pins) { return pins.front(); }));
   });
+}
+
+base::Result<std::vector<Engine::Pin>> Engine::pin_together(const std::vector<model::PartitionId>& partitions) {
+  return impl_->pins.pin_now(partitions);
 }
 
 void Engine::get_async(const model::PartitionId& partition, std::string_view key,

@@ -334,6 +334,7 @@ class Engine {
   // Its `visible` alone, for every read; zero: no such copy.
   model::Lsn visible(const model::PartitionId& partition) const;
   uint64_t log_time_ms(const model::PartitionId& partition) const;  // through what is visible
+  uint64_t fence(const model::PartitionId& partition) const;        // likewise (lib/model/fence.h)
   // What is visible here of that client's series. Not `whole` in a copy that a snapshot filled, until what it did not
   // bring has expired.
   base::Result<model::ClientSeries> series(const model::PartitionId& partition, uint64_t client);
@@ -438,6 +439,8 @@ class Engine {
     std::shared_ptr<State> state_;
   };
   void pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done);
+  // The visible states of several partitions now. They count as one pin, and are read one page at a time in all.
+  base::Result<std::vector<Pin>> pin_together(const std::vector<model::PartitionId>& partitions);
   // A page of it; one at a time, conflict otherwise.
   void scan_async(const Pin& pin, const ScanRange& range, std::function<void(base::Result<ScanRows>)> done);
   // Which of the entries this tenure does not hold at that version or a newer one, durable. Indexes, ascending.

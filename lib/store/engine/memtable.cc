@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/model/fence.h"
 #include "lib/wire/block.h"
 
 namespace cantle::store {
@@ -87,6 +88,8 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
       }
     }
     if (log.quorum && model::is_txn_record(r.op)) note_txn(part->extent, r);
+    if (log.quorum && r.op == model::Op::fence)
+      log.quorum->fence = std::max(log.quorum->fence.value_or(0), model::fence_of(r.value));
     if (log.quorum && r.client != 0) note_series(log, r, time_ms);
   }
 }

@@ -25,56 +25,63 @@ OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, boo
 
 }  // namespace
 
+// One snapshot of the index, for all pins that were taken together.
+struct PinnedIndex {
+  std::shared_ptr<Index> index;
+  std::unique_ptr<Reader> reader;
+  bool reading = false;  // one page after the other
+  std::shared_ptr<size_t> count;
+
+  ~PinnedIndex() {
+    if (reader) reader->reset();
+    (*count)--;
+  }
+};
+
 // What is in the snapshot of the index, and what the overlay held besides, in key order. Both are never changed: the
 // entries stay where they are as long as their halves are kept.
 struct Engine::Pin::State {
-  std::shared_ptr<Index> index;
-  std::unique_ptr<Reader> reader;
+  std::shared_ptr<PinnedIndex> shared;
   std::vector<Part> parts;
   std::vector<OverlayRows> overlay;  // one a part
   std::vector<std::shared_ptr<Half>> held;
   model::Interval interval;
   model::Lsn at;
-  bool reading = false;  // one page after the other
-  std::shared_ptr<size_t> count;
-
-  ~State() {
-    if (reader) reader->reset();
-    (*count)--;
-  }
 };
 
 model::Lsn Engine::Pin::at() const { return state_->at; }
 
 const model::Interval& Engine::Pin::interval() const { return state_->interval; }
 
-base::Result<Engine::Pin> Pins::pin_now(const model::PartitionId& partition) {
-  TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+base::Result<std::vector<Engine::Pin>> Pins::pin_now(const std::vector<model::PartitionId>& partitions) {
+  std::vector<const Log*> logs;
+  for (const auto& partition : partitions) {
+    TRY_ASSIGN(logs.emplace_back(), catalog_.readable(partition));
+  }
   if (*pins_ >= kPinsMax) {
     base::Error full(Code::overloaded, "too many consistent scans open on this server (limit " +
                                            std::to_string(kPinsMax) + "); retry later");
     full.retry_after_ms = kPinRetryMs;
     return base::fail(full);
   }
-  auto state = std::make_shared<Engine::Pin::State>();
+  auto shared = std::make_shared<PinnedIndex>();
   ++*pins_;
-  state->count = pins_;
-  state->index = catalog_.index();
-  state->reader = catalog_.index()->reader();
-  TRY(state->reader->renew());
-  state->parts = log->row.parts;
-  state->interval = log->row.interval;
-  state->at = log->seen();
+  shared->count = pins_;
+  shared->index = catalog_.index();
+  shared->reader = catalog_.index()->reader();
+  TRY(shared->reader->renew());
   ScanRange all;
   all.tombstones = true;
   all.records_max = UINT32_MAX;
   all.bytes_max = SIZE_MAX;
-  auto plan = plan_scan(state->parts, all);
-  collect(plan, memtable_.overlay());
-  state->parts = std::move(plan.parts);
-  state->overlay = std::move(plan.overlay);
-  state->held = std::move(plan.held);
-  return Engine::Pin(std::move(state));
+  std::vector<Engine::Pin> pins;
+  for (const auto* log : logs) {
+    auto plan = plan_scan(log->row.parts, all);
+    collect(plan, memtable_.overlay());
+    pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(Engine::Pin::State{
+        shared, std::move(plan.parts), std::move(plan.overlay), std::move(plan.held), log->row.interval, log->seen()})));
+  }
+  return pins;
 }
 
 void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
@@ -87,7 +94,7 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
   auto work = std::make_shared<Work>();
   work->state = pin.state_;
   auto& state = *pin.state_;
-  if (std::exchange(state.reading, true))
+  if (std::exchange(state.shared->reading, true))
     return env_.executor.defer(env_.guarded([done = std::move(done)] {
       done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
     }));
@@ -99,7 +106,7 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
     work->plan.overlay.push_back(rows_in(rows, part.interval, range.reverse));
   }
   auto task = [work] {
-    auto end = merge(*work->state->reader, work->plan, [&](std::string_view key, const Found& f) {
+    auto end = merge(*work->state->shared->reader, work->plan, [&](std::string_view key, const Found& f) {
       work->rows->rows.push_back(
           {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
       return true;
@@ -110,7 +117,7 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
       work->rows = base::fail(std::move(end).error());
   };
   env_.executor.run(Lane::read, std::move(task), env_.guarded([work, done = std::move(done)] {
-    work->state->reading = false;
+    work->state->shared->reading = false;
     if (work->rows) work->rows->end.at = work->state->at;
     work->state.reset();
     done(std::move(work->rows));

@@ -246,6 +246,7 @@ QuorumRow QuorumTails::quorum_row(const Log& log) const {
   row.begins = q.begins;
   row.lacking = q.empty;
   row.log_time_ms = q.log_time_ms;
+  row.fence = q.fence;
   row.series_whole = log.row.quorum->series_whole;
   row.series_from_ms = log.row.quorum->series_from_ms;
   for (const auto& origin : log.row.quorum->origins)

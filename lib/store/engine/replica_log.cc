@@ -24,6 +24,7 @@ void begin_log(Log& log) {
   q.recovered = row.commit;
   q.visible = log.row.applied;
   q.log_time_ms = row.log_time_ms;
+  q.fence = row.fence;
   q.begins = row.begins;
   q.empty = row.lacking;
   q.learned = false;

@@ -52,6 +52,7 @@ struct QuorumState {
   model::Lsn recovered;                 // its row's, until the journal was replayed: of the log behind the last cut
   model::LogPoint visible;              // in the overlay, or in the index
   uint64_t log_time_ms = 0;             // through `visible`
+  std::optional<uint64_t> fence;        // likewise
   std::deque<TailBlock> tail;           // behind `visible`
   std::deque<Flying> flying;            // appended, not durable, not cut
   std::deque<model::LogPoint> cutting;  // truncates that are not durable

@@ -136,7 +136,7 @@ base::Result<DivideLog> Reshaper::log_at(Log& log, const LogPoint& cut) {
   const auto& q = *log.quorum;
   auto epochs = q.epochs;
   epochs.cut(cut.lsn);
-  DivideLog at{epochs.starts(), q.log_time_ms, journal_.head().sequence};
+  DivideLog at{epochs.starts(), q.log_time_ms, journal_.head().sequence, q.fence};
   if (q.visible.lsn <= cut.lsn) return at;
   Lsn next = cut.lsn.next();
   const auto place = log_reader_.place_of(log, next);
@@ -268,6 +268,8 @@ base::Result<LogPoint> Reshaper::merge_at(const MergeSpec& spec, Done done) {
   note.low.log_time_ms = low_log.log_time_ms;
   note.high.at = spec.high_cut;
   note.high.log_time_ms = high_log.log_time_ms;
+  note.low.fence = low_log.fence;
+  note.high.fence = high_log.fence;
   return begin_merge(std::move(note), spec, std::move(done));
 }
 

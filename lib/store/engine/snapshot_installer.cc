@@ -84,6 +84,7 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
       fresh.epochs = p->epochs;
       fresh.cuts = p->cuts;
       fresh.log_time_ms = p->log_time_ms;
+      fresh.fence = p->fence;
       ExtentRow pieces;
       pieces.pieces.push_back({row.interval, row.partition, row.assignment, "", {}});
       TRY(write_extent(txn, fresh.extent, pieces));
@@ -188,6 +189,7 @@ void SnapshotInstaller::install_now(const std::shared_ptr<Log>& log, Done done) 
         q.cuts = refill.cuts;
         q.begins = begins;
         q.log_time_ms = refill.log_time_ms;
+        q.fence = refill.fence;
         q.set_from({});
         q.set_cut({});
         q.origins.clear();
@@ -232,6 +234,7 @@ void SnapshotInstaller::installed(Log& log, const TenureRow& row) {
   q.recovered = {};
   q.visible = row.applied;
   q.log_time_ms = row.quorum->log_time_ms;
+  q.fence = row.quorum->fence;
   q.begins = row.quorum->begins;
   q.hole = q.empty = false;
   q.dirty = true;

@@ -131,6 +131,7 @@ base::Result<OpenSnapshot> Snapshots::open_snapshot(const model::PartitionId& pa
   epochs.cut(row->applied.lsn);
   s.epochs = epochs.starts();
   s.log_time_ms = row->quorum->log_time_ms;
+  s.fence = row->quorum->fence;
   const auto own = series_key(*row, 0);
   s.series.push_back({own.partition, own.extent, 0, 0});
   for (const auto& origin : row->quorum->origins) s.series.push_back(origin);
@@ -186,6 +187,7 @@ void Snapshots::read_snapshot(const model::PartitionId& partition, const Snapsho
   part.place.all = false;
   part.at = snapshot->at;
   part.log_time_ms = snapshot->log_time_ms;
+  part.fence = snapshot->fence;
   if (place.snapshot == 0) {
     part.epochs = snapshot->epochs;
     part.cuts = snapshot->cuts;

@@ -26,6 +26,7 @@ QuorumRow child_log(const TenureRow& parent, const DivideNote& note) {
   row.epochs = note.log->epochs;
   row.begins = note.log->begins;
   row.log_time_ms = note.log->log_time_ms;
+  row.fence = note.log->fence;
   row.series_whole = parent.quorum->series_whole;
   row.series_from_ms = parent.quorum->series_from_ms;
   row.lacking = parent.quorum->lacking;

@@ -32,7 +32,8 @@ struct DivideLog {
   std::vector<model::EpochStart> epochs;
   uint64_t log_time_ms = 0;
   uint64_t begins = 0;  // journal sequence, as of QuorumRow
-  CANTLE_FIELDS(epochs, log_time_ms, begins)
+  std::optional<uint64_t> fence{};
+  CANTLE_FIELDS(epochs, log_time_ms, begins, fence)
 };
 
 // Payload of a divide block.

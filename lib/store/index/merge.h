@@ -24,7 +24,8 @@ struct MergeParent {
   model::AssignmentId assignment;
   model::LogPoint at;        // its last block
   uint64_t log_time_ms = 0;  // there, of a quorum table's
-  CANTLE_FIELDS(partition, assignment, at, log_time_ms)
+  std::optional<uint64_t> fence{};
+  CANTLE_FIELDS(partition, assignment, at, log_time_ms, fence)
 };
 
 // Payload of a merge block.

@@ -69,8 +69,9 @@ struct QuorumRow {
   bool series_whole = false;    // of a hollow one: the snapshot brought the series, too
   uint64_t series_from_ms = 0;  // if not: log time from which on they are here
   bool lacking = false;         // records of its log are not here, and the log no more: a snapshot has to bring them
+  std::optional<uint64_t> fence{};  // through the tenure's `applied`
   CANTLE_FIELDS(promised, highest, commit, epochs, cuts, begins, from_segment, from_offset, from_sequence, cut_segment,
-                cut_offset, cut_sequence, log_time_ms, origins, series_whole, series_from_ms, lacking)
+                cut_offset, cut_sequence, log_time_ms, origins, series_whole, series_from_ms, lacking, fence)
   JournalPosition from() const { return {from_segment, from_offset, from_sequence}; }
   JournalPosition cut() const { return {cut_segment, cut_offset, cut_sequence}; }
   void set_from(const JournalPosition& at) {
@@ -94,7 +95,8 @@ struct RefillRow {
   std::vector<model::EpochStart> epochs;
   std::vector<model::CutMark> cuts;
   uint64_t log_time_ms = 0;
-  CANTLE_FIELDS(extent, place, at, epochs, cuts, log_time_ms)
+  std::optional<uint64_t> fence{};
+  CANTLE_FIELDS(extent, place, at, epochs, cuts, log_time_ms, fence)
   friend bool operator==(const RefillRow&, const RefillRow&) = default;
 };
 

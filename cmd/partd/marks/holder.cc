@@ -1,0 +1,147 @@
+#include "cmd/partd/marks/holder.h"
+
+#include <utility>
+
+#include "lib/model/fence.h"
+
+namespace cantle::partd::marks {
+
+using base::Code;
+using model::MarkStep;
+
+constexpr base::Duration kCheckEvery = std::chrono::milliseconds(1);
+constexpr size_t kFenceRecordBytes = 64;  // without its key
+
+void Holder::step(const model::MarkStepRequest& request, Done done) {
+  const auto it = attempts_.find(request.id);
+  if (it == attempts_.end()) {
+    if (request.step == MarkStep::quiet) return open(request, std::move(done));
+    return done(base::fail(Code::unavailable, "the servers took too long to agree on an instant"));
+  }
+  if (request.step == MarkStep::cancel) {
+    close(request.id, base::fail(Code::unavailable, "the mark was cancelled"));
+    return done(model::Mark{});
+  }
+  auto& attempt = it->second;
+  if (const auto begun = attempt.hold.begin(request.step, loop_.now()); !begun) return done(base::fail(begun.error()));
+  attempt.waiting = std::move(done);
+  if (request.step == MarkStep::hold) pause(attempt, attempt.hold.lapses_at(), true);
+  check(request.id);
+}
+
+void Holder::open(const model::MarkStepRequest& request, Done done) {
+  std::vector<model::MarkRange> ranges;
+  std::vector<model::PartitionId> partitions;
+  for (const auto& table : request.mark.tables) {
+    const auto map = tables_.by_uuid(table.uuid);
+    if (!map) continue;
+    for (const auto& partition : map->partitions) {
+      const auto keys = partition.interval.intersect(table.keys);
+      if (keys.empty() || !leader_state(partition.id)) continue;
+      ranges.push_back({table.uuid, keys});
+      partitions.push_back(partition.id);
+    }
+  }
+  if (ranges.empty()) return done(model::Mark{});
+  if (const auto available = check_free(request.mark); !available) return done(base::fail(available.error()));
+  const auto now = loop_.refresh_now();
+  const auto added = attempts_.emplace(
+      request.id, Attempt{{std::move(ranges), request.mark, now}, request.mark, partitions, now, std::move(done)});
+  const auto& attempt = added.first->second;
+  pause(attempt, attempt.hold.lapses_at(), false);
+  for (size_t i = 0; i < partitions.size(); i++)
+    raise_fence(partitions[i], attempt.hold.ranges()[i].keys.begin, attempt);
+  timer_.start(kCheckEvery);
+  check(request.id);
+}
+
+base::Status Holder::check_free(const model::MarkRequest& request) const {
+  if (!budget_.allows(loop_.now()))
+    return base::fail(Code::overloaded, "marks have paused this server for a quarter of the time; take fewer");
+  for (const auto& [id, attempt] : attempts_)
+    for (const auto& busy : attempt.request.tables)
+      for (const auto& table : request.tables)
+        if (table.uuid == busy.uuid)
+          return base::fail(Code::overloaded, "another mark of table " + table.name + " is being taken; retry");
+  return base::ok();
+}
+
+std::optional<proto::marks::LeaderState> Holder::leader_state(const model::PartitionId& partition) const {
+  const auto* r = quorum_.replicas.find(partition);
+  if (r == nullptr || r->machine->parked() || !r->machine->may_read(loop_.refresh_now())) return std::nullopt;
+  const auto& log = r->machine->log();
+  return proto::marks::LeaderState{log.end(), engine_.fence(partition),
+                                   log.commit() == log.end().lsn && engine_.visible(partition) == log.end().lsn,
+                                   transactions_.has_write_locks(partition)};
+}
+
+// A failure shows as a lapse of the quiet step.
+void Holder::raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt) {
+  auto* r = quorum_.replicas.find(partition);
+  if (r == nullptr || engine_.fence(partition) >= attempt.request.fence) return;
+  const auto record = model::fence_record(key.empty() ? std::string(1, '\0') : key, attempt.request.fence);
+  quorum::LogStep log_step{key.size() + kFenceRecordBytes, attempt.hold.lapses_at()};
+  log_step.evaluate = [record, views = std::vector<model::RecordView>()](proto::quorum::Judge& judge,
+                                                                         const proto::quorum::WriteSlot& slot) mutable {
+    if (!judge.begin({}, slot.epoch, slot.first))
+      if (auto appended = judge.append({record}, slot.epoch, slot.first)) views = std::move(*appended);
+    return quorum::LogStep::Outcome{views, {}};
+  };
+  log_step.done = [](const base::Status&) {};
+  quorum_.writes.submit(*r, std::move(log_step));
+}
+
+void Holder::pause(const Attempt& attempt, base::Instant quiet_until, bool hold) {
+  for (const auto& partition : attempt.partitions) {
+    transactions_.refuse_prepares(partition, quiet_until);
+    if (auto* r = quorum_.replicas.find(partition)) quorum_.writes.hold(*r, hold);
+  }
+}
+
+void Holder::check(uint64_t id) {
+  const auto it = attempts_.find(id);
+  if (it == attempts_.end()) return;
+  auto& attempt = it->second;
+  std::vector<std::optional<proto::marks::LeaderState>> leaders;
+  if (attempt.waiting)
+    for (const auto& partition : attempt.partitions) leaders.push_back(leader_state(partition));
+  const auto ready = attempt.hold.check(leaders, loop_.now());
+  if (!ready) return close(id, base::fail(ready.error()));
+  if (!*ready) return;
+  model::Mark mark{loop_.wall_ms(), attempt.hold.ranges()};
+  if (attempt.hold.step() != MarkStep::release) return std::exchange(attempt.waiting, nullptr)(std::move(mark));
+  if (attempt.request.snapshots)
+    if (const auto kept = keep_snapshots(attempt, mark); !kept) return close(id, base::fail(kept.error()));
+  close(id, std::move(mark));
+}
+
+void Holder::check_all() {
+  std::vector<uint64_t> ids;
+  ids.reserve(attempts_.size());
+  for (const auto& [id, attempt] : attempts_) ids.push_back(id);
+  for (const auto id : ids) check(id);
+  if (!attempts_.empty()) timer_.start(kCheckEvery);
+}
+
+base::Status Holder::keep_snapshots(const Attempt& attempt, model::Mark& mark) {
+  const auto map = tables_.by_uuid(mark.ranges.front().table);
+  if (!map) return base::fail(Code::no_such_table, "the table was dropped");
+  TRY_ASSIGN(const auto pins, engine_.pin_together(attempt.partitions));
+  const auto now = loop_.now();
+  const auto index_bytes = engine_.status().index.file_bytes;
+  const auto as_of = quorum_.hooks.expiry_time();
+  for (size_t i = 0; i < pins.size(); i++)
+    mark.ranges[i].snapshot =
+        scans_.keep({pins[i], map->name, map->txnseq, now, now, index_bytes, store::kSnapshotMost, as_of});
+  return base::ok();
+}
+
+void Holder::close(uint64_t id, base::Result<model::Mark> reply) {
+  const auto node = attempts_.extract(id);
+  const auto& attempt = node.mapped();
+  pause(attempt, {}, false);
+  budget_.spend(attempt.began, loop_.now());
+  if (attempt.waiting) attempt.waiting(std::move(reply));
+}
+
+}  // namespace cantle::partd::marks

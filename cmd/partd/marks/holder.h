@@ -1,0 +1,66 @@
+// Holder: pauses this server's leaders for the marks that are being taken (lib/proto/marks/hold.h). A table takes part
+// in one mark at a time.
+#pragma once
+
+#include <map>
+
+#include "cmd/partd/kept_scans.h"
+#include "cmd/partd/tables.h"
+#include "cmd/partd/txn/participant.h"
+#include "lib/proto/marks/hold.h"
+
+namespace cantle::partd::marks {
+
+class Holder {
+ public:
+  using Done = std::function<void(base::Result<model::Mark>)>;
+
+  struct Parts {
+    io::Loop& loop;
+    store::Engine& engine;
+    const Tables& tables;
+    QuorumRequests quorum;
+    txn::Participant& transactions;
+    KeptScans& scans;
+  };
+  explicit Holder(const Parts& parts)
+      : loop_(parts.loop),
+        engine_(parts.engine),
+        tables_(parts.tables),
+        quorum_(parts.quorum),
+        transactions_(parts.transactions),
+        scans_(parts.scans) {}
+
+  // `done` may be called before this returns.
+  void step(const model::MarkStepRequest& request, Done done);
+
+ private:
+  struct Attempt {
+    proto::marks::Hold hold;
+    model::MarkRequest request;
+    std::vector<model::PartitionId> partitions;  // one per range of `hold`
+    base::Instant began;
+    Done waiting;
+  };
+  void open(const model::MarkStepRequest& request, Done done);
+  base::Status check_free(const model::MarkRequest& request) const;
+  std::optional<proto::marks::LeaderState> leader_state(const model::PartitionId& partition) const;
+  void raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt);
+  void pause(const Attempt& attempt, base::Instant quiet_until, bool hold);
+  void check(uint64_t id);
+  void check_all();
+  base::Status keep_snapshots(const Attempt& attempt, model::Mark& mark);
+  void close(uint64_t id, base::Result<model::Mark> reply);
+
+  io::Loop& loop_;
+  store::Engine& engine_;
+  const Tables& tables_;
+  QuorumRequests quorum_;
+  txn::Participant& transactions_;
+  KeptScans& scans_;
+  std::map<uint64_t, Attempt> attempts_;
+  proto::marks::PauseBudget budget_;
+  io::Timer timer_{loop_, [this] { check_all(); }};
+};
+
+}  // namespace cantle::partd::marks

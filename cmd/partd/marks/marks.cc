@@ -1,0 +1,126 @@
+#include "cmd/partd/marks/marks.h"
+
+#include <utility>
+
+#include "lib/base/printable.h"
+#include "lib/model/access/policy.h"
+#include "lib/model/fence.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd::marks {
+
+using base::Code;
+
+namespace {
+
+constexpr uint32_t kStepGraceMs = 100;
+
+void answer(const rpc::Responder& responder, const base::Result<model::Mark>& mark) {
+  mark ? responder.ok(wire::encode(*mark)) : responder.fail(mark.error());
+}
+
+base::Status check_request(const model::MarkRequest& request, const rpc::Caller& caller) {
+  if (request.tables.empty() || (request.snapshots && request.tables.size() > 1))
+    return base::fail(Code::invalid, "a mark needs at least one table, and exactly one for snapshots");
+  std::set<std::string_view> names;
+  for (const auto& table : request.tables) {
+    if (const auto& who = caller.principal;
+        who && !who->permissive && !who->is_operator && !who->reads.contains(table.name)) {
+      base::Error denied(Code::denied, "mark requires the reader role on table " + base::excerpt(table.name));
+      denied.detail = rpc::kForbidden;
+      return base::fail(std::move(denied));
+    }
+    if (request.fence != 0 && table.keys != model::Interval{})
+      return base::fail(Code::invalid, "a fence applies to a whole table");
+    if (table.keys.empty() || !names.insert(table.name).second)
+      return base::fail(Code::invalid, "table " + base::excerpt(table.name) + " is named twice or has no keys");
+  }
+  return base::ok();
+}
+
+}  // namespace
+
+void Marks::add_handlers(rpc::Server& server) {
+  const auto handle = [&](const char* method, auto serve) {
+    server.handle(method, [this, serve](const rpc::Call& call, const rpc::Responder& responder) {
+      if (const auto served = (this->*serve)(call, responder); !served) responder.fail(served.error());
+    });
+  };
+  handle("mark", &Marks::take);
+  handle("fence", &Marks::take);
+  handle("mark.step", &Marks::step);
+  handle("scan.keep", &Marks::keep);
+}
+
+base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {
+  TRY_ASSIGN(auto request, wire::decode<model::MarkRequest>(call.params));
+  TRY(check_request(request, call.caller));
+  TRY(check_fence(request, call.method == "fence"));
+  TRY_ASSIGN(auto servers, servers_of(request));
+  request.lapse_ms = std::clamp(request.lapse_ms, model::kMarkLapseMinMs, model::kMarkLapseMaxMs);
+  const auto taking =
+      std::make_shared<Taking>(Taking{{request.tables, std::move(servers)}, loop_.random().u64(), request, responder});
+  send(taking, taking->taker.start());
+  return base::ok();
+}
+
+base::Status Marks::check_fence(const model::MarkRequest& request, bool wanted) const {
+  if (wanted != (request.fence != 0))
+    return base::fail(Code::invalid, "the field 'fence' is required by the method fence, and not allowed in mark");
+  if (wanted && storage_.identity().format < model::kFenceFormat)
+    return base::fail(Code::invalid, "a standby needs cluster format " + std::to_string(model::kFenceFormat) +
+                                         " in both clusters; upgrade all servers, then run zkctl upgrade");
+  return base::ok();
+}
+
+base::Result<std::set<model::ServerId>> Marks::servers_of(const model::MarkRequest& request) {
+  std::set<model::ServerId> servers{peers_.self()};
+  for (const auto& table : request.tables) {
+    const auto map = tables_.installed(table.name);
+    if (!map || map->dropped || map->table != table.uuid)
+      return base::fail(Code::unavailable, "table " + base::excerpt(table.name) + " was dropped, or is not known yet");
+    if (map->replication != model::Replication::quorum)
+      return base::fail(Code::invalid, "marks are for quorum tables, and " + table.name + " is a push table");
+    for (const auto& partition : map->partitions)
+      for (const auto& replica : partition.assignments) servers.insert(replica.server);
+  }
+  return servers;
+}
+
+void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto::marks::Taker::Send>& sends) {
+  for (const auto& each : sends) {
+    model::MarkStepRequest request{taking->id, each.step};
+    if (each.step == model::MarkStep::quiet) request.mark = taking->request;
+    const auto done = [this, alive = alive_.flag(), taking, each](base::Result<model::Mark> reply) {
+      if (!*alive || taking->taker.result()) return;
+      send(taking, taking->taker.on_reply(each, std::move(reply)));
+      if (const auto& result = taking->taker.result()) answer(taking->responder, *result);
+    };
+    if (each.to == peers_.self())
+      loop_.defer([this, alive = alive_.flag(), request, done] {
+        if (*alive) holder_.step(request, done);
+      });
+    else
+      peers_.links().call(each.to, "mark.step", wire::encode(request),
+                          std::chrono::milliseconds(taking->request.lapse_ms + kStepGraceMs),
+                          [done](const base::Result<std::string_view>& bytes) {
+                            done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
+                          });
+  }
+}
+
+base::Status Marks::step(const rpc::Call& call, const rpc::Responder& responder) {
+  TRY_ASSIGN(const auto request, wire::decode<model::MarkStepRequest>(call.params));
+  holder_.step(request, [responder](const base::Result<model::Mark>& mark) { answer(responder, mark); });
+  return base::ok();
+}
+
+base::Status Marks::keep(const rpc::Call& call, const rpc::Responder& responder) {
+  TRY_ASSIGN(const auto request, wire::decode<model::ScanKeepRequest>(call.params));
+  for (const auto snapshot : request.snapshots)
+    if (scans_.find(snapshot, request.table, loop_.now()) && request.release) scans_.let_go(snapshot);
+  responder.ok();
+  return base::ok();
+}
+
+}  // namespace cantle::partd::marks

@@ -1,0 +1,50 @@
+// Marks: the methods `mark`, `fence`, `mark.step` and `scan.keep`.
+//
+// The server that receives a request coordinates the mark (lib/proto/marks/taker.h), so a slow or distant client cannot
+// prolong the pause.
+#pragma once
+
+#include "cmd/partd/alive.h"
+#include "cmd/partd/cluster/peers.h"
+#include "cmd/partd/marks/holder.h"
+#include "cmd/partd/storage.h"
+#include "lib/proto/marks/taker.h"
+
+namespace cantle::partd::marks {
+
+class Marks {
+ public:
+  Marks(const Holder::Parts& parts, Storage& storage, Peers& peers)
+      : loop_(parts.loop),
+        storage_(storage),
+        peers_(peers),
+        tables_(parts.tables),
+        scans_(parts.scans),
+        holder_(parts) {}
+
+  void add_handlers(rpc::Server& server);
+
+ private:
+  struct Taking {
+    proto::marks::Taker taker;
+    uint64_t id = 0;
+    model::MarkRequest request;
+    rpc::Responder responder;
+  };
+  base::Status take(const rpc::Call& call, const rpc::Responder& responder);
+  base::Status check_fence(const model::MarkRequest& request, bool wanted) const;
+  base::Result<std::set<model::ServerId>> servers_of(const model::MarkRequest& request);
+  void send(const std::shared_ptr<Taking>& taking, const std::vector<proto::marks::Taker::Send>& sends);
+  base::Status step(const rpc::Call& call, const rpc::Responder& responder);
+  base::Status keep(const rpc::Call& call, const rpc::Responder& responder);
+
+  io::Loop& loop_;
+  Storage& storage_;
+  Peers& peers_;
+  const Tables& tables_;
+  KeptScans& scans_;
+  Holder holder_;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd::marks

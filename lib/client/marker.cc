@@ -1,0 +1,84 @@
+#include "lib/client/marker.h"
+
+#include <algorithm>
+
+#include "lib/client/await.h"
+#include "lib/model/fence.h"
+#include "lib/model/unknown_method.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::client {
+
+model::MarkRequest mark_request(const std::vector<MapPtr>& tables) {
+  model::MarkRequest request;
+  for (const auto& map : tables) request.tables.push_back({map->name, map->table});
+  return request;
+}
+
+bool is_transient(const base::Error& error) {
+  using enum base::Code;
+  const auto code = error.code;
+  return code == unavailable || code == overloaded || code == outcome_unknown || code == no_quorum ||
+         code == not_leader || code == catching_up || code == stale_route;
+}
+
+base::Status retry_transient(io::Loop& loop, base::Duration timeout, const std::function<base::Status()>& attempt) {
+  const auto deadline = loop.refresh_now() + timeout;
+  for (uint64_t pause_ms = 10;; pause_ms = std::min<uint64_t>(pause_ms * 2, 400)) {
+    auto status = attempt();
+    if (status || !is_transient(status.error()) || loop.refresh_now() >= deadline) return status;
+    loop.run_for(std::chrono::milliseconds(pause_ms + loop.random().below(pause_ms)), [] { return false; });
+  }
+}
+
+base::Result<model::ServerId> any_server(Client& client) {
+  auto servers = client.servers().all();
+  std::erase_if(servers, [](const auto& s) { return !s.live || s.active.role != coord::Role::partd; });
+  if (servers.empty()) return base::fail(base::Code::unavailable, "no partition server is running");
+  return servers[client.loop().random().below(servers.size())].id;
+}
+
+base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
+  // A loaded cluster gets more time for each step.
+  request.lapse_ms = std::min(model::kMarkLapseMinMs << std::min(failures_ / 2, 4U), model::kMarkLapseMaxMs);
+  const auto limit = std::chrono::milliseconds(3 * request.lapse_ms + 2000);
+  client_.loop().refresh_now();
+  if (failures_ > 0)
+    (void)await<base::Nothing>(client_.loop(), kMapTimeout,
+                               [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });
+  auto mark = any_server(client_).and_then([&](const model::ServerId& server) {
+    return await<model::Mark>(client_.loop(), 2 * limit, [&](const auto& done) {
+      client_.call(server, request.fence != 0 ? "fence" : "mark", wire::encode(request), limit,
+                   [done](const base::Result<std::string_view>& bytes) {
+                     done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
+                   });
+    });
+  });
+  failures_ = mark ? 0 : failures_ + 1;
+  if (mark || !is_transient(mark.error())) return mark;
+  return base::fail(base::Code::unavailable, "cannot find a consistent instant: " + mark.error().text);
+}
+
+base::Result<model::Mark> Marker::take(const model::MarkRequest& request, base::Duration timeout) {
+  model::Mark mark;
+  TRY(retry_transient(client_.loop(), timeout, [&]() -> base::Status {
+    TRY_ASSIGN(mark, attempt(request));
+    return base::ok();
+  }));
+  return mark;
+}
+
+base::Result<model::Mark> Marker::fence(const std::vector<MapPtr>& tables, bool closed, base::Duration timeout) {
+  if (tables.empty()) return model::Mark{};
+  auto request = mark_request(tables);
+  TRY_ASSIGN(auto mark, take(request, timeout));
+  for (const auto& range : mark.ranges) request.fence = std::max(request.fence, range.fence);
+  request.fence = model::next_fence(request.fence, closed, client_.loop().random().u64());
+  TRY_ASSIGN(mark, take(request, timeout));
+  for (const auto& range : mark.ranges)
+    if (range.fence != request.fence)
+      return base::fail(base::Code::conflict, "another process is fencing these tables; run only one mirror");
+  return mark;
+}
+
+}  // namespace cantle::client

@@ -1,0 +1,40 @@
+// Marker: takes marks (lib/model/mark_messages.h) and sets fences (lib/model/fence.h), for tools. Calls run the
+// client's loop.
+#pragma once
+
+#include <vector>
+
+#include "lib/client/client.h"
+#include "lib/model/mark_messages.h"
+
+namespace cantle::client {
+
+model::MarkRequest mark_request(const std::vector<MapPtr>& tables);
+// True for errors that a later attempt may not meet.
+bool is_transient(const base::Error& error);
+// Repeats `attempt`, with growing pauses, until it succeeds, fails for good or `timeout` has passed.
+base::Status retry_transient(io::Loop& loop, base::Duration timeout, const std::function<base::Status()>& attempt);
+
+// A partition server that is running, chosen at random.
+base::Result<model::ServerId> any_server(Client& client);
+
+class Marker {
+ public:
+  explicit Marker(Client& client) : client_(client) {}
+
+  // model::is_unknown_method(): a server is too old.
+  base::Result<model::Mark> attempt(model::MarkRequest request);
+  base::Result<model::Mark> take(const model::MarkRequest& request, base::Duration timeout);
+  // Gives all partitions one new fence, which every range of the result has. After an error, some may have it.
+  base::Result<model::Mark> fence(const std::vector<MapPtr>& tables, bool closed, base::Duration timeout);
+
+ private:
+  Client& client_;
+  unsigned failures_ = 0;  // consecutive
+};
+
+// Client::batch() for the holder of a closed fence, or with 0 for an ordinary client. `ops` is not empty.
+void fenced_batch(Client& client, const std::string& table, uint64_t fence, std::vector<model::BatchOp> ops,
+                  const WriteOptions& options, Done<model::WriteReply> done);
+
+}  // namespace cantle::client
