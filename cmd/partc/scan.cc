@@ -5,6 +5,7 @@
 #include "cmd/partc/direct.h"
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"
+#include "cmd/partc/instant_scan.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
@@ -125,6 +126,19 @@ class SnapshotGuard {
   std::string cursor_;
 };
 
+// Null if the scan has to take a snapshot of each partition as it reaches it.
+base::Result<std::unique_ptr<InstantScan>> open_instant(Tool& tool, client::Client& client,
+                                                        const model::ScanRequest& request, base::Duration timeout) {
+  TRY_ASSIGN(const auto map, tool.map(request.table, timeout));
+  if (map->replication != model::Replication::quorum) return nullptr;
+  const bool from_leaders = model::is_linearizable(request.level);
+  auto scan = from_leaders ? InstantScan::open(client, map, request, timeout) : nullptr;
+  if (scan && !*scan && map->partitions.size() > 1)
+    warn(std::string("warning: each partition is read at its own instant; ") +
+         (from_leaders ? "upgrade all servers" : "use --level linearizable"));
+  return scan;
+}
+
 // Calls `each` for every record until it says no or `limit` records were given (0: all).
 base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& each) {
   TRY_ASSIGN(auto request, request_of(flags));
@@ -132,6 +146,7 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
   client::PageSource pages;
   std::unique_ptr<Direct> direct;
   std::optional<SnapshotGuard> snapshot;
+  std::unique_ptr<InstantScan> instant;
   if (!flags.direct.empty() && flags.consistent)
     return base::fail(base::Code::usage, "--consistent cannot be combined with --direct");
   if (!flags.direct.empty()) {
@@ -144,7 +159,13 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
       request.level = model::default_read_level(*map, model::Level::majority);
     }
     pages = client::pages_of(*c, timeout);
-    if (flags.consistent) pages = naming(snapshot.emplace(*c, flags.table).following(std::move(pages)));
+    if (flags.consistent) {
+      TRY_ASSIGN(instant, open_instant(tool, *c, request, timeout));
+    }
+    if (instant)
+      pages = naming(std::bind_front(&InstantScan::page, instant.get()));
+    else if (flags.consistent)
+      pages = naming(snapshot.emplace(*c, flags.table).following(std::move(pages)));
   }
   if (!flags.after.empty()) {
     TRY_ASSIGN(auto key, parse_key(flags.after, flags));
