@@ -3,6 +3,7 @@
 
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/lock/run_locked.h"
+#include "cmd/partc/mirror/commands.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/top/top.h"
 #include "cmd/partc/txn.h"
@@ -126,7 +127,9 @@ struct AllFlags {
   TopFlags top;
   BenchFlags bench;
   backup::BackupFlags backup;
+  backup::ArchiveFlags archive;
   backup::RestoreFlags restore;
+  mirror::MirrorFlags mirror;
 };
 
 void add_record_verbs(Verbs& verbs, AllFlags& f) {
@@ -259,7 +262,7 @@ void add_range(CLI::App* sub, ScanFlags& f) {
   sub->add_option("--prefix", f.prefix, "Select only keys with this prefix");
   sub->add_option("--after", f.after, "Resume after this key, in the order of the scan");
   sub->add_option("--limit", f.limit, "Maximum number of records (0: no limit)")->capture_default_str();
-  sub->add_flag("--consistent", f.consistent, "Read one snapshot per partition and report its LSN (quorum tables)");
+  sub->add_flag("--consistent", f.consistent, "Read all partitions at one instant and report their LSNs (quorum tables)");
   sub->add_option("--direct", f.direct, "Read this local data directory instead of asking a server");
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
@@ -423,10 +426,72 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   status->footer("example: partc status --at unix:/run/cantle/partd-p1.sock");
 }
 
+void add_job(CLI::App* sub, JobFlags& f, const char* max_age) {
+  auto* job = sub->add_option("--job", f.name, "Report progress under this name, for zkctl status and the metrics");
+  f.max_age = max_age;
+  sub->add_option("--max-age", f.max_age, "Age of the newest recoverable state at which the job is overdue")
+      ->needs(job)
+      ->capture_default_str();
+}
+
+void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
+  auto* sub = verbs.add("archive", "Store changes continuously, for restore --at", f, backup::run_archive);
+  sub->add_option("dir", f.directory, "Archive directory")->required();
+  auto* tables = sub->add_option("table", f.tables, "Tables (default: all, including later ones)");
+  sub->add_option("--interval", f.interval, "Time between restorable instants")->capture_default_str();
+  sub->add_option("--backup-every", f.backup_every, "Time between the backups that a restore starts from")
+      ->capture_default_str();
+  sub->add_option("--keep", f.keep, "How far back a restore must remain possible")->capture_default_str();
+  auto* once = sub->add_flag("--once", f.once, "Catch up, store one instant and exit");
+  sub->add_flag("--list", f.list, "List the restorable periods and exit")->excludes(tables, once);
+  sub->add_flag("--verify", f.verify, "Like --list, but also check all data")->excludes(tables, once);
+  add_job(sub, f.job, "5m");
+  add_timeout(sub, f, "60s");
+  sub->footer("example: partc archive /backup/cantle --keep 14d --job archive");
+}
+
+void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
+  auto* all = verbs.add("mirror", "Keep quorum tables current in a standby cluster", f, mirror::run_mirror);
+  all->require_subcommand(1);
+  all->footer("example: partc mirror status /var/lib/cantle/mirror");
+  const auto add = [&](const std::string& name, const char* says, const char* arguments) {
+    auto* sub = all->add_subcommand(name, says);
+    sub->callback([&f, name] { f.action = name; });
+    sub->footer("example: partc mirror " + name + " " + arguments);
+    if (name != "open") sub->add_option("dir", f.directory, "The mirror's directory, at the standby site")->required();
+    if (name != "status") add_timeout(sub, f, "30s");
+    return sub;
+  };
+  const char* directory = "/var/lib/cantle/mirror";
+  auto* run = add("run", "Copy the primary's tables to this cluster and follow their changes",
+                  "/var/lib/cantle/mirror --from zk://east1:2181");
+  run->add_option("table", f.tables, "Tables (default: all quorum tables, including later ones)");
+  auto* from = run->add_option("--from", f.from, "Coordination URL of the primary; needed at the first start");
+  run->add_option("--from-cluster", f.from_cluster, "The primary's name (default: as --cluster)")->needs(from);
+  run->add_option("--from-token-file", f.from_token_file, "The primary's token (default: as --token-file)")->needs(from);
+  run->add_option("--interval", f.interval, "Time between instants")->capture_default_str();
+  run->add_option("--replicas", f.replicas, "Replica count of new tables (default: as in the primary, if possible)")
+      ->check(CLI::Range(1, 9));
+  run->add_flag("--once", f.once, "Catch up, apply one instant and exit");
+  add_job(run, f.job, "1m");
+  add("status", "Show the roles of the clusters and the lag", directory);
+  add("switchover", "Exchange primary and standby without losing a write", directory);
+  add("failover", "Promote the standby without the primary, and report the loss", directory);
+  add("failback", "After a failover, update the old primary and switch back to it", directory)
+      ->add_flag("--no-switch", f.no_switch, "Leave the old primary as the standby");
+  auto* open = add("open", "Let clients write to standby tables as they are", "orders --accept-loss");
+  open->add_option("table", f.tables, "Tables")->required();
+  open->add_flag("--accept-loss", f.accept_loss, "Confirm that the tables may be incomplete or inconsistent");
+}
+
 void add_backup_verbs(Verbs& verbs, AllFlags& f) {
-  auto* save = verbs.add("backup", "Back up a table to a directory, online", f.backup, backup::run_backup);
+  auto* save = verbs.add("backup", "Back up one table or all to a directory, online", f.backup, backup::run_backup);
   add_table(save, f.backup);
   save->add_option("dir", f.backup.directory, "Backup directory; later backups in it are incremental");
+  auto* all = save->add_flag("--all", f.backup.all, "Back up every table at the same instant; give only DIR");
+  save->add_option("--keep", f.backup.keep, "With --all: remove backups that are not needed to go back this far")
+      ->needs(all);
+  add_job(save, f.backup.job, "26h");
   save->add_flag("--full", f.backup.full, "Store all records, independently of earlier backups");
   save->add_flag("--verify", f.backup.verify, "Read the backup back; with only DIR, list and check its backups");
   save->add_option("--level", f.backup.level,
@@ -437,11 +502,21 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   save->footer(
       "--timeout applies to the retries of each partition.\nexample: partc backup orders /backup/orders --verify");
 
-  auto* restore = verbs.add("restore", "Restore a backup into a new or empty table", f.restore, backup::run_restore);
-  restore->add_option("dir", f.restore.directory, "Backup directory")->required();
+  auto* restore = verbs.add("restore", "Restore a backup or an archived time into new or empty tables", f.restore, backup::run_restore);
+  restore->add_option("dir", f.restore.directory, "Backup or archive directory")->required();
   restore->add_option("--as", f.restore.table, "Table name (default: as in the backup)");
   restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")
       ->check(CLI::Range(1, INT32_MAX));
+  restore
+      ->add_option_function<std::string>(
+          "--at", [&f](const std::string& text) { f.restore.at = text; },
+          "Restore the last instant at or before this time (2026-03-01T14:05:00Z, '5m ago')")
+      ->excludes("--backup");
+  restore->add_option("--table", f.restore.tables, "Restore this table of an archive; may be repeated (default: all)")
+      ->allow_extra_args(false);
+  restore->add_option_function<std::string>(
+      "--prefix", [&f](const std::string& text) { f.restore.prefix = text; }, "Restore only keys with this prefix");
+  add_hex(restore, f.restore);
   restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")
       ->check(CLI::Range(1, 9));
   restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
@@ -501,6 +576,8 @@ int main(int argc, char** argv) {
   add_watch_verb(verbs, flags.watch);
   add_lock_verb(verbs, flags.lock);
   add_backup_verbs(verbs, flags);
+  add_archive_verb(verbs, flags.archive);
+  add_mirror_verbs(verbs, flags.mirror);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {

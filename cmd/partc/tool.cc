@@ -22,7 +22,10 @@ namespace cantle::partc {
 using base::Code;
 
 struct Tool::Parts {
-  io::Loop loop;  // built first, dies last
+  explicit Parts(io::Loop* shared)
+      : own_loop(shared == nullptr ? std::make_unique<io::Loop>() : nullptr), loop(own_loop ? *own_loop : *shared) {}
+  std::unique_ptr<io::Loop> own_loop;  // built first, dies last
+  io::Loop& loop;
   std::unique_ptr<coord::SyncSession> coord;
   std::unique_ptr<client::CoordServers> servers;
   rpc::Identity identity;
@@ -36,7 +39,8 @@ struct Tool::Parts {
   std::unique_ptr<client::Client> client;
 };
 
-Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags), parts_(std::make_unique<Parts>()) {}
+Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags), parts_(std::make_unique<Parts>(nullptr)) {}
+Tool::Tool(const daemon::GlobalFlags& flags, io::Loop& loop) : flags_(flags), parts_(std::make_unique<Parts>(&loop)) {}
 Tool::~Tool() = default;
 
 io::Loop& Tool::loop() { return parts_->loop; }

@@ -39,6 +39,8 @@ struct CommonFlags {
 class Tool {
  public:
   explicit Tool(const daemon::GlobalFlags& flags);
+  // For another cluster in the same process.
+  Tool(const daemon::GlobalFlags& flags, io::Loop& loop);
   ~Tool();
   Tool(const Tool&) = delete;
   Tool& operator=(const Tool&) = delete;

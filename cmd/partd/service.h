@@ -58,6 +58,8 @@ class Service {
   Quorum* quorum() const;
   Serving* serving() const { return serving_.get(); }
   rpc::Server& server() { return server_; }
+  coord::Session* session() const { return session_.get(); }
+  const coord::Layout& layout() const { return layout_; }
   const store::Executor& executor() const { return storage_.executor(); }
   size_t unanswered() const;  // writes to push tables
 

@@ -1,6 +1,7 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
 #include <CLI/CLI.hpp>
 
+#include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/recover/command.h"
@@ -63,6 +64,7 @@ struct AllFlags {
   RecoverApplyFlags recover_apply;
   MdFlags join, leave;
   StatusFlags status;
+  JobsFlags jobs;
   StorageFlags storage;
   SecurityFlags security;
   setup::CertFlags cert;
@@ -440,6 +442,10 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   status->add_flag("--html", f.status.html, "Print a self-contained HTML page instead of text or JSON");
   add_timeout(status, f.status.timeout);
   status->footer("example: zkctl status -x || mail -s cantle operator");
+
+  auto* jobs = verbs.add(&app, "jobs", "List the backup, archive and mirror jobs", f.jobs, zkctl::jobs);
+  jobs->add_option("--remove", f.jobs.remove, "Forget a job that no longer runs");
+  jobs->footer("example: zkctl jobs");
 
   auto* fsck =
       verbs.add(&app, "fsck", "Check consistency; exit with status 2 if there are problems", f.fsck, zkctl::fsck);

@@ -6,6 +6,7 @@
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/world.h"
+#include "lib/model/job.h"
 #include "lib/rpc/access/guard.h"
 
 namespace cantle::zkctl {
@@ -50,6 +51,7 @@ struct Overview {
   std::vector<TableSummary> tables;
   std::vector<OpEntry> operations;
   StaleNodes stale;
+  std::vector<model::Job> jobs;
   std::vector<DataCondition> conditions;
   std::vector<Problem> problems;
 };

@@ -1,6 +1,7 @@
 // status: the cluster at a glance, and what is wrong with it.
 #include <algorithm>
 
+#include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/page/status_page.h"
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/problems.h"
@@ -8,6 +9,7 @@
 #include "cmd/zkctl/world.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::zkctl {
 
@@ -114,8 +116,10 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   if (auto operations = operations_in(tool, maps)) o.operations = std::move(*operations);
   TRY_ASSIGN(o.stale, stale_nodes(tool, o.nodes));
   TRY_ASSIGN(o.routegen_stopped, routegen_stopped(tool));
+  TRY_ASSIGN(o.jobs, read_jobs(tool));
   o.now = tool.loop().wall_ms();
   find_problems(o);
+  find_recovery_problems(o);
   return o;
 }
 
@@ -239,6 +243,7 @@ const char* table_state(const TableSummary& t) {
   if (!t.entry.config) return "damaged";
   if (t.entry.config->dropped) return "dropped";
   if (!t.map) return "no map";
+  if (t.map->options.contains(model::kRestoringOption)) return "restore incomplete";
   const auto n = t.map->partitions.size();
   if (t.unavailable == n) return "unavailable";
   if (t.unavailable > 0) return "unavailable in part";
@@ -277,6 +282,8 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster));
   print_nodes(o);
   print_tables(o);
+  if (!o.jobs.empty()) daemon::print_line("jobs");
+  if (!o.jobs.empty()) print_jobs(o.jobs, o.now, daemon::Format::table, "  ");
   if (!o.operations.empty()) daemon::print_line("operations");
   for (const auto& op : o.operations)
     daemon::print_line("  " + op.what + " " + op.table + " region " + to_string(op.region) + " " + op.detail + "  " +

@@ -17,6 +17,7 @@
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/operation.h"
+#include "lib/model/restore_marker.h"
 #include "lib/model/space/point.h"
 #include "lib/route/goals.h"
 
@@ -582,6 +583,7 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
                                                             {"partitions", map->partitions.size()}};
   for (const auto& rule : model::option_rules())
     if ((rule.name != model::kHashOption || map->keyspace == model::Keyspace::hash) &&
+        (rule.name != model::kRestoringOption || map->options.contains(model::kRestoringOption)) &&
         (!rule.name.starts_with(route::kGroupOption) || map->options.contains(route::kGroupOption)))
       members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
   daemon::print_object(tool.format(), members);

@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/apply_parts.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/restore_marker.h"
 #include "lib/model/table_config.h"
 #include "lib/model/validate.h"
 
@@ -89,8 +90,8 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 
 base::Status apply(Draft& draft, const ops::SetOption& op) {
   if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
-  const bool leaves_group = op.name == "group" && !op.value;  // there is no default group
-  if (!leaves_group) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
+  const bool has_no_default = op.name == "group" || op.name == kRestoringOption;
+  if (op.value || !has_no_default) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
   TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
   if (op.value)
     draft.file.options[op.name] = *op.value;
@@ -152,7 +153,9 @@ base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> op
   draft.file.changes.push_back(context.change);
   if (draft.file.changes.size() > kChangeIdsMax) draft.file.changes.erase(draft.file.changes.begin());
   for (const auto& op : operations) {
-    draft.file.format = std::max(draft.file.format, format_needed(op));
+    // Old clients can use a restored table once its marker is gone.
+    if (const auto* set = std::get_if<ops::SetOption>(&op); set == nullptr || set->name != kRestoringOption)
+      draft.file.format = std::max(draft.file.format, format_needed(op));
     auto done = std::visit([&](const auto& x) { return detail::apply(draft, x); }, op);
     if (!done) return base::fail(std::move(done).error().wrap(operation_name(op)));
   }

@@ -7,6 +7,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/expiry.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::model {
 namespace {
@@ -176,6 +177,7 @@ constexpr std::array kOptions = {
         "tombstone_grace", "86400", "seconds for which tombstones are kept at least (0: forever)", {}, 3, 0, 315360000},
     OptionRule{
         "ttl", "never", "time to live of records that are written without one", {}, kTtlFormat, 0, kTtlMaxMs, true},
+    OptionRule{kRestoringOption, "", "set by partc restore while the table is incomplete", {}, kRestoringFormat},
 };
 
 std::optional<uint64_t> parse_scaled(std::string_view text) {
@@ -229,6 +231,9 @@ base::Status validate_option(std::string_view name, std::string_view value) {
   for (const auto& rule : kOptions) {
     if (rule.name != name) continue;
     if (name == "group") return validate_group(value);
+    if (name == kRestoringOption && !parse_restore_marker(value))
+      return base::fail(base::Code::invalid, "option restoring is set by partc restore, and can only be unset");
+    if (name == kRestoringOption) return base::ok();
     if (rule.duration) return validate_duration(rule, value);
     if (rule.values.empty()) return validate_number(rule, value);
     if (std::find(rule.values.begin(), rule.values.end(), value) != rule.values.end()) return base::ok();

@@ -34,7 +34,7 @@ survives_destruction() {
   until [ -s reshaped ] && ((last >= 3)); do
     last=$((last + 1))
     cp acknowledged "before.$last"
-    partc backup t dir --json | jq -e .consistent
+    partc backup t dir --json | jq -e --arg mode "$1" '.consistent == ($mode == "quorum")'
   done
   assert_equal "$(<reshaped)" 0
   touch stop

@@ -1,7 +1,12 @@
-// Backup manifests and data files. The input is also given valid checksums, so that it reaches the parsers.
+// Backup manifests, data files, segments, mirror states and times. The input is also given valid checksums, so that it
+// reaches the parsers.
 #include <cstdint>
 
 #include "cmd/partc/backup/chain.h"
+#include "cmd/partc/backup/segment.h"
+#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc/mirror/state.h"
+#include "lib/base/bytes.h"
 #include "lib/base/check.h"
 
 namespace {
@@ -21,6 +26,21 @@ void read_data(const std::string& bytes, backup::DataSummary summary) {
   });
 }
 
+void read_segment(const std::string& bytes) {
+  const auto reader = backup::SegmentReader::open(
+      "input", [&](uint64_t at, size_t size) { return bytes.substr(at, size); }, bytes.size());
+  if (!reader) return;
+  for (const auto& table : reader->segment().tables)
+    (void)reader->for_each_change(table, [](const backup::Record&) { return base::ok(); });
+}
+
+std::string as_trailer(std::string description) {
+  const auto crc = base::crc32c(description);
+  base::put_u32_be(description, static_cast<uint32_t>(description.size()));
+  base::put_u32_be(description, crc);
+  return description + "CNTLSEG\n";
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -32,5 +52,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   backup::DataSummary summary;
   const auto block = backup::pack_block(input, summary);
   read_data(block, summary);
+  read_segment(input);
+  read_segment(as_trailer(input));
+  read_segment(block +
+               segment_trailer(backup::Segment{.tables = {{.name = "t", .bytes = summary.bytes, .crc = summary.crc}}}));
+  if (const auto state = mirror::parse_state(backup::with_checksum(input)))
+    CHECK(mirror::parse_state(state_text(*state)) == state);
+  if (const auto time = backup::parse_time(input, UINT32_MAX))
+    CHECK(backup::parse_time(backup::instant_text(*time), 0) == time);
   return 0;
 }

@@ -1,41 +1,28 @@
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <ctime>
-
+#include "cmd/partc/backup/archive.h"
 #include "cmd/partc/backup/commands.h"
-#include "cmd/partc/backup/directory.h"
-#include "cmd/partc/backup/meter.h"
-#include "cmd/partc/backup/table_reader.h"
+#include "cmd/partc/backup/table_backup.h"
+#include "cmd/partc/backup/time_text.h"
+#include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
-#include "lib/daemon/output_file.h"
-#include "lib/model/default_levels.h"
+#include "lib/io/loop.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::backup {
 namespace {
 
+using TableBackups = std::map<std::string, std::unique_ptr<TableBackup>>;
+
 const char* kind_of(const Manifest& manifest) { return manifest.base == 0 ? "full" : "incremental"; }
 
-std::string utc_text(uint64_t ms) {
-  const auto seconds = static_cast<time_t>(ms / 1000);
-  tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  char text[40];
-  return {text, std::strftime(text, sizeof text, "%FT%TZ", &parts)};
-}
-
-base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress) {
-  Meter meter(progress, "checked", manifest.records);
-  return directory.verify(manifest, [&](const Record&) {
-    meter.count();
-    return base::ok();
-  });
+daemon::Cell instant_cell(const Manifest& manifest) {
+  return manifest.instant_ms != 0 ? daemon::Cell(instant_text(manifest.instant_ms)) : daemon::Missing{};
 }
 
 base::Result<int> verify_directory(partc::Tool& tool, const std::string& path, bool progress) {
+  if (Archive::exists(path)) return list_archive(tool, path, true);
   TRY_ASSIGN(const auto directory, Directory::open(path));
-  daemon::Printer out(tool.flags().format, {"backup", "table", "kind", "started", "records", "bytes", "state"});
+  daemon::Printer out(tool.flags().format,
+                      {"backup", "table", "kind", "started", "records", "bytes", "state", "instant"});
   bool intact = true;
   for (const auto number : directory.backups()) {
     const auto m = directory.manifest(number);
@@ -47,126 +34,136 @@ base::Result<int> verify_directory(partc::Tool& tool, const std::string& path, b
     const daemon::Missing none;
     if (m)
       out.row({number, m->table.name, kind_of(*m), utc_text(m->started_ms), m->records, m->data.bytes,
-               status ? "ok" : "unusable"});
+               status ? "ok" : "unusable", instant_cell(*m)});
     else
-      out.row({number, none, none, none, none, none, "unusable"});
+      out.row({number, none, none, none, none, none, "unusable", none});
   }
   return intact ? daemon::kExitDone : daemon::kExitFindings;
 }
 
 base::Result<model::Level> backup_level(const BackupFlags& flags, const model::Metadata& map) {
   TRY_ASSIGN(const auto level, partc::parse_level(flags.level));
-  if (level == model::Level::unspecified)
-    return model::default_write_level(map) == model::Level::one ? model::Level::all : model::Level::majority;
-  if (map.replication == model::Replication::quorum)
+  if (level != model::Level::unspecified && map.replication == model::Replication::quorum && !flags.all)
     return base::fail(base::Code::usage, "--level is for push tables; a quorum table is read from its leaders");
   if (!model::is_push_level(level)) return base::fail(base::Code::usage, "--level must be one, majority or all");
   return level;
 }
 
-// Returns the chain that the new backup extends, or an empty one for a full backup.
-base::Result<ChainReader> choose_base(const Directory& directory, const BackupFlags& flags, Manifest& manifest) {
-  if (directory.newest() == 0) return ChainReader();
-  const auto last = directory.manifest(directory.newest());
-  if (last && last->table.name != manifest.table.name)
-    return base::fail(base::Code::conflict, flags.directory + " holds backups of table " + last->table.name +
-                                                "; use one directory per table");
-  if (flags.full || (last && last->table.table != manifest.table.table)) return ChainReader();
-  const auto intact = last.and_then([&](const Manifest& m) { return verify_backup(directory, m, flags.progress); });
-  if (!intact)
-    return base::fail(intact.error().code, intact.error().text + "; pass --full to take an independent backup");
-  TRY_ASSIGN(auto chain, directory.read(*last));
-  if (chain.length() == kChainMax) return ChainReader();
-  manifest.base = last->number;
-  manifest.base_id = last->id;
-  return chain;
+base::Result<std::vector<client::MapPtr>> choose_tables(partc::Tool& tool, const BackupFlags& flags) {
+  client::Rebalancer cluster(tool.coordination(), tool.metadata());
+  if (!flags.all) return cluster.map(flags.table).map([](const auto& map) { return std::vector{map}; });
+  TRY_ASSIGN(auto maps, cluster.maps());
+  std::erase_if(maps, [&](const auto& map) {
+    if (!map->options.contains(model::kRestoringOption)) return false;
+    tool.report(base::Code::conflict, "warning: skipping table " + map->name + ", whose restore is incomplete");
+    return true;
+  });
+  return maps;
 }
 
-DataWriter::WriteAt file_writer(int fd, const std::string& path) {
-  return [fd, path](uint64_t offset, std::string_view bytes) -> base::Status {
-    for (size_t done = 0; done < bytes.size();) {
-      const auto n = ::pwrite(fd, &bytes[done], bytes.size() - done, static_cast<off_t>(offset + done));
-      if (n < 0 && errno != EINTR) return base::fail(base::errno_error("cannot write " + path, errno));
-      if (n > 0) done += static_cast<size_t>(n);
-    }
-    return base::ok();
-  };
-}
-
-// As in a data directory. The manifest has keys too: the partition boundaries.
-constexpr unsigned kBackupFileMode = 0640;
-
-base::Status write_data(TableReader& table, ChainReader previous, const std::string& path, bool progress,
-                        Manifest& manifest) {
-  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, kBackupFileMode));
-  ChainWriter writer(std::move(previous), DataWriter(file_writer(file->fd(), path)));
-  Meter meter(progress, "read", 0);
-  const auto add = [&](const Record& record) {
-    meter.count();
-    return writer.add(record);
-  };
-  while (!table.done()) {
-    const auto checkpoint = writer;
-    TRY(table.read_partition(add, [&] {
-      writer = checkpoint;
-      meter.rewind(writer.records());
-    }));
+// Scans the tables, and brings the quorum tables to one instant. The result lists only those.
+base::Result<Cut> read_tables(partc::Tool& tool, const std::vector<client::MapPtr>& maps, TableBackups& backups,
+                              Capture& capture, base::Duration timeout) {
+  base::Status marked = base::ok();
+  // Marks need new servers, and watches an upgraded cluster.
+  const auto too_old = [&] { return !marked && marked.error().code == base::Code::invalid; };
+  for (const auto& map : maps) {
+    if (map->replication == model::Replication::quorum && !too_old())
+      marked = capture.follow(map, timeout).map([](bool) { return base::Nothing{}; });
+    if (!too_old()) TRY(marked);
+    TRY(backups.at(map->name)->scan(tool));
+    capture.include(map->name, {});
   }
-  TRY(writer.finish(manifest));
-  manifest.consistent = table.consistent();
-  if (::ftruncate(file->fd(), static_cast<off_t>(manifest.data.bytes)) != 0)
-    return base::fail(base::errno_error("cannot write " + path, errno));
-  TRY(file->commit());
-  ::posix_fadvise(file->fd(), 0, 0, POSIX_FADV_DONTNEED);  // makes --verify read from the disk
-  return base::ok();
+  Cut cut{{.time_ms = tool.loop().wall_ms()}, {}};
+  if (marked)
+    marked = client::retry_transient(tool.loop(), timeout, [&]() -> base::Status {
+      TRY_ASSIGN(cut, capture.cut(0));
+      return base::ok();
+    });
+  if (too_old())
+    tool.report(base::Code::invalid,
+                "warning: each partition was read at its own instant; upgrade all servers, then run zkctl upgrade");
+  else
+    TRY(marked);
+  for (size_t i = 0; i < cut.changes.size(); i++)
+    TRY(backups.at(cut.segment.tables[i].name)->roll_forward(cut.changes[i], cut.segment.time_ms));
+  return cut;
 }
 
-void report_backup(partc::Tool& tool, const TableReader& table, const Manifest& m) {
-  for (const auto& server : table.skipped_servers())
-    tool.report(base::Code::unavailable,
-                "warning: server " + server.name +
-                    " could not be read; writes that reached no other replica are not in the backup");
-  if (!m.consistent)
-    tool.report(base::Code::invalid,
-                "warning: a server is too old for snapshots of push tables; a batch written during the backup may be "
-                "incomplete");
-  daemon::print_object(tool.flags().format, {{"backup", m.number},
-                                             {"table", m.table.name},
-                                             {"kind", kind_of(m)},
-                                             {"records", m.records},
-                                             {"puts", m.puts},
-                                             {"deletes", m.deletes},
-                                             {"bytes", m.data.bytes},
-                                             {"consistent", m.consistent}});
+// Records which backups belong together.
+base::Status append_set(Archive& archive, const TableBackups& backups, const Segment& marked) {
+  Cut set{{.number = archive.newest() + 1, .id = base::SystemRandom().u64(), .time_ms = marked.time_ms}, {}};
+  for (const auto& [name, backup] : backups) {
+    const auto& m = backup->manifest();
+    const auto* position = marked.find(name);
+    set.segment.tables.push_back({name, m.table.table, m.table.options, m.number, m.id, set.segment.number, false,
+                                  position != nullptr ? position->cursor : ""});
+  }
+  return archive.append(set);
+}
+
+void report_backups(partc::Tool& tool, const TableBackups& backups, bool as_list) {
+  const std::vector<std::string> columns{"backup",  "table", "kind",       "records", "puts",
+                                         "deletes", "bytes", "consistent", "instant"};
+  std::optional<daemon::Printer> list;
+  if (as_list) list.emplace(tool.flags().format, columns);
+  for (const auto& [name, backup] : backups) {
+    const auto& m = backup->manifest();
+    const std::vector<daemon::Cell> cells{m.number,  name,         kind_of(m),        m.records,      m.puts,
+                                          m.deletes, m.data.bytes, m.instant_ms != 0, instant_cell(m)};
+    std::vector<std::pair<std::string, daemon::Cell>> members;
+    for (size_t i = 0; i < cells.size(); i++) members.emplace_back(columns[i], cells[i]);
+    list ? list->row(cells) : daemon::print_object(tool.flags().format, members);
+  }
+}
+
+base::Status take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
+  const auto& path = flags.all ? flags.table : flags.directory;
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(const auto keep, flags.keep.empty() ? base::Duration{} : daemon::parse_duration(flags.keep));
+  TRY_ASSIGN(auto* client, tool.client());
+  TRY_ASSIGN(const auto maps, choose_tables(tool, flags));
+  std::optional<Archive> archive;
+  if (flags.all) {
+    TRY_ASSIGN(archive, Archive::open_for_writing(path));
+  } else if (Archive::exists(path)) {
+    return base::fail(base::Code::conflict, path + " holds an archive of several tables; use another directory");
+  }
+  TableBackups backups;
+  std::optional<Capture> capture(std::in_place, *client, path);
+  for (const auto& map : maps) {
+    TRY_ASSIGN(const auto level, backup_level(flags, *map));
+    TRY_ASSIGN(backups[map->name],
+               TableBackup::open(map, archive ? archive->table_path(map->name) : path,
+                                 {.full = flags.full, .progress = flags.progress, .level = level, .timeout = timeout}));
+  }
+  TRY_ASSIGN(const auto cut, read_tables(tool, maps, backups, *capture, timeout));
+  capture.reset();
+  for (const auto& [name, backup] : backups) {
+    if (flags.verify) TRY(backup->verify());
+    TRY(backup->commit());
+  }
+  if (archive) TRY(append_set(*archive, backups, cut.segment));
+  report_backups(tool, backups, flags.all);
+  job.reached(cut.segment.time_ms);
+  if (!archive || flags.keep.empty()) return base::ok();
+  return archive->prune(keep_since(cut.segment.time_ms, keep));
 }
 
 }  // namespace
 
 base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags) {
-  if (flags.directory.empty()) {
-    if (flags.verify && !flags.full && flags.level.empty()) return verify_directory(tool, flags.table, flags.progress);
-    return base::fail(base::Code::usage, "use partc backup TABLE DIR, or partc backup --verify DIR");
-  }
-  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  if (flags.directory.empty() && !flags.all && flags.verify && !flags.full && flags.level.empty())
+    return verify_directory(tool, flags.table, flags.progress);
+  if (flags.directory.empty() != flags.all)
+    return base::fail(base::Code::usage,
+                      "use partc backup TABLE DIR, partc backup --all DIR, or partc backup --verify DIR");
+  TRY_ASSIGN(auto job, partc::Job::open(flags.job, "backup"));
   TRY(tool.require_coordination("backup"));
-  TRY_ASSIGN(auto* client, tool.client());
-  client::Rebalancer cluster(tool.coordination(), tool.metadata());
-  TRY_ASSIGN(const auto map, cluster.map(flags.table));
-  TRY_ASSIGN(const auto level, backup_level(flags, *map));
-  TRY_ASSIGN(const auto directory, Directory::open_for_writing(flags.directory));
-
-  Manifest manifest;
-  base::SystemRandom random;
-  manifest.number = directory.highest_number() + 1;
-  manifest.id = model::Id128<Manifest>::draw(random).view();
-  manifest.started_ms = base::SystemClock().wall_ms();
-  describe_table(*map, manifest);
-  TRY_ASSIGN(auto previous, choose_base(directory, flags, manifest));
-  TableReader table(*client, cluster, map, level, timeout);
-  TRY(write_data(table, std::move(previous), directory.data_path(manifest.number), flags.progress, manifest));
-  if (flags.verify) TRY(verify_backup(directory, manifest, flags.progress));
-  TRY(daemon::replace_file(directory.manifest_path(manifest.number), manifest_text(manifest), kBackupFileMode));
-  report_backup(tool, table, manifest);
+  const auto status = take_backup(tool, flags, job);
+  job.set_problem(status ? "" : status.error().text);
+  job.report(tool);
+  TRY(status);
   return daemon::kExitDone;
 }
 

@@ -4,8 +4,9 @@
 
 namespace cantle::backup {
 
-base::Result<ChainReader> ChainReader::open(std::vector<DataReader> files) {
+base::Result<ChainReader> ChainReader::open(std::vector<DataReader> files, bool with_deletes) {
   ChainReader chain;
+  chain.with_deletes_ = with_deletes;
   chain.files_ = std::move(files);
   for (auto& file : chain.files_) TRY(file.next());
   TRY(chain.find_live());
@@ -26,9 +27,9 @@ base::Status ChainReader::for_each(const RecordSink& sink) {
 }
 
 base::Status ChainReader::pass_key() {
-  for (size_t older = current_ + 1; older < files_.size(); older++)
-    if (const auto* other = files_[older].record(); other != nullptr && other->key == record()->key)
-      TRY(files_[older].next());
+  for (size_t i = 0; i < files_.size(); i++)
+    if (const auto* other = files_[i].record(); i != current_ && other != nullptr && other->key == record()->key)
+      TRY(files_[i].next());
   return files_[current_].next();
 }
 
@@ -37,11 +38,13 @@ base::Status ChainReader::find_live() {
     const Record* first = nullptr;
     for (size_t i = 0; i < files_.size(); i++) {
       const auto* candidate = files_[i].record();
-      if (candidate == nullptr || (first != nullptr && candidate->key >= first->key)) continue;
+      if (candidate == nullptr) continue;
+      const int order = first == nullptr ? -1 : candidate->key.compare(first->key);
+      if (order > 0 || (order == 0 && !outranks(*candidate, *first))) continue;
       first = candidate;
       current_ = i;
     }
-    if (first == nullptr || first->value) return base::ok();
+    if (first == nullptr || first->value || with_deletes_) return base::ok();
     TRY(pass_key());
   }
 }

@@ -13,9 +13,9 @@ constexpr size_t kChainMax = 32;  // bounds memory and restore time
 class ChainReader {
  public:
   // `files` is newest first. The reader starts at the first record.
-  static base::Result<ChainReader> open(std::vector<DataReader> files);
+  static base::Result<ChainReader> open(std::vector<DataReader> files, bool with_deletes = false);
 
-  // Null at the end; never a delete.
+  // Null at the end. A delete only if those were asked for.
   const Record* record() const { return current_ < files_.size() ? files_[current_].record() : nullptr; }
   base::Status next();
   base::Status for_each(const RecordSink& sink);
@@ -27,6 +27,7 @@ class ChainReader {
 
   std::vector<DataReader> files_;
   size_t current_ = 0;
+  bool with_deletes_ = false;
 };
 
 // A key that is in the chain but not in the table is recorded as deleted, so no tombstones are needed.

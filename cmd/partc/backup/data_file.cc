@@ -33,12 +33,18 @@ std::string pack_block(std::string_view records, DataSummary& file) {
   return header + frame;
 }
 
+bool outranks(const Record& a, const Record& b) {
+  return !b.version.none() && std::pair(a.version, !a.value) > std::pair(b.version, !b.value);
+}
+
 base::Status DataWriter::add(const Record& record) {
   wire::Writer out(block_);
-  out.array(record.expires_ms != 0 ? 3 : 2);
+  const uint32_t fields = !record.version.none() ? 4 : record.expires_ms != 0 ? 3 : 2;
+  out.array(fields);
   out.bin(record.key);
   record.value ? out.bin(*record.value) : out.nil();
-  if (record.expires_ms != 0) out.uint(record.expires_ms);
+  if (fields > 2) out.uint(record.expires_ms);
+  if (fields > 3) out.bin(record.version.view());
   return block_.size() < kBlockTarget ? base::ok() : flush();
 }
 
@@ -89,8 +95,12 @@ base::Status DataReader::decode() {
   if (fields > 2 && (!in.uint(&record.expires_ms) || record.expires_ms > model::kExpiresMaxMs))
     return damaged("invalid expiry time");
   // A field that must not be ignored is announced in the manifest.
-  for (; fields > 3; fields--)
+  for (uint32_t field = 3; field < fields; field++) {
+    std::string_view version;
+    if (auto ahead = in; field == 3 && ahead.text(&version))
+      record.version = model::Version::from_bytes(version).value_or(model::Version{});
     if (!in.skip()) return damaged("invalid record field");
+  }
   if (record.key <= record_.key) return damaged("keys are out of order");
   if (record.key.size() > model::kRoutingKeyMax || record.value.value_or("").size() > model::kValueMax)
     return damaged("a record is too large");

@@ -23,8 +23,11 @@ struct Record {
   std::string_view key;                   // routing key
   std::optional<std::string_view> value;  // empty: deleted
   base::WallMs expires_ms = 0;            // 0: never
+  model::Version version{};               // only in archives of push tables, whose changes arrive in any order
   friend bool operator==(const Record&, const Record&) = default;
 };
+// True if both have a version, and `a` replaces `b` even if it was stored earlier.
+bool outranks(const Record& a, const Record& b);
 using RecordSink = std::function<base::Status(const Record&)>;
 
 // Compresses encoded records into the block that follows `file`, and advances `file`.

@@ -1,45 +1,6 @@
 #include "cmd/partc/backup/directory.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <charconv>
-#include <filesystem>
-
 namespace cantle::backup {
-namespace {
-
-std::string file_stem(uint64_t number) {
-  const auto digits = std::to_string(number);
-  return std::string(6 - std::min<size_t>(6, digits.size()), '0') + digits;
-}
-
-base::Result<std::shared_ptr<const int>> open_descriptor(const std::string& path, int flags) {
-  const int fd = ::open(path.c_str(), flags | O_CLOEXEC | O_NONBLOCK, 0660);
-  if (fd < 0) return base::fail(base::errno_error("cannot open " + path, errno));
-  return std::shared_ptr<const int>(new int(fd), [](const int* owned) {
-    ::close(*owned);
-    delete owned;
-  });
-}
-
-base::Result<DataReader::ReadAt> file_reader(const std::string& path) {
-  TRY_ASSIGN(const auto fd, open_descriptor(path, O_RDONLY));
-  return DataReader::ReadAt([fd, path](uint64_t offset, size_t size) -> base::Result<std::string> {
-    std::string bytes(size, '\0');
-    for (size_t done = 0; done < bytes.size();) {
-      const auto n = ::pread(*fd, &bytes[done], size - done, static_cast<off_t>(offset + done));
-      if (n < 0 && errno != EINTR) return base::fail(base::errno_error("cannot read " + path, errno));
-      if (n == 0) bytes.resize(done);
-      if (n > 0) done += static_cast<size_t>(n);
-    }
-    return bytes;
-  });
-}
-
-}  // namespace
 
 base::Result<Directory> Directory::open(const std::string& path) {
   Directory directory(path);
@@ -50,51 +11,26 @@ base::Result<Directory> Directory::open(const std::string& path) {
 }
 
 base::Result<Directory> Directory::open_for_writing(const std::string& path) {
-  std::error_code error;
-  const bool created = std::filesystem::create_directories(path, error);
-  if (error) return base::fail(base::errno_error("cannot create directory " + path, error.value()));
-  // This fails only on file systems without modes. Each file is created with a restricted mode as well.
-  if (created)
-    std::filesystem::permissions(path, std::filesystem::perms::others_all | std::filesystem::perms::group_write,
-                                 std::filesystem::perm_options::remove, error);
   Directory directory(path);
-  TRY_ASSIGN(directory.lock_, open_descriptor(path + "/.lock", O_RDWR | O_CREAT));
-  if (::flock(*directory.lock_, LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) return base::fail(base::errno_error("cannot lock " + path, errno));
-    return base::fail(base::Code::conflict, "another backup is writing to " + path + "; wait for it to finish");
-  }
-  if (const auto parent = open_descriptor(path + "/..", O_RDONLY); created && parent) ::fsync(**parent);
+  TRY_ASSIGN(directory.lock_, lock_directory(path));
   TRY(directory.list());
   return directory;
 }
 
 base::Status Directory::list() {
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(path_, error), end; !error && it != end; it.increment(error)) {
-    const auto name = it->path().filename().string();
-    uint32_t number = 0;
-    std::from_chars(name.data(), name.data() + name.size(), number);
-    if (name == file_stem(number) + ".manifest")
-      backups_.insert(number);
-    else if (name != file_stem(number) + ".zst")
-      continue;
-    highest_ = std::max<uint64_t>(highest_, number);
-  }
-  if (error.value() == ENOENT) return base::fail(base::Code::not_found, "directory " + path_ + " does not exist");
-  if (error) return base::fail(base::errno_error("cannot read backup directory " + path_, error.value()));
+  TRY_ASSIGN(backups_, list_numbered(path_, ".manifest"));
+  TRY_ASSIGN(const auto data, list_numbered(path_, ".zst"));
+  highest_ = std::max(newest(), data.empty() ? 0 : *data.rbegin());
   return base::ok();
 }
 
-std::string Directory::data_path(uint64_t number) const { return path_ + "/" + file_stem(number) + ".zst"; }
-std::string Directory::manifest_path(uint64_t number) const { return path_ + "/" + file_stem(number) + ".manifest"; }
+std::string Directory::data_path(uint64_t number) const { return numbered_path(path_, number, ".zst"); }
+std::string Directory::manifest_path(uint64_t number) const { return numbered_path(path_, number, ".manifest"); }
 
 base::Result<Manifest> Directory::manifest(uint64_t number) const {
   const auto path = manifest_path(number);
   if (!backups_.contains(number)) return base::fail(base::Code::not_found, path + " is missing");
-  TRY_ASSIGN(const auto read_at, file_reader(path));
-  std::error_code ignored;  // the read reports it
-  TRY_ASSIGN(const auto text,
-             read_at(0, std::min<size_t>(std::filesystem::file_size(path, ignored), kManifestBytesMax)));
+  TRY_ASSIGN(const auto text, read_file(path, kManifestBytesMax));
   auto parsed = parse_manifest(text);
   if (!parsed) return base::fail(std::move(parsed).error().wrap(path));
   if (parsed->number != number)
@@ -102,9 +38,9 @@ base::Result<Manifest> Directory::manifest(uint64_t number) const {
   return parsed;
 }
 
-base::Result<ChainReader> Directory::read(const Manifest& last) const {
-  std::vector<DataReader> files;
-  for (auto link = last; files.size() < kChainMax;) {
+base::Result<ChainReader> Directory::read(const Manifest& last, std::vector<DataReader> files) const {
+  const size_t limit = files.size() + kChainMax;
+  for (auto link = last; files.size() < limit;) {
     TRY_ASSIGN(auto read_at, file_reader(data_path(link.number)));
     files.emplace_back(data_path(link.number), std::move(read_at), link.data);
     if (link.base == 0) return ChainReader::open(std::move(files));
@@ -114,6 +50,24 @@ base::Result<ChainReader> Directory::read(const Manifest& last) const {
       return base::fail(base::Code::corrupt, manifest_path(link.number) + " belongs to another series of backups");
   }
   return base::fail(base::Code::corrupt, "the chain of backups is too long (limit " + std::to_string(kChainMax) + ")");
+}
+
+// Newest first, so that every remaining backup keeps its base if this is interrupted.
+base::Status Directory::remove_below(uint64_t number) const {
+  auto first = highest_ + 1;
+  for (auto it = backups_.lower_bound(number); it != backups_.end(); ++it) {
+    TRY_ASSIGN(auto link, manifest(*it));
+    while (link.base != 0 && link.base < first) {
+      TRY_ASSIGN(link, manifest(link.base));
+    }
+    first = std::min(first, link.number);
+  }
+  TRY_ASSIGN(const auto data, list_numbered(path_, ".zst"));
+  for (auto it = std::make_reverse_iterator(data.lower_bound(first)); it != data.rend(); ++it) {
+    TRY(remove_file(manifest_path(*it)));
+    TRY(remove_file(data_path(*it)));
+  }
+  return base::ok();
 }
 
 base::Status Directory::verify(const Manifest& last, const RecordSink& sink) const {

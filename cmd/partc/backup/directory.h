@@ -5,6 +5,7 @@
 #include <string>
 
 #include "cmd/partc/backup/chain.h"
+#include "cmd/partc/backup/files.h"
 
 namespace cantle::backup {
 
@@ -15,6 +16,7 @@ class Directory {
   // Creates the directory if necessary and locks out other writers.
   static base::Result<Directory> open_for_writing(const std::string& path);
 
+  const std::string& path() const { return path_; }
   const std::set<uint64_t>& backups() const { return backups_; }
   uint64_t newest() const { return backups_.empty() ? 0 : *backups_.rbegin(); }
   // Also counts data files that have no manifest.
@@ -23,16 +25,19 @@ class Directory {
   std::string manifest_path(uint64_t number) const;
 
   base::Result<Manifest> manifest(uint64_t number) const;
-  base::Result<ChainReader> read(const Manifest& manifest) const;
+  // `files` has later changes, newest first.
+  base::Result<ChainReader> read(const Manifest& manifest, std::vector<DataReader> files = {}) const;
   // Reads and checks every byte that a restore would use, and passes the records to `sink`.
   base::Status verify(const Manifest& manifest, const RecordSink& sink) const;
+  // Removes the backups below `number` that no other backup builds on.
+  base::Status remove_below(uint64_t number) const;
 
  private:
   explicit Directory(std::string path) : path_(std::move(path)) {}
   base::Status list();
 
   std::string path_;
-  std::shared_ptr<const int> lock_;
+  Descriptor lock_;
   std::set<uint64_t> backups_;
   uint64_t highest_ = 0;
 };

@@ -5,6 +5,7 @@
 #include "lib/coord/layout.h"
 #include "lib/model/operation.h"
 #include "lib/model/record.h"
+#include "lib/model/restore_marker.h"
 #include "lib/model/table_config.h"
 
 namespace cantle::backup {
@@ -80,6 +81,7 @@ void describe_table(const model::Metadata& map, Manifest& manifest) {
   table.replication = map.replication;
   table.replicas = map.replicas;
   table.options = map.options;
+  table.options.erase(model::kRestoringOption);
   const size_t step = (map.partitions.size() - 1) / model::kPartitionsAtCreation + 1;
   size_t index = 0;
   for (const auto& partition : map.partitions)
@@ -98,6 +100,7 @@ std::string manifest_text(const Manifest& m) {
   if (m.has_ttl) lines.add("requires", "ttl");
   if (m.base != 0) lines.add("base", m.base).add("base_id", base::to_hex(m.base_id));
   lines.add("started_ms", m.started_ms).add("consistent", m.consistent ? "yes" : "no");
+  if (m.instant_ms != 0) lines.add("instant_ms", m.instant_ms);
   lines.add("records", m.records).add("puts", m.puts).add("deletes", m.deletes);
   lines.add("data_bytes", m.data.bytes).add("data_crc", m.data.crc);
   lines.add("table", m.table.name).add("table_uuid", to_string(m.table.table));
@@ -110,11 +113,16 @@ std::string manifest_text(const Manifest& m) {
   return with_checksum(std::move(text));
 }
 
-base::Result<Manifest> parse_manifest(std::string_view text) {
+base::Result<std::string_view> without_checksum(std::string_view text) {
   const auto body = text.substr(0, text.rfind("sha256: "));
   if (text.substr(body.size()) != checksum_line(body))
     return base::fail(base::Code::corrupt,
                       "checksum mismatch: the file was damaged, edited or copied in text mode; use another copy");
+  return body;
+}
+
+base::Result<Manifest> parse_manifest(std::string_view text) {
+  TRY_ASSIGN(const auto body, without_checksum(text));
   const auto lines = coord::Lines::parse(body);
   TRY_ASSIGN(const auto format, lines.need_number("cantle-backup"));
   if (format != kBackupFormat) return unsupported("backup format " + std::to_string(format));
@@ -129,6 +137,7 @@ base::Result<Manifest> parse_manifest(std::string_view text) {
   TRY_ASSIGN(m.base_id, base::from_hex(m.base != 0 ? lines.get("base_id") : ""));
   TRY_ASSIGN(m.started_ms, lines.need_number("started_ms"));
   m.consistent = lines.get("consistent") == "yes";
+  TRY_ASSIGN(m.instant_ms, lines.number_or("instant_ms", 0));
   TRY_ASSIGN(m.records, lines.need_number("records"));
   TRY_ASSIGN(m.puts, lines.need_number("puts"));
   TRY_ASSIGN(m.deletes, lines.need_number("deletes"));

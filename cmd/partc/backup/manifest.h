@@ -31,6 +31,7 @@ struct Manifest {
   model::Metadata table;                // only the name, UUID, keyspace, replication, replicas and options
   std::vector<std::string> boundaries;  // routing keys between the partitions, ascending
   bool has_ttl = false;                 // some record has an expiry time
+  uint64_t instant_ms = 0;              // the records are the table's at this time; 0: each partition has its own
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 
@@ -42,5 +43,7 @@ std::string manifest_text(const Manifest& manifest);
 base::Result<Manifest> parse_manifest(std::string_view text);
 // Appends the checksum line.
 std::string with_checksum(std::string text);
+// Checks and removes that line.
+base::Result<std::string_view> without_checksum(std::string_view text);
 
 }  // namespace cantle::backup

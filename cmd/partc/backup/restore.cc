@@ -1,64 +1,23 @@
 #include <array>
 #include <bit>
+#include <list>
 #include <utility>
 
-#include "cmd/partc/backup/commands.h"
-#include "cmd/partc/backup/directory.h"
+#include "cmd/partc/backup/batch_writer.h"
 #include "cmd/partc/backup/meter.h"
+#include "cmd/partc/backup/restore_source.h"
 #include "cmd/partc/backup/target.h"
+#include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/bulk/pages.h"
+#include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
-#include "lib/model/expiry.h"
-#include "lib/model/key_mapping.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::backup {
 namespace {
 
-// Writes records with distinct keys in large batches, several at a time.
-class BatchWriter {
- public:
-  BatchWriter(client::Client& client, std::string table, base::Duration timeout)
-      : client_(client), table_(std::move(table)), timeout_(timeout) {}
-
-  base::Status add(std::string_view key, std::string_view value, base::WallMs expires_ms) {
-    batch_.push_back({model::Op::put, std::string(key), std::string(value), model::expiry_field(expires_ms)});
-    bytes_ += key.size() + value.size();
-    return bytes_ < kBytes && batch_.size() < kRecords ? base::ok() : send(kInFlight - 1);
-  }
-  base::Status finish() { return send(0); }
-
- private:
-  static constexpr size_t kBytes = size_t{256} << 10, kRecords = 2048, kInFlight = 8;
-  struct Replies {
-    size_t pending = 0;
-    base::Status status = base::ok();
-  };
-
-  base::Status send(size_t pending_max) {
-    if (!batch_.empty()) {
-      bytes_ = 0;
-      replies_->pending++;
-      client_.loop().refresh_now();
-      client_.batch(table_, std::exchange(batch_, {}),
-                    {.level = model::Level::majority, .timeout = timeout_, .may_divide = true, .ttl_ms = 0},
-                    [replies = replies_](const base::Result<model::WriteReply>& reply) {
-                      replies->pending--;
-                      if (!reply && replies->status) replies->status = base::fail(reply.error());
-                    });
-    }
-    if (!client_.loop().run_for(timeout_ + partc::kSlack, [&] { return replies_->pending <= pending_max; }))
-      return base::fail(base::Code::unavailable, "timed out writing to table " + table_);
-    return replies_->status;
-  }
-
-  client::Client& client_;
-  std::string table_;
-  base::Duration timeout_;
-  std::vector<model::BatchOp> batch_;
-  size_t bytes_ = 0;
-  std::shared_ptr<Replies> replies_ = std::make_shared<Replies>();
-};
+constexpr base::Duration kSaveProgressEvery = std::chrono::seconds(5);
 
 // A sum over records, which does not depend on their order: that differs between keyspaces.
 // Records are grouped by their remaining lifetime, so that those that may expire during the restore can be left out.
@@ -86,31 +45,6 @@ class Digest {
   std::array<base::Hash128, 65> sums_{};
 };
 
-// Returns the digest of the records if --verify needs it.
-base::Result<Digest> check_backup(const Directory& directory, const Manifest& manifest, const RestoreFlags& flags,
-                                  Digest digest) {
-  const auto& mapping = model::key_mapping(manifest.table);
-  Meter meter(flags.progress, "checked", manifest.records);
-  const auto status = directory.verify(manifest, [&](const Record& record) {
-    meter.count();
-    if (flags.verify) digest.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
-    return base::ok();
-  });
-  if (status) return digest;
-  return base::fail(status.error().code,
-                    status.error().text + "; nothing was restored; use another copy or an earlier --backup");
-}
-
-base::Status write_records(const Directory& directory, const Manifest& manifest, BatchWriter writer, bool progress) {
-  const auto& mapping = model::key_mapping(manifest.table);
-  Meter meter(progress, "restored", manifest.records);
-  TRY(directory.verify(manifest, [&](const Record& record) {
-    meter.count();
-    return writer.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
-  }));
-  return writer.finish();
-}
-
 base::Result<Digest> table_digest(const client::PageSource& pages, const std::string& table, Meter meter,
                                   Digest digest) {
   model::ScanRequest request;
@@ -124,38 +58,152 @@ base::Result<Digest> table_digest(const client::PageSource& pages, const std::st
   return digest;
 }
 
+// The restore of one table. Call its steps in order.
+class TableRestore {
+ public:
+  TableRestore(partc::Tool& tool, const RestoreFlags& flags, RestoreSource source, base::Duration timeout)
+      : tool_(tool),
+        flags_(flags),
+        source_(std::move(source)),
+        timeout_(timeout),
+        table_(flags.table.empty() ? source_.manifest.table.name : flags.table),
+        marker_{source_.instant_ms, base::crc32c(source_.manifest.id + source_.prefix), 0} {}
+
+  base::Status check_source() {
+    if (!source_.prefix.empty() && model::dimensions(source_.manifest.table.keyspace) != 0)
+      return base::fail(base::Code::usage, "--prefix cannot be used with spatial table " + source_.manifest.table.name);
+    const auto& mapping = model::key_mapping(source_.manifest.table);
+    Meter meter(flags_.progress, "checked", source_.changes.empty() ? source_.manifest.records : 0);
+    const auto status = source_.for_each([&](const Record& record) {
+      meter.count();
+      records_++;
+      if (flags_.verify) expected_.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
+      return base::ok();
+    });
+    if (status) return status;
+    return base::fail(status.error().code,
+                      status.error().text + "; nothing was restored; use another copy or an earlier --backup or --at");
+  }
+
+  // Refuses a table that has other records, before any table is created.
+  base::Status check_target() {
+    TRY_ASSIGN(const bool exists, table_exists(tool_.metadata(), table_, timeout_));
+    if (!exists) return base::ok();
+    TRY_ASSIGN(const auto map, cluster().map(table_));
+    const auto option = map->options.find(model::kRestoringOption);
+    const auto found = option == map->options.end() ? std::nullopt : model::parse_restore_marker(option->second);
+    if (!found) return prepare_target(tool_, table_, source_.manifest, flags_, timeout_);
+    if (found->time_ms != marker_.time_ms || found->source != marker_.source)
+      return base::fail(base::Code::exists,
+                        "table " + table_ + " holds part of another restore; drop it, or repeat that restore" +
+                            (found->time_ms != 0 ? " with --at " + instant_text(found->time_ms) : ""));
+    marker_ = *found;
+    marked_ = true;
+    tool_.report(base::Code::exists,
+                 "resuming the restore of table " + table_ + " after " + std::to_string(marker_.records) + " records");
+    return base::ok();
+  }
+
+  base::Status prepare() {
+    if (marked_) return base::ok();
+    TRY(prepare_target(tool_, table_, source_.manifest, flags_, timeout_));
+    TRY_ASSIGN(const auto node, tool_.coordination().get(coord::Layout(tool_.flags().cluster).format()));
+    TRY_ASSIGN(const auto format, coord::parse_format(node.value));
+    if (format.format < model::kRestoringFormat) return base::ok();
+    const auto status = set_marker(to_string(marker_));
+    marked_ = status.has_value();
+    // A writer without the operator role can still fill an existing table.
+    return marked_ || status.error().code == base::Code::denied ? base::ok() : status;
+  }
+
+  base::Status write() {
+    const auto status = write_records();
+    if (status) return status;
+    return base::fail(status.error().code,
+                      status.error().text + "; table " + table_ + " is incomplete: " +
+                          (marked_ ? "repeat the command to resume" : "drop it and restore again"));
+  }
+
+  base::Status complete() { return marked_ ? set_marker(std::nullopt) : base::ok(); }
+
+  // False if --verify finds a difference.
+  base::Result<bool> report() {
+    if (flags_.verify) {
+      TRY_ASSIGN(auto* client, tool_.client());
+      TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout_), table_,
+                                                Meter(flags_.progress, "compared", records_), empty_));
+      if (!found.matches(expected_, tool_.loop().wall_ms())) {
+        tool_.report(base::Code::diverged, "table " + table_ + " differs from the backup; check for other writers");
+        return false;
+      }
+    }
+    const auto instant = source_.instant_ms != 0 ? daemon::Cell(instant_text(source_.instant_ms)) : daemon::Missing{};
+    daemon::print_object(
+        tool_.flags().format,
+        {{"table", table_}, {"backup", source_.manifest.number}, {"records", records_}, {"instant", instant}});
+    return true;
+  }
+
+ private:
+  client::Rebalancer cluster() { return {tool_.coordination(), tool_.metadata()}; }
+
+  base::Status set_marker(std::optional<std::string> value) {
+    TRY(cluster().commit(table_, {model::ops::SetOption{model::kRestoringOption, std::move(value)}}));
+    return base::ok();
+  }
+
+  base::Status write_records() {
+    TRY_ASSIGN(auto* client, tool_.client());
+    BatchWriter writer(*client, table_, model::key_mapping(source_.manifest.table), timeout_);
+    Meter meter(flags_.progress, "restored", records_);
+    uint64_t position = 0;
+    auto save_at = tool_.loop().refresh_now() + kSaveProgressEvery;
+    TRY(source_.for_each([&](const Record& record) -> base::Status {
+      meter.count();
+      if (++position <= marker_.records) return base::ok();
+      TRY(writer.add(record));
+      if (!marked_ || tool_.loop().now() < save_at) return base::ok();
+      TRY(writer.finish());
+      marker_.records = position;
+      (void)set_marker(to_string(marker_));  // after a failure, a resumed restore repeats more records
+      save_at = tool_.loop().refresh_now() + kSaveProgressEvery;
+      return base::ok();
+    }));
+    return writer.finish();
+  }
+
+  partc::Tool& tool_;
+  const RestoreFlags& flags_;
+  RestoreSource source_;
+  base::Duration timeout_;
+  std::string table_;
+  model::RestoreMarker marker_;
+  bool marked_ = false;
+  uint64_t records_ = 0;
+  const Digest empty_{base::SystemClock().wall_ms()};
+  Digest expected_ = empty_;
+};
+
 }  // namespace
 
 base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto directory, Directory::open(flags.directory));
-  TRY_ASSIGN(const auto manifest, directory.manifest(flags.number != 0 ? flags.number : directory.newest()));
-  const auto table = flags.table.empty() ? manifest.table.name : flags.table;
-  if (const auto valid = model::validate_table_name(table); !valid)
+  if (const auto valid = model::validate_table_name(flags.table); !valid && !flags.table.empty())
     return base::fail(base::Code::usage, "--as: " + valid.error().text);
-  if (flags.number == 0 && directory.highest_number() > manifest.number)
-    tool.report(base::Code::not_found, "warning: backup " + std::to_string(directory.highest_number()) +
-                                           " has no manifest; restoring backup " + std::to_string(manifest.number));
-  const Digest empty(tool.loop().wall_ms());
-  TRY_ASSIGN(const auto expected, check_backup(directory, manifest, flags, empty));
+  TRY_ASSIGN(auto sources, open_sources(tool, flags));
+  std::list<TableRestore> tables;
+  for (auto& source : sources) TRY(tables.emplace_back(tool, flags, std::move(source), timeout).check_source());
   tool.loop().refresh_now();  // the check may have taken long
   TRY(tool.require_coordination("restore"));
-  TRY(prepare_target(tool, table, manifest, flags, timeout));
-  TRY_ASSIGN(auto* client, tool.client());
-  if (const auto written = write_records(directory, manifest, {*client, table, timeout}, flags.progress); !written)
-    return base::fail(written.error().code,
-                      written.error().text + "; table " + table + " is incomplete: drop it and restore again");
-  if (flags.verify) {
-    TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout), table,
-                                              Meter(flags.progress, "compared", manifest.records), empty));
-    if (!found.matches(expected, tool.loop().wall_ms())) {
-      tool.report(base::Code::diverged, "table " + table + " differs from the backup; check for other writers");
-      return daemon::kExitFindings;
-    }
+  for (const auto step :
+       {&TableRestore::check_target, &TableRestore::prepare, &TableRestore::write, &TableRestore::complete})
+    for (auto& table : tables) TRY((table.*step)());
+  bool same = true;
+  for (auto& table : tables) {
+    TRY_ASSIGN(const bool matches, table.report());
+    same = same && matches;
   }
-  daemon::print_object(tool.flags().format,
-                       {{"table", table}, {"backup", manifest.number}, {"records", manifest.records}});
-  return daemon::kExitDone;
+  return same ? daemon::kExitDone : daemon::kExitFindings;
 }
 
 }  // namespace cantle::backup

@@ -105,7 +105,8 @@ base::Status TableReader::merge(Scans& scans, const RecordSink& sink) {
     }
     if (first == nullptr) return base::ok();
     if (!first->record().deleted.value_or(false))
-      TRY(sink({first->routing_key(), first->record().value, first->record().expires_ms.value_or(0)}));
+      TRY(sink({first->routing_key(), first->record().value, first->record().expires_ms.value_or(0),
+                first->record().version}));
     for (auto& scan : scans)
       if (&scan != first && !scan.done() && scan.routing_key() == first->routing_key()) TRY(advance(scan));
     TRY(advance(*first));

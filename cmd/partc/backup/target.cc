@@ -8,7 +8,6 @@
 #include "lib/route/goals.h"
 
 namespace cantle::backup {
-namespace {
 
 // A dropped table keeps its name until its servers have released it, so this waits for that.
 base::Result<bool> table_exists(client::MdClient& md, const std::string& name, base::Duration timeout) {
@@ -24,6 +23,8 @@ base::Result<bool> table_exists(client::MdClient& md, const std::string& name, b
   return base::fail(base::Code::exists,
                     "dropped table " + name + " is still being removed; check zkctl status and retry");
 }
+
+namespace {
 
 base::Status require_empty(client::Client& client, const std::string& name, base::Duration timeout) {
   model::ScanRequest request;

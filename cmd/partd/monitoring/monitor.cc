@@ -85,6 +85,7 @@ base::Status Monitor::start(const metrics::Flags& flags) {
   set_slow_ms(flags.slow_request_ms);
   service_.server().handle("partition.load",
                            [this](const rpc::Call&, const rpc::Responder& responder) { serve_load(responder); });
+  jobs_.emplace(loop_, *service_.session(), service_.layout()).start(service_.server(), !flags.listen.empty());
   prune_timer_.start(kPruneLoadEvery, kPruneLoadEvery);
   return endpoint_.listen(flags);
 }
@@ -108,6 +109,7 @@ void Monitor::serve_load(const rpc::Responder& responder) {
 void Monitor::collect(metrics::Scrape& scrape) {
   rpc_.collect(scrape);
   load_.collect(scrape);
+  jobs_->collect(scrape);
   scrape.add("cantle_journal_sync_duration_seconds", service_.executor().task_times(store::Lane::journal));
   scrape.add("cantle_index_write_duration_seconds", service_.executor().task_times(store::Lane::apply));
   if (service_.serving() == nullptr) return scrape.add("cantle_ready", false);

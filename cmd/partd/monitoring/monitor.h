@@ -1,8 +1,9 @@
-// Monitor: partd's metrics, slow-request log and partition.load method. It only observes the service.
+// Monitor: partd's metrics, slow-request log, job reports and partition.load method. It only observes the service.
 //
 // Ownership: destroy it before the service.
 #pragma once
 
+#include "cmd/partd/monitoring/job_reports.h"
 #include "cmd/partd/monitoring/load_tracker.h"
 #include "lib/io/timer.h"
 #include "lib/metrics/endpoint.h"
@@ -29,6 +30,7 @@ class Monitor {
   LoadTracker load_{std::bind_front(&Monitor::describe, this)};
   io::Timer prune_timer_{loop_, [this] { load_.prune(); }};
   metrics::RpcMonitor rpc_;
+  std::optional<JobReports> jobs_;
   metrics::Endpoint endpoint_{loop_, "partd", std::bind_front(&Monitor::collect, this)};
 };
 

@@ -1,0 +1,105 @@
+#include "cmd/partc/backup/feed.h"
+
+#include <utility>
+
+#include "lib/model/key_mapping.h"
+#include "lib/model/space/point.h"
+#include "lib/proto/marks/positions.h"
+
+namespace cantle::backup {
+
+// A watch polls again only when its reply has been consumed. Waiting makes the polls few and large.
+constexpr base::Duration kCollectEvery = std::chrono::milliseconds(50);
+constexpr size_t kBacklogBytes = size_t{256} << 10, kEventBytes = 128;
+
+Feed::Feed(client::Client& client, client::MapPtr map, const std::string& cursor, std::string scratch_directory,
+           std::function<void()> collected)
+    : client_(client),
+      map_(std::move(map)),
+      directory_(std::move(scratch_directory)),
+      collected_(std::move(collected)) {
+  open(cursor);
+}
+
+void Feed::open(const std::string& cursor) {
+  watch_ =
+      std::make_unique<client::Watch>(client_, map_->name, model::WatchOptions{.from = cursor}, [this] { on_ready(); });
+}
+
+void Feed::on_ready() {
+  if (backlog_ || !caught_up_) return collect();
+  if (!timer_.active()) timer_.start(kCollectEvery);
+}
+
+void Feed::collect() {
+  if (paused_) return;
+  size_t bytes = 0;
+  while (status_) {
+    const auto next = watch_->next();
+    if (!next && next.error().code == base::Code::unavailable) return open(watch_->cursor());
+    if (!next) status_ = base::fail(next.error());
+    if (!next || !*next) break;
+    const auto& event = **next;
+    caught_up_ = caught_up_ || event.type == model::WatchEvent::Type::synced;
+    if (!event.is_change()) continue;
+    bytes += kEventBytes + event.key.size() + event.value.size();
+    status_ = add(event);
+  }
+  backlog_ = bytes >= kBacklogBytes;
+  check_end();
+  collected_();
+}
+
+base::Status Feed::add(const model::WatchEvent& event) {
+  TRY_ASSIGN(const auto user_key, model::join_point_key(model::dimensions(map_->keyspace), event.point, event.key));
+  const auto key = model::key_mapping(*map_).routing_key(user_key);
+  Record record{key, std::nullopt, 0, ordered() ? model::Version{} : event.version};
+  if (event.type == model::WatchEvent::Type::put) {
+    record.value = event.value;
+    record.expires_ms = event.expires_ms;
+  }
+  const bool later = complete_ || (end_ && !proto::marks::includes(*end_, key, event.version));
+  return (later ? later_ : changes_).add(record);
+}
+
+void Feed::check_end() {
+  if (!end_ || complete_ || !status_) return;
+  const auto position = proto::watch::parse_cursor(watch_->cursor());
+  complete_ = position && proto::marks::has_reached(*position, *end_);
+  // A long poll would not return for log records that change no key.
+  if (!complete_ && caught_up_) catch_up();
+}
+
+void Feed::spill() {
+  if (status_) status_ = changes_.spill();
+  if (status_) status_ = later_.spill();
+}
+
+void Feed::pause(bool paused) {
+  paused_ = paused;
+  collect();
+}
+
+void Feed::catch_up() {
+  caught_up_ = false;
+  watch_->resync();
+  timer_.start({});
+}
+
+void Feed::end_at(proto::watch::Cursor mark) {
+  end_cursor_ = proto::watch::format_cursor(mark);
+  end_ = std::move(mark);
+}
+
+void Feed::end_now() {
+  end_cursor_ = watch_->cursor();
+  complete_ = true;
+}
+
+Feed::Batch Feed::take() {
+  end_.reset();
+  complete_ = false;
+  return {std::exchange(changes_, std::exchange(later_, ChangeSet(directory_))), std::move(end_cursor_)};
+}
+
+}  // namespace cantle::backup

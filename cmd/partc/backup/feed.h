@@ -1,0 +1,62 @@
+// Feed: collects the changes of one table whenever the loop runs, and divides them at a mark.
+#pragma once
+
+#include "cmd/partc/backup/change_set.h"
+#include "lib/client/client.h"
+#include "lib/client/watch/watch.h"
+#include "lib/proto/watch/cursor.h"
+
+namespace cantle::backup {
+
+class Feed {
+ public:
+  // An empty `cursor` starts now. `collected` is called after each batch of changes.
+  Feed(client::Client& client, client::MapPtr map, const std::string& cursor, std::string scratch_directory,
+       std::function<void()> collected);
+
+  const client::MapPtr& map() const { return map_; }
+  bool ordered() const { return map_->replication == model::Replication::quorum; }
+  // An error is final.
+  const base::Status& status() const { return status_; }
+  size_t memory() const { return changes_.memory() + later_.memory(); }
+  void spill();
+
+  // A paused feed collects nothing, so that it holds no change that is later than a mark that is being taken.
+  void pause(bool paused);
+  // Makes caught_up() false until the servers have nothing more to send.
+  void catch_up();
+  bool caught_up() const { return caught_up_; }
+
+  // Keeps the changes after `mark` for the next batch.
+  void end_at(proto::watch::Cursor mark);
+  // For a push table: ends the batch with what has been collected.
+  void end_now();
+  bool complete() const { return complete_; }
+  struct Batch {
+    ChangeSet changes;
+    std::string cursor;  // continues after them
+  };
+  // Once complete.
+  Batch take();
+
+ private:
+  void open(const std::string& cursor);
+  void on_ready();
+  void collect();
+  base::Status add(const model::WatchEvent& event);
+  void check_end();
+
+  client::Client& client_;
+  client::MapPtr map_;
+  std::string directory_;
+  std::function<void()> collected_;
+  ChangeSet changes_{directory_}, later_{directory_};
+  std::optional<proto::watch::Cursor> end_;
+  std::string end_cursor_;
+  base::Status status_ = base::ok();
+  bool paused_ = false, caught_up_ = false, complete_ = false, backlog_ = false;
+  std::unique_ptr<client::Watch> watch_;
+  io::Timer timer_{client_.loop(), [this] { collect(); }};
+};
+
+}  // namespace cantle::backup

@@ -1,0 +1,19 @@
+// Segments on disk.
+#pragma once
+
+#include "cmd/partc/backup/change_set.h"
+#include "cmd/partc/backup/segment.h"
+
+namespace cantle::backup {
+
+// A segment that is not stored yet.
+struct Cut {
+  Segment segment;
+  std::vector<ChangeSet> changes;  // one per table, or none
+};
+
+base::Result<SegmentReader> open_segment(const std::string& path);
+// Replaces the file atomically, and sets the sizes and checksums in the segment.
+base::Status write_segment(const std::string& path, Cut& cut);
+
+}  // namespace cantle::backup

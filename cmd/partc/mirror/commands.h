@@ -1,0 +1,21 @@
+// partc mirror: keeps quorum tables current in a second cluster, and changes the roles of the two.
+#pragma once
+
+#include "cmd/partc/jobs.h"
+#include "cmd/partc/tool.h"
+
+namespace cantle::mirror {
+
+struct MirrorFlags : partc::CommonFlags {
+  std::string action;  // the subcommand
+  std::string directory;
+  std::vector<std::string> tables;
+  std::string from, from_cluster, from_token_file;
+  std::string interval = "500ms";
+  uint32_t replicas = 0;  // 0: as in the primary, if the standby has enough servers
+  bool once = false, no_switch = false, accept_loss = false;
+  partc::JobFlags job{};
+};
+base::Result<int> run_mirror(partc::Tool& tool, const MirrorFlags& flags);
+
+}  // namespace cantle::mirror

@@ -1,0 +1,68 @@
+#include "cmd/partc/mirror/state.h"
+
+#include "cmd/partc/backup/manifest.h"
+#include "lib/base/bytes.h"
+#include "lib/coord/layout.h"
+
+namespace cantle::mirror {
+namespace {
+
+constexpr uint64_t kStateFormat = 1;
+constexpr std::array<const char*, 2> kSitePrefixes{"first_", "second_"};
+
+std::string join_names(const std::set<std::string>& names) {
+  std::string text;
+  for (const auto& name : names) text += (text.empty() ? "" : " ") + name;
+  return text;
+}
+
+base::Result<std::set<std::string>> split_names(std::string_view text) {
+  std::set<std::string> names;
+  while (!text.empty()) {
+    const auto name = text.substr(0, text.find(' '));
+    TRY(model::validate_table_name(name));
+    names.emplace(name);
+    text.remove_prefix(std::min(text.size(), name.size() + 1));
+  }
+  return names;
+}
+
+}  // namespace
+
+std::string state_text(const State& state) {
+  coord::Lines lines;
+  lines.add("cantle-mirror", kStateFormat);
+  for (size_t i = 0; i < state.sites.size(); i++) {
+    const auto& site = state.sites[i];
+    const std::string prefix = kSitePrefixes[i];
+    lines.add(prefix + "coord", base::escape(site.coord)).add(prefix + "cluster", base::escape(site.cluster));
+    lines.add(prefix + "token_file", base::escape(site.token_file)).add(prefix + "uuid", to_string(site.uuid));
+  }
+  lines.add("generation", state.roles.generation).add("phase", to_string(state.roles.phase));
+  lines.add("selected", join_names(state.selected)).add("tables", join_names(state.tables));
+  return backup::with_checksum(lines.text());
+}
+
+base::Result<State> parse_state(std::string_view text) {
+  TRY_ASSIGN(const auto body, backup::without_checksum(text));
+  const auto lines = coord::Lines::parse(body);
+  TRY_ASSIGN(const auto format, lines.need_number("cantle-mirror"));
+  if (format != kStateFormat)
+    return base::fail(base::Code::invalid, "mirror format " + std::to_string(format) + " needs a newer partc");
+  State state;
+  for (size_t i = 0; i < state.sites.size(); i++) {
+    auto& site = state.sites[i];
+    const std::string prefix = kSitePrefixes[i];
+    TRY_ASSIGN(site.coord, base::unescape(lines.get(prefix + "coord")));
+    TRY_ASSIGN(site.cluster, base::unescape(lines.get(prefix + "cluster")));
+    TRY_ASSIGN(site.token_file, base::unescape(lines.get(prefix + "token_file")));
+    TRY_ASSIGN(site.uuid, model::parse_id<model::ClusterUuid>(lines.get(prefix + "uuid")));
+  }
+  TRY_ASSIGN(state.roles.generation, lines.need_number("generation"));
+  TRY_ASSIGN(state.roles.phase, proto::mirror::parse_phase(lines.get("phase")));
+  TRY_ASSIGN(state.selected, split_names(lines.get("selected")));
+  TRY_ASSIGN(state.tables, split_names(lines.get("tables")));
+  return state;
+}
+
+}  // namespace cantle::mirror

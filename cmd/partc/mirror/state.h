@@ -1,0 +1,36 @@
+// The file in which a mirror keeps its clusters and their roles. See cantle-backup(5).
+#pragma once
+
+#include <array>
+#include <set>
+#include <string>
+
+#include "lib/model/ids.h"
+#include "lib/proto/mirror/plan.h"
+
+namespace cantle::mirror {
+
+constexpr size_t kStateBytesMax = size_t{1} << 20;
+
+struct Site {
+  std::string coord{}, cluster{}, token_file{};
+  model::ClusterUuid uuid{};
+  friend bool operator==(const Site&, const Site&) = default;
+};
+
+struct State {
+  std::array<Site, 2> sites{};  // the first primary, and the first standby
+  proto::mirror::Roles roles{};
+  std::set<std::string> selected{};  // empty: all tables
+  // The standby's tables that may be overwritten. While the roles change: the tables that take part.
+  std::set<std::string> tables{};
+  friend bool operator==(const State&, const State&) = default;
+
+  size_t primary() const { return roles.generation % 2; }
+  size_t standby() const { return 1 - primary(); }
+};
+
+std::string state_text(const State& state);
+base::Result<State> parse_state(std::string_view text);
+
+}  // namespace cantle::mirror

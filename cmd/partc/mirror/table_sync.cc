@@ -1,0 +1,93 @@
+#include "cmd/partc/mirror/table_sync.h"
+
+#include "cmd/partc/backup/files.h"
+#include "cmd/partc/bulk/pages.h"
+#include "cmd/partc/formats/format.h"
+#include "lib/daemon/output_file.h"
+#include "lib/io/loop.h"
+#include "lib/proto/marks/positions.h"
+
+namespace cantle::mirror {
+namespace {
+
+// The live records of a table in the order of their routing keys, one page at a time.
+class TableRows {
+ public:
+  TableRows(client::Client& client, const model::Metadata& map, base::Duration timeout)
+      : loop_(client.loop()), pages_(client::pages_of(client, timeout)), mapping_(model::key_mapping(map)) {
+    request_.table = map.name;
+    request_.level = model::Level::linearizable;
+  }
+
+  // Moves to the first or next record.
+  base::Status next() {
+    for (position_++; done() && more_; position_ = 0) {
+      loop_.refresh_now();
+      TRY_ASSIGN(auto page, pages_(request_));
+      rows_ = std::move(page.records);
+      request_.cursor = std::move(page.cursor);
+      more_ = !request_.cursor.empty();
+    }
+    if (!done()) key_ = mapping_.routing_key(row().key);
+    return base::ok();
+  }
+  bool done() const { return position_ >= rows_.size(); }
+  const model::ScanRecord& row() const { return rows_[position_]; }
+  backup::Record record() const { return {key_, row().value, row().expires_ms.value_or(0)}; }
+
+ private:
+  io::Loop& loop_;
+  client::PageSource pages_;
+  const model::KeyMapping& mapping_;
+  model::ScanRequest request_;
+  std::vector<model::ScanRecord> rows_;
+  size_t position_ = 0;
+  bool more_ = true;
+  std::string key_;
+};
+
+}  // namespace
+
+base::Status sync_table(client::Client& source, client::Client& target, const model::Metadata& map,
+                        backup::BatchWriter& writer, base::Duration timeout, const backup::Tick& tick) {
+  TableRows wanted(source, map, timeout), found(target, map, timeout);
+  TRY(wanted.next());
+  TRY(found.next());
+  while (!wanted.done() || !found.done()) {
+    const int order = wanted.done() ? 1 : found.done() ? -1 : wanted.record().key.compare(found.record().key);
+    if (order > 0)
+      TRY(writer.add({found.record().key, std::nullopt}));
+    else if (order < 0 || wanted.record() != found.record())
+      TRY(writer.add(wanted.record()));
+    if (order <= 0) TRY(wanted.next());
+    if (order >= 0) TRY(found.next());
+    TRY(tick());
+  }
+  return writer.finish();
+}
+
+base::Result<uint64_t> export_changed(client::Client& client, const model::Metadata& map, const std::string& cursor,
+                                      const std::string& path, base::Duration timeout) {
+  const auto mark = proto::watch::parse_cursor(cursor);
+  const bool known = mark && mark->table == map.table;
+  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, backup::kBackupFileMode));
+  const auto write = backup::file_writer(file->fd(), path);
+  uint64_t records = 0, bytes = 0;
+  TableRows rows(client, map, timeout);
+  for (;;) {
+    TRY(rows.next());
+    if (rows.done()) break;
+    const auto& row = rows.row();
+    if (known && proto::marks::includes(*mark, rows.record().key, row.version)) continue;
+    std::string line;
+    client::write_entry(client::Format::jsonl, row.key, row.value, &line, model::dimensions(map.keyspace),
+                        row.expires_ms.value_or(0));
+    TRY(write(bytes, line));
+    bytes += line.size();
+    records++;
+  }
+  if (records != 0) TRY(file->commit());
+  return records;
+}
+
+}  // namespace cantle::mirror

@@ -1,0 +1,85 @@
+#include "cmd/partd/monitoring/job_reports.h"
+
+#include <algorithm>
+
+#include "lib/base/printable.h"
+#include "lib/model/access/policy.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd {
+
+constexpr base::Duration kReadJobsEvery = std::chrono::seconds(5);
+
+void JobReports::start(rpc::Server& server, bool export_metrics) {
+  server.handle("job.report", [this](const rpc::Call& call, const rpc::Responder& responder) {
+    if (const auto served = serve(call, responder); !served) responder.fail(served.error());
+  });
+  if (export_metrics) timer_.start(kReadJobsEvery, kReadJobsEvery);
+}
+
+base::Status JobReports::serve(const rpc::Call& call, const rpc::Responder& responder) {
+  if (const auto& who = call.caller.principal;
+      who && !who->permissive && !who->is_operator && !who->reads.contains("*")) {
+    base::Error denied(base::Code::denied, "job.report requires the operator role, or the reader role on all tables");
+    denied.detail = rpc::kForbidden;
+    return base::fail(std::move(denied));
+  }
+  TRY_ASSIGN(auto job, wire::decode<model::Job>(call.params));
+  if (!model::validate_table_name(job.name) || (job.kind != "backup" && job.kind != "archive" && job.kind != "mirror"))
+    return base::fail(base::Code::invalid, "a job needs a name, and the kind backup, archive or mirror");
+  job.problem = base::printable(job.problem.substr(0, model::kJobProblemMax));
+  const auto path = directory_ + "/" + job.name;
+  session_.get(path, nullptr, [this, alive = alive_.flag(), job, path, responder](const auto& node) mutable {
+    if (!*alive) return;
+    if (!node) return node.error().code == base::Code::not_found ? add(job, responder) : responder.fail(node.error());
+    const auto stored = coord::parse_job(job.name, node->value);
+    if (job.instant_ms == 0) job.lag_ms = stored.lag_ms;
+    if (job.instant_ms == 0) job.instant_ms = stored.instant_ms;
+    if (job.gap_ms == 0) job.gap_ms = stored.gap_ms;
+    session_.set(path, coord::job_text(job), node->stat.version,
+                 [responder](const auto& set) { set ? responder.ok() : responder.fail(set.error()); });
+  });
+  return base::ok();
+}
+
+void JobReports::add(const model::Job& job, const rpc::Responder& responder) {
+  session_.create(directory_, "", coord::CreateMode::persistent, [](const auto&) {});  // it may exist
+  session_.children(directory_, nullptr, [this, alive = alive_.flag(), job, responder](const auto& children) {
+    if (!*alive) return;
+    if (!children) return responder.fail(children.error());
+    if (children->names.size() >= model::kJobsMax)
+      return responder.fail({base::Code::too_large, "too many jobs (limit " + std::to_string(model::kJobsMax) +
+                                                        "); remove old ones with zkctl jobs --remove NAME"});
+    session_.create(directory_ + "/" + job.name, coord::job_text(job), coord::CreateMode::persistent,
+                    [responder](const auto& made) { made ? responder.ok() : responder.fail(made.error()); });
+  });
+}
+
+void JobReports::refresh() {
+  if (!session_.connected()) return;
+  session_.children(directory_, nullptr, [this, alive = alive_.flag()](const base::Result<coord::Children>& children) {
+    if (!*alive || (!children && children.error().code != base::Code::not_found)) return;
+    const auto names = children ? children->names : std::vector<std::string>();
+    std::erase_if(jobs_, [&](const auto& job) { return !std::binary_search(names.begin(), names.end(), job.first); });
+    for (const auto& name : names)
+      session_.get(directory_ + "/" + name, nullptr, [this, alive, name](const base::Result<coord::Node>& node) {
+        if (*alive && node) jobs_[name] = coord::parse_job(name, node->value);
+      });
+  });
+}
+
+void JobReports::collect(metrics::Scrape& scrape) const {
+  for (const auto& entry : jobs_) {
+    const auto& job = entry.second;
+    const auto seconds = [&](const char* metric, uint64_t ms) {
+      scrape.add(metric, static_cast<double>(ms) / 1000, {job.name, job.kind});
+    };
+    seconds("cantle_job_instant_timestamp_seconds", job.instant_ms);
+    seconds("cantle_job_gap_timestamp_seconds", job.gap_ms);
+    seconds("cantle_job_max_age_seconds", job.max_age_ms);
+    seconds("cantle_job_lag_seconds", job.lag_ms);
+    scrape.add("cantle_job_failing", !job.problem.empty(), {job.name, job.kind});
+  }
+}
+
+}  // namespace cantle::partd

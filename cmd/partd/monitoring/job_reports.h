@@ -1,0 +1,36 @@
+// JobReports: stores the reports of backups, archives and mirrors in the coordination service, which those jobs may
+// only read, and exports them as metrics.
+#pragma once
+
+#include <map>
+
+#include "cmd/partd/alive.h"
+#include "lib/coord/coord.h"
+#include "lib/coord/job_node.h"
+#include "lib/io/timer.h"
+#include "lib/metrics/scrape.h"
+#include "lib/rpc/server.h"
+
+namespace cantle::partd {
+
+class JobReports {
+ public:
+  JobReports(io::Loop& loop, coord::Session& session, const coord::Layout& layout)
+      : session_(session), directory_(coord::jobs_path(layout)), timer_(loop, [this] { refresh(); }) {}
+
+  void start(rpc::Server& server, bool export_metrics);
+  void collect(metrics::Scrape& scrape) const;
+
+ private:
+  base::Status serve(const rpc::Call& call, const rpc::Responder& responder);
+  void add(const model::Job& job, const rpc::Responder& responder);
+  void refresh();
+
+  coord::Session& session_;
+  std::string directory_;
+  std::map<std::string, model::Job> jobs_;
+  io::Timer timer_;
+  Alive alive_;
+};
+
+}  // namespace cantle::partd

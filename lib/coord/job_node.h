@@ -1,0 +1,16 @@
+// jobs/<name>, persistent: the last report of a job.
+#pragma once
+
+#include "lib/coord/layout.h"
+#include "lib/model/job.h"
+
+namespace cantle::coord {
+
+inline std::string jobs_path(const Layout& layout) { return layout.root() + "/jobs"; }
+
+// `job.problem` has no line break.
+std::string job_text(const model::Job& job);
+// Invalid or missing numbers are 0.
+model::Job parse_job(const std::string& name, std::string_view text);
+
+}  // namespace cantle::coord

@@ -1,0 +1,36 @@
+// The table option that marks a table as incomplete while partc restore fills it, and lets that restore resume.
+#pragma once
+
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace cantle::model {
+
+constexpr const char* kRestoringOption = "restoring";
+constexpr uint32_t kRestoringFormat = 5;
+
+// Written as "TIME-SOURCE-RECORDS".
+struct RestoreMarker {
+  uint64_t time_ms = 0;  // of the state that is being restored
+  uint64_t source = 0;   // a checksum of the backup's identity and the prefix
+  uint64_t records = 0;  // this many of the first records are in the table
+};
+
+inline std::string to_string(const RestoreMarker& m) {
+  return std::to_string(m.time_ms) + "-" + std::to_string(m.source) + "-" + std::to_string(m.records);
+}
+
+inline std::optional<RestoreMarker> parse_restore_marker(std::string_view text) {
+  RestoreMarker marker;
+  const char *at = text.data(), *end = at + text.size();
+  for (auto* number : {&marker.time_ms, &marker.source, &marker.records}) {
+    at = std::from_chars(at, end, *number).ptr;
+    if (at != end) at++;
+  }
+  return to_string(marker) == text ? std::optional(marker) : std::nullopt;
+}
+
+}  // namespace cantle::model

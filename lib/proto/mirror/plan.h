@@ -1,0 +1,50 @@
+// The steps by which the two clusters of a mirror change roles. The caller performs a step, stores after() durably and
+// goes on. Every step can be repeated, so any command can follow a crash.
+//
+// Invariants
+//   * Only the primary's tables are ever opened, and a switchover closes them before the roles change.
+//   * The old primary is overwritten after a failover only once `rejoin` has exported its unreplicated records.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "lib/base/result.h"
+
+namespace cantle::proto::mirror {
+
+enum class Phase : uint8_t {
+  following,
+  switching,  // the primary may be fenced
+  opening,    // a switchover has changed the roles, but the new primary may still be fenced
+  promoting,  // the same for a failover
+  detached,   // after a failover: the standby is stale, and may still accept writes
+};
+std::string_view to_string(Phase phase);
+base::Result<Phase> parse_phase(std::string_view name);
+
+struct Roles {
+  uint64_t generation = 0;  // counts the changes of roles
+  Phase phase = Phase::following;
+  friend bool operator==(const Roles&, const Roles&) = default;
+};
+
+enum class Command : uint8_t { run, switchover, failover, failback, rejoin };
+enum class Step : uint8_t {
+  follow,     // until another command interrupts it
+  wait,       // likewise
+  catch_up,   // copy the missing tables and apply a recent instant
+  announce,   // record which tables are about to be fenced
+  hand_over,  // fence the primary and apply its last changes
+  promote,    // finish applying the last stored instant
+  open,       // let clients write to the primary
+  isolate,    // fence the old primary if it is reachable
+  rejoin,     // fence the old primary and export what the new one lacks
+};
+
+// conflict: the command does not apply in this phase.
+base::Result<std::vector<Step>> plan(Command command, Phase phase);
+Roles after(Roles roles, Step step);
+
+}  // namespace cantle::proto::mirror

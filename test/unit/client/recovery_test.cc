@@ -1,0 +1,220 @@
+// The parts of archives and mirrors that need no cluster, and the rules of marks.
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "cmd/partc/backup/change_set.h"
+#include "cmd/partc/backup/segment.h"
+#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc/mirror/state.h"
+#include "lib/model/fence.h"
+#include "lib/model/restore_marker.h"
+#include "lib/proto/marks/hold.h"
+#include "lib/proto/marks/taker.h"
+
+namespace cantle::backup {
+namespace {
+
+using model::MarkStep;
+using Changes = std::map<std::string, std::optional<std::string>>;
+
+RecordSink collect_into(Changes& changes) {
+  return [&changes](const Record& record) {
+    EXPECT_TRUE(changes.empty() || changes.rbegin()->first < record.key);
+    changes.emplace(record.key, record.value);
+    return base::ok();
+  };
+}
+
+TEST(ChangeSet, keeps_the_last_change_or_the_highest_version_across_spills_and_merges) {
+  for (const bool versioned : {false, true}) {
+    std::mt19937 random(1);
+    ChangeSet set(testing::TempDir());
+    Changes expected, found;
+    std::map<std::string, model::Version> newest;
+    for (uint64_t i = 1; i <= 1500; i++) {
+      const auto key = "k" + std::to_string(random() % 200);
+      const auto value = random() % 4 == 0 ? std::nullopt : std::optional(std::to_string(i));
+      const auto version = versioned ? model::Version::make(1 + (random() % 1000), 0, {}, {i}) : model::Version{};
+      ASSERT_TRUE(set.add({key, value, 0, version}));
+      if (version >= newest[key]) expected[key] = value;
+      newest[key] = std::max(newest[key], version);
+      ASSERT_TRUE(i % 19 != 0 || set.spill());
+    }
+    EXPECT_LT(set.files().value().size(), 16U);
+    ASSERT_TRUE(set.for_each(collect_into(found)));
+    EXPECT_EQ(found, expected);
+  }
+}
+
+base::Result<Changes> read_segment(const std::string& bytes) {
+  const auto read = [&](uint64_t at, size_t size) { return bytes.substr(at, size); };
+  TRY_ASSIGN(const auto reader, SegmentReader::open("7.segment", read, bytes.size()));
+  Changes changes;
+  for (const auto& table : reader.segment().tables) TRY(reader.for_each_change(table, collect_into(changes)));
+  return changes;
+}
+
+TEST(Segment, every_damaged_byte_and_every_truncation_is_refused_by_name) {
+  std::string bytes;
+  Segment segment{.number = 7};
+  for (const std::string name : {"a", "b"}) {
+    DataWriter out([&](uint64_t, std::string_view block) {
+      bytes += block;
+      return base::ok();
+    });
+    ASSERT_TRUE(out.add({name, name == "a" ? std::optional("value") : std::nullopt}) && out.flush());
+    segment.tables.push_back({.name = name, .bytes = out.written().bytes, .crc = out.written().crc});
+  }
+  bytes += segment_trailer(segment);
+  EXPECT_EQ(read_segment(bytes).value(), (Changes{{"a", "value"}, {"b", std::nullopt}}));
+  for (size_t i = 0; i < bytes.size(); i++) {
+    auto flipped = bytes;
+    flipped[i] = static_cast<char>(flipped[i] ^ 4);
+    for (const auto& damaged : {flipped, bytes.substr(0, i), bytes.substr(i + 1)}) {
+      const auto result = read_segment(damaged);
+      ASSERT_FALSE(result) << i;
+      EXPECT_TRUE(result.error().text.starts_with("7.segment")) << result.error().text;
+    }
+  }
+}
+
+TEST(TimeText, accepts_common_forms_and_never_guesses_a_zone_or_unit) {
+  constexpr uint64_t kTime = 1772373900000;
+  EXPECT_EQ(instant_text(kTime + 250), "2026-03-01T14:05:00.250Z");
+  for (const char* text :
+       {"2026-03-01T14:05:00Z", "2026-03-01 14:05Z", "2026-03-01 14:05:00 UTC", "2026-03-01T15:05:00,000400+01:00",
+        "2026-03-01 09:05:00 -0500", "@1772373900", " 1h5m ago "})
+    EXPECT_EQ(parse_time(text, kTime + 3900000).value_or(0), kTime) << text;
+  for (uint64_t ms = kTime + 100; ms < kTime + 1000; ms++) {
+    EXPECT_EQ(parse_time(instant_text(ms), 0).value_or(0), ms);
+    EXPECT_EQ(parse_time("@1772373900." + std::to_string(ms % 1000), 0).value_or(0), ms);
+  }
+  for (const char* text : {"", "2026-03-01 14:05", "2026-02-30T14:05:00Z", "01/03/2026 14:05Z", "5 ago", " ago", "5m",
+                           "@", "1772373900", "99999d ago", "infinite-future", "infinite-past"})
+    EXPECT_FALSE(parse_time(text, kTime)) << text;
+}
+
+TEST(RestoreMarker, is_read_back_and_nothing_else_is_accepted) {
+  EXPECT_EQ(to_string(model::parse_restore_marker("17-0-42").value()), "17-0-42");
+  for (const char* text : {"", "yes", "1-2", "1-2-3-", "1-2-x", "1.2.3"})
+    EXPECT_FALSE(model::parse_restore_marker(text)) << text;
+}
+
+TEST(MirrorState, is_read_back_and_an_edit_is_refused) {
+  mirror::State state{{mirror::Site{"file:///a b\n", "east", "/t"}, mirror::Site{"zk://w:2181", "west"}},
+                      {3, proto::mirror::Phase::promoting},
+                      {},
+                      {"a", "b"}};
+  state.sites[0].uuid.bytes[0] = state.sites[1].uuid.bytes[1] = 1;
+  auto text = state_text(state);
+  EXPECT_EQ(mirror::parse_state(text).value(), state);
+  EXPECT_FALSE(mirror::parse_state(text.replace(text.find("generation: 3"), 13, "generation: 2")));
+}
+
+// Every sequence of commands, each of which may crash after any step or before it has stored the step's result.
+TEST(MirrorPlan, no_crash_lets_a_switchover_lose_writes_or_a_failback_overwrite_them) {
+  using namespace proto::mirror;
+  struct World {
+    uint64_t primary = 0;
+    Phase phase = Phase::following;
+    std::array<bool, 2> open{true, false};
+    bool unexported = false;  // the standby has writes that a failover lost
+    auto key() const { return std::tuple(primary, phase, open, unexported); }
+  };
+  std::vector<World> pending{{}};
+  std::set<decltype(World{}.key())> seen;
+  while (!pending.empty()) {
+    const auto start = pending.back();
+    pending.pop_back();
+    if (!seen.insert(start.key()).second) continue;
+    for (const auto command :
+         {Command::run, Command::switchover, Command::failover, Command::failback, Command::rejoin}) {
+      auto world = start;
+      const auto steps = plan(command, world.phase);
+      for (const auto step : steps.value_or(std::vector<Step>())) {
+        const auto standby = 1 - world.primary;
+        const bool writes_standby = step == Step::follow || step == Step::catch_up || step == Step::hand_over;
+        EXPECT_FALSE(writes_standby && (world.unexported || world.open[standby]));
+        EXPECT_FALSE(step == Step::open && world.open[standby] && !world.unexported);
+        if (step == Step::hand_over || step == Step::open) world.open[world.primary] = step == Step::open;
+        if (step == Step::rejoin) world.open[standby] = world.unexported = false;
+        pending.push_back(world);
+        const auto roles = after({world.primary, world.phase}, step);
+        world = {roles.generation % 2, roles.phase, world.open, world.unexported || step == Step::promote};
+        pending.push_back(world);
+      }
+      EXPECT_TRUE(!steps || world.open[world.primary]);
+    }
+  }
+  EXPECT_GE(seen.size(), 16U);
+}
+
+TEST(Fence, admits_only_its_writer_and_grows) {
+  const auto closed = model::next_fence(0, true, UINT64_MAX), open = model::next_fence(closed, false, 1);
+  EXPECT_TRUE(model::admits(0, 0) && model::admits(closed, closed) && model::admits(open, 0) && open > closed);
+  EXPECT_FALSE(model::admits(closed, 0) || model::admits(open, closed) || model::admits(closed + 2, closed));
+}
+
+TEST(MarkTaker, holds_only_when_every_key_has_a_leader_and_releases_only_after_all_holds) {
+  const model::ServerId p1{"p1"}, p2{"p2"}, p3{"p3"};
+  const model::Mark low{5, {{.keys = {"", "m"}}}}, high{7, {{.keys = {"m", ""}}}};
+  const auto down = base::fail(base::Code::unavailable, "down");
+  proto::marks::Taker taker({{"t", {}}}, {p1, p2, p3});
+  EXPECT_EQ(taker.start().size(), 3U);
+  EXPECT_TRUE(taker.on_reply({p1, MarkStep::quiet}, low).empty());
+  EXPECT_TRUE(taker.on_reply({p3, MarkStep::quiet}, down).empty());
+
+  auto uncovered = taker;
+  for (const auto& send : uncovered.on_reply({p2, MarkStep::quiet}, model::Mark{}))
+    EXPECT_EQ(send.step, MarkStep::cancel);
+  EXPECT_FALSE(uncovered.result().value());
+
+  EXPECT_EQ(taker.on_reply({p2, MarkStep::quiet}, high).size(), 2U);
+  EXPECT_TRUE(taker.on_reply({p2, MarkStep::hold}, high).empty());
+  EXPECT_EQ(taker.on_reply({p1, MarkStep::hold}, low).at(0).step, MarkStep::release);
+  EXPECT_TRUE(taker.on_reply({p1, MarkStep::release}, low).empty());
+
+  auto unconfirmed = taker;
+  unconfirmed.on_reply({p2, MarkStep::release}, down);
+  EXPECT_FALSE(unconfirmed.result().value());
+
+  taker.on_reply({p2, MarkStep::release}, high);
+  EXPECT_EQ(taker.result().value().value().ranges.at(1).server, p2);
+}
+
+TEST(MarkHold, waits_for_locks_and_commits_and_confirms_only_an_unchanged_log) {
+  using proto::marks::LeaderState;
+  const base::Instant now{};
+  const model::LogPoint end{{1}, {10}}, later{{1}, {11}};
+  const LeaderState idle{end, 0, true, false}, locked{end, 0, true, true}, busy{end, 0, false, false};
+  proto::marks::Hold hold({{}}, {}, now);
+  EXPECT_FALSE(hold.check({locked}, now).value());
+  EXPECT_FALSE(hold.begin(MarkStep::hold, now));
+  EXPECT_TRUE(hold.check({busy}, now).value());
+  ASSERT_TRUE(hold.begin(MarkStep::hold, now));
+  EXPECT_FALSE(hold.check({locked}, now));
+  EXPECT_FALSE(hold.check({busy}, now).value());
+  EXPECT_TRUE(hold.check({idle}, now).value());
+  EXPECT_FALSE(hold.check({}, hold.lapses_at()));
+  ASSERT_TRUE(hold.begin(MarkStep::release, now));
+  EXPECT_FALSE(hold.check({std::nullopt}, now));
+  EXPECT_FALSE(hold.check({LeaderState{later, 0, true, false}}, now));
+  EXPECT_TRUE(hold.check({idle}, now).value());
+}
+
+TEST(MarkHold, back_to_back_marks_get_a_quarter_of_the_time) {
+  using namespace std::chrono_literals;
+  proto::marks::PauseBudget budget;
+  base::Duration paused{};
+  for (base::Instant now{}; now.since_boot < 100s; now = now + 100ms) {
+    if (!budget.allows(now)) continue;
+    budget.spend(now, now + 100ms);
+    paused += 100ms;
+  }
+  EXPECT_GE(paused, 25s);
+  EXPECT_LE(paused, 26s);
+}
+
+}  // namespace
+}  // namespace cantle::backup
