@@ -223,3 +223,28 @@ groups:
         annotations:
           summary: "The certificate ({{ $labels.certificate }}) of {{ $labels.instance }} expires within 14 days"
           description: "Replace the file and reload the daemon; see cantle-security(7)."
+
+      - alert: CantleJobOverdue
+        expr: >
+          time() - max without (instance) (cantle_job_instant_timestamp_seconds)
+          > max without (instance) (cantle_job_max_age_seconds)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest state of {{ $labels.kind }} {{ $labels.name }} is too old"
+          description: "Run zkctl status and read the job's log."
+
+      - alert: CantleJobFailing
+        expr: max without (instance) (cantle_job_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} job {{ $labels.name }} is failing"
+          description: "zkctl status shows the error."
+
+      - alert: CantleJobGap
+        expr: time() - max without (instance) (cantle_job_gap_timestamp_seconds > 0) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} job {{ $labels.name }} lost changes and had to copy a table again"
+          description: "Keep the job running; partc archive --list shows the restorable periods."

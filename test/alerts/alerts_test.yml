@@ -390,3 +390,37 @@ tests:
             exp_annotations:
               summary: The certificate (own) of bad expires within 14 days
               description: Replace the file and reload the daemon; see cantle-security(7).
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_job_instant_timestamp_seconds{instance="p1",name="bad",kind="mirror"}', values: 60x90}
+      - {series: 'cantle_job_instant_timestamp_seconds{instance="p2",name="bad",kind="mirror"}', values: 60x90}
+      - {series: 'cantle_job_instant_timestamp_seconds{instance="p1",name="good",kind="mirror"}', values: 0+60x90}
+      - {series: 'cantle_job_max_age_seconds{instance="p1",name="bad",kind="mirror"}', values: 60x90}
+      - {series: 'cantle_job_max_age_seconds{instance="p1",name="good",kind="mirror"}', values: 60x90}
+      - {series: 'cantle_job_failing{instance="p1",name="bad",kind="backup"}', values: 1x90}
+      - {series: 'cantle_job_failing{instance="p1",name="good",kind="backup"}', values: 0x90}
+      - {series: 'cantle_job_gap_timestamp_seconds{instance="p1",name="bad",kind="archive"}', values: 600x90}
+      - {series: 'cantle_job_gap_timestamp_seconds{instance="p1",name="good",kind="archive"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleJobOverdue
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {name: bad, kind: mirror, severity: critical}
+            exp_annotations:
+              summary: The newest state of mirror bad is too old
+              description: Run zkctl status and read the job's log.
+      - alertname: CantleJobFailing
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {name: bad, kind: backup, severity: warning}
+            exp_annotations:
+              summary: The backup job bad is failing
+              description: zkctl status shows the error.
+      - alertname: CantleJobGap
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {name: bad, kind: archive, severity: warning}
+            exp_annotations:
+              summary: The archive job bad lost changes and had to copy a table again
+              description: Keep the job running; partc archive --list shows the restorable periods.

@@ -46,14 +46,14 @@ host_works() {
   for pid in "${STARTED[@]}"; do kill -0 "$pid"; done
 }
 
-@test "the commands of all units run side by side with every example setting enabled" {
+@test "the commands of all daemon units run side by side with every example setting enabled" {
   install_config
   "$ROOT/test/lib/example_config.sh" etc/cantle "$ADDRESS"
   zkctl init
   start_unit mdserver@ m1
   local unit
   for unit in "$ROOT"/systemd/*.service; do
-    [[ $unit == */mdserver@.service ]] || start_unit "$(basename "$unit" .service)" p1
+    [[ $unit == */mdserver@.service || $unit == */partc-* ]] || start_unit "$(basename "$unit" .service)" p1
   done
   wait_for 30 grep -q ' ready ' httpgate.log
   wait_for 30 grep -q ' ready ' respgate.log
