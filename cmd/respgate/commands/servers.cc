@@ -52,6 +52,7 @@ Outcome command_command(Caller&, const Args& args) {
 
 Outcome config(Caller& caller, const Args& args) {
   if (!is_word(args[1], "get") || args.size() < 3) return subcommand_error(args);
+  for (const auto& pattern : args) TRY(check_pattern(pattern));
   const auto& options = caller.gateway.options;
   const Settings settings{{"appendfsync", "always"},
                           {"appendonly", "yes"},
