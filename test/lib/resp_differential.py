@@ -41,7 +41,7 @@ zunionstore Z 2 Z Z|E [weights,W,W]; zinterstore Z 2 Z Z [aggregate,max]; zdiffs
 """
 # These are not allowed in scripts or transactions, or have other replies there.
 TOP_LEVEL = """
-keys GLOB; dbsize; scan 0 count 1000 [match,GLOB] [type,string|type,zset]; randomkey; select 0|1; watch missing; unwatch
+keys GLOB; scan 0 count 1000 [match,GLOB] [type,string|type,zset]; randomkey; select 0|1; watch missing; unwatch
 exec; discard; script load SCRIPT; script exists SHA; script flush [sync]; eval SCRIPT 1 K V; eval_ro SCRIPT 1 K V
 evalsha SHA 0; evalsha_ro SHA 0; client setname M; client getname; config get databases; info cluster; nonsense [M]
 command getkeys mset,a,b,c,d|eval,x,1,k,v|zunionstore,d,2,a,b|ping,x; hello 4|x; auth a b c
@@ -157,6 +157,9 @@ class Generator:
             return [["setnx", key, 1], ["watch", key]]
         if kind < 0.111:
             return [[self.random.choice(["flushdb", "flushall"])]]
+        if kind < 0.114:
+            # Redis counts an expired key until something reads it.
+            return [["exists", *WORDS["K"]], ["dbsize"]]
         return [self.command(self.top_level if kind < 0.2 else self.data)]
 
     def pipeline(self):
