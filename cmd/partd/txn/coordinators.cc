@@ -251,6 +251,9 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
   if (reason.code == Code::conflict) {
     conflicts_++;
     most_ms = uint64_t{1} << std::min(request->conflicts++, 5U);
+    // A slow read must turn to locks while it has time for them: the client's retry would start without locks again.
+    if (request->deadline - parts_.loop.now() < timeout_of(request->txn) * 3 / 4)
+      request->conflicts = std::max(request->conflicts, proto::txn::kOptimisticReads);
   }
   const auto delay = std::chrono::milliseconds(1 + parts_.loop.random().below(most_ms));
   // An attempt that has no time left for its commit would end with an unknown outcome.
