@@ -67,9 +67,10 @@ void find_recovery_problems(Overview& o) {
   }
   for (const auto& table : o.tables)
     if (table.map && table.map->options.contains(model::kRestoringOption))
-      o.problems.push_back({"restore-incomplete", "", table.entry.name,
-                            "table " + table.entry.name + " is incomplete: its restore is running or was interrupted",
-                            "repeat the partc restore command to resume it, or drop the table"});
+      o.problems.push_back(
+          {"restore-incomplete", "", table.entry.name,
+           "table " + table.entry.name + " is incomplete: its restore is running or was interrupted",
+           "repeat the partc restore command to resume it, or drop the table, as an interrupted undrop requires"});
 }
 
 base::Result<int> jobs(Tool& tool, const JobsFlags& flags) {

@@ -106,6 +106,25 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../lib/role_checks.py" trash "$CLUSTER_DIR/run/p1.sock" "$uuid"
 }
 
+@test "an unfinished table is reported and refuses other writers, and the printed command starts again" {
+  zkctl table create halted --replication quorum
+  partc put halted k old
+  uuid=$(zkctl table show halted --json | jq -r .uuid)
+  drop halted
+  zkctl token create looker --operator --reader halted >looker.token
+  server reload
+  wait_for 60 zkctl roles status --token-file looker.token
+  run -77 zkctl table undrop halted --token-file looker.token --timeout 2m
+  assert_output --partial "drop it, then run zkctl table undrop $uuid --as halted"
+  run -2 zkctl status
+  assert_output --partial 'table halted is incomplete'
+  run -75 partc put halted k new
+  drop halted
+  zkctl table undrop "$uuid" --as halted --timeout 2m
+  assert_equal "$(partc get halted k)" old
+  partc put halted k new
+}
+
 @test "the newest write of a push table wins, although one replica missed it" {
   zkctl table create lagging --servers p1,p2,p3
   partc put lagging changed old --level all

@@ -74,6 +74,12 @@ base::Status create_target(Tool& tool, TableCreateFlags create) {
   return create_quietly(tool, create);
 }
 
+base::Status fill_target(Target& target, Copier& copier, const std::vector<Range>& ranges) {
+  TRY(target.begin());
+  for (const auto& range : ranges) TRY(copier.copy(range, target));
+  return target.complete();
+}
+
 }  // namespace
 
 base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags) {
@@ -104,13 +110,13 @@ base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags) {
 
   const auto create = creation_flags(flags, dropped, ranges);
   TRY(create_target(tool, create));
-  for (const auto& range : ranges)
-    if (const auto copied = copier.copy(range, create.name); !copied)
-      return fail(copied.error().code, copied.error().text + "; table " + create.name +
-                                           " is incomplete: drop it, then run zkctl table undrop " +
-                                           to_string(trashed.uuid) + " --as " + create.name);
+  Target target(tool, client, create.name, timeout);
+  if (const auto filled = fill_target(target, copier, ranges); !filled)
+    return fail(filled.error().code, filled.error().text + "; table " + create.name +
+                                         " is incomplete: drop it, then run zkctl table undrop " +
+                                         to_string(trashed.uuid) + " --as " + create.name);
   daemon::print_object(tool.format(),
-                       {{"table", create.name}, {"from", to_string(trashed.uuid)}, {"records", copier.records()}});
+                       {{"table", create.name}, {"from", to_string(trashed.uuid)}, {"records", target.records()}});
   return daemon::kExitDone;
 }
 

@@ -48,18 +48,7 @@ base::Result<Copier::Page> Copier::read_page(Range& range) {
   return page;
 }
 
-base::Status Copier::write(const std::string& table, std::vector<model::BatchOp> ops) {
-  if (ops.empty()) return base::ok();
-  const size_t count = ops.size();
-  TRY(client::await<model::WriteReply>(tool_.loop(), timeout_ + kCopySlack, [&](const auto& done) {
-    client_.batch(table, std::move(ops),
-                  {.level = model::Level::majority, .timeout = timeout_, .may_divide = true, .ttl_ms = 0}, done);
-  }));
-  records_ += count;
-  return base::ok();
-}
-
-base::Status Copier::copy(Range range, const std::string& table) {
+base::Status Copier::copy(Range range, Target& target) {
   const auto& mapping = model::key_mapping(dropped_);
   do {
     if (tool_.interrupted()) return base::fail(base::Code::cancelled, "interrupted");
@@ -72,10 +61,10 @@ base::Status Copier::copy(Range range, const std::string& table) {
       ops.push_back({model::Op::put, std::string(mapping.user_key(key)), std::move(record.value),
                      model::expiry_field(record.expires_ms)});
       if (bytes < kCopyBatchBytes && ops.size() < kCopyBatchRecords) continue;
-      TRY(write(table, std::exchange(ops, {})));
+      TRY(target.write(std::exchange(ops, {})));
       bytes = 0;
     }
-    TRY(write(table, std::move(ops)));
+    TRY(target.write(std::move(ops)));
     range.interval.begin = std::move(page.next);
   } while (!range.interval.begin.empty());
   return base::ok();

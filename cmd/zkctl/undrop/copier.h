@@ -1,13 +1,12 @@
 // Copier: copies key ranges from the trash into a table, one page at a time.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <string>
-#include <vector>
 
 #include "cmd/zkctl/tool.h"
 #include "cmd/zkctl/undrop/sources.h"
+#include "cmd/zkctl/undrop/target.h"
 #include "lib/client/client.h"
 #include "lib/model/key_mapping.h"
 
@@ -20,8 +19,7 @@ class Copier {
       : tool_(tool), client_(client), dropped_(dropped), timeout_(timeout) {}
 
   base::Result<model::TrashReadReply> read(const Source& source, const model::Interval& interval);
-  base::Status copy(Range range, const std::string& table);
-  uint64_t records() const { return records_; }
+  base::Status copy(Range range, Target& target);
 
  private:
   struct Page {
@@ -30,13 +28,11 @@ class Copier {
   };
   // Removes the sources that cannot be read from `range`, as long as enough remain.
   base::Result<Page> read_page(Range& range);
-  base::Status write(const std::string& table, std::vector<model::BatchOp> ops);
 
   Tool& tool_;
   client::Client& client_;
   const model::Metadata& dropped_;
   const base::Duration timeout_;
-  uint64_t records_ = 0;
 };
 
 }  // namespace cantle::zkctl::undrop
