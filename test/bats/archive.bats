@@ -94,6 +94,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   run -64 partc restore dir --at '2026-03-01 14:05'
   assert_output --partial 'has no zone'
   run -64 partc restore dir --as one
+  assert_output --partial 'table places did not exist'
 }
 
 @test "a damaged segment is refused by name before anything is written" {

@@ -50,6 +50,7 @@ teardown() {
   run -0 as reader partc get orders k
   run -0 as reader partc --endpoints "$(tcp p1)" scan orders
   run -0 as reader partc backup orders "$BATS_TEST_TMPDIR/backup"
+  run -0 as reader partc archive "$BATS_TEST_TMPDIR/archive" orders --once
   run -77 as reader partc backup --all "$BATS_TEST_TMPDIR/all"
   run -77 as writer partc mirror open orders --accept-loss
   run -77 as reader partc put orders k w

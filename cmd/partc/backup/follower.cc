@@ -35,12 +35,17 @@ base::Status Follower::resume(const Segment& last) {
 // A table that is being restored is left out until it is complete.
 base::Result<std::vector<client::MapPtr>> Follower::discover() {
   source_.loop().refresh_now();
-  TRY_ASSIGN(auto maps, client::Rebalancer(source_.coordination(), source_.metadata()).maps());
+  client::Rebalancer cluster(source_.coordination(), source_.metadata());
+  TRY_ASSIGN(const auto names, cluster.table_names());
   const auto& wanted = options_.tables;
-  std::erase_if(maps, [&](const auto& map) {
-    return map->options.contains(model::kRestoringOption) ||
-           (!wanted.empty() && std::find(wanted.begin(), wanted.end(), map->name) == wanted.end());
-  });
+  std::vector<client::MapPtr> maps;
+  for (const auto& name : names) {
+    // The caller may have no role on the others.
+    if (!wanted.empty() && std::find(wanted.begin(), wanted.end(), name) == wanted.end()) continue;
+    auto found = cluster.map(name);
+    if (!found && found.error().code != Code::no_such_table) return base::fail(found.error());
+    if (found && !(*found)->options.contains(model::kRestoringOption)) maps.push_back(std::move(*found));
+  }
   for (const auto& followed : tables())
     if (std::none_of(maps.begin(), maps.end(), [&](const auto& map) { return map->table == followed->table; }))
       capture_.remove(followed->name);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 
 #include "cmd/partc/backup/archive.h"
 #include "cmd/partc/backup/time_text.h"
@@ -90,12 +91,22 @@ base::Result<std::vector<DataReader>> read_changes(const Archive& archive, const
   return changes.files();
 }
 
+void warn_of_other_tables(partc::Tool& tool, const Archive& archive, const Segment& segment) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(archive.path(), error), end; !error && it != end; it.increment(error))
+    if (const auto name = it->path().filename().string();
+        model::validate_table_name(name) && segment.find(name) == nullptr && Directory::open(archive.table_path(name)))
+      tool.report(base::Code::not_found, "warning: table " + name + " did not exist or was not yet copied at " +
+                                             instant_text(segment.time_ms) + "; restore it with --table");
+}
+
 base::Result<Sources> open_archive(partc::Tool& tool, const RestoreFlags& flags, std::optional<uint64_t> at_ms,
                                    const std::string& prefix) {
   if (flags.number != 0)
     return base::fail(base::Code::usage, "--backup is for the directory of one table; use --at with an archive");
   TRY_ASSIGN(const auto archive, Archive::open(flags.directory));
   TRY_ASSIGN(const auto segment, choose_segment(tool, archive, flags, at_ms));
+  if (flags.tables.empty()) warn_of_other_tables(tool, archive, segment);
   auto tables = segment.tables;
   std::erase_if(tables, [&](const SegmentTable& table) {
     return !flags.tables.empty() && std::count(flags.tables.begin(), flags.tables.end(), table.name) == 0;
