@@ -27,11 +27,11 @@ RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-14-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
-  redis-server redis-tools python3-redis python3-django-redis
+  redis-server redis-tools python3-redis python3-django-redis util-linux-extra
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
-PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk
+PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -273,9 +273,9 @@ test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thre
 SANS := $(or $(SAN),address$(comma)undefined thread)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
 SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),20,100) bats:san)
-bench: deps ## the figures, as ratios in one run
+bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
-	@$(B)/test/bench
+	@status=0; $(B)/test/bench || status=$$?; CANTLE_BIN=$(B)/bin test/bench/beyond_memory.sh; exit $$status
 bench-peers: peers-deps ## the figures of quorum tables beside etcd's and Redis's, which it installs, starts and stops
 	+@$(BUILD) programs $(B)/test/peers
 	@$(B)/test/peers

@@ -80,6 +80,10 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
   app.add_option("--index-dir", config.index_dir, "Index directory; default: DATA-DIR/index");
   app.add_option("--index-map-mib", config.index_map_mib, "Maximum size of the index; default: 1048576 (1 TiB)")
       ->check(CLI::Range(16, 1 << 24));
+  app.add_option("--cache-mib", config.cache_mib,
+                 "Largest index to preload into the page cache; 0: half of the available memory")
+      ->check(CLI::Range(0, 1 << 24))
+      ->capture_default_str();
   app.add_option("--trash-hours", config.trash_hours, "How long to keep dropped replicas and truncated log blocks")
       ->check(CLI::Range(0, 8760))
       ->capture_default_str();

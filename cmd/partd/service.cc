@@ -38,7 +38,7 @@ rpc::Identity identity_of(const Config& config) {
 
 Service::Service(io::Loop& loop, Config config)
     : own_host_(std::make_unique<host::SystemHost>(loop, config.own.data_dir, config.index_dir,
-                                                   uint64_t{config.index_map_mib} << 20)),
+                                                   uint64_t{config.index_map_mib} << 20, uint64_t{config.cache_mib} << 20)),
       host_(*own_host_),
       config_(std::move(config)) {}
 

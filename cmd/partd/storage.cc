@@ -14,6 +14,8 @@ store::EngineConfig Storage::engine_config() const {
   engine.overlay_bytes = uint64_t{config_.overlay_mib} << 20;
   engine.retention_time = std::chrono::hours(config_.retention_hours);
   engine.retention_bytes = uint64_t{config_.retention_mib} << 20;
+  if (config_.cache_mib != 0)
+    engine.record_cache_bytes = std::min(engine.record_cache_bytes, (uint64_t{config_.cache_mib} << 20) / 4);
   engine.trash_time = std::chrono::hours(config_.trash_hours);
   return engine;
 }

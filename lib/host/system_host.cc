@@ -57,11 +57,12 @@ class PageWatch final : public Watch {
 }  // namespace
 
 SystemHost::SystemHost(io::Loop& loop, const std::string& data_dir, const std::string& index_dir,
-                       uint64_t index_map_bytes)
+                       uint64_t index_map_bytes, uint64_t cache_bytes)
     : loop_(loop),
       data_dir_(data_dir),
       index_dir_(index_dir.empty() ? data_dir + "/" + std::string(store::kIndexDir) : index_dir),
       index_map_bytes_(index_map_bytes != 0 ? index_map_bytes : store::kIndexMapBytes),
+      cache_bytes_(cache_bytes),
       disk_(data_dir) {
   store::mark_suspect_on_crash(index_dir_);
 }
@@ -88,7 +89,7 @@ uint64_t SystemHost::disk_waits() {
 }
 
 std::unique_ptr<store::IndexFactory> SystemHost::make_index_factory() {
-  store::LmdbOptions options{.write = true, .map_bytes = index_map_bytes_};
+  store::LmdbOptions options{.write = true, .map_bytes = index_map_bytes_, .cache_bytes = cache_bytes_};
   // On a shared disk, the next journal segment is the spare. The index directory may not exist yet.
   struct stat data {
   }, index{};

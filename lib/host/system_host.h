@@ -8,7 +8,8 @@ namespace cantle::host {
 class SystemHost final : public Host {
  public:
   // An empty `index_dir` means DATA_DIR/index, and 0 the default map size.
-  SystemHost(io::Loop& loop, const std::string& data_dir, const std::string& index_dir, uint64_t index_map_bytes = 0);
+  SystemHost(io::Loop& loop, const std::string& data_dir, const std::string& index_dir, uint64_t index_map_bytes = 0,
+             uint64_t cache_bytes = 0);
 
   io::Loop& loop() override { return loop_; }
   std::string name() const override;
@@ -24,7 +25,7 @@ class SystemHost final : public Host {
  private:
   io::Loop& loop_;
   std::string data_dir_, index_dir_;
-  uint64_t index_map_bytes_;
+  uint64_t index_map_bytes_, cache_bytes_;
   store::RealDisk disk_;
 };
 

@@ -145,7 +145,7 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
     return;
   responder.set_partition(r->partition);
   const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
-  if (!hooks_.get_on_loop())
+  if (engine_.needs_disk(r->partition, request.key) || !hooks_.get_on_loop())
     return engine_.get_async(r->partition, request.key,
                              [this, alive = std::weak_ptr(alive_), a, key = std::string(request.key),
                               kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {

@@ -33,7 +33,7 @@ const Method& method_of(std::string_view name) {
 
 }  // namespace
 
-void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder) {
+void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder, bool loaded) {
   // The table may have been recreated while the request waited for a leader or a repair.
   if (const auto map = tables_.installed(request.table))
     if (const auto same = wire::check_table(request, *map); !same) return responder.fail(same.error());
@@ -60,6 +60,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
     return router_.not_leader(r->partition, may.error(), call, responder);
   if (const auto room = check_space(engine_, hooks_, *where.partition, request); !room)
     return responder.fail(room.error());
+  if (!loaded && waits_for_disk(*r, request, method, responder)) return;
   responder.set_partition(r->partition);
   const auto id = ++last_id_;
   auto& kept = requests_[id];
@@ -80,6 +81,20 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
       r->machine->place(now, *slot, gather(*r, request, *slot), out);
   });
   flush_soon(*r);
+}
+
+bool Writes::waits_for_disk(const Replica& r, const wire::WriteRequest& request, std::string_view method,
+                            const rpc::Responder& responder) {
+  std::span<const std::string_view> reads;
+  if (request.kind != model::WriteKind::write) reads = request.keys;
+  if (!cold_.must_wait(r.partition, reads)) return false;
+  const auto added = cold_.add(r.partition, reads, request.params.size(),
+                               [this, &how = method_of(method), params = std::string(request.params), responder] {
+                                 auto again = how.decode(params);
+                                 write(*again, how.name, responder, true);
+                               });
+  if (!added) responder.fail(added.error());
+  return true;
 }
 
 void Writes::retry(Held held) {
@@ -109,7 +124,7 @@ void Writes::wait_for_lock(const Replica& r, Request& request) {
     if (!kept.responder.alive()) return;
     auto again = method_of(kept.method).decode(kept.params);
     again->deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(kept.deadline - loop_.now())));
-    write(*again, kept.method, kept.responder);
+    write(*again, kept.method, kept.responder, true);
   };
   waits_.add(r.partition, std::move(wait));
 }

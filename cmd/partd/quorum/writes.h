@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <variant>
 
+#include "cmd/partd/quorum/cold_writes.h"
 #include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/router.h"
@@ -52,7 +53,7 @@ class Writes {
         router_(router),
         waits_(waits) {}
 
-  void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder);
+  void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder, bool loaded = false);
   void retry(Held held);
   void submit(Replica& r, LogStep step);
   // While held, writes and steps wait outside the log. Those that have a position are appended first.
@@ -62,7 +63,7 @@ class Writes {
   // Evaluates the queued writes for which the leader now has room.
   void admit_waiting(Replica& r, Out& out);
   void forget(const Replica& r) { batching_.erase(r.assignment); }
-  bool idle() const { return requests_.empty(); }
+  bool idle() const { return requests_.empty() && cold_.empty(); }
 
   void perform(Replica& r, proto::quorum::Build& e);
   void perform(Replica& r, proto::quorum::Commit& e);
@@ -95,6 +96,8 @@ class Writes {
 
   Batching& batching(const Replica& r);
   void repair_and_retry(const Replica& r, const Request& request);
+  bool waits_for_disk(const Replica& r, const wire::WriteRequest& request, std::string_view method,
+                      const rpc::Responder& responder);
   void wait_for_lock(const Replica& r, Request& request);
   void update_throttle(Replica& r);
   proto::quorum::Judged gather_step(const Replica& r, const proto::quorum::WriteSlot& slot);
@@ -111,6 +114,7 @@ class Writes {
   LogWriter& log_;
   Router& router_;
   LockWaits& waits_;
+  ColdWrites cold_{engine_};
   std::unordered_map<proto::quorum::RequestId, Request> requests_;
   std::unordered_map<model::AssignmentId, Batching> batching_;
   proto::quorum::RequestId last_id_ = 0;

@@ -106,7 +106,7 @@ void Gets::answer_with(std::string_view params, model::Level level, const store:
 
 void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
                     rpc::Responder responder) {
-  if (budget_.get_on_loop()) {
+  if (!engine_.needs_disk(where.log, request.key) && budget_.get_on_loop()) {
     const auto found = engine_.get(where.log, request.key);
     if (!found && store::is_record_damage(found.error())) return get(params, std::move(responder), true, true);
     if (!found) return responder.fail(found.error());
@@ -165,7 +165,8 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
     if (!found) return take(slot, base::fail(found.error()));
     take(slot, read_reply(*found));
   };
-  if (budget_.get_on_loop()) return take_own(engine_.get(plan->log, request.key));
+  if (!engine_.needs_disk(plan->log, request.key) && budget_.get_on_loop())
+    return take_own(engine_.get(plan->log, request.key));
   engine_.get_async(plan->log, request.key, take_own);
 }
 

@@ -265,8 +265,13 @@ void PeerRequests::serve_push_read(const rpc::Call& call, rpc::Responder respond
   push_read(message, responder);
 }
 
-void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder) {
-  admitted(message, push::Purpose::read, responder, [this, message, responder](const model::PartitionId& log) {
+void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder,
+                             bool loaded) {
+  admitted(message, push::Purpose::read, responder, [this, message, responder, loaded](const model::PartitionId& log) {
+    if (const std::string_view key = message->key; !loaded && engine_.needs_disk(log, key))
+      return engine_.load(log, {&key, 1}, [this, alive = alive_.flag(), message, responder] {
+        if (*alive) push_read(message, responder, true);
+      });
     const auto found = engine_.get(log, message->key);
     if (!found && store::is_record_damage(found.error()))
       return repair_.retry_key(log, message->key, responder,
@@ -279,13 +284,29 @@ void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, co
 void PeerRequests::serve_push_reads(const rpc::Call& call, const rpc::Responder& responder) {
   const auto message = decode<model::PushReadBatch>(call, responder);
   if (!message) return;
-  size_t keys = 0, bytes = 0;
+  size_t keys = 0;
   for (const auto& group : message->groups) keys += group.keys.size();
   if (keys > model::kReadBatchKeysMax)
     return responder.fail({Code::too_large, "the request has " + std::to_string(keys) + " keys; the limit is " +
                                                 std::to_string(model::kReadBatchKeysMax)});
+  push_reads(message, responder, 0);
+}
+
+void PeerRequests::push_reads(const std::shared_ptr<model::PushReadBatch>& message, const rpc::Responder& responder,
+                              size_t next) {
+  for (; next < message->groups.size() && engine_.index().cold(); next++) {
+    const auto& group = message->groups[next];
+    const auto admission = push_.machine().admit(group.envelope, push::Purpose::read);
+    std::vector<std::string_view> cold;
+    for (const auto& key : group.keys)
+      if (admission.kind == push::Admission::Kind::ok && engine_.needs_disk(admission.log, key)) cold.emplace_back(key);
+    if (!cold.empty())
+      return engine_.load(admission.log, cold, [this, alive = alive_.flag(), message, responder, next] {
+        if (*alive) push_reads(message, responder, next + 1);
+      });
+  }
   model::PushReadBatchReply reply;
-  reply.results.reserve(keys);
+  size_t bytes = 0;
   for (const auto& group : message->groups) {
     const auto admission = push_.machine().admit(group.envelope, push::Purpose::read);
     for (const auto& key : group.keys) {

@@ -4,6 +4,7 @@
 #include "cmd/partd/alive.h"
 #include "cmd/partd/requests/scans.h"
 #include "cmd/partd/tombstones/horizon_guard.h"
+#include "lib/model/push_read_batch.h"
 
 namespace cantle::partd {
 
@@ -29,7 +30,9 @@ class PeerRequests {
   void serve_push_read(const rpc::Call& call, rpc::Responder responder);
   void serve_push_reads(const rpc::Call& call, const rpc::Responder& responder);
   void serve_push_scan(const rpc::Call& call, rpc::Responder responder);
-  void push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder);
+  void push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder, bool loaded = false);
+  // The groups before `next` have had their records loaded from disk.
+  void push_reads(const std::shared_ptr<model::PushReadBatch>& message, const rpc::Responder& responder, size_t next);
   void push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder);
   void serve_bulk_begin(const rpc::Call& call, rpc::Responder responder);
   model::BulkBeginReply begin_reply(const model::BulkBegin& message, const model::PartitionId& log);

@@ -355,7 +355,7 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
   responder.set_partition(plan.log);
-  if (plan.range.records_max <= kLoopScanMax && !plan.box && budget_.scan_on_loop()) {
+  if (plan.range.records_max <= kLoopScanMax && !plan.box && !engine_.index().cold() && budget_.scan_on_loop()) {
     ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
     const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
       answer.add(key, found.value, found.version, found.expires_ms);

@@ -60,7 +60,17 @@ bool Participant::refuses_prepares(const model::PartitionId& partition) const {
 
 void Participant::run(Job job) {
   const auto wait_until = std::min(job.deadline, loop_.now() + kLockWaitMost);
-  step(std::make_shared<Running>(Running{std::move(job), wait_until}));
+  const auto running = std::make_shared<Running>(Running{std::move(job), wait_until});
+  const auto* r = quorum_.replicas.find(running->job.replica);
+  std::vector<std::string_view> cold;
+  for (const auto& op : running->job.request.ops) {
+    const bool blind = op.op == model::TxnOpKind::del || (op.op == model::TxnOpKind::put && !op.keep_ttl);
+    if (r != nullptr && !blind && engine_.needs_disk(r->partition, op.key)) cold.emplace_back(op.key);
+  }
+  if (cold.empty()) return step(running);
+  engine_.load(r->partition, cold, [this, alive = alive_.flag(), running] {
+    if (*alive) step(running);
+  });
 }
 
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {

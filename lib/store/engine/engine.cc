@@ -226,6 +226,13 @@ base::Result<std::vector<Engine::Pin>> Engine::pin_together(const std::vector<mo
 
 void Engine::get_async(const model::PartitionId& partition, std::string_view key,
                        std::function<void(base::Result<std::optional<Fetched>>)> done) {
+  if (index().cold())
+    return load(partition, {&key, 1}, [this, partition, kept = std::string(key), done = std::move(done)] {
+      done(get(partition, kept).map([](const std::optional<Found>& f) -> std::optional<Fetched> {
+        if (!f) return std::nullopt;
+        return Fetched{f->deleted, f->version, std::string(f->value), f->flags, f->expires_ms};
+      }));
+    });
   ScanRange range;
   range.from = std::string(key);
   range.to = range.from + '\0';
@@ -235,6 +242,15 @@ void Engine::get_async(const model::PartitionId& partition, std::string_view key
     if (rows->rows.empty()) return done(std::nullopt);
     done(std::move(rows->rows.front().record));
   });
+}
+
+bool Engine::needs_disk(const model::PartitionId& partition, std::string_view key) {
+  return impl_->readers.needs_disk(partition, key);
+}
+
+void Engine::load(const model::PartitionId& partition, std::span<const std::string_view> keys,
+                  std::function<void()> done) {
+  impl_->loader.load(partition, keys, std::move(done));
 }
 
 void Engine::scan_async(const model::PartitionId& partition, const ScanRange& range,

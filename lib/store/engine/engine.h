@@ -54,6 +54,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -108,6 +109,7 @@ struct EngineConfig {
   // Payloads of quorum tables' blocks that are not committed yet, in memory; past it they are read again from the
   // journal when they commit.
   uint64_t tail_bytes = uint64_t{16} << 20;
+  uint64_t record_cache_bytes = uint64_t{64} << 20;
 };
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
@@ -193,6 +195,7 @@ struct EngineStatus {
   uint64_t reader_lag = 0;         // transactions that the oldest snapshot of any reader is behind
   std::vector<int> stale_readers;  // PIDs of other processes that have held one snapshot for a minute
   bool index_map_full = false;
+  uint64_t cold_reads = 0;  // keys given to load()
 };
 
 // A block for the leader to build. Of a kind other than data: it takes one LSN, and the payload says what it is.
@@ -414,6 +417,10 @@ class Engine {
   };
   void get_async(const model::PartitionId& partition, std::string_view key,
                  std::function<void(base::Result<std::optional<Fetched>>)> done);
+  // True if get() would wait for the disk. Cheap while the index is in memory.
+  bool needs_disk(const model::PartitionId& partition, std::string_view key);
+  // Brings the keys' records into memory on a read thread. `done` runs on the loop, never inside the call.
+  void load(const model::PartitionId& partition, std::span<const std::string_view> keys, std::function<void()> done);
   struct ScanRow {
     std::string key;
     Fetched record;

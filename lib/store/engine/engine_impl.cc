@@ -123,6 +123,7 @@ EngineStatus Engine::Impl::status() const {
   s.overlay_records = memtable.overlay().records();
   s.cache_bytes = cache.bytes();
   s.cache_records = cache.records();
+  s.cold_reads = loader.loaded();
   s.cache_hits = cache.hits();
   s.cache_misses = cache.misses();
   s.queue_bytes = journal.queued_bytes();

@@ -25,6 +25,7 @@
 #include "lib/store/engine/log_trash.h"
 #include "lib/store/engine/maintenance.h"
 #include "lib/store/engine/memtable.h"
+#include "lib/store/engine/page_loader.h"
 #include "lib/store/engine/pins.h"
 #include "lib/store/engine/quorum_logs.h"
 #include "lib/store/engine/quorum_tails.h"
@@ -54,7 +55,7 @@ struct Engine::Impl {
 
   const Environment env;
   Catalog catalog{env};
-  RecordCache cache;
+  RecordCache cache{env.config.record_cache_bytes};
   Journal journal;
   Health health{env, catalog, journal};
   Segments segments{env, catalog};
@@ -64,6 +65,7 @@ struct Engine::Impl {
   Admission admission{env, catalog, journal, health, memtable};
   IndexWriter index_writer{env, catalog, health};
   Readers readers{env, catalog, cache, superblock, memtable};
+  PageLoader loader{env, catalog, readers};
   IndexIntegrity integrity{env, catalog, health, index_writer, readers};
   Pins pins{env, catalog, memtable};
   Deduplication deduplication{env, catalog, memtable, index_writer, readers};

@@ -50,6 +50,19 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   return Found{row.deleted, row.version, value, row.flags, row.expires_ms};
 }
 
+bool Readers::needs_disk(const model::PartitionId& partition, std::string_view key) {
+  const Log* log = catalog_.index()->cold() ? catalog_.find_log(partition) : nullptr;
+  const Part* part = log == nullptr || key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, key);
+  if (part == nullptr) return false;
+  const auto reader = turn_reader();  // which also finds out when the index is warm again
+  const Held held = memtable_.overlay().find(part->extent, key);
+  if (!reader || (held.entry != nullptr ? held.newest : find_cached(part->extent, key).has_value())) return false;
+  RecordKey keys(part->extent);
+  if (!(*reader)->resident(Db::records, keys.of(key))) return true;
+  const auto bytes = (*reader)->get(Db::records, keys.of(key));
+  return bytes && *bytes && decode_stored(**bytes).value_or(StoredRow{}).in_pieces;
+}
+
 base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const ScanRange& range,
                                     const Engine::Each& each) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));

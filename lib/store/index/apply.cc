@@ -85,7 +85,13 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   const Entry* entry = walk.seek(slice.place.key.empty() ? std::string() : slice.place.key + '\0');
   Piece* piece = nullptr;
   std::string buffer;
-  for (; entry != nullptr; entry = walk.next()) {
+  // The pages of the next records are read while these are written.
+  constexpr int kPrefetchRecords = 128;
+  Half::Walk ahead(*half_, extent);
+  const Entry* upcoming = entry != nullptr && index_->cold() ? ahead.seek(entry->key()) : nullptr;
+  for (int lead = 0; entry != nullptr; entry = walk.next(), lead--) {
+    for (; upcoming != nullptr && lead < kPrefetchRecords; upcoming = ahead.next(), lead++)
+      txn.prefetch(Db::records, keys.of(upcoming->key()));
     slice.full = slice.records >= limits_.records || slice.bytes >= limits_.bytes;
     if (slice.full) break;
     if (piece == nullptr || !piece->interval.contains(entry->key())) piece = row.find(entry->key());

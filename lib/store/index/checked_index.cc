@@ -314,6 +314,8 @@ class CheckedReader final : public Reader {
   base::Result<MaybeValue> get(Db db, std::string_view key) override { return checker_.get(db, key); }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return checker_.cursor(db); }
   void report_damage(std::string_view key) override { checker_.log().note(single_key(key)); }
+  bool resident(Db db, std::string_view key) override { return raw_->resident(db, key); }
+  void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
 
  private:
   std::unique_ptr<Reader> raw_;
@@ -334,6 +336,7 @@ class CheckedTxn final : public WriteTxn {
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return checker_.cursor(db); }
   void report_damage(std::string_view key) override { checker_.log().note(single_key(key)); }
+  void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
 
   base::Status put(Db db, std::string_view key, std::string_view value) override {
     if (checker_.moved(db, key)) return raw_->put(db, kMovedStateKey, value);
@@ -451,6 +454,7 @@ class CheckedIndex final : public Index {
   }
   std::unique_ptr<Reader> reader() override { return std::make_unique<CheckedReader>(log_); }
   IndexHealth health() override { return log_->health(); }
+  bool cold() const override { return log_->raw().cold(); }
   void condemn(std::string_view why) override { log_->raw().condemn(why); }
   base::Result<bool> compact(Compaction& progress) override { return log_->raw().compact(progress); }
   base::Result<IndexSpace> space(bool count_free) override { return log_->raw().space(count_free); }

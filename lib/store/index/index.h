@@ -83,6 +83,10 @@ class Source {
   virtual base::Result<std::unique_ptr<Cursor>> cursor(Db db) = 0;
   // Adds a key of Db::records to IndexHealth::damaged.
   virtual void report_damage(std::string_view /*key*/) {}
+  // Hints, for when Index::cold(). False if get() would wait for the disk.
+  virtual bool resident(Db /*db*/, std::string_view /*key*/) { return true; }
+  // Starts reading the key's page in the background.
+  virtual void prefetch(Db /*db*/, std::string_view /*key*/) {}
 };
 
 class Reader : public Source {
@@ -149,6 +153,8 @@ class Index {
   // Deprecated; does nothing. A PID from the reader table may belong to another PID namespace.
   virtual bool evict(int /*pid*/) { return false; }
   virtual IndexHealth health() { return {}; }
+  // True for some seconds after a read had to wait for the disk. Any thread.
+  virtual bool cold() const { return false; }
   // Makes the next IndexFactory::open() fail with corrupt. Any thread.
   virtual void condemn(std::string_view /*why*/) {}
   // Returns some free pages to the file system; true when finished. Counts as a write transaction.

@@ -20,6 +20,7 @@
 #include "lib/base/testing.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/lmdb_audit.h"
+#include "lib/store/index/page_probe.h"
 #include "lib/store/index/prefetcher.h"
 #include "lib/store/index/suspect.h"
 
@@ -51,8 +52,9 @@ struct Env {
   bool rebuildable = false;  // a partition server's index
   std::array<MDB_dbi, kDbs> dbi;
   uint64_t size = 0, page = 4096, spare_bytes = 0;
-  bool has_spare = false;  // belongs to the writing thread
-  std::optional<Prefetcher> prefetcher;  // only in the process that writes
+  bool has_spare = false;                        // belongs to the writing thread
+  mutable std::optional<Prefetcher> prefetcher;  // only in the process that writes
+  const char* map = nullptr;                     // set if pages can be probed
 
   Env() { dbi.fill(kNoDbi); }
   Env(const Env&) = delete;
@@ -72,7 +74,34 @@ struct Env {
   // Freeing records takes a few new pages first. The spare provides them when another program has filled the disk.
   void keep_spare();
   void release_spare();
+  bool cold() const { return map != nullptr && prefetcher->cold(); }
+  void find_map();
+  // Of the tree as it was last committed.
+  std::optional<PageProbe> probe(MDB_txn* txn, MDB_dbi db) const;
+  void prefetch(MDB_txn* txn, MDB_dbi db, std::string_view key, size_t leaves = 1, bool reverse = false) const;
 };
+
+void Env::find_map() {
+  const LmdbCall call(watched);
+  MDB_txn* txn = nullptr;
+  if (page != static_cast<uint64_t>(::sysconf(_SC_PAGESIZE)) || mdb_txn_begin(env, nullptr, MDB_RDONLY, &txn) != 0)
+    return;
+  MDB_val name = val(kNames[0]), tree{};
+  if (mdb_get(txn, kMainDbi, &name, &tree) == 0) map = PageProbe::map_of(static_cast<const char*>(tree.mv_data), page);
+  mdb_txn_abort(txn);
+}
+
+std::optional<PageProbe> Env::probe(MDB_txn* txn, MDB_dbi db) const {
+  MDB_val name = val(kNames[static_cast<size_t>(std::ranges::find(dbi, db) - dbi.begin())]), tree{};
+  MDB_envinfo info{};
+  if (map == nullptr || mdb_get(txn, kMainDbi, &name, &tree) != 0 || mdb_env_info(env, &info) != 0) return std::nullopt;
+  return PageProbe({map, (info.me_last_pgno + 1) * page}, page, view(tree));
+}
+
+void Env::prefetch(MDB_txn* txn, MDB_dbi db, std::string_view key, size_t leaves, bool reverse) const {
+  const LmdbCall call(watched);
+  if (const auto pages = probe(txn, db); pages && pages->prefetch(key, leaves, reverse)) prefetcher->note_miss();
+}
 
 void Env::keep_spare() {
   if (spare_bytes == 0 || has_spare) return;
@@ -156,11 +185,21 @@ class LmdbCursor final : public Cursor {
     MDB_val value{};
     const int rc = mdb_cursor_get(cursor_, &key_, &value, op);
     if (rc != 0 && rc != MDB_NOTFOUND) return fail(env_->error("cursor", rc));
+    const char* before = page_;
     if (mapped_ && !enter(rc == 0 ? static_cast<const char*>(key_.mv_data) : nullptr, op))
       return fail(env_->error("cursor", MDB_CORRUPTED));
+    if (rc == 0 && before != page_ && (op == MDB_NEXT || op == MDB_PREV)) read_ahead(op == MDB_PREV);
     if (rc == 0) return KeyValue{view(key_), view(value)};
     if ((op == MDB_FIRST || op == MDB_LAST) && !database_exists()) return fail(env_->error("cursor", MDB_CORRUPTED));
     return std::nullopt;
+  }
+  // The window grows with the scan, so that a short one reads little that it does not need.
+  void read_ahead(bool reverse) {
+    constexpr size_t kWindowMax = 64;
+    if (++pages_ < next_ahead_ || !env_->cold()) return;
+    const size_t window = std::min(4 * pages_, kWindowMax);
+    env_->prefetch(mdb_cursor_txn(cursor_), mdb_cursor_dbi(cursor_), view(key_), window, reverse);
+    next_ahead_ = pages_ + window / 4;
   }
   // A database whose name is damaged looks empty.
   bool database_exists() const {
@@ -179,6 +218,7 @@ class LmdbCursor final : public Cursor {
   MDB_cursor* cursor_;
   bool mapped_;  // every page is in the map, and aligned to its size
   const char* page_ = nullptr;
+  size_t pages_ = 0, next_ahead_ = 2;  // passed so far
   MDB_val key_{};
 };
 
@@ -234,6 +274,21 @@ class LmdbReader final : public Reader {
     CHECK(active_);
     return cursor_of(env_, txn_, db, false);
   }
+  bool resident(Db db, std::string_view key) override {
+    const LmdbCall call(env_->watched);
+    const auto pages = env_->probe(txn_, env_->dbi[static_cast<size_t>(db)]);
+    if (!pages) return true;
+    if (pages->resident(key)) {
+      // A long value has pages of its own.
+      const auto value = get(db, key).value_or(std::nullopt).value_or("");
+      if (value.size() < env_->page / 4 ||
+          (PageProbe::resident(&value.front(), env_->page) && PageProbe::resident(&value.back(), env_->page)))
+        return true;
+    }
+    env_->prefetcher->note_miss();
+    return false;
+  }
+  void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
 
  private:
   int start() { return txn_ == nullptr ? mdb_txn_begin(env_->env, nullptr, MDB_RDONLY, &txn_) : mdb_txn_renew(txn_); }
@@ -262,6 +317,7 @@ class LmdbTxn final : public WriteTxn {
     return rc == 0 || rc == MDB_NOTFOUND ? ok() : fail(env_->error("delete", rc));
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return cursor_of(env_, txn_, db, true); }
+  void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
   base::Status commit() override {
     CRASH_POINT("index.before_commit");
     MDB_txn* txn = std::exchange(txn_, nullptr);
@@ -344,6 +400,7 @@ class LmdbIndex final : public Index {
     return health;
   }
   void condemn(std::string_view why) override { env_->condemn(why); }
+  bool cold() const override { return env_->cold(); }
 
   // Punches holes where the next write transaction could overwrite pages anyway, so a crash at any point is harmless.
   base::Result<bool> compact(Compaction& progress) override {
@@ -547,7 +604,7 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
     const auto identity = file_identity(dir + "/data.mdb");
     opened->identity = identity;
     opened->rebuildable = dbs.empty();
-    if (options.write && dbs.empty()) opened->prefetcher.emplace(dir + "/data.mdb");
+    if (options.write && dbs.empty()) opened->prefetcher.emplace(dir + "/data.mdb", options.cache_bytes);
     env = std::shared_ptr<Env>(opened.release(), [identity](Env* e) {
       delete e;
       const std::lock_guard closing(registry().mutex);
@@ -559,6 +616,7 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
     return fail(Code::conflict, "index " + dir + ": already open read-only in this process");
   }
   TRY(open_dbs(*env, dbs.empty() ? kAll : dbs));
+  if (env->prefetcher && env->map == nullptr) env->find_map();
   std::unique_ptr<Index> index = std::make_unique<LmdbIndex>(std::move(env));
   return dbs.empty() ? with_checksums(std::move(index)) : std::move(index);
 }

@@ -36,6 +36,7 @@ struct LmdbOptions {
   uint64_t map_bytes = kIndexMapBytes;
   unsigned readers = 512;  // slots for all processes
   bool audit = false;  // a writer checks up to kAuditBytes of the page structure first; LmdbIndexFactory always does
+  uint64_t cache_bytes = 0;  // see Prefetcher
   uint64_t spare_bytes = 0;  // a writer holds this much disk space in the file `spare`, until the index needs it
 };
 

@@ -15,6 +15,7 @@ namespace {
 constexpr auto kFaultSampleEvery = std::chrono::milliseconds(100);
 constexpr auto kColdFaultInterval =
     std::chrono::milliseconds(4);  // a thread that faults more often is reading cold data
+constexpr auto kColdFor = std::chrono::seconds(5);
 constexpr auto kPrefetchRestMin = std::chrono::seconds(10);
 constexpr int kPrefetchRestFactor = 4;  // rest time / duration of the last pass
 // The kernel limits one request to the device's readahead size, which is 128 KiB by default.
@@ -48,9 +49,19 @@ void Prefetcher::check_faults() {
   if (now - sampled < kFaultSampleEvery) return;
   rusage usage{};
   if (::getrusage(RUSAGE_THREAD, &usage) != 0) return;
-  if ((usage.ru_majflt - faults) * kColdFaultInterval >= now - sampled) start();
+  if ((usage.ru_majflt - faults + static_cast<int64_t>(misses_.exchange(0))) * kColdFaultInterval >= now - sampled)
+    start();
+  // The first sample of a thread also counts the faults of its start, which errs on the safe side.
+  if (usage.ru_majflt != faults) note_miss();
+  if (now - last_miss_.load() > kColdFor) cold_ = false;
   sampled = now;
   faults = usage.ru_majflt;
+}
+
+void Prefetcher::note_miss() {
+  misses_++;
+  last_miss_ = Clock::now();
+  cold_ = true;
 }
 
 void Prefetcher::start() {
@@ -70,7 +81,7 @@ void Prefetcher::read_file(const std::stop_token& stop) const {
   const int fd = ::open(path_.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return;
   struct stat st {};
-  if (::fstat(fd, &st) == 0 && static_cast<uint64_t>(st.st_size) <= available_memory() / 2) {
+  if (::fstat(fd, &st) == 0 && static_cast<uint64_t>(st.st_size) <= (budget_ != 0 ? budget_ : available_memory() / 2)) {
     ::posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
     for (off_t at = 0; !stop.stop_requested() && (at = ::lseek(fd, at, SEEK_DATA)) >= 0;) {
       for (const off_t end = at + kPrefetchWindow; at < end; at += kPrefetchRequest)

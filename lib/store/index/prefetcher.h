@@ -18,18 +18,26 @@ uint64_t available_memory(const std::string& root = "");
 
 class Prefetcher {
  public:
-  explicit Prefetcher(std::string path) : path_(std::move(path)) {}
+  // `budget`: the largest file to read; 0: half of the available memory.
+  explicit Prefetcher(std::string path, uint64_t budget = 0) : path_(std::move(path)), budget_(budget) {}
 
   // Calls start() if the calling thread has been waiting for pages. Cheap enough to call for every transaction.
   void check_faults();
-  // Starts a pass, unless one ran recently or the file is larger than half of the available memory.
+  // Starts a pass, unless one ran recently or the file is larger than the budget.
   void start();
+  // A page was not in memory. cold() is then true until check_faults() finds that some seconds have passed.
+  void note_miss();
+  bool cold() const { return cold_.load(std::memory_order_relaxed); }
 
  private:
   using Clock = std::chrono::steady_clock;
   void read_file(const std::stop_token& stop) const;
 
   std::string path_;
+  uint64_t budget_;
+  std::atomic<bool> cold_{false};
+  std::atomic<Clock::time_point> last_miss_{};
+  std::atomic<uint64_t> misses_{0};  // since the last sample of any thread
   std::mutex start_mutex_;
   std::atomic<Clock::time_point> next_pass_{};
   std::jthread thread_;

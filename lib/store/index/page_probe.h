@@ -1,0 +1,45 @@
+// PageProbe: finds the pages that a lookup in LMDB would touch, without waiting for the disk.
+//
+// LMDB reads through a memory map, one page per fault. The probe walks the tree itself, asks the kernel whether each
+// page is in memory, and can start reading pages ahead of time, many at once. It is only a hint: it stops at anything
+// that looks damaged, and leaves reporting that to the lookup.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+namespace cantle::store {
+
+class PageProbe {
+ public:
+  // `map`: the file's pages, whose size must be the system's. `tree`: a database's row in LMDB's main database.
+  PageProbe(std::string_view map, size_t page_bytes, std::string_view tree);
+
+  // True if all pages down to the key's leaf are in memory.
+  bool resident(std::string_view key) const;
+  // Starts reading up to `leaves` leaves, from the key's own on. May wait for branch pages. True if any was missing.
+  bool prefetch(std::string_view key, size_t leaves, bool reverse) const;
+
+  // The start of the map, from a value in one of its leaves.
+  static const char* map_of(const char* value, size_t page_bytes);
+  static bool resident(const char* address, size_t page_bytes);
+
+ private:
+  struct Position {
+    std::string_view branch;
+    size_t index = 0;
+  };
+  std::optional<std::string_view> page(uint64_t number) const;
+  std::optional<std::string_view> child(const Position& at) const;
+  // The lowest branch above the key. With `missing`, stops at a page that is not in memory and sets it.
+  std::optional<Position> descend(std::string_view key, bool* missing) const;
+
+  std::string_view map_;
+  size_t page_bytes_;
+  uint64_t root_ = 0;
+  uint16_t depth_ = 0;
+};
+
+}  // namespace cantle::store

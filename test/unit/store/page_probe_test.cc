@@ -1,0 +1,70 @@
+// The residency hints of an LMDB index, against the kernel's page cache.
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "lib/store/index/lmdb_index.h"
+
+namespace cantle::store {
+namespace {
+
+class PageProbeTest : public ::testing::Test {
+ protected:
+  static constexpr int kRows = 20000;  // three levels
+  static std::string key_of(int row) { return "key-" + std::to_string(100000 + row) + std::string(60, '.'); }
+
+  void SetUp() override {
+    ASSERT_NE(mkdtemp(dir.data()), nullptr);
+    constexpr long kTmpfs = 0x01021994;
+    if (struct statfs fs{}; ::statfs(dir.c_str(), &fs) == 0 && fs.f_type == kTmpfs)
+      GTEST_SKIP() << "tmpfs is always in memory";
+    {
+      const auto fresh = open_lmdb(dir, {.write = true}).value();
+      const auto txn = fresh->begin().value();
+      for (int row = 0; row < kRows; row++) ASSERT_TRUE(txn->put(Db::records, key_of(row), std::string(100, 'v')));
+      ASSERT_TRUE(txn->commit());
+    }
+    // A writer drops the file from the page cache when it opens it.
+    index = open_lmdb(dir, {.write = true, .cache_bytes = 1}).value();
+    reader = index->reader();
+    ASSERT_TRUE(reader->renew());
+  }
+  void TearDown() override {
+    reader.reset();
+    index.reset();
+    std::filesystem::remove_all(dir);
+  }
+  bool becomes_resident(int row) const {
+    for (int i = 0; i < 6000 && !reader->resident(Db::records, key_of(row)); i++) ::usleep(10000);
+    return reader->resident(Db::records, key_of(row));
+  }
+
+  std::string dir = ::testing::TempDir() + "probe.XXXXXX";
+  std::unique_ptr<Index> index;
+  std::unique_ptr<Reader> reader;
+};
+
+TEST_F(PageProbeTest, a_lookup_or_a_prefetch_makes_its_key_resident) {
+  if (reader->resident(Db::records, key_of(kRows / 2))) GTEST_SKIP() << "this file system keeps its page cache";
+  EXPECT_TRUE(index->cold());
+  ASSERT_TRUE(reader->get(Db::records, key_of(0)));
+  EXPECT_TRUE(reader->resident(Db::records, key_of(0)));
+  for (const int row : {kRows / 2, kRows - 1}) {
+    reader->prefetch(Db::records, key_of(row));
+    EXPECT_TRUE(becomes_resident(row)) << row;
+  }
+}
+
+TEST_F(PageProbeTest, a_scan_of_a_cold_index_reads_ahead) {
+  if (reader->resident(Db::records, key_of(kRows / 2))) GTEST_SKIP() << "this file system keeps its page cache";
+  const auto cursor = reader->cursor(Db::records).value();
+  ASSERT_TRUE(cursor->seek(key_of(0)));
+  for (int row = 1; row < 200; row++) ASSERT_EQ(cursor->next().value()->key, key_of(row));
+  EXPECT_TRUE(becomes_resident(260));
+}
+
+}  // namespace
+}  // namespace cantle::store
