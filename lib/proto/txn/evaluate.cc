@@ -111,7 +111,8 @@ class PartEvaluator {
     auto result = checks_and_gets(request_, std::bind_front(&PartEvaluator::look, this));
     if (result && result->committed && with_writes)
       if (const auto applied = apply_writes(); !applied) result = base::fail(applied.error());
-    out_.reply = result ? base::Result<model::TxnPartReply>({std::move(*result)}) : base::fail(result.error());
+    out_.reply = result ? base::Result<model::TxnPartReply>(model::TxnPartReply{std::move(*result)})
+                        : base::fail(result.error());
     // Deleting an expired record is a write, even if the key is only checked.
     return out_.damaged.empty() && (expired_.empty() || !meets_lock());
   }
