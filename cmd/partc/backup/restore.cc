@@ -158,7 +158,7 @@ class TableRestore {
     Meter meter(flags_.progress, "restored", records_);
     uint64_t position = 0;
     auto save_at = tool_.loop().refresh_now() + kSaveProgressEvery;
-    TRY(source_.for_each([&](const Record& record) -> base::Status {
+    const auto restore_record = [&](const Record& record) -> base::Status {
       meter.count();
       if (++position <= marker_.records) return base::ok();
       TRY(writer.add(record));
@@ -168,7 +168,8 @@ class TableRestore {
       (void)set_marker(to_string(marker_));  // after a failure, a resumed restore repeats more records
       save_at = tool_.loop().refresh_now() + kSaveProgressEvery;
       return base::ok();
-    }));
+    };
+    TRY(source_.for_each(restore_record));
     return writer.finish();
   }
 

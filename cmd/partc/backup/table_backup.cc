@@ -85,7 +85,7 @@ base::Status TableBackup::scan(partc::Tool& tool) {
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   TableReader table(*client, cluster, map_, options_.level, options_.timeout);
   const bool versions = options_.versions && map_->replication == model::Replication::push;
-  TRY(write_data([&](ChainWriter& writer) -> base::Status {
+  const auto read_all = [&](ChainWriter& writer) -> base::Status {
     Meter meter(options_.progress, "read", 0);
     const auto add = [&](Record record) -> base::Status {
       meter.count();
@@ -101,7 +101,8 @@ base::Status TableBackup::scan(partc::Tool& tool) {
       }));
     }
     return base::ok();
-  }));
+  };
+  TRY(write_data(read_all));
   manifest_.consistent = table.consistent();
   for (const auto& server : table.skipped_servers())
     tool.report(base::Code::unavailable,
