@@ -19,7 +19,7 @@ base::Status Fsck::check_cluster() {
     if (!there && there.error().code != Code::not_found) return base::fail(there.error());
     if (!there) found(path, "is missing; create it with zkctl init");
   }
-  TRY(check_unknown(tool_.at().root(), {"format", "nodes", "arrivals", "distribution", "tasks", "dropped"}));
+  TRY(check_unknown(tool_.at().root(), {"format", "nodes", "arrivals", "distribution", "tasks", "dropped", "jobs"}));
   return check_unknown(tool_.at().nodes(), {"active", "version", "info"});
 }
 

@@ -115,7 +115,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   done
   run -3 zkctl table show never
   partc restore dir --at "$first" --as early
-  run -0 partc archive dir --once
+  run -0 partc archive dir t --once
   assert_output --partial 'copied again'
   partc restore dir --as healed
   assert_equal "$(partc get healed k)" 2
@@ -138,8 +138,8 @@ utc_now() { date -u +%FT%T.%3NZ; }
 }
 
 @test "backup --all restores every table with its options and group" {
-  fill b --replication quorum --option group=g --option ttl=1d
-  fill a --replication quorum --option group=g
+  fill b --replication quorum --group g --option ttl=1d
+  fill a --replication quorum --group g
   fill p --replication push
   assert_equal "$(partc backup --all dir --json | jq -sc 'map(.consistent)')" '[true,true,false]'
   definitions() { for table in a b p; do zkctl cat "distribution/1_$table/config" | grep -E '^(replica|option)' && contents "$table"; done; }

@@ -43,7 +43,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
 
 @test "switchover and back under load loses no acknowledged write, and a killed mirror resumes" {
   local writer
-  zkctl table create t --replication quorum --keyspace hash --buckets 3 --option ttl=1d
+  zkctl table create t --replication quorum --keyspace hash --buckets 4 --option ttl=1d
   partc put t permanent v --ttl never
   start_mirror --job west
   catches_up 1

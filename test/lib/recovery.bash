@@ -20,9 +20,11 @@ stop_background() {
 
 contents() { partc scan "$@" --json --show-ttl | jq -c '[.key, .point, .value, .expires_ms]'; }
 has_finding() { zkctl status --json | jq -e --arg kind "$1" 'any(.findings[]; .kind == $kind)'; }
+no_tables() { [ -z "$(zkctl ls distribution)" ]; }
 drop_tables() {
   local table
-  for table in $(partc tables -o name); do zkctl table drop "$table" --accept-loss; done
+  for table in $(zkctl table list -o name); do zkctl table drop "$table" --accept-loss || true; done
+  wait_for 60 no_tables
 }
 
 # Starts transfers among 100 accounts in the tables left and right, which have several partitions. Sets BANK.
