@@ -116,7 +116,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   wait_for 60 zkctl roles status --token-file looker.token
   run -77 zkctl table undrop halted --token-file looker.token --timeout 2m
   assert_output --partial "drop it, then run zkctl table undrop $uuid --as halted"
-  run -2 zkctl status
+  run -2 zkctl status -x
   assert_output --partial 'table halted is incomplete'
   run -75 partc put halted k new
   drop halted
