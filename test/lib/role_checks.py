@@ -84,6 +84,8 @@ def walk(*addresses):
             for method in status["methods"]:
                 # Parameters that are not a map stop an allowed administrative call before its handler.
                 params = {"table": "orders"} if "writer" in RULES[method] else 0
+                if method == "job.report":  # its handler refuses a reader of only some tables
+                    params = {}
                 if method == "txn":
                     params = {"ops": [{"op": 2, "table": "orders", "key": "k", "value": "v"}]}
                 assert client.denial(method, params) == (None if who in RULES[method] else refusal), (who, method)
