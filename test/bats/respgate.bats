@@ -18,7 +18,9 @@ teardown() {
 absent() { [ "$(cli exists "$1")" = 0 ]; }
 
 @test "random commands get the same replies as from redis-server" {
-  spawn redis.log redis-server --port 0 --unixsocket "$PWD/redis.sock" --save '' --databases 1
+  # Redis returns a hash in one HSCAN page only while it is a listpack.
+  spawn redis.log redis-server --port 0 --unixsocket "$PWD/redis.sock" --save '' --databases 1 \
+    --hash-max-listpack-value 1000
   REDIS_PID=$SPAWN_PID
   wait_for 60 redis-cli -e -s redis.sock ping
   resp_python resp_differential.py "$CANTLE_RESP" "unix://$PWD/redis.sock" "${SEED:-1}" "${SEEDS:-4}" 3000
