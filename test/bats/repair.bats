@@ -58,7 +58,7 @@ diverge() {
   up_without_scrubber
   local name method params repairs
   name=$(leader)
-  # Gets come last because they fill the record cache.
+  # A get fills the record cache and a repair clears it, so two gets of one record need a repair between them.
   while read -r method params; do
     repairs=$(metric "$name" damage_repaired)
     corrupt "$name"
@@ -68,10 +68,10 @@ diverge() {
   done <<'END'
 scan "table": "q"
 scan "table": "q", "limit": 2, "reverse": true
-scan "table": "q", "consistent": true
 scan "table": "t", "level": 1
 scan "table": "t", "level": 3
 get "table": "t", "key": "account", "level": 3
+scan "table": "q", "consistent": true
 get "table": "t", "key": "account", "level": 1
 get "table": "q", "key": "account"
 END
