@@ -82,6 +82,8 @@ page_matches() { page | grep -E "$1"; }
   fetch "http://$(address gate listening)/v1/tables/t/records/"{a,none}
   has gate 'cantle_request_duration_seconds_count{method="get"}' '== 2'
   has gate 'cantle_request_errors_total{method="get",code="404"}' '== 1'
+  run -1 redis-cli -e -u "redis://$(address resp listening)" hello 4
+  has resp 'cantle_request_errors_total{method="hello",code="ERR"}' '== 1'
   wait_for 30 has r1 'cantle_push_streams{table="t"}' '== 2'
   wait_for 30 has splitter cantle_controller_active '== 1'
   wait_for 30 has routegen cantle_controller_active '== 1'
