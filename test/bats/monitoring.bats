@@ -88,7 +88,7 @@ page_matches() { page | grep -E "$1"; }
   wait_for 30 has splitter cantle_controller_active '== 1'
   wait_for 30 has routegen cantle_controller_active '== 1'
 
-  optional='cantle_conditions|cantle_certificate_expiry|cantle_clock_offset'
+  optional='cantle_conditions|cantle_job_|cantle_certificate_expiry|cantle_clock_offset'
   for pair in p1:partd m1:mdserver r1:replpush splitter:splitter routegen:routegen gate:httpgate resp:respgate; do
     scrape "${pair%:*}" >scraped
     promtool check metrics <scraped
