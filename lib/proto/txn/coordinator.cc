@@ -16,6 +16,11 @@ bool is_transient(Code code) {
          code == Code::no_quorum || code == Code::catching_up || code == Code::overloaded;
 }
 
+// An operation failed on its key's value. The detail is its index; other errors say nothing about the data.
+bool is_operation_error(const base::Error& error) {
+  return (error.code == Code::invalid || error.code == Code::too_large) && model::parse_number(error.detail);
+}
+
 }  // namespace
 
 Coordinator::Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::vector<uint32_t>> parts,
@@ -55,7 +60,7 @@ void Coordinator::note_failure(size_t part, const base::Result<model::TxnPartRep
     return;
   }
   auto error = reply.error();
-  if (error.code != Code::invalid && error.code != Code::too_large) {
+  if (!is_operation_error(error)) {
     if (error.code == Code::outcome_unknown) error.code = Code::unavailable;  // no decision exists
     if (!error_ || is_transient(error_->code)) error_ = std::move(error);
     return;
@@ -103,8 +108,7 @@ Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
   if (reply && reply->result.repeat) return end(reply->result);
   if (reply && step_ == Step::look_up) return prepare_or_commit();
   note_failure(0, reply);
-  if (!reply && reply.error().code != Code::invalid && reply.error().code != Code::too_large)
-    return end(base::fail(reply.error()));
+  if (!reply && !is_operation_error(reply.error())) return end(base::fail(reply.error()));
   if (failure_) return end(*failure_);
   auto decided = std::exchange(locks_, {});
   auto next = end(reply->result);
