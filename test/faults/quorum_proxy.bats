@@ -102,7 +102,7 @@ snapshots_survive() { # MIB PERCENT…
     [ "$(parts)" -le $((3 * whole + 10)) ]
   done
 
-  # The giver dies at 50 %, and another one leads.
+  # The leader dies at 50 %, and another one leads.
   before=$(said_rebuilt)
   falls_behind
   comes_back
@@ -112,7 +112,7 @@ snapshots_survive() { # MIB PERCENT…
   wait_for 30 leader_is_not "$victim"
   net_start "$victim" "r${victim#p}"
   wait_for $((120 + MIB)) is_rebuilt "$before"
-  echo "the giver killed: $(parts) parts"
+  echo "the leader killed: $(parts) parts"
 
   # So much is written that the log has gone on beyond the snapshot before it is through: it ends all the same.
   if [ "$MIB" -ge 100 ]; then # with less it is through before
