@@ -121,6 +121,7 @@ class QuorumCatchUpBySnapshot : public QuorumCatchUp {
 
 TEST_F(QuorumCatchUpBySnapshot, the_snapshot_comes_from_a_follower) {
   fall_behind();
+  ASSERT_TRUE(world.wait([&] { return away->rebuilt > 0; }, 20s)) << world.describe();
   expect_caught_up();
   EXPECT_EQ(away->rebuilt, 1U);
   EXPECT_GT(count(away, other, "quorum.snapshot"), 1U);

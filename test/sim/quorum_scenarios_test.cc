@@ -304,6 +304,7 @@ TEST_F(QuorumForgets, a_rebuild_is_gone_on_with_in_another_life) {
 
 // The observer fails the test if the follower acknowledges the snapshot under the old epoch.
 TEST_F(QuorumForgets, sim_s11_a_snapshot_that_ends_during_an_election_is_not_acknowledged) {
+  world.leader_sends_snapshots = true;  // so that pausing the leader delays the transfer
   QuorumHost *follower = nullptr, *other = nullptr;
   std::tie(follower, other) = followers();
   ASSERT_TRUE(world.wait([&] { return level(*follower); }, 2s));

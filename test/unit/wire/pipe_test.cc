@@ -43,6 +43,10 @@ struct Filler {
     v.resize(3);
     for (auto& item : v) (*this)(name, item);
   }
+  template <class T>
+  void operator()(const char* name, std::optional<T>& v) {
+    (*this)(name, v.emplace());
+  }
   template <codec::Fields T>
   void operator()(const char*, T& v) {
     v.each_field(*this);
