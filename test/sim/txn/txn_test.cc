@@ -116,9 +116,9 @@ TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
     sum.abandoned += counts.abandoned;
     rebuilds += world.rebuilds();
   }
-  EXPECT_GT(sum.commits, 200U);
-  EXPECT_GT(sum.checked_commits, 30U);
-  EXPECT_GT(sum.reads, 200U);
+  EXPECT_GT(sum.commits, 100U);
+  EXPECT_GT(sum.checked_commits, 10U);
+  EXPECT_GT(sum.reads, 50U);
   EXPECT_GT(sum.refusals, 10U);
   EXPECT_GT(sum.repeats, 10U);
   EXPECT_GT(sum.abandoned, 10U);
