@@ -134,8 +134,10 @@ std::vector<Scored> by_score(const SortedSet& members) {
 Reply scored_reply(std::span<const Scored> members, bool with_scores, bool resp3) {
   auto out = Reply::array();
   for (const auto& [score, member] : members) {
-    auto name = Reply::bulk(std::string(member));
-    with_scores ? out.add_pair(std::move(name), Reply::real(score), resp3) : out.add(std::move(name));
+    if (with_scores)
+      out.add_pair(Reply::bulk(std::string(member)), Reply::real(score), resp3);
+    else
+      out.add(Reply::bulk(std::string(member)));
   }
   return out;
 }
