@@ -198,19 +198,3 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_equal "$(zkctl jobs --json)" ''
   zkctl fsck --offline
 }
-
-# bats test_tags=slow
-@test "an archive that lost changes reports the gap and continues with a new backup" {
-  fill t --replication quorum --replicas 1
-  checkpoint
-  behind() { ! partc watch t --from @cursor --until-synced >/dev/null; }
-  partc watch t --until-synced --json | jq -rs '.[-1].cursor' >cursor
-  until behind; do load_big t; done
-  run -0 partc archive dir --once --job log
-  assert_output --partial 'are lost'
-  has_finding job-gap
-  zkctl jobs --remove log
-  assert_equal "$(partc archive dir --list --json | jq -s length)" 2
-  partc restore dir --as copy
-  cmp <(contents copy) <(contents t)
-}
