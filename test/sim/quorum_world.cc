@@ -528,10 +528,13 @@ void QuorumWorld::finish() {
   };
   if (!wait([&] { return all_up() && lost_ == nullptr; }, 2 * kSettles))
     return violation("who lost its disk is not replaced everywhere:" + describe());
-  for (const auto deadline = scheduler.now() + 8 * kSettles; unsettled && all_up() && !unsettled().empty();) {
-    if (scheduler.now() > deadline || !violation_.empty()) return violation(unsettled() + ":" + describe());
-    scheduler.run_for(200ms);
-  }
+  const auto settle = [&] {
+    for (const auto deadline = scheduler.now() + 8 * kSettles; unsettled && all_up() && !unsettled().empty();) {
+      if (scheduler.now() > deadline || !violation_.empty()) return violation(unsettled() + ":" + describe());
+      scheduler.run_for(200ms);
+    }
+  };
+  settle();
   for (size_t p = 0; p < maps_.size() && violation_.empty(); ++p)
     if (!wait([&] { return all_up() && at_rest(p); }, 2 * kSettles) && violation_.empty())
       violation("a partition is not led, or what was begun with it does not end, though the faults have stopped:" +
@@ -553,6 +556,8 @@ void QuorumWorld::finish() {
   if (!through) return violation("writes do not go through after the faults:" + describe());
   asking_ = false;
   scheduler.run_for(kCopiesWithin + 100ms);
+  settle();  // the last writes may have met damage that nothing had read before
+  if (!violation_.empty()) return;
   if (!wait([&] { return !left_behind(); }, kSettles)) return violation(*left_behind() + describe());
   for (size_t p = 0; p < maps_.size() && violation_.empty(); ++p) {
     std::vector<QuorumLedger::Leaf> leaves;
