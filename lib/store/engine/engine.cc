@@ -216,12 +216,12 @@ base::Result<std::vector<uint32_t>> Engine::lacking(const model::PartitionId& pa
 void Engine::pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done) {
   impl_->applier.drain([self = impl_.get(), partition, done = std::move(done)](base::Status drained) {
     if (!drained) return done(base::fail(std::move(drained).error()));
-    done(self->pins.pin_now({partition}).map([](const std::vector<Pin>& pins) { return pins.front(); }));
+    done(self->pins.pin_now(partition));
   });
 }
 
 base::Result<std::vector<Engine::Pin>> Engine::pin_together(const std::vector<model::PartitionId>& partitions) {
-  return impl_->pins.pin_now(partitions);
+  return impl_->pins.pin_together(partitions);
 }
 
 void Engine::get_async(const model::PartitionId& partition, std::string_view key,

@@ -53,7 +53,12 @@ model::Lsn Engine::Pin::at() const { return state_->at; }
 
 const model::Interval& Engine::Pin::interval() const { return state_->interval; }
 
-base::Result<std::vector<Engine::Pin>> Pins::pin_now(const std::vector<model::PartitionId>& partitions) {
+base::Result<Engine::Pin> Pins::pin_now(const model::PartitionId& partition) {
+  TRY_ASSIGN(const auto pins, pin_together({partition}));
+  return pins.front();
+}
+
+base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<model::PartitionId>& partitions) {
   std::vector<const Log*> logs;
   for (const auto& partition : partitions) {
     TRY_ASSIGN(logs.emplace_back(), catalog_.readable(partition));
@@ -78,8 +83,9 @@ base::Result<std::vector<Engine::Pin>> Pins::pin_now(const std::vector<model::Pa
   for (const auto* log : logs) {
     auto plan = plan_scan(log->row.parts, all);
     collect(plan, memtable_.overlay());
-    pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(Engine::Pin::State{
-        shared, std::move(plan.parts), std::move(plan.overlay), std::move(plan.held), log->row.interval, log->seen()})));
+    pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(
+        Engine::Pin::State{shared, std::move(plan.parts), std::move(plan.overlay), std::move(plan.held),
+                           log->row.interval, log->seen()})));
   }
   return pins;
 }

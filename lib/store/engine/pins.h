@@ -15,7 +15,8 @@ class Pins {
   Pins(const Environment& env, Catalog& catalog, Memtable& memtable)
       : env_(env), catalog_(catalog), memtable_(memtable) {}
 
-  base::Result<std::vector<Engine::Pin>> pin_now(const std::vector<model::PartitionId>& partitions);
+  base::Result<Engine::Pin> pin_now(const model::PartitionId& partition);
+  base::Result<std::vector<Engine::Pin>> pin_together(const std::vector<model::PartitionId>& partitions);
   void scan_pin(const Engine::Pin& pin, const ScanRange& range,
                 std::function<void(base::Result<Engine::ScanRows>)> done);
 
