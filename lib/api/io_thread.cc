@@ -22,6 +22,10 @@ void block_signals() {
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
 }
 
+io::TlsSettings tls_settings(const ClientOptions& options) {
+  return {.ca = options.tls.ca, .cert = options.tls.cert, .key = options.tls.key};
+}
+
 Error forked() {
   return {ErrorCode::cancelled, "the client belongs to the parent process; call Client::connect again after fork"};
 }
@@ -34,15 +38,27 @@ Error out_of_resources(const std::system_error& error) {
 }  // namespace
 
 Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options) {
-  auto self = std::make_shared<IoThread>();
-  self->max_pending_ = options.max_pending;
-  self->tls_settings_ = {.ca = options.tls.ca, .cert = options.tls.cert, .key = options.tls.key};
   const bool secure = !options.tls.ca.empty();
   if (secure && !install_exit_hook())
     return Error{ErrorCode::cancelled, "cannot use TLS: the process is exiting, or OpenSSL cannot be initialized"};
-  auto tls = io::Tls::load(self->tls_settings_);
+  auto tls = io::Tls::load(tls_settings(options));
   if (!tls) return to_public(tls.error());
-  self->tls_ = std::move(*tls);
+  auto self = launch(std::move(addresses), options, std::move(*tls));
+  if (self && secure) close_at_exit(self.value());
+  return self;
+}
+
+std::shared_ptr<IoThread> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options,
+                                          std::shared_ptr<io::Tls> tls) {
+  return launch(std::move(addresses), options, std::move(tls)).value();
+}
+
+Result<std::shared_ptr<IoThread>> IoThread::launch(std::vector<io::Address> addresses, const ClientOptions& options,
+                                                   std::shared_ptr<io::Tls> tls) {
+  auto self = std::make_shared<IoThread>();
+  self->max_pending_ = options.max_pending;
+  self->tls_settings_ = tls_settings(options);
+  self->tls_ = std::move(tls);
   std::promise<Status> ready;
   std::promise<void> end;
   auto started = ready.get_future();
@@ -60,7 +76,6 @@ Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addre
     self->thread_.join();
     return status.error();
   }
-  if (secure) close_at_exit(self);
   return self;
 }
 

@@ -24,6 +24,9 @@ class IoThread {
   using Task = std::function<void(Session&)>;
 
   static Result<std::shared_ptr<IoThread>> start(std::vector<io::Address> addresses, const ClientOptions& options);
+  // With TLS settings that are already loaded (null: plaintext). Throws if the thread cannot start.
+  static std::shared_ptr<IoThread> start(std::vector<io::Address> addresses, const ClientOptions& options,
+                                         std::shared_ptr<io::Tls> tls);
   // Waits for the thread, unless called from it.
   void close();
   Status reload_tls();
@@ -57,6 +60,8 @@ class IoThread {
   }
 
  private:
+  static Result<std::shared_ptr<IoThread>> launch(std::vector<io::Address> addresses, const ClientOptions& options,
+                                                  std::shared_ptr<io::Tls> tls);
   void run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started);
   bool is_current() const;
   std::optional<Error> admit(Task task);

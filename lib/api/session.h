@@ -44,13 +44,14 @@ class Session {
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }
   void close_watch(uint64_t id) { watches_.erase(id); }
+  void close_watches() { watches_.clear(); }
 
   void lock(uint64_t id, const std::string& table, Key key, const LockOptions& options, const Callback<Grant>& done);
   LockSet& locks() { return locks_; }
 
   // The first step of closing: ends the requests that could wait without limit.
   void cancel_waits() {
-    watches_.clear();
+    close_watches();
     locks_.cancel_waits();
   }
   // The last step: releases the locks, and the snapshots of unfinished scans.

@@ -16,7 +16,7 @@ namespace cantle::client {
 class WriteFlow : public NumberedFlow {
  protected:
   WriteFlow(Client& client, const std::string& table, base::Duration timeout, Done<model::WriteReply> done,
-            const std::optional<Sequence>& sequence, std::optional<size_t> dimensions)
+            const std::optional<Sequence>& sequence = {}, std::optional<size_t> dimensions = {})
       : NumberedFlow(client, table, timeout, sequence), dimensions_(dimensions), done_(std::move(done)) {}
 
   // Directs the next attempt at the table that `map` describes. False: the flow has failed, because the keys would mean

@@ -32,8 +32,8 @@ bool lists_own_credentials(const Acl& acl) {
                      [](const AclEntry& entry) { return entry.scheme == "digest" && !entry.id.ends_with(":x"); });
 }
 
-AclView::AclView(Acl acl) : acl_(std::move(acl)) {
-  for (const auto& entry : acl_)
+AclView::AclView(Acl acl) : acl_(std::make_shared<const Acl>(std::move(acl))) {
+  for (const auto& entry : *acl_)
     entries_.push_back(
         {entry.permissions, {const_cast<char*>(entry.scheme.c_str()), const_cast<char*>(entry.id.c_str())}});
 }

@@ -8,6 +8,7 @@
 
 #include <zookeeper/zookeeper.h>
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,12 +41,10 @@ bool lists_own_credentials(const Acl& acl);
 class AclView {
  public:
   explicit AclView(Acl acl);
-  AclView(const AclView&) = delete;
-  AclView& operator=(const AclView&) = delete;
   ACL_vector* get();
 
  private:
-  Acl acl_;
+  std::shared_ptr<const Acl> acl_;  // entries_ points into it, also in a copy
   std::vector<::ACL> entries_;
   ACL_vector list_{};
 };

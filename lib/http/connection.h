@@ -21,9 +21,9 @@ struct Context {
   Options options;
   Handler handler;
   std::shared_ptr<Usage> usage = std::make_shared<Usage>();
-  io::BufferBudget unsent{options.unsent_bytes_max};
+  std::string date{};  // the Date header for date_second
   base::WallMs date_second = 0;
-  std::string date{};  // the Date header for that second
+  io::BufferBudget unsent{options.unsent_bytes_max};
 };
 
 class Connection final : public io::ConnHandler, public std::enable_shared_from_this<Connection> {
@@ -45,6 +45,8 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   void write_chunk(std::string_view bytes);
   void end_exchange(bool complete);
   bool congested();  // if so, on_drained follows
+  // Ignores the server's total, and requests no on_drained.
+  bool congested() const { return conn_->unsent() >= io::kOutputHigh; }
 
  private:
   void on_bytes(io::Conn&, std::string_view bytes) override;

@@ -36,5 +36,7 @@ inline Share leader_share(const Share& replicas, uint32_t width) {
 }
 // Gives every partition a leader from its row. Keeps the draft's leaders unless `balance` needs a change.
 void choose_leaders(Draft& draft, bool balance);
+// The same if every server may receive replicas.
+void choose_leaders(Table& table, const std::vector<Share>& replica_shares, bool balance);
 
 }  // namespace cantle::route

@@ -16,8 +16,11 @@ class LeaderBalancer {
     load_ = tally(table.leaders, shares_.size());
   }
 
-  void fill(const Topology& topology) {
-    const auto rank = [&](Index s) { return std::pair(!topology.receives(s), load_[s] - shares_[s].low); };
+  // Prefers the servers that may receive replicas, if there is a topology.
+  void fill(const Topology* topology) {
+    const auto rank = [&](Index s) {
+      return std::pair(topology != nullptr && !topology->receives(s), load_[s] - shares_[s].low);
+    };
     for (size_t p = 0; p < table_.size(); ++p) {
       if (table_.leaders[p] != kNone) continue;
       Index best = kNone;
@@ -107,7 +110,13 @@ class LeaderBalancer {
 
 void choose_leaders(Draft& draft, bool balance) {
   LeaderBalancer balancer(draft.plan.table, draft.shares);
-  balancer.fill(draft.topology);
+  balancer.fill(&draft.topology);
+  if (balance) balancer.balance();
+}
+
+void choose_leaders(Table& table, const std::vector<Share>& replica_shares, bool balance) {
+  LeaderBalancer balancer(table, replica_shares);
+  balancer.fill(nullptr);
   if (balance) balancer.balance();
 }
 
