@@ -75,6 +75,9 @@ return redis.sha1hex(ARGV[1])
 return cjson.encode(cjson.decode('[1,"a",null,{"b":true}]'))
 return {bit.band(12, 10), string.match('a:b', '(.-):'), table.concat({1, 2}, '-'), math.floor(2.5), unpack({7})}
 for word in string.gmatch('a b', '%a') do return word end
+local t = {} for k, v in ('a=1,b=2'):gmatch('(%w)=(%w)') do t[#t + 1] = v .. k end table.sort(t) return t
+return {('a.b.c'):find('.', -3, true)}
+return {string.find(1234, 3), ('ab'):find('c') == nil, ('ab'):find('', 9), ('a b'):gsub('%a', '%0%0', 1)}
 return undefined
 defined = 1
 return loadstring('return ...')(5)

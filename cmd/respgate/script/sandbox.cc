@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <climits>
 #include <cmath>
+#include <cstring>
 #include <initializer_list>
+
+#include "cmd/respgate/script/pattern_search.h"
 
 extern "C" {
 #include <lua5.1/lua-bitop.h>
@@ -33,12 +36,80 @@ void guard(lua_State* lua, const char* library, const char* name, lua_CFunction 
 }
 
 // Lua's matcher recurses on the C stack for each of these characters, with no limit of its own.
-template <bool kMayBePlain>
-int guard_pattern(lua_State* lua) {
+std::string_view check_pattern(lua_State* lua) {
   const auto recurses = [](char c) { return std::string_view("?*+-()").find(c) != std::string_view::npos; };
-  if (!(kMayBePlain && lua_toboolean(lua, 4) != 0) &&
-      std::ranges::count_if(text_at(lua, 2), recurses) > kPatternItemsMax)
-    return luaL_error(lua, "pattern too complex");
+  const auto pattern = text_at(lua, 2);
+  if (std::ranges::count_if(pattern, recurses) > kPatternItemsMax) luaL_error(lua, "pattern too complex");
+  return pattern;
+}
+
+// The offset in the subject at which string.find or string.match starts.
+size_t search_start(lua_State* lua) {
+  const auto size = std::ssize(text_at(lua, 1));
+  const auto position = luaL_optinteger(lua, 3, 1);
+  return std::clamp<ptrdiff_t>(position < 0 ? position + size : position - 1, 0, size);
+}
+
+int guard_match(lua_State* lua) {
+  PatternSearch search(text_at(lua, 1), check_pattern(lua), true, instructions_left(lua));
+  search.find(search_start(lua));
+  count_instructions(lua, search.steps());
+  return call_guarded(lua);
+}
+
+// Lua's search for plain text can take quadratic time, and memmem cannot.
+int guard_find(lua_State* lua) {
+  const auto subject = text_at(lua, 1), text = text_at(lua, 2);
+  if (text.empty() || (lua_toboolean(lua, 4) == 0 && std::strpbrk(lua_tostring(lua, 2), "^$*+?.([%-") != nullptr))
+    return guard_match(lua);
+  luaL_checkstring(lua, 1);
+  const auto rest = subject.substr(search_start(lua));
+  const auto* found = static_cast<const char*>(memmem(rest.data(), rest.size(), text.data(), text.size()));
+  if (found == nullptr) {
+    lua_pushnil(lua);
+    return 1;
+  }
+  lua_pushinteger(lua, found - subject.data() + 1);
+  lua_pushinteger(lua, found - subject.data() + std::ssize(text));
+  return 2;
+}
+
+int guard_gsub(lua_State* lua) {
+  PatternSearch search(text_at(lua, 1), check_pattern(lua), true, instructions_left(lua));
+  search.find_all(luaL_optint(lua, 4, INT_MAX), text_at(lua, 3).size());
+  count_instructions(lua, search.steps());
+  return call_guarded(lua);
+}
+
+// Its first three upvalues are those of Lua's iterator: the subject, the pattern and the offset. The fourth is that
+// iterator.
+int guard_next_match(lua_State* lua) {
+  PatternSearch search(text_at(lua, lua_upvalueindex(1)), text_at(lua, lua_upvalueindex(2)), false,
+                       instructions_left(lua));
+  search.find(lua_tointeger(lua, lua_upvalueindex(3)));
+  count_instructions(lua, search.steps());
+  return lua_tocfunction(lua, lua_upvalueindex(4))(lua);
+}
+
+int guard_gmatch(lua_State* lua) {
+  check_pattern(lua);
+  call_guarded(lua);
+  const int iterator = lua_gettop(lua);
+  for (int i = 1; i <= 3; ++i) lua_getupvalue(lua, iterator, i);
+  lua_pushvalue(lua, iterator);
+  lua_pushcclosure(lua, guard_next_match, 4);
+  return 1;
+}
+
+// Sorting can take quadratic time. With a function for the default order, each comparison is a call, which is counted.
+int guard_sort(lua_State* lua) {
+  if (lua_gettop(lua) > 0 && lua_isnoneornil(lua, 2)) {
+    lua_settop(lua, 1);
+    lua_pushcfunction(lua, [](lua_State* l) {
+      lua_pushboolean(l, lua_lessthan(l, 1, 2));
+      return 1;
+    });
+  }
   return call_guarded(lua);
 }
 
@@ -178,9 +249,12 @@ void open_sandbox(lua_State* lua) {
   guard(lua, "_G", "loadstring", guard_loadstring);
   guard(lua, "bit", "tohex", guard_tohex);
   guard(lua, "table", "insert", guard_insert);
+  guard(lua, "table", "sort", guard_sort);
   guard(lua, "string", "rep", guard_rep);
-  guard(lua, "string", "find", guard_pattern<true>);
-  for (const char* name : {"match", "gmatch", "gfind", "gsub"}) guard(lua, "string", name, guard_pattern<false>);
+  guard(lua, "string", "find", guard_find);
+  guard(lua, "string", "match", guard_match);
+  guard(lua, "string", "gsub", guard_gsub);
+  for (const char* name : {"gmatch", "gfind"}) guard(lua, "string", name, guard_gmatch);
 }
 
 void push_environment(lua_State* lua) {

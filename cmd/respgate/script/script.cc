@@ -1,5 +1,6 @@
 #include "cmd/respgate/script/script.h"
 
+#include <algorithm>
 #include <cstdlib>
 
 #include "cmd/respgate/commands/arguments.h"
@@ -65,7 +66,7 @@ class Interpreter {
     call_ = &call;
     keys_ = keys;
     argv_ = args;
-    lua_sethook(lua_, count_instructions, LUA_MASKCOUNT, kHookInterval);
+    lua_sethook(lua_, hook, LUA_MASKCOUNT | LUA_MASKCALL, kHookInterval);
     lua_pushcfunction(lua_, execute);
     lua_insert(lua_, -2);
     const bool ok = lua_pcall(lua_, 1, 0, 0) == 0;
@@ -74,6 +75,12 @@ class Interpreter {
     if (reply_.kind != Reply::Kind::error) reply_ = Reply::error("ERR unknown error");
     return base::fail(base::Code::invalid, reply_.text + " script: " + script_digest(call.args[1]) +
                                                ", on @user_script:" + std::to_string(error_line_) + ".");
+  }
+
+  static uint64_t& instructions(lua_State* lua) { return of(lua).call_->view.script_instructions; }
+  static void count(lua_State* lua, uint64_t more) {
+    instructions(lua) += more;
+    stop_if_needed(lua);
   }
 
  private:
@@ -105,14 +112,17 @@ class Interpreter {
   // Once stopped, every instruction raises an error, so that pcall cannot keep the script running.
   static void stop_if_needed(lua_State* lua) {
     if (!of(lua).must_stop()) return;
-    lua_sethook(lua, count_instructions, LUA_MASKCOUNT, 1);
+    lua_sethook(lua, hook, LUA_MASKCOUNT, 1);
     lua_pushnil(lua);
     lua_error(lua);
   }
 
-  static void count_instructions(lua_State* lua, lua_Debug*) {
-    of(lua).call_->view.script_instructions += kHookInterval;
-    stop_if_needed(lua);
+  // Calls count too, because a library function that calls other library functions runs no instructions.
+  static void hook(lua_State* lua, lua_Debug* info) {
+    if (info->event == LUA_HOOKCOUNT)
+      count(lua, kHookInterval);
+    else if (++instructions(lua) % kHookInterval == 0)
+      stop_if_needed(lua);
   }
 
   static int execute(lua_State* lua) {
@@ -257,6 +267,12 @@ class Interpreter {
 };
 
 }  // namespace
+
+uint64_t instructions_left(lua_State* lua) {
+  return kScriptInstructionsMax - std::min(kScriptInstructionsMax, Interpreter::instructions(lua));
+}
+
+void count_instructions(lua_State* lua, uint64_t count) { Interpreter::count(lua, count); }
 
 base::Status check_script(const std::string& source) { return Interpreter().compile(source); }
 

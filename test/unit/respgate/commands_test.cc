@@ -2,6 +2,7 @@
 // stored format, and the limits.
 #include <gtest/gtest.h>
 
+#include "cmd/respgate/script/script.h"
 #include "cmd/respgate/server/unit.h"
 
 namespace cantle::respgate {
@@ -12,8 +13,9 @@ constexpr int64_t kNow = 1'700'000'000'000;
 
 class RespCommands : public testing::Test {
  protected:
-  Reply run(const Args& args) {
+  Reply run(const Args& args, uint64_t instructions_left = kScriptInstructionsMax) {
     view_ = std::make_unique<View>(snapshot_, kNow, random_);
+    view_->script_instructions = kScriptInstructionsMax - instructions_left;
     Unit unit{.steps = {{find_command(args[0]), args}}};
     run_units(std::vector{&unit}, *view_);
     return unit.reply;
@@ -85,6 +87,7 @@ TEST_F(RespCommands, AScriptCannotEscapeItsSandboxOrItsLimits) {
       {"local t = {('x'):rep(1e6)} for i = 1, 40 do t = {t, t} end return t", "the limit is 64 MiB"},
       {"local t = {('x'):rep(1e6)} for i = 1, 40 do t = {t, t} end return cjson.encode(t)", "larger than 16 MiB"},
       {"return ('a'):rep(3e5):find(('a?'):rep(3e5))", "pattern too complex"},
+      {"return ('a'):rep(100):find(('a*'):rep(20) .. 'b')", " ran "},
       {"table.insert({}, -2e9, 1)", "position out of bounds"},
       {"assert(loadstring(string.dump(function() end)))", "bytecode is not allowed"},
       {"return unpack({}, -2^31, 2^31 - 1)", "too many results"},
@@ -94,6 +97,26 @@ TEST_F(RespCommands, AScriptCannotEscapeItsSandboxOrItsLimits) {
        {"os", "io", "debug", "package", "require", "dofile", "loadfile", "load", "newproxy", "print", "coroutine"})
     cases.emplace_back("return " + name, "nonexistent global variable");
   for (const auto& [source, error] : cases) EXPECT_NE(script_error(source).find(error), std::string::npos) << source;
+}
+
+TEST_F(RespCommands, LibraryCallsCountTowardsTheInstructionLimit) {
+  const auto exceeds = [&](const std::string& call) {
+    const std::string data =
+        "local s, slow, list = ('a'):rep(1e5), ('a*'):rep(20) .. 'b', {} for i = 1, 5000 do list[i] = i end ";
+    run({"eval", data + call, "0"}, 30'000);
+    return view_->exceeded().has_value();
+  };
+  EXPECT_FALSE(exceeds("s:find('a?a') s:match('^b') s:gsub('a', 'b', 10) s:gmatch('.')() table.sort({2, 1})"));
+  for (const char* call : {"s:find(slow)", "s:match(slow)", "s:gsub(slow, '')", "s:gmatch(slow)()", "s:gfind(slow)()",
+                           "pcall(s.find, s, slow)", "s:find('%bab')", "s:gsub('', ('%0'):rep(1e5))",
+                           "s:find('[' .. ('b'):rep(1e6) .. ']')", "s:gsub('[' .. ('b'):rep(1e6), '')",
+                           "s:sub(1, 2000):find('^(.*)%1b')", "table.sort(list)", "table.sort(list, rawequal)"})
+    EXPECT_TRUE(exceeds(call)) << call;
+}
+
+TEST_F(RespCommands, APlainTextSearchTakesLinearTime) {
+  const auto reply = run({"eval", "local s = ('a'):rep(4e6) return (s .. s .. 'b'):find(s .. 'b', 2, true)", "0"});
+  EXPECT_EQ(reply.number, 4'000'001);
 }
 
 TEST_F(RespCommands, OptionsOfLaterRedisVersions) {
