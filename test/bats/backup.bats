@@ -82,6 +82,17 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   CANTLE_COORD='' partc backup --verify dir
 }
 
+# The fuzzer's seeds date from release 0.4.0. Its manifest lacks only the checksum line.
+@test "a backup of release 0.4.0 is restored" {
+  local seeds=$BATS_TEST_DIRNAME/../fuzz/corpus/backup
+  mkdir dir
+  cp "$seeds/data" dir/000001.zst
+  { cat "$seeds/manifest" && echo "sha256: $(sha256sum <"$seeds/manifest" | cut -d ' ' -f 1)"; } >dir/000001.manifest
+  partc restore dir --as "$T" --verify
+  assert_equal "$(partc dump "$T" --format tsv | xargs)" 'a va b vb c vc'
+  zkctl table show "$T" --json | jq -e '.partitions | length == 3'
+}
+
 @test "an empty table is backed up, and a chain ends after 32 backups" {
   zkctl table create "$T" --replicas 1
   for _ in {1..33}; do partc backup "$T" dir; done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# partc mirror, from a cluster of three servers (east, the default) to a cluster of one (west).
+# partc mirror, from a cluster of four servers (east, the default) to a cluster of one (west).
 load ../lib/cluster
 load ../lib/recovery
 
@@ -8,7 +8,7 @@ setup_file() {
   cluster_up --servers 1 --mdservers 1
   export WEST=$CANTLE_COORD
   export CLUSTER_DIR=$BATS_FILE_TMPDIR/east
-  cluster_up --servers 3 --mdservers 1
+  cluster_up --servers 4 --mdservers 1
   export EAST=$CANTLE_COORD
 }
 teardown_file() {
@@ -73,11 +73,12 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   catches_up 2
   splitter split left key:a10 --at a20
   west splitter split left key:a70 --at a80
+  zkctl node replace p1 p4 --table left
   server kill p2
   catches_up 2
   crash "$SPAWN_PID"
   partc put left lost 1
-  server kill p1 p3
+  server kill p1 p3 p4
   crash "$BANK"
 
   run -0 --separate-stderr partc mirror failover dir --json
@@ -86,7 +87,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   west partc put left new 2
   run -4 partc mirror switchover dir
 
-  server start p1 p2 p3
+  server start p1 p2 p3 p4
   run -0 partc mirror failback dir --timeout 60s
   assert_output --partial dir/lost-1-left.jsonl
   jq -es 'any(.key == "lost")' dir/lost-1-left.jsonl
