@@ -42,7 +42,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "reverse": {"name": "reverse", "in": "query", "schema": {"type": "boolean"}},
   "keys_only": {"name": "keys_only", "in": "query", "schema": {"type": "boolean"}},
   "consistent": {"name": "consistent", "in": "query", "schema": {"type": "boolean"},
-    "description": "Read each partition from a snapshot."},
+    "description": "Read each partition from its own snapshot. Partitions are read at different times."},
   "from": {"name": "from", "in": "query", "schema": {"type": "string"}, "description": "The cursor to resume from."},
   "initial": {"name": "initial", "in": "query", "schema": {"type": "boolean"},
     "description": "Without a cursor, start with the current contents."},
