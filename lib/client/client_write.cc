@@ -109,9 +109,9 @@ class BatchFlow final : public WriteFlow {
     if (!may_be_new_writes())
       return give_up(
           {Code::invalid, "a batch must stay within one partition, but its partition was split during the request"});
-    std::map<const model::Partition*, Part> parts;
+    std::map<model::PartitionId, Part> parts;
     for (size_t i = 0; i < ops_.size(); i++) {
-      auto& part = parts[model::find_by_key(map, ops_[i].key)];
+      auto& part = parts[model::find_by_key(map, ops_[i].key)->id];
       part.ops.push_back(std::move(ops_[i]));
       part.positions.push_back(i);
     }
