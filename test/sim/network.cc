@@ -53,7 +53,7 @@ Network::Link& Network::link(Process& from, const std::string& to) {
 std::string Network::address_of(const std::string& name) {
   auto it = std::find(names_.begin(), names_.end(), name);
   if (it == names_.end()) it = names_.insert(it, name);
-  return "127.0.0.1:" + std::to_string(it - names_.begin() + 1);
+  return "127.0.0.1:" + std::to_string(it - names_.begin() + first_port_);
 }
 
 void Network::on_disconnect(const std::string& from, const std::string& to, Fn fn) {

@@ -61,7 +61,7 @@ class Network {
   };
   static constexpr Duration kNoTimeout = Duration::max();
 
-  explicit Network(Scheduler& scheduler) : scheduler_(scheduler) {}
+  explicit Network(Scheduler& scheduler, uint16_t first_port = 1) : scheduler_(scheduler), first_port_(first_port) {}
   Network(const Network&) = delete;
 
   Faults& faults() { return faults_; }
@@ -77,7 +77,7 @@ class Network {
 
   // The TCP address under which daemons know a process, and the reverse.
   std::string address_of(const std::string& name);
-  const std::string& name_at(uint16_t port) const { return names_.at(port - 1U); }
+  const std::string& name_at(uint16_t port) const { return names_.at(port - first_port_); }
   void disconnect(const std::string& from, const std::string& to) { break_link(links_[{from, to}]); }
   // Calls `fn` once, when the connection next breaks. If a cut drops a message on such a connection, it breaks after
   // the TCP user timeout or at heal().
@@ -141,6 +141,7 @@ class Network {
   Instant in_order(Instant& last, Duration delay, bool reorder);
 
   Scheduler& scheduler_;
+  size_t first_port_;
   Faults faults_;
   Taps taps_;
   std::vector<std::string> names_;  // by port

@@ -118,7 +118,7 @@ QuorumHost::~QuorumHost() = default;
 
 QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
     : scheduler(seed),
-      network(scheduler),
+      network(scheduler, chaos.first_port),
       coord(scheduler),
       ledger(chaos.partitions),
       chaos_(chaos),

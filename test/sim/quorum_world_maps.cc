@@ -261,9 +261,10 @@ void QuorumWorld::serve_maps() {
                  [this, backend](const std::string& from, const std::any& request, const Network::Reply& reply) {
                    const auto& rpc = std::any_cast<const Rpc&>(request);
                    if (is_handshake(rpc)) return reply(answer_md(rpc, backend));
-                   const auto& host = *find_host(from.substr(0, from.find('/')));
+                   const auto name = from.substr(0, from.find('/'));
+                   const auto* host = find_host(name);  // null for a tool
                    const bool change = rpc.method == "md.change";
-                   if (change ? !aborts_are_heard || !coord.reachable(host.id.name) : !host.hears_maps)
+                   if (change ? !aborts_are_heard || !coord.reachable(name) : host != nullptr && !host->hears_maps)
                      return reply(base::fail(Code::unavailable, "the metadata server is unavailable"));
                    if (change) {
                      scheduler.after(some(kToldWithin), [=] { reply(answer_md(rpc, backend)); });

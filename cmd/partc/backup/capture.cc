@@ -133,13 +133,12 @@ base::Status Capture::wait(const std::function<bool(const Table&)>& ready) {
 }
 
 base::Status Capture::tick() {
-  if (base::SystemClock().now() < turn_at_) return base::ok();
   auto& loop = client_.loop();
+  if (loop.refresh_now() < turn_at_) return base::ok();
   const auto turned = std::make_shared<bool>(false);
   loop.post([turned] { *turned = true; });
-  loop.refresh_now();
   loop.run_for(kCutWait, [&] { return *turned; });
-  turn_at_ = base::SystemClock().now() + kTurnEvery;
+  turn_at_ = loop.refresh_now() + kTurnEvery;
   return base::ok();
 }
 

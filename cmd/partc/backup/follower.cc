@@ -132,7 +132,7 @@ base::Status Follower::catch_up() {
 
 base::Status Follower::tick() {
   TRY(capture_.tick());
-  const auto now = base::SystemClock().now();
+  const auto now = source_.loop().refresh_now();
   if (failure_ && now >= poll_at_) {
     poll_at_ = now + kPollEvery;
     failure_ = options_.poll();
@@ -141,7 +141,7 @@ base::Status Follower::tick() {
     const auto status = cut();
     note("instant", status);
     // A copy in progress gets at least half of the time.
-    const auto done = base::SystemClock().now();
+    const auto done = source_.loop().refresh_now();
     cut_at_ = std::max(now + (status ? options_.interval : kPollEvery), done + std::min(done - now, kPollEvery));
   }
   return failure_;

@@ -13,7 +13,9 @@ struct Conn::Core {
 void ConnHandler::on_eof(Conn& conn) { conn.finish(); }
 
 std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHandler& handler) {
-  const auto socket = std::make_shared<sim::ClientSocket>(loop, sim::context_of(loop).network->name_at(address.port));
+  auto context = sim::context_of(loop);
+  if (context.tool != nullptr) context = context.tool->route(address.port);
+  const auto socket = std::make_shared<sim::ClientSocket>(loop, context, context.network->name_at(address.port));
   std::unique_ptr<Conn> conn(new Conn(std::make_shared<Core>(Core{socket})));
   conn->start(handler);
   socket->connect();

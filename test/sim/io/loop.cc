@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/coord/coord.h"
 #include "lib/io/signal.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
@@ -94,11 +95,19 @@ void Timer::start(base::Duration delay, base::Duration repeat) {
 void Timer::stop() { state_->process.cancel(state_->event); }
 bool Timer::active() const { return state_->event.order != 0; }
 
-// The libraries refer to these on behalf of command-line tools.
-bool Loop::run_until(const std::function<bool()>&, base::Instant) {
-  base::check_failed("a simulated process cannot block", __FILE__, __LINE__);
+bool Loop::run_until(const std::function<bool()>& done, base::Instant deadline) {
+  CHECK(impl_->context.tool != nullptr);  // a daemon cannot block
+  return impl_->context.tool->run_until(done, deadline);
 }
+
+// The libraries refer to these on behalf of command-line tools.
 Signal::Signal(Loop&, int, std::function<void()>) : state_(nullptr) { CHECK(state_ != nullptr); }
 Signal::~Signal() = default;
 
 }  // namespace cantle::io
+
+// In place of lib/coord/open.cc.
+cantle::base::Result<std::unique_ptr<cantle::coord::Session>> cantle::coord::open(io::Loop& loop,
+                                                                                  const Options& options) {
+  return sim::context_of(loop).tool->open_coordination(options.url);
+}

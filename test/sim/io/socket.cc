@@ -13,8 +13,8 @@ constexpr Duration kLingerDelay = 5ms;  // lets the last answers arrive
 
 }  // namespace
 
-Socket::Socket(io::Loop& loop, std::string peer)
-    : process_(*context_of(loop).process), network_(*context_of(loop).network), loop_(loop), peer_(std::move(peer)) {}
+Socket::Socket(io::Loop& loop, const LoopContext& context, std::string peer)
+    : process_(*context.process), network_(*context.network), loop_(loop), peer_(std::move(peer)) {}
 
 void Socket::attach(io::Conn& conn, io::ConnHandler& handler) {
   conn_ = &conn;

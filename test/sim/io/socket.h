@@ -12,7 +12,8 @@ namespace cantle::sim {
 
 class Socket : public io::Flushable, public std::enable_shared_from_this<Socket> {
  public:
-  Socket(io::Loop& loop, std::string peer);
+  Socket(io::Loop& loop, std::string peer) : Socket(loop, context_of(loop), std::move(peer)) {}
+  Socket(io::Loop& loop, const LoopContext& context, std::string peer);
   virtual ~Socket() = default;
 
   void attach(io::Conn& conn, io::ConnHandler& handler);

@@ -9,10 +9,9 @@
 
 #include "lib/model/fence.h"
 #include "lib/model/key_mapping.h"
-#include "lib/model/txn_messages.h"
 #include "lib/proto/marks/positions.h"
 #include "lib/proto/watch/watcher.h"
-#include "test/sim/quorum_world.h"
+#include "test/sim/marks/bank.h"
 #include "test/sim/rpc.h"
 
 namespace cantle::sim {
@@ -20,7 +19,8 @@ namespace {
 
 class MarkWorld {
  public:
-  explicit MarkWorld(uint64_t seed) : fences_(seed % 2 == 1), random_((seed * 71) + 5), world_(seed, draw_chaos()) {}
+  explicit MarkWorld(uint64_t seed)
+      : fences_(seed % 2 == 1), random_((seed * 71) + 5), world_(seed, draw_bank_chaos(random_)) {}
 
   Verdict run() {
     world_.ledger.accept_any_records();
@@ -50,16 +50,6 @@ class MarkWorld {
     EventId timer{};
   };
 
-  QuorumChaos draw_chaos() {
-    auto chaos = QuorumChaos::draw_everything(random_);
-    chaos.clients = 0;
-    chaos.partitions = 2;
-    chaos.last_table_hashed = true;
-    chaos.split_keys = {"k1", "k2", "k3", "k4"};
-    chaos.points = {"k2"};
-    return chaos;
-  }
-
   void call(Rpc rpc, Duration timeout, Network::Reply done) {
     const auto& server = world_.hosts[random_.below(world_.hosts.size())]->id.name;
     world_.network.call(process_, server + "/partd", std::move(rpc), timeout, std::move(done));
@@ -71,16 +61,7 @@ class MarkWorld {
   // The outcome does not matter, because a transfer keeps the total either way.
   void transfer(uint64_t client) {
     if (!writing_) return;
-    model::TxnRequest request;
-    request.deadline_ms = 300;
-    request.client = client;
-    request.series = ++series_[client];
-    const auto amount = static_cast<int64_t>(random_.below(100)) + 1;
-    for (const auto by : {amount, -amount})
-      request.ops.push_back({.op = model::TxnOpKind::incr,
-                             .table = QuorumWorld::table_name(random_.below(2)),
-                             .key = "k" + std::to_string(random_.below(6)),
-                             .by = by});
+    const auto request = draw_transfer(random_, client, ++series_[client]);
     call({"txn", wire::encode(request)}, 400ms, [this, client](const Network::Answer& answer) {
       transfers += answer ? 1 : 0;
       refused += !answer && answer.error().detail == model::kStandbyDetail ? 1 : 0;
