@@ -29,6 +29,16 @@ holders() { zkctl table show "$1" --json | jq -r '[.partitions[].assignments[].s
 members() { zkctl table show "$1" --json | jq -r '.metadata_servers | sort | join(" ")'; }
 keys() { partc scan "$1" --level majority --keys-only -o name --timeout 30s | xargs; }
 recover() { zkctl recover --accept-loss --timeout 90s "$@"; }
+# interrupt ARGUMENT...: runs zkctl and sends SIGINT as soon as it has a handler for it.
+interrupt() {
+  local status=0
+  spawn interrupted zkctl "$@"
+  wait_for 60 grep -Pzq '(?s)^Name:\tzkctl\n.*SigCgt:\t\w+[2367abef]\n' "/proc/$SPAWN_PID/status"
+  kill -INT "$SPAWN_PID"
+  wait "$SPAWN_PID" || status=$?
+  cat interrupted
+  return $status
+}
 # The commands of a section of cantle-operations(7).
 procedure() {
   sed -n "/^\.Sh $1\$/,/^\.S[hs] /{/^\.Bd/,/^\.Ed/{/^zkctl/p}}" "$BATS_TEST_DIRNAME/../../man/cantle-operations.7"
@@ -108,7 +118,7 @@ procedure() {
   run -4 zkctl node dead p3
   assert_equal "$(holders mild)" "p1 p4 p5"
 
-  run -75 timeout --foreground --preserve-status -s INT 4 zkctl recover --accept-loss
+  run -75 interrupt recover --accept-loss
   assert_output --partial "detached"
   recover --no-wait
   for table in push quorum splitting; do
@@ -189,11 +199,11 @@ procedure() {
   cluster_up --servers 4 --mdservers 1
   zkctl table create t --replication quorum --servers p1,p2,p3 --option move_rate=1K
   partc bench put t --count 500 --in-flight 32 --value-size 1000
-  run -75 timeout --foreground --preserve-status -s INT 3 zkctl node replace p2 p4
+  run -75 interrupt node replace p2 p4
   assert_output --partial "detached; the moves continue"
   run -75 zkctl node replace p2 p4 --timeout 1s
   lose p2
-  run -75 timeout --foreground --preserve-status -s INT 3 zkctl node dead p2
+  run -75 interrupt node dead p2
   zkctl table set t move_rate 0
   zkctl node replace p2 p4 --timeout 60s
   assert_equal "$(holders t)" "p1 p3 p4"

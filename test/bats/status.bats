@@ -46,7 +46,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   wait_for 30 plan
   zkctl quorum recover apply --accept-loss plan.txt
   partc put q k w
-  assert_equal "$(kinds)" 'down missing-replica'
+  wait_for 30 kinds_are 'down missing-replica'
   zkctl explain q k --json | jq -e .writable
   metric_is p1 'cantle_leaderless_replicas{table="q"}' 0
 }
@@ -69,7 +69,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
     done
   done
   zkctl status --json | jq -e '.operations | length >= 3'
-  metric_is "$(leader)" 'cantle_lagging_followers{table="q"}' 0
+  metric_is "$(await_leader)" 'cantle_lagging_followers{table="q"}' 0
 }
 
 @test "a server that timed out and is back is not to be discarded" {
@@ -149,8 +149,11 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
 @test "a hung metadata server is reported" {
   cluster_up --servers 1 --mdservers 1 --mdserver-arg --session-ms=30000
   server kill m1 --signal STOP
-  run zkctl status -x --timeout 1s
+  reported() {
+    zkctl status -x --timeout 1s >problems
+    [ $? = 2 ] && grep '^m1 does not answer' problems
+  }
+  run wait_for 20 reported
   server kill m1 --signal CONT
-  assert_failure 2
-  assert_line --regexp '^m1 does not answer'
+  assert_success
 }

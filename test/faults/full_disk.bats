@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Servers whose disks or index maps fill up: what still works, and how they become writable again.
 load ../lib/cluster
+load ../lib/clock
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
@@ -31,11 +32,11 @@ read_only() { partc status --server "$1" | grep -q 'no space'; }
 # fill_disk KIB SERVER...: another program takes all but that much.
 fill_disk() {
   local p
-  for p in "${@:2}"; do
-    fallocate -l "$(($(df -k --output=avail "$CLUSTER_DIR/$p" | tail -n 1) - $1))K" "$CLUSTER_DIR/$p/other"
-  done
+  for p in "${@:2}"; do wait_for 30 allocate "$1" "$CLUSTER_DIR/$p"; done
   for p in "${@:2}"; do wait_for 30 read_only "$p"; done
 }
+# Fails if the server allocates a journal segment meanwhile.
+allocate() { fallocate -l "$(($(df -k --output=avail "$2" | tail -n 1) - $1))K" "$2/other"; }
 rows() { awk -v n="$1" 'BEGIN { v = sprintf("%4000s", "x"); for (i = 0; i < n; i++) print "key" i "\t" v }'; }
 applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = "$2" ]; }
 
@@ -60,16 +61,21 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   for kind in quorum push; do wait_for 30 partc put $kind other v; done
 }
 
+@test "a put names full disks as the cause also while there is no leader" {
+  quorum_up
+  small_disk 200m p1
+  server stop p2 p3
+  fill_disk 2048 p1
+  wait_for 30 fails_with 'read-only: no space on p1.*READ_ONLY' partc put q k v --timeout 200ms
+}
+
 @test "with both followers full, the leader refuses puts and still commits deletes" {
   quorum_up
-  local first full=() p
-  small_disk 200m p1 p2 p3
+  small_disk 200m p2 p3
   wait_for 30 partc put q k v
-  first=$(leader)
-  for p in p1 p2 p3; do [ "$p" = "$first" ] || full+=("$p"); done
-  fill_disk 2048 "${full[@]}"
-  refused() { partc put q other v --timeout 1s 2>&1 | grep 'no space on p., p.'; }
-  wait_for 20 refused
+  fill_disk 2048 p2 p3
+  refused() { [ "$(leader)" = p1 ] && fails_with 'no space on p., p.' partc put q other v --timeout 1s; }
+  wait_for 60 refused
   partc delete q k
   run -3 partc get q k
 }
@@ -77,10 +83,14 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
 @test "expiry makes a full server writable again" {
   cluster_up --servers 1 --mdservers 1
   small_disk 260m p1
-  for kind in quorum push; do zkctl table create $kind --replicas 1 --replication $kind --option ttl=15s; done
+  server stop p1
+  set_clock 0 p1
+  start_with_clock p1
+  for kind in quorum push; do zkctl table create $kind --replicas 1 --replication $kind --option ttl=1h; done
   for kind in quorum push; do rows 2500 | partc load $kind --format tsv; done
-  for kind in quorum push; do wait_for 10 applied $kind 2500; done
+  for kind in quorum push; do wait_for 60 applied $kind 2500; done
   fill_disk 2048 p1
+  set_clock 7200 p1
   for kind in quorum push; do wait_for 60 applied $kind 0; done
   wait_for 60 partc put quorum k v --timeout 1s
 }
@@ -124,8 +134,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   zkctl table create bulk --replicas 1 --replication quorum
   zkctl table create small --replicas 1
   rows 25000 >in
-  run ! partc load bulk in --format tsv --timeout 5s
-  assert_output --partial "no space"
+  wait_for 60 fails_with "no space" partc load bulk in --format tsv --timeout 5s
   wait_for 30 applied bulk "$(partc count bulk -o name)"
   server kill p1
   server start p1
@@ -138,8 +147,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   cluster_up --servers 1 --mdservers 1 --partd-arg --index-map-mib=16
   zkctl table create t --replicas 1 --replication quorum
   printf 'k%s\t%0100000d\n' {1..400} >in
-  run ! partc load t in --format tsv --batch 1 --timeout 3s
-  assert_output --partial "the index map is full"
+  wait_for 60 fails_with "the index map is full" partc load t in --format tsv --batch 1 --timeout 3s
   for key in k{1..99..2}; do partc delete t "$key"; done
   wait_for 30 partc put t k v --timeout 1s
 }

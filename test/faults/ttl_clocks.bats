@@ -1,12 +1,12 @@
 #!/usr/bin/env bats
 # TTLs under wrong clocks, failover and an old cluster format.
 load ../lib/cluster
+load ../lib/clock
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
-  FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
-  [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"
+  need_faketime
   quorum_up
   zkctl table create t --replication push
 }
@@ -16,19 +16,13 @@ absent() {
   partc get "$@" && return 1
   [ $? = 3 ]
 }
-# set_clock SECONDS SERVER...: the offset of their wall clocks.
-set_clock() {
-  local name
-  for name in "${@:2}"; do printf '%+d' "$1" >clock.new && mv clock.new "$name.clock"; done
-}
 # restart_with_clock SECONDS
 restart_with_clock() {
   local name
   server kill p1 p2 p3
   set_clock "$1" p1 p2 p3
-  for name in p1 p2 p3; do
-    server start $name --wrap "env LD_PRELOAD=$FAKETIME_LIB FAKETIME_TIMESTAMP_FILE=$PWD/$name.clock FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1"
-  done
+  for name in p1 p2 p3; do start_with_clock $name; done
+  for name in p1 p2 p3; do wait_for 30 is_fit $name; done # an unconfirmed clock expires nothing
 }
 
 @test "an expired record does not return after a crash, a failover and a clock that steps back" {
@@ -49,7 +43,7 @@ restart_with_clock() {
   done
   run -4 partc cas q cas new --expect-value v
   restart_with_clock 0
-  server kill "$(leader)"
+  server kill "$(await_leader)"
   for table in q t; do assert_equal "$(partc scan $table -o name --timeout 60s)" stays; done
 }
 
@@ -57,7 +51,7 @@ restart_with_clock() {
   restart_with_clock 0
   partc put q stays v --ttl 1h --timeout 60s
   verified q
-  set_clock 864000 "$(leader)"
+  set_clock 864000 "$(await_leader)"
   partc put q marker v --ttl 5s --timeout 60s # outlasts the time for which a step is ignored
   wait_for 60 absent q marker
   assert_equal "$(partc get q stays)" v

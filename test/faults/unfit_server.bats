@@ -1,12 +1,12 @@
 #!/usr/bin/env bats
 # A server that runs with a wrong clock, a full disk or no link to its peers loses nothing and blocks nothing.
 load ../lib/cluster
+load ../lib/clock
 load ../lib/netns
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
-  FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
   WATCHES=()
 }
 teardown() {
@@ -26,15 +26,7 @@ local_cluster() {
   quorum_up
   zkctl table create t --replication push
 }
-set_clock() { printf '%+d' "$1" >clock.new && mv clock.new clock; }
-# start_with_clock SERVER...: they follow set_clock.
-start_with_clock() {
-  [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"
-  server start "$@" --no-wait --wrap \
-    "env LD_PRELOAD=$FAKETIME_LIB FAKETIME_TIMESTAMP_FILE=$PWD/clock FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1"
-}
 registered() { zkctl cat "nodes/active/$1" | grep -qx "$2"; }
-is_fit() { zkctl cat "nodes/active/$1" >active && ! grep -qE '^(clock|disk|peers):' active; }
 led_by_another() { leads && [ "$(leader)" != "$1" ]; }
 
 @test "a fast clock expires nothing and hides no later write, even while no peer can contradict it" {
@@ -44,13 +36,11 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   for table in q t alone; do partc load $table in.tsv --ttl 1h; done
   verified t
   server kill p1 p2 p3
-  set_clock 86400
-  start_with_clock p1
+  set_clock 86400 p1
+  start_with_clock p1 --no-wait
   wait_for 30 partc put t k early --level one
-  registered p1 'clock: unconfirmed'
-  run partc put alone k v --ttl 1h --timeout 1s
-  assert_failure
-  assert_output --partial "cannot set a TTL"
+  wait_for 30 registered p1 'clock: unconfirmed'
+  wait_for 30 fails_with "cannot set a TTL" partc put alone k v --ttl 1h --timeout 1s
   assert_equal "$(partc count alone)" 50
 
   server start p2 p3
@@ -62,7 +52,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   partc put alone k v --ttl 1h
   assert [ "$(partc get alone k --show-ttl --json | jq .ttl_ms)" -le 3610000 ]
 
-  set_clock 0
+  set_clock 0 p1
   wait_for 20 is_fit p1
   assert_equal "$(partc get t k --level all)" later
   for table in q t alone; do assert_equal "$(partc count $table --prefix k0)" 50; done
@@ -71,11 +61,12 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
 @test "push tables take writes after all clocks were ahead and are corrected" {
   local_cluster
   server stop p1 p2 p3
-  set_clock 3600
-  start_with_clock p1 p2 p3
+  set_clock 3600 p1 p2 p3
+  for name in p1 p2 p3; do start_with_clock $name --no-wait; done
   partc put t k ahead --level all --timeout 30s
   server stop p1 p2 p3
   server start p1 p2 p3
+  for name in p1 p2 p3; do wait_for 30 is_fit $name; done
   partc put t k corrected --ttl 10m
   assert_equal "$(partc get t k --level all)" corrected
   assert [ "$(partc get t k --level all --show-ttl --json | jq .ttl_ms)" -le 610000 ]
@@ -85,7 +76,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
 @test "a leader with a full disk transfers leadership" {
   local_cluster
   local full
-  full=$(leader)
+  full=$(await_leader)
   zkctl table create other --replication quorum --keyspace hash --buckets 8
   server stop "r${full#p}" "$full"
   mv "$CLUSTER_DIR/$full" old && mkdir "$CLUSTER_DIR/$full"

@@ -60,6 +60,12 @@ wait_for() {
   done
 }
 
+# fails_with PATTERN COMMAND...: for wait_for, where a short timeout can expire before the expected error arrives.
+fails_with() {
+  local text
+  ! text=$("${@:2}" 2>&1) && [[ $text =~ $1 ]]
+}
+
 # spawn LOG COMMAND…: in the background with nothing inherited but the log (a process that holds Bats'
 # descriptors 3 and 4 keeps Bats waiting for ever). Sets SPAWN_PID.
 spawn() {
@@ -231,6 +237,9 @@ leader() {
     END { print name; exit name == "" }'
 }
 leads() { leader >/dev/null; }
+# await_leader: like leader, but waits while leadership is being transferred.
+await_leader() { wait_for 30 save_leader && cat "$BATS_TEST_TMPDIR/leader"; }
+save_leader() { leader >"$BATS_TEST_TMPDIR/leader"; }
 leader_is_not() { [ -n "$(leader)" ] && [ "$(leader)" != "$1" ]; }
 
 # records FILE COUNT [VALUE_BYTES [SEED]]: COUNT records as tsv, keys k0000000…, values that name key and seed.

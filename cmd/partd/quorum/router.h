@@ -64,10 +64,10 @@ class Router {
   // Stops parking requests and forwarding them to leaders.
   void drain() { draining_ = true; }
   bool draining() const { return draining_; }
+  bool leader_known(const Replica& r) const;
 
  private:
   void elsewhere(const model::Partition& p, const ClientCall& call, const rpc::Responder& responder);
-  bool leader_known(const Replica& r) const;
   std::vector<Held> take_held(const std::function<bool(const Held&)>& which);
 
   io::Loop& loop_;

@@ -15,16 +15,24 @@ base::Status refuse_as_full(std::string text, std::string reason) {
   return base::fail(std::move(error));
 }
 
+bool needs_no_space(const wire::WriteRequest& request) {
+  return std::ranges::all_of(request.ops, [](const auto& op) { return op.op == model::Op::del; });
+}
+
 }  // namespace
 
 base::Status check_space(const store::Engine& engine, const QuorumHooks& hooks, const model::Partition& partition,
                          const wire::WriteRequest& request) {
-  if (std::ranges::all_of(request.ops, [](const auto& op) { return op.op == model::Op::del; })) return base::ok();
+  if (needs_no_space(request)) return base::ok();
   if (const auto own = engine.can_append(partition.id); !own && own.error().code == base::Code::read_only)
     return refuse_as_full("the leader is read-only: " + own.error().text, own.error().text);
+  return check_majority_space(hooks, partition, request);
+}
 
+base::Status check_majority_space(const QuorumHooks& hooks, const model::Partition& partition,
+                                  const wire::WriteRequest& request) {
   const auto is_full = [&](const model::Assignment& a) { return hooks.verdict_of(a.server).disk_full; };
-  if (std::ranges::none_of(partition.assignments, is_full)) return base::ok();
+  if (std::ranges::none_of(partition.assignments, is_full) || needs_no_space(request)) return base::ok();
   size_t voters = 0, able = 0;
   std::string full;
   for (const auto& a : partition.assignments) {

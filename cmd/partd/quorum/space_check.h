@@ -11,5 +11,8 @@ namespace cantle::partd::quorum {
 // read_only, with the cause. Call it on the leader.
 base::Status check_space(const store::Engine& engine, const QuorumHooks& hooks, const model::Partition& partition,
                          const wire::WriteRequest& request);
+// read_only if no leader could store the write. Any replica can tell.
+base::Status check_majority_space(const QuorumHooks& hooks, const model::Partition& partition,
+                                  const wire::WriteRequest& request);
 
 }  // namespace cantle::partd::quorum

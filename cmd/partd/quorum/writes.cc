@@ -56,8 +56,11 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
     full.retry_after_ms = kRetryAfterMs;
     return responder.fail(full);
   }
-  if (const auto may = r->machine->may_write(); !may)
-    return router_.not_leader(r->partition, may.error(), call, responder);
+  if (const auto may = r->machine->may_write(); !may) {
+    // Waiting for an election would only hide the cause.
+    const auto room = router_.leader_known(*r) ? base::ok() : check_majority_space(hooks_, *where.partition, request);
+    return room ? router_.not_leader(r->partition, may.error(), call, responder) : responder.fail(room.error());
+  }
   if (const auto room = check_space(engine_, hooks_, *where.partition, request); !room)
     return responder.fail(room.error());
   if (!loaded && waits_for_disk(*r, request, method, responder)) return;

@@ -38,15 +38,16 @@ void Monitor::set_servers(const Now& now, const Servers& members, const Servers&
 std::vector<model::ServerId> Monitor::tick(const Now& now) {
   const bool paused = now.at - ticked_at_ > kTickGapMax;
   ticked_at_ = now.at;
+  for (auto& [id, peer] : peers_)
+    if (paused && !unreachable_.contains(id)) peer.silent_since = now.at;
+  judge(now);
   std::vector<model::ServerId> due;
   for (auto& [id, peer] : peers_) {
-    if (paused && !unreachable_.contains(id)) peer.silent_since = now.at;
     if (peer.probed_at || now.at < peer.next_probe) continue;
     peer.probed_at = now.at;
     peer.next_probe = now.at + interval();
     due.push_back(id);
   }
-  judge(now);
   return due;
 }
 
@@ -62,6 +63,7 @@ void Monitor::answered(const Now& now, const model::ServerId& id, const model::H
   const auto sent = std::exchange(peer.probed_at, std::nullopt);
   if (!sent) return;
   peer.surveyed = true;
+  peer.asked_at = sent;
   peer.answered_at = peer.silent_since = now.at;
   peer.reply = reply;
   const auto sample = [&](base::WallMs ms) -> std::optional<Origin> {
@@ -96,12 +98,18 @@ void Monitor::judge(const Now& now) {
   }
   cut_off_ = 2 * unreachable_.size() >= running;
   clock_.update(now, evidence);
+  if (verdict(now).fit()) {
+    unfit_since_.reset();
+  } else if (!unfit_since_) {
+    unfit_since_ = now.at;
+    for (auto& [id, peer] : peers_) peer.next_probe = now.at;
+  }
 }
 
 Monitor::Servers Monitor::unfit_peers() const {
   Servers unfit = unreachable_;
   for (const auto& [id, peer] : peers_)
-    if (!peer.reply.verdict.fit()) unfit.insert(id);
+    if (!peer.reply.verdict.fit() || peer.asked_at < unfit_since_) unfit.insert(id);
   return unfit;
 }
 

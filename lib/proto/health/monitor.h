@@ -9,6 +9,8 @@
 // Invariants
 //   * At most one probe of each peer is outstanding.
 //   * Time during which this process did not run is never counted as a peer's silence.
+//   * An unfit server counts a peer as fit only by a probe that it sent while unfit. Leadership therefore never passes
+//     in a circle between servers that become unfit together, after which none of them could be elected for a while.
 #pragma once
 
 #include <map>
@@ -46,7 +48,7 @@ class Monitor {
   model::ServerVerdict verdict(const Now& now) const { return {clock_.state(now), disk_full_, cut_off_}; }
   // Running peers that do not answer.
   const Servers& unreachable() const { return unreachable_; }
-  // Peers that are unreachable or have reported that they are not fit.
+  // Peers that are unreachable or not known to be fit.
   Servers unfit_peers() const;
   // The last verdict that the peer has reported.
   model::ServerVerdict verdict_of(const model::ServerId& peer) const;
@@ -63,7 +65,7 @@ class Monitor {
     bool running = false, surveyed = false;
     std::optional<base::Instant> probed_at;  // of the outstanding probe
     base::Instant next_probe, silent_since;
-    std::optional<base::Instant> answered_at;
+    std::optional<base::Instant> asked_at, answered_at;  // of `reply`
     model::HealthReply reply;
     std::optional<Origin> wall, cluster;
   };
@@ -76,6 +78,7 @@ class Monitor {
   std::map<model::ServerId, Peer> peers_;
   Servers unreachable_;
   base::Instant ticked_at_;
+  std::optional<base::Instant> unfit_since_ = base::Instant{};
   bool servers_known_ = false, disk_full_ = false, cut_off_ = false;
 };
 

@@ -93,6 +93,15 @@ TEST(Attempts, a_redirect_to_a_read_only_leader_does_not_hide_the_cause) {
   EXPECT_EQ(t.attempts.answer(error(Code::not_leader)).code, Code::not_leader);
 }
 
+TEST(Attempts, a_replica_that_is_down_does_not_hide_a_full_disk) {
+  Try t;
+  auto full = error(Code::read_only);
+  full.detail = "no space on p1";
+  t.failed(full);
+  t.failed(error(Code::unavailable));
+  EXPECT_EQ(t.attempts.answer().code, Code::read_only);
+}
+
 TEST(Attempts, waits_as_long_as_it_was_told) {
   for (const Code code : {Code::no_quorum, Code::overloaded}) {
     Try t;

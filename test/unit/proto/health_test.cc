@@ -79,6 +79,25 @@ TEST(HealthMonitor, a_clock_is_unconfirmed_until_a_majority_agrees) {
   EXPECT_EQ(c.nodes[0].monitor.unfit_peers(), Monitor::Servers{c.id(1)});
 }
 
+TEST(HealthMonitor, a_server_that_becomes_unfit_trusts_no_earlier_verdict) {
+  MonitoredCluster c(3);
+  c.run(1s);
+  auto& monitor = c.nodes[0].monitor;
+  const auto probes = [&](base::Duration later) {
+    c.at = c.at + later;
+    return monitor.tick(c.now(0));
+  };
+  ASSERT_EQ(probes(kProbeEvery).size(), 2U);
+  monitor.answered(c.now(0), c.id(1), {c.truth()});
+  monitor.set_disk_full(true);
+  EXPECT_EQ(probes(1ms), std::vector{c.id(1)});
+  monitor.answered(c.now(0), c.id(2), {c.truth()});  // to the earlier probe
+  EXPECT_EQ(monitor.unfit_peers(), (Monitor::Servers{c.id(1), c.id(2)}));
+  monitor.answered(c.now(0), c.id(1), {c.truth()});
+  EXPECT_EQ(monitor.unfit_peers(), Monitor::Servers{c.id(2)});
+  EXPECT_EQ(probes(1ms), std::vector{c.id(2)});
+}
+
 TEST(HealthMonitor, a_single_server_confirms_itself_and_ignores_a_brief_step) {
   MonitoredCluster c(1);
   c.run(100ms);
