@@ -13,8 +13,9 @@ namespace cantle::partd {
 
 class RunState {
  public:
-  explicit RunState(base::Instant began) : began_(began) {}
+  RunState(base::Instant began, uint64_t id) : began_(began), id_(id) {}
 
+  uint64_t id() const { return id_; }  // random; see coord::DirRun
   base::Instant began() const { return began_; }
   bool ready() const { return ready_; }
   void set_ready() { ready_ = true; }
@@ -39,6 +40,7 @@ class RunState {
 
  private:
   base::Instant began_;
+  uint64_t id_;
   std::function<void(base::Error)> on_fail_;
   proto::health::Monitor health_;
   model::ServerVerdict verdict_{model::ClockState::unconfirmed};

@@ -77,7 +77,7 @@ class Service {
   host::Host& host_;
   Config config_;
   io::Loop& loop_ = host_.loop();
-  RunState run_{loop_.now()};
+  RunState run_{loop_.now(), host_.random().u64()};
   Storage storage_{host_, config_, run_, std::bind_front(&Service::read_only_changed, this)};
   coord::Layout layout_{config_.cluster};
   coord::LoopTimers timers_{loop_};

@@ -45,7 +45,9 @@ base::Status Storage::open_store() {
              {"left_bytes", report.left_bytes},
              {"ms", base::to_ms(host_.loop().refresh_now() - began)}});
   engine_->set_clock_confirmed(false);
-  store_read_only_ = engine_->status().read_only;
+  const auto status = engine_->status();
+  recovered_end_ = status.head.sequence;
+  store_read_only_ = status.read_only;
   engine_->on_fatal([this](const base::Error& error) { run_.fail(base::Error(error).wrap("the store failed")); });
   engine_->on_read_only([this](bool read_only, const std::string& reason) {
     base::log(read_only ? Level::error : Level::notice, read_only ? "store-read-only" : "store-writable",

@@ -33,6 +33,8 @@ class Storage {
   store::Engine& engine() const { return *engine_; }
   store::LivePage& page() const { return *page_; }
   store::Executor& executor() const { return *executor_; }
+  // The sequence at which the journal ended when the engine was opened.
+  uint64_t recovered_end() const { return recovered_end_; }
   bool read_only() const { return store_read_only_; }
 
   const StateFile& state() const { return state_; }
@@ -58,6 +60,7 @@ class Storage {
   std::unique_ptr<store::Engine> engine_;
   coord::LoopTimers timers_{host_.loop()};
   StateFile state_;
+  uint64_t recovered_end_ = 0;
   bool unremembered_ = false;  // the disk was full
   bool store_read_only_ = false;
 };

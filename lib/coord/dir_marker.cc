@@ -20,6 +20,12 @@ std::set<model::ServerId> parse_server_words(const std::string& text) {
 
 }  // namespace
 
+void DirMarker::record(const DirRun& run) {
+  if (!runs.empty() && runs.back().id == run.id) runs.pop_back();
+  runs.push_back(run);
+  if (runs.size() > kRunsMax) runs.erase(runs.begin());
+}
+
 std::string marker_path(const Layout& layout, model::ServerNumber number) {
   const auto digits = std::to_string(number.value);
   return layout.arrival_prefix() + std::string(10 - digits.size(), '0') + digits + "/generation";
@@ -29,6 +35,10 @@ std::string marker_text(const DirMarker& marker) {
   Lines lines;
   lines.add("generation", marker.generation.count).add("nonce", marker.generation.nonce);
   lines.add("incarnation", marker.incarnation.value);
+  std::string runs;
+  for (const auto& run : marker.runs)
+    runs += (runs.empty() ? "" : " ") + std::to_string(run.id) + " " + std::to_string(run.sequence);
+  if (!runs.empty()) lines.add("runs", runs);
   if (marker.waiting.empty()) return lines.text();
   lines.add("stale-generation", marker.stale.count).add("stale-nonce", marker.stale.nonce);
   lines.add("waiting", marker.waiting);
@@ -48,6 +58,8 @@ base::Result<DirMarker> parse_marker(std::string_view text) {
   marker.waiting = lines.get("waiting");
   marker.missing = parse_server_words(lines.get("missing"));
   marker.accepted = parse_server_words(lines.get("accepted"));
+  std::istringstream runs(lines.get("runs"));
+  for (DirRun run; runs >> run.id >> run.sequence;) marker.record(run);
   return marker;
 }
 

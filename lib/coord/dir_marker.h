@@ -6,6 +6,7 @@
 
 #include <set>
 #include <string>
+#include <vector>
 
 #include "lib/coord/layout.h"
 
@@ -18,7 +19,16 @@ struct Generation {
   bool behind(const Generation& marked) const { return count <= marked.count && *this != marked; }
 };
 
+// One partd process on the directory. A push watch cursor that has seen more of its journal may have been rolled back.
+struct DirRun {
+  uint64_t id = 0;        // random, because incarnations repeat after a rollback
+  uint64_t sequence = 0;  // the directory has this process's journal at least up to here
+  bool operator==(const DirRun&) const = default;
+};
+
 struct DirMarker {
+  static constexpr size_t kRunsMax = 64;
+
   Generation generation;
   model::Incarnation incarnation;
 
@@ -27,7 +37,12 @@ struct DirMarker {
   std::string waiting{};                 // the reason; empty: no copy is waiting
   std::set<model::ServerId> missing{};   // the servers that `accepted` must list to end the wait
   std::set<model::ServerId> accepted{};  // servers that, according to the operator, have no current data
+
+  std::vector<DirRun> runs{};  // oldest first
   bool operator==(const DirMarker&) const = default;
+
+  // Updates the last run, or adds a new one.
+  void record(const DirRun& run);
 };
 
 std::string marker_path(const Layout& layout, model::ServerNumber number);

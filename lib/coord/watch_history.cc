@@ -41,36 +41,24 @@ void try_history_update(const std::shared_ptr<HistoryUpdate>& update) {
 base::Result<WatchHistory> WatchHistory::parse(std::string_view text) {
   const auto lines = Lines::parse(text);
   WatchHistory history;
-  TRY_ASSIGN(history.forgotten_ms_, lines.number_or("runs-before", 0));
   TRY_ASSIGN(history.any_rollback_ms_, lines.number_or("rollbacks-before", 0));
-  std::istringstream runs(lines.get("runs")), rollbacks(lines.get("rollbacks"));
-  for (uint64_t ms = 0; runs >> ms;) history.runs_.insert(ms);
+  std::istringstream rollbacks(lines.get("rollbacks"));
   for (std::string uuid; rollbacks >> uuid;) {
     TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(uuid));
     if (!(rollbacks >> history.rollbacks_[table]))
       return base::fail(base::Code::invalid, "rollbacks: no time for table " + uuid);
   }
-  if (!runs.eof()) return base::fail(base::Code::invalid, "runs: not a list of numbers");
   return history;
 }
 
 std::string WatchHistory::text() const {
-  std::string runs, rollbacks;
-  for (const auto ms : runs_) runs.append(runs.empty() ? "" : " ").append(std::to_string(ms));
+  std::string rollbacks;
   for (const auto& [table, ms] : rollbacks_)
     rollbacks.append(rollbacks.empty() ? "" : " ").append(to_string(table)).append(" ").append(std::to_string(ms));
   Lines lines;
-  if (!runs.empty()) lines.add("runs", runs);
-  if (forgotten_ms_ != 0) lines.add("runs-before", forgotten_ms_);
   if (!rollbacks.empty()) lines.add("rollbacks", rollbacks);
   if (any_rollback_ms_ != 0) lines.add("rollbacks-before", any_rollback_ms_);
   return lines.text();
-}
-
-void WatchHistory::add_run(uint64_t run_ms) {
-  if (has_run(run_ms)) return;
-  runs_.insert(run_ms);
-  if (runs_.size() > kEntriesMax) forgotten_ms_ = runs_.extract(runs_.begin()).value();
 }
 
 void WatchHistory::add_rollback(const model::TableUuid& table, uint64_t at_ms) {

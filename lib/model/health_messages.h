@@ -20,7 +20,8 @@ struct HealthReply {
   uint64_t versions_until_ms = 0;  // push versions are ahead of that time until then
   bool coordinated = false;        // connected to the coordination service
   ServerVerdict verdict{};
-  CANTLE_FIELDS(wall_ms, cluster_ms, versions_until_ms, coordinated, verdict)
+  uint64_t run = 0;  // the random ID of the process
+  CANTLE_FIELDS(wall_ms, cluster_ms, versions_until_ms, coordinated, verdict, run)
 };
 
 }  // namespace cantle::model

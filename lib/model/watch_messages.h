@@ -15,6 +15,16 @@ namespace cantle::model {
 constexpr uint32_t kWatchFormat = 4;
 constexpr uint32_t kWatchWaitMaxMs = 60000;
 
+// How much of a server's journal a watch may have seen.
+struct WatchPoint {
+  static constexpr size_t kListMax = 64;
+  ServerNumber server;
+  uint64_t run = 0;       // the random ID of its process
+  uint64_t sequence = 0;  // the durable end of the journal
+  CANTLE_FIELDS(server, run, sequence)
+  bool operator==(const WatchPoint&) const = default;
+};
+
 // The push replica whose log a position refers to, and what is needed to continue on another one.
 struct WatchSource {
   ServerId server;
@@ -24,11 +34,11 @@ struct WatchSource {
   uint64_t synced_ms = 0;   // the position was up to date at this time or later
   Horizon horizon;          // no tombstone up to here is needed any more
   bool rescan = false;      // the scan replaces a part of the log, so it must find every tombstone
-  // These are 0 if unknown.
-  uint64_t run_ms = 0;    // identifies the server's process, because incarnations repeat after a rollback
-  uint64_t began_ms = 0;  // when the watch began to follow that process
-  uint64_t grace_ms = 0;  // tombstone_grace at synced_ms
-  CANTLE_FIELDS(server, incarnation, generation, since_ms, synced_ms, horizon, rescan, run_ms, began_ms, grace_ms)
+  // These are empty or 0 in a position of an older release.
+  std::vector<WatchPoint> points{};  // a cluster that has them all has every delivered change; the last is of `server`
+  uint64_t began_ms = 0;             // when the watch began to follow `server`
+  uint64_t grace_ms = 0;             // tombstone_grace at synced_ms
+  CANTLE_FIELDS(server, incarnation, generation, since_ms, synced_ms, horizon, rescan, points, began_ms, grace_ms)
   bool operator==(const WatchSource&) const = default;
 };
 

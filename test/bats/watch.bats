@@ -270,6 +270,33 @@ lost_cursors_fail() {
   done
 }
 
+@test "a push cursor survives a crash of all servers, but not a rollback to a copy of the running ones" {
+  [ "${COORD:-file}" = file ] || skip "copies the embedded coordination store"
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create t --replication push
+  partc put t base v --level all
+  catch_up t --initial | last_cursor >old
+  server kill m1 p1 p2 p3 --signal STOP
+  cp -a --sparse=always "$CLUSTER_DIR" copy
+  server kill m1 p1 p2 p3 --signal CONT
+  partc put t lost v --level all --timeout 60s
+  catch_up t --from @old --timeout 60s | last_cursor >lost
+  server kill p1 p2 p3
+  server start p1 p2 p3
+  catch_up t --from @lost
+
+  server down
+  for dir in coord m1 p1 p2 p3; do rm -r "${CLUSTER_DIR:?}/$dir" && mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
+  server up
+  for n in 1 2; do # the new journals grow past the cursor's position
+    run -1 catch_up t --from @lost
+    assert_output --regexp 'FEED_LOST.*the cluster was rolled back'
+    partc bench put t --count 20 --in-flight 1 --level all
+  done
+  partc put t new v --level all
+  assert_regex "$(catch_up t --from @old | changes)" put:new:v
+}
+
 @test "after a stale directory is accepted, cursors that saw lost writes get FEED_LOST" {
   SERVERS=1
   single

@@ -30,7 +30,7 @@ void Health::serve_probe(const rpc::Call& call, const rpc::Responder& responder)
   const auto at = now();
   const auto& clock = monitor_.clock();
   responder.ok(wire::encode(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
-                                               parts_.session.connected(), parts_.run.verdict()}));
+                                               parts_.session.connected(), parts_.run.verdict(), parts_.run.id()}));
   monitor_.probed_by(at, request->from);
   if (!clock.time(at)) tick();
 }

@@ -126,16 +126,15 @@ void DirectoryGuard::advance(coord::Generation next) {
   const auto covers = next == local_ ? std::nullopt : std::optional(journal_end());
   const auto then = [this, alive = alive_.flag(), next, saved, covers] {
     if (!*alive) return;
-    const auto incarnation = storage_.identity().incarnation;
     if (!std::exchange(save_failed_, !*saved) && !*saved)
       base::log(Level::warn, "generation-not-saved", {{"error", to_string(saved->error())}});
     if (!*saved) {
       if (claimed_ || local_.behind(marker_.generation)) return end_round(false);
       // A full disk must not prevent a start.
-      return publish({marker_.generation, incarnation}, [this](bool ok) { end_round(ok); });
+      return publish(marker_for(marker_.generation), [this](bool ok) { end_round(ok); });
     }
     local_ = next;
-    publish({next, incarnation}, [this, covers](bool ok) {
+    publish(marker_for(next), [this, covers](bool ok) {
       if (ok) covered_ = covers;
       end_round(ok);
     });
@@ -146,6 +145,16 @@ void DirectoryGuard::advance(coord::Generation next) {
         *saved = disk->write_whole(kGenerationPath, generation_text(next) + generation_text(next));
       },
       then);
+}
+
+coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const {
+  coord::DirMarker next{generation, storage_.identity().incarnation};
+  next.runs = marker_.runs;
+  // Recovery found the exact end of the previous run, unless the directory is stale or a failed start wrote to it.
+  if (!next.runs.empty() && !claimed_ && !rebuilder_ && marker_.incarnation.next() == next.incarnation)
+    next.runs.back().sequence = storage_.recovered_end();
+  next.record({run_.id(), journal_end()});
+  return next;
 }
 
 void DirectoryGuard::publish(const coord::DirMarker& marker, std::function<void(bool)> done) {

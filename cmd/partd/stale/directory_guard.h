@@ -41,6 +41,7 @@ class DirectoryGuard {
   void rebuild();
   void report(const Rebuilder::Outcome& outcome);
   void advance(coord::Generation next);
+  coord::DirMarker marker_for(coord::Generation generation) const;
   void publish(const coord::DirMarker& marker, std::function<void(bool)> done);
   void end_round(bool current);
   coord::Generation successor() { return {marker_.generation.count + 1, host_.random().u64()}; }

@@ -93,9 +93,9 @@ void add_rows(Page& page, WatchResult& result, const store::Engine::ScanRows& ro
 RangeReader::DiskRead RangeReader::advance(Page& page, WatchResult& result) {
   auto& position = result.position;
   if (position.source) {
-    if (const auto valid = rollbacks_.check(page.map->table, *position.source, page.fresh_history); !valid) {
-      refuse(result, valid.error());
-      if (valid.error().code == Code::feed_lost) result.final = true;
+    if (const auto refusal = rollbacks_.check(page.map->table, *position.source, page.history.get())) {
+      refuse(result, refusal->error);
+      if (refusal->final) result.final = true;
       return nullptr;
     }
   }
@@ -178,14 +178,13 @@ void RangeReader::mark_synced(const Page& page, WatchPosition& position, const m
   const auto step = grace_ms(page) == 0 ? kSyncedStepMaxMs : std::min(kSyncedStepMaxMs, grace_ms(page) / 16);
   source.synced_ms = clock_.wall_ms() / step * step;
   source.grace_ms = grace_ms(page);
-  if (source.run_ms == 0) source.run_ms = rollbacks_.run_ms();
 }
 
 void RangeReader::follow(model::WatchSource& source) {
   source.server = self_.server;
   source.incarnation = self_.incarnation;
   source.generation = changes_.generation();
-  source.run_ms = rollbacks_.run_ms();
+  rollbacks_.stamp(source, false);
   source.began_ms = clock_.wall_ms();
 }
 
@@ -196,8 +195,7 @@ bool RangeReader::predates_rebuild(const model::WatchSource& source) const {
 
 bool RangeReader::continues(const Page& page, const WatchPosition& position) const {
   const auto& source = *position.source;
-  return source.server == self_.server && source.incarnation == self_.incarnation &&
-         !changes_.bypassed_since(source.generation, page.map->table, position.keys);
+  return rollbacks_.is_own(source) && !changes_.bypassed_since(source.generation, page.map->table, position.keys);
 }
 
 base::Status RangeReader::start_rescan(const Page& page, WatchPosition& position, const model::PartitionId& log) {

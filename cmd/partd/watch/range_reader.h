@@ -20,7 +20,7 @@ struct Page {
   std::shared_ptr<const model::Metadata> map;
   std::string prefix;
   size_t room = kBytesMax;
-  bool fresh_history = false;  // see RollbackCheck::read()
+  std::shared_ptr<const RollbackCheck::History> history;
   model::WatchReply reply;
 };
 

@@ -1,52 +1,72 @@
 // RollbackCheck: decides whether a push position that another process made has seen writes that were rolled back.
 //
-// It enters this process in the cluster's history (lib/coord/watch_history.h) before the first push watch, and reads
-// that history whenever a watch arrives from elsewhere. Requests that wait at the same time share one read.
+// A position lists how far it has seen the journals of the processes that it followed. Such a point is safe if
+//   * this process has seen that one running, because a rollback of the cluster would have ended both; or
+//   * that server's directory marker (lib/coord/dir_marker.h), which is rolled back with the cluster, reaches it.
+// Tables that were rolled back alone are listed in lib/coord/watch_history.h. Requests that wait at the same time share
+// one read of the coordination service.
 #pragma once
 
 #include <functional>
+#include <map>
+#include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "cmd/partd/alive.h"
-#include "lib/base/time.h"
+#include "cmd/partd/storage.h"
+#include "lib/coord/dir_marker.h"
 #include "lib/coord/watch_history.h"
 #include "lib/model/watch_messages.h"
-#include "lib/store/disk/data_dir.h"
 
 namespace cantle::partd::watch {
 
 class RollbackCheck {
  public:
-  using Waiter = std::function<void(bool fresh)>;
+  struct History {
+    coord::WatchHistory tables;
+    std::map<model::ServerNumber, std::vector<coord::DirRun>> runs;
+  };
+  using Waiter = std::function<void(std::shared_ptr<const History>)>;  // null: the read failed
+  struct Refusal {
+    base::Error error;
+    bool final = false;  // no other server can continue the position either
+  };
 
-  RollbackCheck(base::Clock& clock, coord::Session& session, const coord::Layout& layout, const store::Identity& self)
-      : clock_(clock), session_(session), layout_(layout), self_(self) {}
+  RollbackCheck(base::Clock& clock, coord::Session& session, const coord::Layout& layout, const RunState& run,
+                const Storage& storage)
+      : clock_(clock), session_(session), layout_(layout), run_(run), storage_(storage) {}
 
-  // What positions name this process by; 0 while it is not in the history.
-  uint64_t run_ms() const { return history_.has_run(started_ms_) ? started_ms_ : 0; }
-  bool wants_read(const std::vector<model::WatchPosition>& positions) const;
-  // Calls back later. `fresh`: a read that began after this call has succeeded.
-  void read(Waiter waiter);
+  // The position follows this process.
+  bool is_own(const model::WatchSource& source) const;
+  // Adds this process to a checked position, or advances its point. `delivered`: the reply has changes.
+  void stamp(model::WatchSource& source, bool delivered) const;
+
+  bool wants_read(const std::vector<model::WatchResult>& results) const;
+  // Calls back later, with a history that was read after this call.
+  void read(const std::vector<model::WatchResult>& results, Waiter waiter);
   // Ends the waits that have lasted too long, or all of them.
   void expire(bool all);
-  // feed_lost: no server can continue the position. unavailable: it takes a fresh history to tell.
-  base::Status check(const model::TableUuid& table, const model::WatchSource& source, bool fresh) const;
+  std::optional<Refusal> check(const model::TableUuid& table, const model::WatchSource& source,
+                               const History* history) const;
 
  private:
-  bool is_own(const model::WatchSource& source) const;
-  bool must_enter() const { return run_ms() == 0 && clock_.now() >= enter_at_; }
+  bool witnessed(const model::WatchPoint& point) const;
   void begin();
+  void read_markers(const std::shared_ptr<History>& history, std::set<model::ServerNumber> servers);
+  void finish(const std::shared_ptr<const History>& history);
 
   base::Clock& clock_;
   coord::Session& session_;
   const coord::Layout& layout_;
-  const store::Identity& self_;
-  const uint64_t started_ms_ = clock_.wall_ms();
-  coord::WatchHistory history_;
+  const RunState& run_;
+  const Storage& storage_;
+  const store::Identity& self_ = storage_.identity();
   std::vector<Waiter> running_, next_;
+  std::set<model::ServerNumber> next_servers_;
   bool busy_ = false;
-  base::Instant deadline_{}, enter_at_{};
+  base::Instant deadline_{};
   Alive alive_;
 };
 

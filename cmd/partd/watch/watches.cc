@@ -61,7 +61,7 @@ struct Watches::Impl : Parts {
 
   store::ChangeLog& changes = storage.engine().changes();
   watch::Feeds feeds{std::bind_front(&Impl::wake, this)};
-  watch::RollbackCheck rollbacks{loop, session, layout, storage.identity()};
+  watch::RollbackCheck rollbacks{loop, session, layout, run_state, storage};
   watch::RangeReader reader{loop, storage, feeds, rollbacks, std::bind_front(&Impl::serves, this)};
 
   std::map<uint64_t, Poll> polls;                                           // by number
@@ -114,7 +114,6 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
     return base::fail(Code::overloaded, "too many watches on this server (limit " +
                                             std::to_string(kPollBytesMax >> 20) + " MiB of requests); retry later");
   bytes += size;
-  const bool reads_history = map->replication == model::Replication::push && rollbacks.wants_read(request.positions);
   auto& poll = polls[++poll_count];
   poll.number = poll_count;
   poll.connection = connection;
@@ -128,11 +127,12 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
   poll.page.reply.results.reserve(request.positions.size());
   for (auto& position : request.positions) poll.page.reply.results.emplace_back().position = std::move(position);
   connections[connection].emplace(poll.id, poll.number);
-  const auto begin = [this, &poll](bool fresh) {
-    poll.page.fresh_history = fresh;
+  const auto begin = [this, &poll](auto history) {
+    poll.page.history = std::move(history);
     run(poll);
   };
-  reads_history ? rollbacks.read(begin) : begin(false);
+  const auto& results = poll.page.reply.results;
+  rollbacks.wants_read(results) ? rollbacks.read(results, begin) : run(poll);
   return base::ok();
 }
 
@@ -201,7 +201,11 @@ void Watches::Impl::wake(uint64_t number) {
 }
 
 void Watches::Impl::answer(Poll& poll) {
-  for (const auto& result : poll.page.reply.results) event_count += result.changes.size();
+  for (auto& result : poll.page.reply.results) {
+    event_count += result.changes.size();
+    if (auto& source = result.position.source; source && rollbacks.is_own(*source))
+      rollbacks.stamp(*source, !result.changes.empty());
+  }
   const auto node = polls.extract(poll.number);
   bytes -= poll.bytes;
   auto& own = connections.at(poll.connection);

@@ -11,6 +11,7 @@ namespace {
 
 constexpr base::Duration kSampleRoundTripMax = std::chrono::seconds(1);
 constexpr base::Duration kTickGapMax = std::chrono::milliseconds(750);
+constexpr size_t kRunsSeenMax = 4096;
 
 }  // namespace
 
@@ -65,6 +66,8 @@ void Monitor::answered(const Now& now, const model::ServerId& id, const model::H
   peer.surveyed = true;
   peer.asked_at = sent;
   peer.answered_at = peer.silent_since = now.at;
+  if (reply.run != peer.reply.run) runs_.push_back(reply.run);
+  if (runs_.size() > kRunsSeenMax) runs_.pop_front();
   peer.reply = reply;
   const auto sample = [&](base::WallMs ms) -> std::optional<Origin> {
     if (ms == 0 || now.at - *sent > kSampleRoundTripMax) return std::nullopt;
@@ -117,6 +120,8 @@ model::ServerVerdict Monitor::verdict_of(const model::ServerId& peer) const {
   const auto it = peers_.find(peer);
   return it == peers_.end() ? model::ServerVerdict{} : it->second.reply.verdict;
 }
+
+bool Monitor::saw_run(uint64_t run) const { return std::ranges::find(runs_, run) != runs_.end(); }
 
 bool Monitor::surveyed() const {
   return servers_known_ && std::all_of(peers_.begin(), peers_.end(),

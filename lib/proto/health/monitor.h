@@ -13,6 +13,7 @@
 //     in a circle between servers that become unfit together, after which none of them could be elected for a while.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -52,6 +53,8 @@ class Monitor {
   Servers unfit_peers() const;
   // The last verdict that the peer has reported.
   model::ServerVerdict verdict_of(const model::ServerId& peer) const;
+  // The process with this ID has answered a probe.
+  bool saw_run(uint64_t run) const;
   // Every running peer has been probed at least once.
   bool surveyed() const;
   // A majority of the cluster is reachable and none of it can reach the coordination service, so no map can change.
@@ -77,6 +80,7 @@ class Monitor {
   ClusterClock clock_;
   std::map<model::ServerId, Peer> peers_;
   Servers unreachable_;
+  std::deque<uint64_t> runs_;  // oldest first
   base::Instant ticked_at_;
   std::optional<base::Instant> unfit_since_ = base::Instant{};
   bool servers_known_ = false, disk_full_ = false, cut_off_ = false;

@@ -10,7 +10,7 @@ constexpr size_t kChecksumBytes = 4;
 constexpr uint64_t kElementsMax = uint64_t{1} << 17;
 
 bool in_format_1(std::string_view field) {
-  return field != "crc" && field != "run_ms" && field != "began_ms" && field != "grace_ms";
+  return field != "crc" && field != "points" && field != "began_ms" && field != "grace_ms";
 }
 
 struct CursorWriter {
@@ -28,9 +28,9 @@ struct CursorWriter {
   void put(const model::ServerId& server) { put(server.name); }
   void put(const model::TableUuid& id) { out += id.view(); }
   void put(const model::Version& version) { out += version.view(); }
-  template <class Tag>
-  void put(const model::Number<Tag, uint64_t>& n) {
-    put(n.value);
+  template <class Tag, class T>
+  void put(const model::Number<Tag, T>& n) {
+    put(uint64_t{n.value});
   }
   template <class T>
   void put(const std::optional<T>& value) {
@@ -75,9 +75,9 @@ struct CursorReader {
   void get(model::ServerId& server) { get(server.name); }
   void get(model::TableUuid& id) { id = model::TableUuid::from_bytes(take(id.bytes.size())).value_or(id); }
   void get(model::Version& v) { v = model::Version::from_bytes(take(v.bytes.size())).value_or(v); }
-  template <class Tag>
-  void get(model::Number<Tag, uint64_t>& n) {
-    get(n.value);
+  template <class Tag, class T>
+  void get(model::Number<Tag, T>& n) {
+    n.value = static_cast<T>(number());
   }
   template <class T>
   void get(std::optional<T>& value) {

@@ -43,6 +43,9 @@ bool join(model::WatchPosition& low, const model::WatchPosition& high) {
     const auto& b = *high.source;
     if (a.server != b.server || a.incarnation != b.incarnation || a.generation != b.generation) return false;
     if (a.grace_ms != b.grace_ms) return false;
+    if (!std::ranges::equal(a.points, b.points, {}, &model::WatchPoint::run, &model::WatchPoint::run)) return false;
+    for (size_t i = 0; i < a.points.size(); i++)
+      a.points[i].sequence = std::max(a.points[i].sequence, b.points[i].sequence);
     a.since_ms = std::min(a.since_ms, b.since_ms);
     a.synced_ms = std::min(a.synced_ms, b.synced_ms);
     a.began_ms = std::min(a.began_ms, b.began_ms);
@@ -237,6 +240,9 @@ std::optional<WatchEvent> Watcher::consume(Poll& poll) {
     if (poll.reply) {
       auto& result = poll.reply->results[poll.result];
       narrow(range, result.position.keys.end);
+      // A cursor between two changes must cover them too.
+      if (auto& source = range.position.source; source && result.position.source && !result.changes.empty())
+        source->points = result.position.source->points;
       while (poll.change < result.changes.size())
         if (auto event = take_change(range, result.changes[poll.change++])) return event;
       take_result(range, result, poll);

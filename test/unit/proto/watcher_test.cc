@@ -101,6 +101,23 @@ TEST_F(WatcherTest, a_cursor_within_a_reply_has_the_checksum_of_its_block) {
   EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.at(0).crc, 77U);
 }
 
+TEST_F(WatcherTest, a_push_cursor_within_a_reply_has_the_journal_position_of_the_reply) {
+  const auto reply = [&](const Send& poll, uint64_t sequence, std::vector<model::WatchChange> changes) {
+    model::WatchResult result;
+    result.position = poll.request.positions.at(0);
+    result.position.lsn = {sequence};
+    result.position.source.emplace().points = {{{3}, UINT64_MAX, sequence}};
+    result.changes = std::move(changes);
+    watcher.on_reply(poll.to, model::WatchReply{{result}}, now);
+  };
+  for (const auto& poll : polls) reply(poll, 5, {});
+  while (next()) continue;
+  reply(watcher.step(now).polls.at(0), 9, {{"a", "v", model::quorum_version({1}, {6}), {6}, {}, {}}});
+  EXPECT_EQ(next(), Type::put);
+  EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.at(0).source.value().points,
+            (std::vector<model::WatchPoint>{{{3}, UINT64_MAX, 9}}));
+}
+
 TEST(WatchCursor, format_1_is_still_read) {
   const auto quorum = parse_cursor("0182f9ca0ead503c67d6359821ca14d04c00010000010202000025e9c82c").value();
   EXPECT_EQ(quorum.positions.at(0).lsn, model::Lsn{2});
