@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "cmd/partd/health/published_versions.h"
 #include "cmd/partd/serving.h"
 #include "cmd/partd/stale/directory_guard.h"
 #include "lib/coord/format_survey.h"
@@ -130,7 +131,8 @@ void Service::cluster_known(const model::ClusterUuid& cluster) {
   if (!listening) return run_.fail(listening.error());
   membership_ =
       std::make_unique<Membership>(host_, config_, run_, storage_, *session_, layout_, peers_->md(), *listening);
-  guard_ = std::make_unique<DirectoryGuard>(host_, config_, run_, storage_, *session_, layout_, *peers_);
+  guard_ = std::make_unique<DirectoryGuard>(host_, config_, run_, storage_, *session_, layout_, *peers_,
+                                            [this] { return serving_ ? machine()->newest_version().ms() : 0; });
   // A directory that has run before is checked before it changes nodes/info. A new one has no number until then.
   const auto done = std::bind_front(&Service::enrolled, this);
   if (!storage_.has_engine()) return membership_->enroll(done);
@@ -143,7 +145,11 @@ void Service::claim_directory(model::ServerNumber number, std::function<void()> 
 }
 
 void Service::enrolled(const Enrollment::Answer& answer) {
-  claim_directory(answer.number, std::bind_front(&Service::serve, this, answer.known_name && storage_.first_start()));
+  const auto start = [this, known_name = answer.known_name && storage_.first_start()](base::WallMs version_ms) {
+    run_.health().saw_published_version(loop_.refresh_now(), version_ms);
+    if (!run_.failed() && !run_.draining()) serve(known_name);
+  };
+  claim_directory(answer.number, [this, start] { read_published_version(*session_, layout_, start); });
 }
 
 void Service::serve(bool known_name) {

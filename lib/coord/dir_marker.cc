@@ -35,6 +35,7 @@ std::string marker_text(const DirMarker& marker) {
   Lines lines;
   lines.add("generation", marker.generation.count).add("nonce", marker.generation.nonce);
   lines.add("incarnation", marker.incarnation.value);
+  if (marker.version_ms != 0) lines.add("version-ms", marker.version_ms);
   std::string runs;
   for (const auto& run : marker.runs)
     runs += (runs.empty() ? "" : " ") + std::to_string(run.id) + " " + std::to_string(run.sequence);
@@ -55,6 +56,7 @@ base::Result<DirMarker> parse_marker(std::string_view text) {
   TRY_ASSIGN(marker.incarnation.value, lines.need_number("incarnation"));
   TRY_ASSIGN(marker.stale.count, lines.number_or("stale-generation", 0));
   TRY_ASSIGN(marker.stale.nonce, lines.number_or("stale-nonce", 0));
+  TRY_ASSIGN(marker.version_ms, lines.number_or("version-ms", 0));
   marker.waiting = lines.get("waiting");
   marker.missing = parse_server_words(lines.get("missing"));
   marker.accepted = parse_server_words(lines.get("accepted"));

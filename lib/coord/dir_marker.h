@@ -39,6 +39,7 @@ struct DirMarker {
   std::set<model::ServerId> accepted{};  // servers that, according to the operator, have no current data
 
   std::vector<DirRun> runs{};  // oldest first
+  uint64_t version_ms = 0;     // the time of the newest push version that the server has stored
   bool operator==(const DirMarker&) const = default;
 
   // Updates the last run, or adds a new one.

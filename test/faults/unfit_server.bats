@@ -58,6 +58,18 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   for table in q t alone; do assert_equal "$(partc count $table --prefix k0)" 50; done
 }
 
+@test "a write under an unconfirmed clock follows the writes that its server missed" {
+  local_cluster
+  server stop p1
+  partc put t k earlier --timeout 30s
+  server stop p2 p3
+  server start p1 --no-wait
+  wait_for 30 partc put t k later --level one
+  wait_for 30 registered p1 'clock: unconfirmed'
+  server start p2 p3
+  assert_equal "$(partc get t k --level all --timeout 30s)" later
+}
+
 @test "push tables take writes after all clocks were ahead and are corrected" {
   local_cluster
   server stop p1 p2 p3

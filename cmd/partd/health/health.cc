@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <vector>
 
+#include "cmd/partd/health/published_versions.h"
 #include "lib/base/log.h"
 #include "lib/model/unknown_method.h"
 #include "lib/wire/codec.h"
@@ -40,7 +41,19 @@ void Health::tick() {
   monitor_.set_disk_full(parts_.storage.read_only());
   monitor_.saw_version(at, parts_.push.machine().newest_version().ms());
   for (const auto& peer : monitor_.tick(at)) probe(peer);
+  if (!monitor_.clock().time(at)) follow_published_versions();
   publish();
+}
+
+// Servers that this one cannot reach may be accepting writes.
+void Health::follow_published_versions() {
+  if (!read_versions_at_ || parts_.loop.now() < *read_versions_at_ || !parts_.session.connected()) return;
+  read_versions_at_.reset();
+  read_published_version(parts_.session, parts_.layout, [this, alive = alive_.flag()](base::WallMs version_ms) {
+    if (!*alive) return;
+    monitor_.saw_published_version(now().at, version_ms);
+    read_versions_at_ = parts_.loop.now() + kVersionsReadEvery;
+  });
 }
 
 void Health::probe(const model::ServerId& peer) {

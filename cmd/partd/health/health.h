@@ -10,6 +10,7 @@ namespace cantle::partd {
 
 // A server that has not confirmed a table's map for this long refuses reads that promise a majority.
 constexpr base::Duration kMapTrustedFor = std::chrono::seconds(15);
+constexpr base::Duration kVersionsReadEvery = std::chrono::seconds(1);
 
 class Health {
  public:
@@ -37,6 +38,7 @@ class Health {
   void serve_probe(const rpc::Call& call, const rpc::Responder& responder);
   void probe(const model::ServerId& peer);
   model::HealthReply reply_of_old_release(const model::ServerId& peer) const;
+  void follow_published_versions();
   void publish();
 
   Parts parts_;
@@ -48,6 +50,7 @@ class Health {
   std::optional<push::HealthChanged> told_push_;
   std::set<model::ServerId> told_unfit_;
   base::Instant clock_changed_at_ = parts_.loop.now();
+  std::optional<base::Instant> read_versions_at_ = parts_.loop.now() + kVersionsReadEvery;  // empty during a read
   Alive alive_;
 };
 

@@ -1,5 +1,6 @@
 #include "cmd/partd/stale/directory_guard.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/base/bytes.h"
@@ -149,6 +150,7 @@ void DirectoryGuard::advance(coord::Generation next) {
 
 coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const {
   coord::DirMarker next{generation, storage_.identity().incarnation};
+  next.version_ms = std::max(marker_.version_ms, newest_version_ms_());
   next.runs = marker_.runs;
   // Recovery found the exact end of the previous run, unless the directory is stale or a failed start wrote to it.
   if (!next.runs.empty() && !claimed_ && !rebuilder_ && marker_.incarnation.next() == next.incarnation)

@@ -22,8 +22,15 @@ namespace cantle::partd {
 class DirectoryGuard {
  public:
   DirectoryGuard(host::Host& host, const Config& config, RunState& run, Storage& storage, coord::Session& session,
-                 const coord::Layout& layout, Peers& peers)
-      : host_(host), config_(config), run_(run), storage_(storage), session_(session), layout_(layout), peers_(peers) {}
+                 const coord::Layout& layout, Peers& peers, std::function<base::WallMs()> newest_version_ms)
+      : host_(host),
+        config_(config),
+        run_(run),
+        storage_(storage),
+        session_(session),
+        layout_(layout),
+        peers_(peers),
+        newest_version_ms_(std::move(newest_version_ms)) {}
 
   // Calls back once the server may use the directory; immediately if it already may. The engine must be open.
   void claim(coord::Active own, std::function<void()> done);
@@ -55,6 +62,7 @@ class DirectoryGuard {
   coord::Session& session_;
   const coord::Layout& layout_;
   Peers& peers_;
+  std::function<base::WallMs()> newest_version_ms_;
   client::CloneCheck clones_{host_.loop(), session_, layout_, peers_.options().identity};
   std::unique_ptr<Rebuilder> rebuilder_;
   coord::Active own_;

@@ -54,6 +54,10 @@ void ClusterClock::saw_version(const Now& now, base::WallMs version_ms) {
   if (cluster && version_ms > version_time(now) + kSkewMaxMs) extend_versions_until(2 * version_ms - *cluster);
 }
 
+void ClusterClock::saw_published_version(base::Instant at, base::WallMs version_ms) {
+  if (version_ms > published_.wall) published_ = {at, version_ms};
+}
+
 model::ClockState ClusterClock::state(const Now& now) const {
   if (!agreed_) return model::ClockState::unconfirmed;
   return close_to(origin_of(now), *agreed_) ? model::ClockState::confirmed : model::ClockState::wrong;
@@ -71,6 +75,8 @@ base::WallMs ClusterClock::time_at_least(const Now& now) const {
 
 base::WallMs ClusterClock::version_time(const Now& now) const {
   const auto cluster = time_at_least(now);
+  if (!agreed_ && published_.wall != 0)
+    return std::max({cluster, published_.wall + 1, std::min(now.wall, reading(origin_of(published_), now.at))});
   return agreed_ && cluster < versions_until_ ? (cluster + versions_until_) / 2 : cluster;
 }
 

@@ -38,6 +38,8 @@ class ClusterClock {
   void update(const Now& now, const Evidence& evidence);
   // This server has stored or assigned a push version with this timestamp.
   void saw_version(const Now& now, base::WallMs version_ms);
+  // Some server has stored one. While the time is unknown, new versions follow it.
+  void saw_published_version(base::Instant at, base::WallMs version_ms);
   void extend_versions_until(base::WallMs until) { versions_until_ = std::max(versions_until_, until); }
 
   model::ClockState state(const Now& now) const;
@@ -56,6 +58,7 @@ class ClusterClock {
   std::optional<Origin> agreed_;
   std::optional<base::Instant> disputed_since_;  // a majority has had another time since then
   std::optional<Origin> at_least_;
+  Now published_;  // the newest published version, and when it was first seen
   base::WallMs versions_until_ = 0;
 };
 

@@ -37,6 +37,7 @@ class Monitor {
   void set_servers(const Now& now, const Servers& members, const Servers& running);
   void set_disk_full(bool full) { disk_full_ = full; }
   void saw_version(const Now& now, base::WallMs version_ms) { clock_.saw_version(now, version_ms); }
+  void saw_published_version(base::Instant at, base::WallMs ms) { clock_.saw_published_version(at, ms); }
   // Returns the peers to probe now.
   std::vector<model::ServerId> tick(const Now& now);
   // A peer that has just started is probed at the next tick.

@@ -134,6 +134,19 @@ TEST(HealthMonitor, a_wrong_minority_never_moves_any_servers_time_ahead) {
   }
 }
 
+TEST(HealthMonitor, unconfirmed_versions_follow_the_published_one_whatever_the_clock_says) {
+  for (const int64_t error_ms : {-24 * kHourMs, int64_t{0}, 24 * kHourMs}) {
+    MonitoredCluster c(3);
+    c.nodes[1].up = c.nodes[2].up = false;
+    c.nodes[0].error_ms = error_ms;
+    c.nodes[0].newest_version = c.truth() - 2 * kHourMs;
+    const auto published = c.truth() - kHourMs;
+    c.nodes[0].monitor.saw_published_version(c.at, published);
+    c.run(10s);
+    EXPECT_EQ(c.clock(0).version_time(c.now(0)), published + (error_ms < 0 ? 1 : 10'000));
+  }
+}
+
 TEST(HealthMonitor, versions_stay_ordered_after_all_clocks_are_set_back) {
   MonitoredCluster c(3);
   for (auto& node : c.nodes) node.error_ms = 60'000;
