@@ -49,6 +49,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   assert_output --partial "ahead of the other servers"
   wait_for 20 led_by_another p1
   partc put t k later
+  partc watch alone --until-synced --json | tail -n 1 | jq -er .cursor >cursor
   partc put alone k v --ttl 1h
   assert [ "$(partc get alone k --show-ttl --json | jq .ttl_ms)" -le 3610000 ]
 
@@ -56,6 +57,9 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   wait_for 20 is_fit p1
   assert_equal "$(partc get t k --level all)" later
   for table in q t alone; do assert_equal "$(partc count $table --prefix k0)" 50; done
+  server stop p1 # the watch must rescan
+  server start p1
+  partc watch alone --from @cursor --until-synced --json | jq -es 'any(.key == "k")'
 }
 
 @test "a write under an unconfirmed clock follows the writes that its server missed" {

@@ -164,7 +164,9 @@ void RangeReader::start(const Page& page, WatchPosition& position, const Span& t
   position.crc.reset();
   if (tail.epochs != nullptr && tail.visible.lsn == tail.end) position.crc = tail.visible.crc;
   if (!is_push(page)) return;
-  const uint64_t since_ms = position.scan ? 0 : std::max<uint64_t>(clock_.wall_ms(), kStartMarginMs) - kStartMarginMs;
+  // Under an unconfirmed clock, versions continue from the newest one, however old that is.
+  const uint64_t start_ms = std::min(cluster_clock_.time_at_least(now()), push_.newest_version().ms());
+  const uint64_t since_ms = position.scan ? 0 : std::max(start_ms, kStartMarginMs) - kStartMarginMs;
   follow(position.source.emplace());
   position.source->since_ms = since_ms;
   mark_synced(page, position, tail.log.partition);
@@ -174,9 +176,11 @@ void RangeReader::mark_synced(const Page& page, WatchPosition& position, const m
   auto& source = *position.source;
   source.generation = changes_.generation();
   source.horizon.raise(engine_.tombstone_state(log).horizon, position.keys);
+  const auto time = cluster_clock_.time(now());
+  if (!time) return;
   // Rounded down, so that the cursor of an idle watch rarely changes.
   const auto step = grace_ms(page) == 0 ? kSyncedStepMaxMs : std::min(kSyncedStepMaxMs, grace_ms(page) / 16);
-  source.synced_ms = clock_.wall_ms() / step * step;
+  source.synced_ms = *time / step * step;
   source.grace_ms = grace_ms(page);
 }
 
@@ -185,7 +189,7 @@ void RangeReader::follow(model::WatchSource& source) {
   source.incarnation = self_.incarnation;
   source.generation = changes_.generation();
   rollbacks_.stamp(source, false);
-  source.began_ms = clock_.wall_ms();
+  source.began_ms = now_ms();
 }
 
 // This replica may have lost changes that the watch has delivered. Another replica may still have them.
@@ -217,7 +221,7 @@ base::Status RangeReader::check_tombstones(const Page& page, const WatchPosition
   TRY(changes_.tail(log));
   const auto& source = *position.source;
   // Expiry adds tombstones below the horizon, which last one grace period. Half of it allows for a delayed expiry.
-  const auto past = [&](uint64_t grace) { return grace != 0 && clock_.wall_ms() > source.synced_ms + grace / 2; };
+  const auto past = [&](uint64_t grace) { return grace != 0 && now_ms() > source.synced_ms + grace / 2; };
   const auto& state = engine_.tombstone_state(log);
   // mark_ms covers a grace period that was shorter in between, if this replica did the collecting.
   const bool outdated = past(grace_ms(page)) || past(source.grace_ms) || source.synced_ms < state.mark_ms;

@@ -10,6 +10,7 @@
 #include "cmd/partd/watch/feeds.h"
 #include "cmd/partd/watch/rollback_check.h"
 #include "lib/model/watch_messages.h"
+#include "lib/proto/push/push_server.h"
 #include "lib/store/engine/change_log.h"
 
 namespace cantle::partd::watch {
@@ -31,14 +32,23 @@ class RangeReader {
   // Disk work. Start it at once or drop it; the page must live until it calls back.
   using DiskRead = std::function<void(std::function<void()> done)>;
 
-  RangeReader(base::Clock& clock, Storage& storage, Feeds& feeds, const RollbackCheck& rollbacks, Serves serves)
-      : clock_(clock), storage_(storage), feeds_(feeds), rollbacks_(rollbacks), serves_(std::move(serves)) {}
+  RangeReader(base::Clock& clock, const RunState& run, const proto::PushServer& push, Storage& storage, Feeds& feeds,
+              const RollbackCheck& rollbacks, Serves serves)
+      : clock_(clock),
+        cluster_clock_(run.clock()),
+        push_(push),
+        storage_(storage),
+        feeds_(feeds),
+        rollbacks_(rollbacks),
+        serves_(std::move(serves)) {}
 
   // Advances result.position as far as memory allows. Returns the work that would advance it further, if any.
   DiskRead advance(Page& page, model::WatchResult& result);
 
  private:
   using Span = store::ChangeLog::Span;
+  proto::health::Now now() const { return {clock_.now(), clock_.wall_ms()}; }
+  base::WallMs now_ms() const { return cluster_clock_.time(now()).value_or(clock_.wall_ms()); }
   base::Result<DiskRead> advance_served(Page& page, model::WatchResult& result, const model::PartitionId& log);
   base::Result<Span> locate(const Page& page, const model::WatchPosition& position, const Span& tail) const;
   void start(const Page& page, model::WatchPosition& position, const Span& tail);
@@ -55,6 +65,8 @@ class RangeReader {
   DiskRead read_index(Page& page, model::WatchResult& result, const model::PartitionId& log);
 
   base::Clock& clock_;
+  const proto::health::ClusterClock& cluster_clock_;
+  const proto::PushServer& push_;
   Storage& storage_;
   store::Engine& engine_ = storage_.engine();
   store::ChangeLog& changes_ = engine_.changes();

@@ -62,7 +62,7 @@ struct Watches::Impl : Parts {
   store::ChangeLog& changes = storage.engine().changes();
   watch::Feeds feeds{std::bind_front(&Impl::wake, this)};
   watch::RollbackCheck rollbacks{loop, session, layout, run_state, storage};
-  watch::RangeReader reader{loop, storage, feeds, rollbacks, std::bind_front(&Impl::serves, this)};
+  watch::RangeReader reader{loop, run_state, push, storage, feeds, rollbacks, std::bind_front(&Impl::serves, this)};
 
   std::map<uint64_t, Poll> polls;                                           // by number
   std::map<uint64_t, std::set<std::pair<uint64_t, uint64_t>>> connections;  // the (ID, number) of their polls
