@@ -46,6 +46,7 @@ start_server() {
 }
 restart() { net_kill KILL "$1" "r${1#p}" 2>/dev/null && start_server "$1"; }
 set_clock() { printf '%+d' "$2" >clock.new && mv clock.new "$1.clock"; } # SERVER SECONDS
+# Fails if the server allocates space meanwhile.
 fill_disk() {
   local free
   free=$(on "$1" df -k --output=avail "$NET_DIR/$1" | tail -n 1)
@@ -131,7 +132,7 @@ round() { # FAULT
   if ((RANDOM % 2)); then echo "kill $peer" && restart "$peer" && net_ready "$peer"; fi
   case $1 in
     clock) set_clock "$victim" $((RANDOM % 2 ? 86400 : -86400)) && kinds=clock ;;
-    disk) fill_disk "$victim" && kinds=disk-full ;;
+    disk) wait_for 30 fill_disk "$victim" && kinds=disk-full ;;
     isolation) isolate "$victim" && kinds=cut-off ;;
     link) lose "$victim" "$peer" && kinds=broken-link ;;
   esac

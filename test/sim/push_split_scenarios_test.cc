@@ -255,7 +255,7 @@ TEST(SimPush, s53_a_server_lost_before_a_childs_third_replica_is_filled_costs_no
         << s.world.restless();
     EXPECT_EQ(state("p4"), model::AssignmentState::available);
     s.settle();
-    EXPECT_TRUE(s.map()->ended.empty());
+    EXPECT_TRUE(s.world.wait([&] { return s.map()->ended.empty(); }, 10s));  // the sweep is periodic
     EXPECT_EQ(s.engine("p3").tenures().size(), 1u);
   }
 }
