@@ -101,6 +101,9 @@ void Service::check_cluster() {
     if (!format) return run_.fail({Code::identity, format.error().text});
     if (auto supported = coord::check_can_join(*format); !supported) return run_.fail(supported.error());
     cluster_known(format->cluster);
+    // Otherwise a new server would refuse features that the cluster has, until it has read the format again.
+    if (run_.failed() || !storage_.first_start()) return;
+    if (auto raised = storage_.raise_format(format->format); !raised) run_.fail(raised.error());
   });
 }
 
