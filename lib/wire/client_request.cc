@@ -4,9 +4,9 @@
 
 #include "lib/base/printable.h"
 #include "lib/model/expiry.h"
-#include "lib/model/series.h"
 #include "lib/wire/block.h"
 #include "lib/wire/msgpack.h"
+#include "lib/wire/series_check.h"
 
 namespace cantle::wire {
 
@@ -138,16 +138,6 @@ bool skip_unknown(std::string_view name, Reader& in, base::Status& status) {
   return in.skip();
 }
 
-base::Status check_series(const WriteRequest& r) {
-  if ((r.client == 0) != (r.series == 0)) return base::fail(Code::invalid, "client and series must be set together");
-  if (r.series_low == 0) return base::ok();
-  if (r.series_low > r.series) return base::fail(Code::invalid, "series_low must not exceed series");
-  if (r.series - r.series_low >= model::kSeriesWindow)
-    return base::fail(Code::invalid, "series_low is more than " + std::to_string(model::kSeriesWindow - 1) +
-                                         " below series; wait for earlier requests to finish");
-  return base::ok();
-}
-
 bool version(std::optional<model::Version>& out, Reader& in, base::Status& status) {
   if (in.nil()) return true;
   std::string_view raw;
@@ -186,7 +176,7 @@ base::Status finish(WriteRequest& r, base::Status& status) {
   TRY(check_common(r));
   if (!model::is_push_level(r.level))
     return base::fail(Code::invalid, "level " + std::string(to_string(r.level)) + " is valid only for reads");
-  TRY(check_series(r));
+  TRY(check_series(r.client, r.series, r.series_low));
   if (r.ttl_ms.value_or(0) > model::kTtlMaxMs)
     return base::fail(Code::invalid, "ttl_ms must be at most " + std::to_string(model::kTtlMaxMs) + " (3650 days)");
   for (const auto& op : r.ops) {

@@ -1,6 +1,6 @@
 #include "cmd/partd/requests/writes.h"
 
-#include "lib/coord/format_survey.h"
+#include "cmd/partd/requests/format_check.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
@@ -39,12 +39,7 @@ base::Status Writes::check_expiry(const wire::WriteRequest& request) const {
   if (request.version && model::is_expiry_version(*request.version))
     return base::fail(Code::invalid,
                       "version " + to_string(*request.version) + " cannot have a TTL; write without a version");
-  if (storage_.identity().format >= model::kTtlFormat) return base::ok();
-  // Not CONDITION_FAILED, which the caller of a cas would take for a lost race.
-  base::Error error(Code::invalid, "a TTL needs cluster format " + std::to_string(model::kTtlFormat) +
-                                       "; upgrade all servers, then run zkctl upgrade");
-  error.detail = coord::kFormatRefused;
-  return base::fail(std::move(error));
+  return require_format(storage_.identity().format, model::kTtlFormat, "a TTL");
 }
 
 void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeWrite decode, rpc::Responder responder,

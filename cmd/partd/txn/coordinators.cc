@@ -2,10 +2,11 @@
 
 #include <algorithm>
 
-#include "lib/coord/format_survey.h"
+#include "cmd/partd/requests/format_check.h"
 #include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/series_check.h"
 
 namespace cantle::partd::txn {
 
@@ -19,17 +20,8 @@ constexpr size_t kWaitedForAll = SIZE_MAX;  // for the tables, and for the map v
 
 base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   TRY(model::check_txn(request.ops));
-  if ((request.client.value_or(0) == 0) != (request.series.value_or(0) == 0))
-    return base::fail(Code::invalid, "client and series must be set together");
-  if (const auto low = request.series_low.value_or(0), series = request.series.value_or(0);
-      low != 0 && (low > series || series - low >= model::kSeriesWindow))
-    return base::fail(Code::invalid, "series_low must be at most " + std::to_string(model::kSeriesWindow - 1) +
-                                         " below series, and not above it");
-  if (format >= model::kTxnFormat) return base::ok();
-  base::Error error(Code::invalid, "a transaction needs cluster format " + std::to_string(model::kTxnFormat) +
-                                       "; upgrade all servers, then run zkctl upgrade");
-  error.detail = coord::kFormatRefused;
-  return base::fail(std::move(error));
+  TRY(wire::check_series(request.client.value_or(0), request.series.value_or(0), request.series_low.value_or(0)));
+  return require_format(format, model::kTxnFormat, "a transaction");
 }
 
 base::Duration timeout_of(const model::TxnRequest& request) {
