@@ -4,6 +4,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/fence.h"
+#include "lib/model/txn_failure.h"
 
 namespace cantle::client {
 
@@ -72,7 +73,7 @@ Duration Attempts::backoff(base::Random& random) {
 base::Error Attempts::answer(const base::Error& ending) const {
   const auto& last = hides_cause(ending, last_) ? last_ : ending;
   if (!maybe_happened_ || last.code == Code::outcome_unknown) return last;
-  if (repeatable_ && last.code == Code::condition_failed) return last;
+  if (repeatable_ && (last.code == Code::condition_failed || model::is_operation_error(last))) return last;
   base::Error unknown(Code::outcome_unknown,
                       "an earlier attempt may have succeeded; the last attempt failed with " + to_string(last));
   if (version_) unknown.detail = to_string(*version_);

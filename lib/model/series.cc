@@ -26,11 +26,17 @@ base::Result<WriteOutcome> outcome_of(const RecordView& r) {
   out.epoch = quorum_epoch(r.version);
   out.lsn = quorum_lsn(r.version);
   const bool refused = (r.flags & kResultBits) == static_cast<uint8_t>(ResultKind::refused);
-  if (refused != (r.op == Op::none) || (refused && (r.client == 0 || !r.value.empty())))
+  if (refused != (r.op == Op::none) || (refused && r.client == 0))
     return fail(Code::malformed, "record has invalid fields for a rejected write");
   switch (r.flags & kResultBits) {
     case static_cast<uint8_t>(ResultKind::place): return out;
-    case static_cast<uint8_t>(ResultKind::refused): out.kind = ResultKind::refused; return out;
+    case static_cast<uint8_t>(ResultKind::refused): {
+      const auto cause = r.value.empty() ? base::Result<int64_t>(0) : parse_number(r.value);  // see txn_failure.h
+      if (!cause) return fail(Code::malformed, "record of a rejected write has a value that is not a number");
+      out.kind = ResultKind::refused;
+      out.value = *cause;
+      return out;
+    }
     case static_cast<uint8_t>(ResultKind::number): {
       const auto number = parse_number(r.value);
       if (r.op != Op::put || !number)

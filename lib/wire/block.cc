@@ -105,7 +105,8 @@ const char* take_record(std::string_view& in, model::RecordView& r) {
   r.op = static_cast<model::Op>(op);
   if (r.value.size() > model::value_max(r.op)) return "value too long";
   if (r.op == model::Op::fence && r.value.size() != model::kFenceBytes) return "bad fence";
-  if ((r.op == model::Op::del || r.op == model::Op::none) && !r.value.empty()) return "only a put can have a value";
+  if ((r.op == model::Op::del || (r.op == model::Op::none && flags == 0)) && !r.value.empty())
+    return "a delete or no-op cannot have a value";
   r.flags = static_cast<uint8_t>(flags);
   std::memcpy(r.version.bytes.data(), version.data(), version.size());
   in = fields.rest();

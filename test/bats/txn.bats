@@ -148,6 +148,18 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(partc get a http)" -5
 }
 
+@test "the repeat of a transaction whose increment failed gets the same error" {
+  local failing once=(-H 'Cantle-Client: error-test' -H 'Cantle-Series: 1')
+  failing=$(op incr a counted && op incr h text)
+  partc put h text words
+  post 400 "$failing" "${once[@]}"
+  assert_output --regexp 'operation 2: .*decimal integer'
+  partc delete h text
+  post 400 "$failing" "${once[@]}"
+  assert_output --regexp 'operation 2: .*decimal integer'
+  assert_absent a counted
+}
+
 @test "roles are checked for every table" {
   zkctl token create teller --writer a --reader h >teller.token
   server reload

@@ -227,6 +227,7 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
                                            : Action::decide,
           attempt->home, attempt->epoch, std::move(part)};
   job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
+  job.cause = send.cause;
   job.deadline = request.deadline;
   job.done = [this, alive = alive_.flag(), replied](base::Result<model::TxnPartReply> reply) {
     if (!*alive) return;

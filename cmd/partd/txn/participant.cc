@@ -117,7 +117,7 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
   // Another leader in between may have reported the attempt as aborted.
   if (job.epoch && *job.epoch != slot.epoch) return {base::fail(lost_leadership())};
   if (job.action == Action::look_up) return proto::txn::look_up(slot, job.sequence);
-  if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence);
+  if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence, job.cause);
   if (job.action == Action::resolve) return proto::txn::resolve(slot, job.request);
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
   if (refuses_prepares(running.partition))

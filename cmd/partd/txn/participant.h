@@ -27,6 +27,7 @@ struct Job {
   std::optional<model::Epoch> epoch{};  // fail unless the replica still leads in this epoch
   model::TxnPartRequest request{};
   proto::txn::Sequence sequence{};
+  int64_t cause = 0;                                // decide
   std::vector<proto::txn::DecisionId> decisions{};  // forget
   base::Instant deadline{};
   PartDone done{};  // may be called from inside the write path

@@ -32,8 +32,11 @@ std::optional<uint64_t> kept_expiry(const std::optional<HeldValue>& held) {
 
 bool needs_record(const model::ExpectView& e) { return e.version || e.value || e.present; }
 
-base::Error refused_before() {
-  return {Code::condition_failed, "the condition failed when this request was first evaluated"};
+// `detail` has the value that a transaction recorded with its refusal.
+base::Error refused_before(const model::WriteOutcome& outcome) {
+  base::Error e(Code::condition_failed, "the condition failed when this request was first evaluated");
+  if (outcome.value != 0) e.detail = std::to_string(outcome.value);
+  return e;
 }
 
 }  // namespace
@@ -156,12 +159,12 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
     if (model::below_window(write.series, high->first)) return Refusal{old(), at(high->second).lsn};
     if (const auto it = numbers.find(write.series); it != numbers.end()) {
       const auto& p = at(it->second);
-      if (p.outcome.kind == model::ResultKind::refused) return Refusal{refused_before(), p.lsn};
+      if (p.outcome.kind == model::ResultKind::refused) return Refusal{refused_before(p.outcome), p.lsn};
       return Repeat{p.outcome, p.lsn, expiry_written(write, p.outcome)};
     }
   }
   if (const auto* entry = window->find(write.series)) {
-    if (entry->outcome.kind == model::ResultKind::refused) return Refusal{refused_before(), {}};
+    if (entry->outcome.kind == model::ResultKind::refused) return Refusal{refused_before(entry->outcome), {}};
     return Repeat{entry->outcome, {}, expiry_written(write, entry->outcome)};
   }
   if (write.age_ms > model::kSeriesAgeMaxMs)

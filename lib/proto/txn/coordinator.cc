@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/model/series.h"
+#include "lib/model/txn_failure.h"
 
 namespace cantle::proto::txn {
 
 using base::Code;
+using model::is_operation_error;
 
 namespace {
 
@@ -16,9 +17,9 @@ bool is_transient(Code code) {
          code == Code::no_quorum || code == Code::catching_up || code == Code::overloaded;
 }
 
-// An operation failed on its key's value. The detail is its index; other errors say nothing about the data.
-bool is_operation_error(const base::Error& error) {
-  return (error.code == Code::invalid || error.code == Code::too_large) && model::parse_number(error.detail);
+base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
+  if (const auto cause = model::parse_number(refusal.detail)) return base::fail(model::decode_operation_error(*cause));
+  return model::TxnReply{.repeat = true};
 }
 
 }  // namespace
@@ -92,6 +93,7 @@ Next Coordinator::round_ended() {
   if (failure_) {
     // The data may be that of an earlier attempt of the same request, which only the home knows.
     auto next = send(Step::refuse, 0, 1, false);
+    if (!*failure_) next.sends.front().cause = model::encode_operation_error(failure_->error());
     next.release = std::exchange(locks_, {});
     return next;
   }
@@ -106,9 +108,12 @@ Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
     return end(base::fail(reply.error()));
   }
   if (reply && reply->result.repeat) return end(reply->result);
+  if (!reply && reply.error().code == Code::condition_failed) return end(repeated_refusal(reply.error()));
   if (reply && step_ == Step::look_up) return prepare_or_commit();
   note_failure(0, reply);
   if (!reply && !is_operation_error(reply.error())) return end(base::fail(reply.error()));
+  // The home has not recorded this error: it does not know the operation's index in the whole request.
+  if (!reply && step_ == Step::commit && options_.resent) return round_ended();
   if (failure_) return end(*failure_);
   auto decided = std::exchange(locks_, {});
   auto next = end(reply->result);

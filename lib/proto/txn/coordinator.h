@@ -33,6 +33,7 @@ struct Send {
   Step step = Step::read;
   size_t part = 0;
   bool holds_locks = false;
+  int64_t cause = 0;  // refuse: the encoded operation error, or 0 for a failed check
 };
 
 struct Next {

@@ -208,14 +208,9 @@ std::optional<Evaluation> settled(const Slot& slot, const Sequence& sequence) {
   write.age_ms = sequence.age_ms;
   const auto known = slot.judge.begin(write, slot.epoch, slot.first);
   if (!known) return std::nullopt;
-  model::TxnPartReply reply;
-  reply.result.repeat = true;
-  if (const auto* repeat = std::get_if<quorum::Repeat>(&*known)) {
-    reply.result.committed = true;
-    return Evaluation{reply, {}, repeat->after, true};
-  }
+  if (const auto* repeat = std::get_if<quorum::Repeat>(&*known))
+    return Evaluation{model::TxnPartReply{{.committed = true, .repeat = true}}, {}, repeat->after, true};
   const auto& refusal = std::get<quorum::Refusal>(*known);
-  if (refusal.error.code == Code::condition_failed) return Evaluation{reply, {}, refusal.after};
   return Evaluation{base::fail(refusal.error), {}, refusal.after};
 }
 
@@ -260,7 +255,7 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
   return out;
 }
 
-Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence) {
+Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence, int64_t cause) {
   if (auto known = settled(slot, sequence)) return std::move(*known);
   PartEvaluator part(slot, request);
   if (!part.run(request.commit)) return std::move(part.out());
@@ -273,9 +268,10 @@ Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const 
       decision.locks = request.locks;
       records.push_back(model::txn_put_record(home, decision));
     }
-  } else if (sequence.client != 0 && sequence.age_ms > 0) {
+  } else if (sequence.client != 0 && sequence.age_ms > 0 && part.out().reply) {
     // An earlier copy of the request may still arrive, and must not commit after this one has failed.
-    records.push_back({Op::none, home, {}, {}, 0, 0, model::result_flags(model::ResultKind::refused)});
+    const auto value = part.passed() && cause != 0 ? std::to_string(cause) : "";
+    records.push_back({Op::none, home, value, {}, 0, 0, model::result_flags(model::ResultKind::refused)});
   }
   if (!records.empty()) {
     records.back().client = sequence.client;

@@ -39,7 +39,8 @@ struct Sequence {
   uint64_t client = 0, series = 0, age_ms = 0;
 };
 
-// `result.repeat` is set if the transaction has an outcome already.
+// If the transaction has an outcome already, `result.repeat` is set or, if it was refused, this fails with
+// condition_failed. The detail is then the `cause` that decide() recorded, if any.
 Evaluation look_up(const Slot& slot, const Sequence& sequence);
 
 // Evaluates the checks and gets, and locks the keys. Fails with conflict if `is_wanted` says that a lock would further
@@ -48,8 +49,9 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
                    const std::function<bool(std::string_view key, bool exclusive)>& is_wanted);
 
 // At the home: evaluates the checks, and appends the writes and a decision that lists `request.locks`. Without
-// `request.commit`, another part has failed: this only evaluates the checks and records the failure.
-Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence);
+// `request.commit`, the transaction has failed: this only evaluates the checks and records the failure, with `cause`
+// (lib/model/txn_failure.h) if they hold.
+Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence, int64_t cause = 0);
 
 // Removes the locks that still have the given versions, and on commit applies their writes.
 Evaluation resolve(const Slot& slot, const model::TxnPartRequest& request);

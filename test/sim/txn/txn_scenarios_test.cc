@@ -233,6 +233,38 @@ TEST_F(SimTxnRules, a_late_first_request_does_not_commit_after_its_retry_was_ref
   EXPECT_EQ(value_of("q0", "a"), "NOT_FOUND");
 }
 
+TEST_F(SimTxnRules, a_repeat_gets_the_error_of_the_operation_that_failed) {
+  const model::TxnOp put{Kind::put, "q0", "a", "1"}, other{Kind::put, "q1", "b", "1"};
+  const model::TxnOp incr_at_home{Kind::incr, "q0", "c"}, incr{Kind::incr, "q1", "c"};
+  const model::TxnOp append{Kind::append, "q1", "c", std::string(model::kValueMax, 'v')};
+  const model::TxnOp holds{Kind::check, "q0", "c", "", model::Expect{std::nullopt, "text"}};
+  const model::TxnOp fails{Kind::check, "q0", "c", "", model::Expect{std::nullopt, "other"}};
+  const std::vector<std::pair<model::TxnRequest, std::string>> cases{
+      {numbered({put, incr_at_home}), "INVALID 1"},
+      {numbered({put, other, incr_at_home}), "INVALID 2"},
+      {numbered({put, holds, other, incr}), "INVALID 3"},
+      {numbered({put, append}), "TOO_LARGE 1"},
+      {numbered({put, incr, fails}), "refused"}};
+  const auto expect_outcomes = [&] {
+    for (const auto& [request, expected] : cases) {
+      const auto reply = await<model::TxnReply>(send_txn(as_retry(request)));
+      const std::string outcome = !reply ? std::string(base::code_name(reply.error().code)) + " " + reply.error().detail
+                                  : reply->committed ? "committed"
+                                                     : "refused";
+      EXPECT_EQ(outcome, expected);
+    }
+  };
+  ASSERT_TRUE(commits({{Kind::put, "q0", "c", "text"}, {Kind::put, "q1", "c", "text"}}));
+  expect_outcomes();
+  ASSERT_TRUE(commits({{Kind::del, "q0", "c"}, {Kind::del, "q1", "c"}}));
+  expect_outcomes();
+  ASSERT_TRUE(make_leader(0, 0, *world.hosts[1]));
+  pass(1s);
+  expect_outcomes();
+  EXPECT_EQ(value_of("q0", "a"), "NOT_FOUND");
+  EXPECT_EQ(value_of("q1", "b"), "NOT_FOUND");
+}
+
 TEST_F(SimTxnRules, a_plain_write_waits_for_a_write_lock) {
   hold_requests({"txn.resolve", "txn.status"});
   ASSERT_TRUE(commits(append_to_both()));

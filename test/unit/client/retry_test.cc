@@ -102,6 +102,16 @@ TEST(Attempts, a_replica_that_is_down_does_not_hide_a_full_disk) {
   EXPECT_EQ(t.attempts.answer().code, Code::read_only);
 }
 
+TEST(Attempts, a_failed_operation_of_a_numbered_transaction_settles_an_unknown_outcome) {
+  Try t;
+  t.attempts.repeatable();
+  t.failed(error(Code::outcome_unknown));
+  auto invalid = error(Code::invalid);
+  EXPECT_EQ(t.attempts.answer(invalid).code, Code::outcome_unknown);
+  invalid.detail = "2";
+  EXPECT_EQ(t.attempts.answer(invalid).code, Code::invalid);
+}
+
 TEST(Attempts, waits_as_long_as_it_was_told) {
   for (const Code code : {Code::no_quorum, Code::overloaded}) {
     Try t;

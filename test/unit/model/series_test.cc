@@ -31,6 +31,14 @@ TEST(Series, a_record_tells_its_result) {
   EXPECT_EQ(outcome_of(record("abcde", ResultKind::length)).value(), (WriteOutcome{{3}, {70}, ResultKind::length, 5}));
 }
 
+TEST(Series, a_refusal_may_have_a_number_as_its_cause) {
+  auto refusal = record("-3", ResultKind::refused);
+  refusal.op = Op::none;
+  EXPECT_EQ(outcome_of(refusal).value(), (WriteOutcome{{3}, {70}, ResultKind::refused, -3}));
+  refusal.value = "x";
+  EXPECT_FALSE(outcome_of(refusal));
+}
+
 TEST(Series, a_record_that_does_not_bear_out_its_flags_is_malformed) {
   const auto bad = [](RecordView r) {
     const auto got = outcome_of(r);
