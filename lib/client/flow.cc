@@ -165,6 +165,7 @@ void Flow::give_up(const base::Error& last) {
   switch (error.code) {
     case Code::unavailable:
     case Code::no_quorum:
+    case Code::not_leader:
     case Code::catching_up:
     case Code::read_only:
     case Code::outcome_unknown: error.text += place(); break;

@@ -16,8 +16,10 @@ namespace {
 // After a refusal the client tries the other replicas. One that is down, or only points to the leader, explains less.
 bool hides_cause(const base::Error& error, const base::Error& earlier) {
   const bool disk_full = earlier.code == Code::read_only && earlier.detail.starts_with("no space");
-  return (error.code == Code::not_leader && earlier.code == Code::read_only) ||
-         (error.code == Code::unavailable && (earlier.code == Code::no_quorum || disk_full));
+  if (error.code == Code::unavailable) return earlier.code == Code::no_quorum || disk_full;
+  if (error.code != Code::not_leader) return false;
+  return earlier.code == Code::read_only || earlier.code == Code::no_quorum ||
+         (earlier.code == Code::unavailable && !error.detail.empty());
 }
 
 }  // namespace

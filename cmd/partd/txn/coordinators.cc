@@ -30,6 +30,30 @@ base::Duration timeout_of(const model::TxnRequest& request) {
   return common.deadline();
 }
 
+// The client knows only the home partition, so an error from another one has to say where it arose.
+void locate_error(base::Error& error, const model::TxnOp& op, const QuorumRequests& quorum) {
+  constexpr Code kLocated[] = {Code::not_leader, Code::unavailable, Code::outcome_unknown, Code::no_quorum,
+                               Code::read_only};
+  const auto map = quorum.tables.installed(op.table);
+  const auto* partition = map ? map->find(op.key) : nullptr;
+  if (partition == nullptr || std::ranges::count(kLocated, error.code) == 0) return;
+  size_t voters = 0, live = 0;
+  std::string down;
+  for (const auto& a : partition->assignments) {
+    if (!model::answers_reads(a.state)) continue;
+    voters++;
+    if (quorum.hooks.live(a.server))
+      live++;
+    else
+      down += (down.empty() ? "" : ", ") + a.server.name;
+  }
+  const auto region = "region " + to_string(partition->region) + " of table " + op.table;
+  if (down.empty() || live > voters / 2)
+    error.text = region + ": " + error.text;
+  else
+    error = {Code::no_quorum, region + " has no majority (down: " + down + ")"};
+}
+
 }  // namespace
 
 struct Coordinators::Request {
@@ -218,7 +242,10 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
     const bool prepare = send.step == Step::prepare;
     if (prepare) part.home = {ops.front().table, *ops.front().table_uuid, ops.front().key};
     return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), request.deadline - parts_.loop.now(),
-                             replied);
+                             [this, replied, &first = ops[indexes.front()]](base::Result<model::TxnPartReply> reply) {
+                               if (!reply) locate_error(reply.error(), first, parts_.quorum);
+                               replied(std::move(reply));
+                             });
   }
   part.locks = attempt->machine.locks();
   part.commit = send.step == Step::commit;

@@ -102,6 +102,17 @@ TEST(Attempts, a_replica_that_is_down_does_not_hide_a_full_disk) {
   EXPECT_EQ(t.attempts.answer().code, Code::read_only);
 }
 
+TEST(Attempts, a_redirect_does_not_hide_why_the_leader_failed) {
+  auto redirect = error(Code::not_leader);
+  redirect.detail = "p2";
+  for (const Code code : {Code::unavailable, Code::no_quorum}) {
+    Try t;
+    t.failed(error(code));
+    t.failed(redirect);
+    EXPECT_EQ(t.attempts.answer(redirect).code, code);
+  }
+}
+
 TEST(Attempts, a_failed_operation_of_a_numbered_transaction_settles_an_unknown_outcome) {
   Try t;
   t.attempts.repeatable();
