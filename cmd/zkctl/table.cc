@@ -613,11 +613,13 @@ base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   TRY_ASSIGN(const auto table, tool.table(flags.name));
   if (!flags.accept_loss)
     return fail(daemon::unsafe("dropping " + flags.name + " deletes all its records", "--accept-loss"));
-  drain_transactions(tool, flags.name);
+  const auto drained_until = drain_transactions(tool, flags.name);
   client::ChangeSpec spec;
   spec.table = flags.name;
   spec.operations = {model::ops::DropTable{true}};
-  TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
+  auto dropped = tool.change(std::move(spec), timeout);
+  if (dropped || dropped.error().code == Code::outcome_unknown) warn_unless_drained(tool, flags.name, drained_until);
+  TRY_ASSIGN(const auto reply, std::move(dropped));
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"uuid", to_string(reply.table_uuid)},
                                        {"state", "dropped"},

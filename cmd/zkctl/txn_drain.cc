@@ -8,38 +8,56 @@
 
 namespace cantle::zkctl {
 
-void drain_transactions(Tool& tool, const std::string& table) {
-  constexpr base::Duration kWait = std::chrono::seconds(5), kCall = std::chrono::seconds(1);
-  const auto cluster = tool.cluster();
-  if (!cluster || cluster->format < model::kTxnFormat) return;
-  const auto map = tool.map(table, kWait);
+namespace {
+
+constexpr base::Duration kDrainWait = std::chrono::seconds(5), kDrainCall = std::chrono::seconds(1);
+
+// Every server must answer, because any of them can become a leader. Each partition needs the answer of its leader,
+// because a follower may lack a committed decision.
+base::Result<bool> drain_once(Tool& tool, const model::Metadata& map, const std::set<model::ServerId>& servers) {
+  bool finished = true;
+  std::set<model::PartitionId> led;
+  for (const auto& server : servers) {
+    const auto bytes = tool.ask(server, "txn.drain", wire::encode(model::TxnDrainRequest{map.name}), kDrainCall);
+    const auto reply = bytes ? wire::decode<model::TxnDrainReply>(*bytes) : base::fail(bytes.error());
+    if (!reply && reply.error().code == base::Code::denied) return base::fail(reply.error());
+    finished = finished && reply && reply->unfinished == 0;
+    if (reply) led.insert(reply->led.begin(), reply->led.end());
+  }
+  for (const auto& partition : map.partitions) finished = finished && led.contains(partition.id);
+  return finished;
+}
+
+}  // namespace
+
+base::Instant drain_transactions(Tool& tool, const std::string& table) {
+  constexpr base::Instant kForever{base::Duration::max()};
+  if (const auto cluster = tool.cluster(); cluster && cluster->format < model::kTxnFormat) return kForever;
+  const auto map = tool.map(table, kDrainWait);
+  if (map && (*map)->replication != model::Replication::quorum) return kForever;
   const auto nodes = tool.nodes();
-  if (!map || !nodes || (*map)->replication != model::Replication::quorum) return;
-  // A leader is live, so the servers that are down can be left out.
+  if (!map || !nodes) return {};
   std::set<model::ServerId> servers;
   for (const auto& partition : (*map)->partitions)
     for (const auto& a : partition.assignments)
       if (const auto node = nodes->find(a.server); node != nodes->end() && node->second.live())
         servers.insert(a.server);
-  const auto deadline = tool.loop().refresh_now() + kWait;
-  const auto params = wire::encode(model::TxnDrainRequest{table});
-  bool known = !servers.empty();
-  // A server that has answered starts no more attempts, and has a decision for each that is unfinished.
-  while (!servers.empty() && tool.loop().refresh_now() < deadline) {
-    std::erase_if(servers, [&](const model::ServerId& server) {
-      const auto bytes = tool.ask(server, "txn.drain", params, kCall);
-      const auto reply = bytes ? wire::decode<model::TxnDrainReply>(*bytes) : base::fail(bytes.error());
-      known = known && reply.has_value();
-      return !reply || reply->unfinished == 0;
-    });
-    if (!servers.empty()) tool.pause(std::chrono::milliseconds(50));
+  const auto deadline = tool.loop().refresh_now() + kDrainWait;
+  for (auto now = tool.loop().now(); !servers.empty() && now < deadline; now = tool.loop().refresh_now()) {
+    const auto finished = drain_once(tool, **map, servers);
+    if (!finished) break;
+    if (*finished) return now + model::kTxnDrainTime;
+    tool.pause(std::chrono::milliseconds(50));
   }
-  if (!known || !servers.empty())
-    std::fprintf(
-        stderr,
-        "warning: cannot confirm that the transactions of table %s have finished; any whose first key is in it "
-        "may be applied only in part to other tables; see cantle-txn(7)\n",
-        table.c_str());
+  return {};
+}
+
+void warn_unless_drained(Tool& tool, const std::string& table, base::Instant drained_until) {
+  if (tool.loop().refresh_now() < drained_until) return;
+  std::fprintf(stderr,
+               "warning: cannot confirm that the transactions of table %s have finished; any whose first key is in it "
+               "may be applied only in part to other tables; see cantle-txn(7)\n",
+               table.c_str());
 }
 
 }  // namespace cantle::zkctl

@@ -8,7 +8,11 @@
 
 namespace cantle::zkctl {
 
-// Prints a warning if some are left after a few seconds, or if a server does not answer.
-void drain_transactions(Tool& tool, const std::string& table);
+// Waits a few seconds at most. Returns the time until which the table has no unfinished transaction, or a past time if
+// that cannot be confirmed.
+base::Instant drain_transactions(Tool& tool, const std::string& table);
+
+// Call it after the drop. Prints a warning if `drained_until` has passed.
+void warn_unless_drained(Tool& tool, const std::string& table, base::Instant drained_until);
 
 }  // namespace cantle::zkctl

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/time.h"
 #include "lib/model/txn_messages.h"
 #include "lib/model/txn_state.h"
 
@@ -47,14 +48,16 @@ inline base::Error txn_reply_too_large() {
           "the values exceed " + std::to_string(kTxnReadBytesMax) + " bytes; read fewer keys in one transaction"};
 }
 
-// Makes a server refuse new transactions on a table for a while, so that the table can be dropped.
+// For kTxnDrainTime, a server adds no lock or decision to the table, so that the table can be dropped.
+constexpr base::Duration kTxnDrainTime = std::chrono::seconds(15);
 struct TxnDrainRequest {
   std::string table{};
   CANTLE_FIELDS(table)
 };
 struct TxnDrainReply {
-  uint64_t unfinished = 0;  // attempts, locks and decisions
-  CANTLE_FIELDS(unfinished)
+  uint64_t unfinished = 0;         // committed locks and decisions
+  std::vector<PartitionId> led{};  // the server has their lease, and no uncommitted locks or decisions
+  CANTLE_FIELDS(unfinished, led)
 };
 
 }  // namespace cantle::model

@@ -1,6 +1,7 @@
 #include "cmd/partd/txn/coordinators.h"
 
 #include <algorithm>
+#include <map>
 
 #include "cmd/partd/requests/format_check.h"
 #include "lib/model/expiry.h"
@@ -85,11 +86,6 @@ struct Coordinators::Attempt {
   proto::txn::Coordinator machine;
 };
 
-void Coordinators::drain(const model::TableUuid& table) {
-  std::erase_if(drained_until_, [&](const auto& entry) { return entry.second <= parts_.loop.now(); });
-  drained_until_[table] = parts_.loop.now() + kTxnDrainTime;
-}
-
 void Coordinators::report(model::StatusReply& reply) const {
   reply.counts.push_back({"txn_committed", committed_});
   reply.counts.push_back({"txn_failed_checks", failed_checks_});
@@ -163,7 +159,6 @@ void Coordinators::serve(std::string_view params, const rpc::Responder& responde
 base::Result<std::vector<std::vector<uint32_t>>> Coordinators::divide(const model::TxnRequest& request) const {
   std::vector<std::vector<uint32_t>> parts;
   std::map<model::PartitionId, size_t> index;
-  bool drained = false;
   for (uint32_t i = 0; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
     const auto map = parts_.quorum.tables.installed(op.table);
@@ -174,13 +169,6 @@ base::Result<std::vector<std::vector<uint32_t>>> Coordinators::divide(const mode
     const auto [it, is_new] = index.try_emplace(partition->id, parts.size());
     if (is_new) parts.emplace_back();
     parts[it->second].push_back(i);
-    const auto until = drained_until_.find(map->table);
-    drained = drained || (until != drained_until_.end() && parts_.loop.now() < until->second);
-  }
-  if (drained && parts.size() > 1) {
-    base::Error error(Code::unavailable, "a table of the transaction is about to be dropped");
-    error.retry_after_ms = 10 * kTxnRetryMs;
-    return base::fail(std::move(error));
   }
   return parts;
 }
@@ -207,7 +195,7 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
                                                          r->assignment,
                                                          r->machine->election().leads().value_or(model::Epoch{}),
                                                          {txn.ops, std::move(*parts), options}});
-  parts_.attempts.emplace(attempt->id, r->table);
+  parts_.attempts.insert(attempt->id);
   perform(attempt, attempt->machine.start());
 }
 

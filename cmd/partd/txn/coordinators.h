@@ -2,7 +2,6 @@
 // (lib/proto/txn/coordinator.h) until one gives an answer or the deadline passes.
 #pragma once
 
-#include <map>
 #include <memory>
 
 #include "cmd/partd/txn/resolver.h"
@@ -13,7 +12,6 @@ namespace cantle::partd::txn {
 
 constexpr size_t kTxnsMax = 16384;  // in progress on a server
 constexpr size_t kTxnsBytesMax = size_t{128} << 20;
-constexpr base::Duration kTxnDrainTime = std::chrono::seconds(15);
 
 struct CoordinatorParts {
   io::Loop& loop;
@@ -33,8 +31,6 @@ class Coordinators {
 
   // `waited`: how many of the operations have already waited for their table's map.
   void serve(std::string_view params, const rpc::Responder& responder, size_t waited = 0);
-  // For kTxnDrainTime, starts no attempt that spans a partition of the table and any other.
-  void drain(const model::TableUuid& table);
   void report(model::StatusReply& reply) const;
 
  private:
@@ -54,7 +50,6 @@ class Coordinators {
 
   CoordinatorParts parts_;
   coord::LoopTimers timers_;
-  std::map<model::TableUuid, base::Instant> drained_until_;
   struct Load {
     size_t requests = 0, bytes = 0;
   };

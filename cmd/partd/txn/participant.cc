@@ -25,6 +25,16 @@ size_t log_bytes(const Job& job) {
   return bytes;
 }
 
+bool adds_entries(const Job& job) {
+  return job.action == Action::prepare || (job.action == Action::decide && !job.request.locks.empty());
+}
+
+base::Error about_to_be_dropped(const std::string& table) {
+  base::Error error(Code::unavailable, "table " + table + " is about to be dropped");
+  error.retry_after_ms = 200;
+  return error;
+}
+
 base::Error lost_leadership() { return {Code::unavailable, "the partition's leader changed during the transaction"}; }
 
 }  // namespace
@@ -58,6 +68,16 @@ bool Participant::refuses_prepares(const model::PartitionId& partition) const {
   return it != quiet_until_.end() && loop_.now() < it->second;
 }
 
+void Participant::drain(const model::TableUuid& table) {
+  std::erase_if(drained_until_, [&](const auto& entry) { return entry.second <= loop_.now(); });
+  drained_until_[table] = loop_.now() + model::kTxnDrainTime;
+}
+
+bool Participant::is_drained(const model::TableUuid& table) const {
+  const auto it = drained_until_.find(table);
+  return it != drained_until_.end() && loop_.now() < it->second;
+}
+
 void Participant::run(Job job) {
   const auto wait_until = std::min(job.deadline, loop_.now() + kLockWaitMost);
   const auto running = std::make_shared<Running>(Running{std::move(job), wait_until});
@@ -76,8 +96,7 @@ void Participant::run(Job job) {
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {
   if (job.action != Action::prepare && job.action != Action::decide) return base::ok();
   if (quorum_.router.draining()) return base::fail(Code::unavailable, "the server is shutting down");
-  if (engine_.txn_entries().bytes() > kTxnEntryBytesMax &&
-      (job.action == Action::prepare || !job.request.locks.empty()))
+  if (engine_.txn_entries().bytes() > kTxnEntryBytesMax && adds_entries(job))
     return base::fail(Code::overloaded, "unfinished transactions take more than " +
                                             std::to_string(kTxnEntryBytesMax >> 20) +
                                             " MiB on the server; retry later");
@@ -114,6 +133,8 @@ void Participant::step(const RunningPtr& running) {
 
 proto::txn::Evaluation Participant::evaluate(const Running& running, const proto::txn::Slot& slot) const {
   const auto& job = running.job;
+  if (adds_entries(job) && is_drained(job.request.table_uuid))
+    return {base::fail(about_to_be_dropped(job.request.table))};
   // Another leader in between may have reported the attempt as aborted.
   if (job.epoch && *job.epoch != slot.epoch) return {base::fail(lost_leadership())};
   if (job.action == Action::look_up) return proto::txn::look_up(slot, job.sequence);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -43,6 +44,8 @@ class Participant {
   // Committed or not.
   bool has_write_locks(const model::PartitionId& partition) const;
   void refuse_prepares(const model::PartitionId& partition, base::Instant until);
+  // Adds no lock or decision to the table for model::kTxnDrainTime.
+  void drain(const model::TableUuid& table);
 
  private:
   struct Running;
@@ -50,6 +53,7 @@ class Participant {
   void step(const RunningPtr& running);
   base::Status admit(const quorum::Replica& r, const Job& job) const;
   bool refuses_prepares(const model::PartitionId& partition) const;
+  bool is_drained(const model::TableUuid& table) const;
   proto::txn::Evaluation evaluate(const Running& running, const proto::txn::Slot& slot) const;
   void reserve_keys(const RunningPtr& running);
   bool is_reserved(const Running& asking, std::string_view key, bool exclusive) const;
@@ -60,6 +64,7 @@ class Participant {
   store::Engine& engine_;
   QuorumRequests quorum_;
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;
+  std::map<model::TableUuid, base::Instant> drained_until_;
   std::unordered_map<model::PartitionId, std::vector<std::weak_ptr<Running>>> reservers_;
   Alive alive_;
 };

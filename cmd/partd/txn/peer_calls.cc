@@ -1,6 +1,7 @@
 #include "cmd/partd/txn/peer_calls.h"
 
 #include <algorithm>
+#include <map>
 
 #include "lib/store/engine/txn_entries.h"
 #include "lib/wire/codec.h"

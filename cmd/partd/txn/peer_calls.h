@@ -5,7 +5,7 @@
 #pragma once
 
 #include <functional>
-#include <map>
+#include <set>
 #include <string_view>
 
 #include "cmd/partd/requests/parked_requests.h"
@@ -17,8 +17,8 @@ constexpr base::Duration kPeerCallMost = std::chrono::seconds(2);
 constexpr std::string_view kPrepare = "txn.prepare", kResolve = "txn.resolve", kRead = "txn.read",
                            kStatus = "txn.status";
 
-// The attempts that this server coordinates now, with their home tables.
-using Attempts = std::map<model::AttemptId, model::TableUuid>;
+// The attempts that this server coordinates now.
+using Attempts = std::set<model::AttemptId>;
 
 class PeerCalls {
  public:

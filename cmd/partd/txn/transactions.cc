@@ -32,10 +32,13 @@ void Transactions::serve_drain(const rpc::Call& call, const rpc::Responder& resp
   if (!request) return responder.fail(request.error());
   model::TxnDrainReply reply;
   if (const auto map = quorum_.tables.installed(request->table)) {
-    coordinators_.drain(map->table);
+    participant_.drain(map->table);
     const auto [locks, decisions] = count_entries(map->table);
     reply.unfinished = locks + decisions;
-    for (const auto& [attempt, table] : attempts_) reply.unfinished += table == map->table ? 1 : 0;
+    for (const auto& [partition, r] : quorum_.replicas.all())
+      if (r->table == map->table && quorum_.reads.may_read(*r, loop_.refresh_now()) &&
+          quorum_.writes.judge(*r).uncommitted_txns().empty())
+        reply.led.push_back(partition);
   }
   responder.ok(wire::encode(reply));
 }

@@ -140,6 +140,12 @@ class SimTxnRules : public testing::Test {
     return request;
   }
 
+  // Whether the leader of q0 confirms that the table has no unfinished transaction.
+  bool drained() {
+    const auto reply = await<model::TxnDrainReply>(send("p1", "txn.drain", wire::encode(model::TxnDrainRequest{"q0"})));
+    return reply.value().unfinished == 0 && reply->led.size() == 2;
+  }
+
   QuorumWorld world{1, two_tables()};
   Process client{world.scheduler, "c0", "client"};
   std::map<std::string, std::string> last_sent;  // parameters, by method
@@ -263,6 +269,37 @@ TEST_F(SimTxnRules, a_repeat_gets_the_error_of_the_operation_that_failed) {
   expect_outcomes();
   EXPECT_EQ(value_of("q0", "a"), "NOT_FOUND");
   EXPECT_EQ(value_of("q1", "b"), "NOT_FOUND");
+}
+
+TEST_F(SimTxnRules, a_drain_waits_for_uncommitted_and_unresolved_decisions) {
+  hold_answers("txn.prepare");
+  const auto txn = send_txn(numbered(append_to_both()));
+  ASSERT_TRUE(something_held());
+  hold_requests({"pipe."});
+  pass(20ms);
+  EXPECT_FALSE(drained());
+  hold_requests({"txn.resolve", "txn.status"});
+  ASSERT_TRUE(commits(txn));
+  EXPECT_FALSE(drained());
+  release();
+  pass(500ms);
+  EXPECT_TRUE(drained());
+}
+
+TEST_F(SimTxnRules, a_drained_table_gets_no_lock_or_decision) {
+  hold_answers("txn.prepare");
+  const auto undecided = send_txn(numbered(append_to_both()));
+  ASSERT_TRUE(something_held());
+  EXPECT_TRUE(drained());
+  release();
+  const auto from_other_home = send_txn(numbered({{Kind::put, "q1", "c", "1"}, {Kind::put, "q0", "c", "1"}}));
+  EXPECT_TRUE(commits({{Kind::put, "q0", "d", "1"}, {Kind::put, "q0", "e", "1"}}));
+  EXPECT_FALSE(await<model::TxnReply>(undecided));
+  EXPECT_FALSE(await<model::TxnReply>(from_other_home));
+  EXPECT_EQ(value_of("q1", "b"), "NOT_FOUND");
+  EXPECT_EQ(value_of("q1", "c"), "NOT_FOUND");
+  pass(model::kTxnDrainTime);
+  EXPECT_TRUE(commits(append_to_both()));
 }
 
 TEST_F(SimTxnRules, a_plain_write_waits_for_a_write_lock) {
