@@ -104,7 +104,7 @@ TEST(SimTxn, transactions_commit_around_a_half_working_server) { run_seeds("txn_
 TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
   TxnClients::Counts sum;
   size_t rebuilds = 0;
-  for (uint64_t seed = 1; seed <= 12; ++seed) {
+  for (uint64_t seed = 1; seed <= 24; ++seed) {
     TxnWorld world(seed, TxnWorld::Faults::everything);
     ASSERT_EQ(world.run().violation, "") << "seed " << seed;
     const auto& counts = world.under_faults();
@@ -116,13 +116,15 @@ TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
     sum.abandoned += counts.abandoned;
     rebuilds += world.rebuilds();
   }
-  EXPECT_GT(sum.commits, 100U);
-  EXPECT_GT(sum.checked_commits, 10U);
-  EXPECT_GT(sum.reads, 50U);
-  EXPECT_GT(sum.refusals, 10U);
-  EXPECT_GT(sum.repeats, 10U);
-  EXPECT_GT(sum.abandoned, 10U);
-  EXPECT_GT(rebuilds, 0U);
+  // Each floor is a third of the mean for 24 seeds, measured over seeds 1 to 120. Any change to the servers' timing
+  // draws new schedules, and one seed's counts vary widely.
+  EXPECT_GT(sum.commits, 516U / 3);
+  EXPECT_GT(sum.checked_commits, 102U / 3);
+  EXPECT_GT(sum.reads, 340U / 3);
+  EXPECT_GT(sum.refusals, 64U / 3);
+  EXPECT_GT(sum.repeats, 66U / 3);
+  EXPECT_GT(sum.abandoned, 529U / 3);
+  EXPECT_GT(rebuilds, 149U / 3);
 }
 
 }  // namespace
