@@ -142,8 +142,10 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   partc dump "$T" link --format tsv
   assert_equal "$(readlink link) $(stat -c %a real) $(cat real)" $'real 640 a\t1'
   assert_equal "$(partc dump "$T" /dev/stdout --format tsv)" $'a\t1'
-  run -1 partc load "$T" --format tsv < <(partc scan "$T" -o tsv)
-  assert_output --partial 'partc dump'
+  partc scan "$T" -o tsv >scanned
+  partc delete "$T" a
+  partc load "$T" scanned --format tsv
+  holds $'a\t1'
 }
 
 @test "a terminal gets UTF-8 text, short values and no control characters" {
