@@ -31,7 +31,7 @@ TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file paralle
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
-PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio
+PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio rocksdb-tools
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=

@@ -44,6 +44,7 @@ struct Config {
   uint32_t cache_mib = 0;      // 0: half of the available memory
   uint32_t index_map_mib = 0;  // 0: 1 TiB
   proto::repair::ScrubOptions scrub{};
+  uint32_t runs_from_mib = store::EngineConfig{}.runs_from >> 20;
 
   // These have no flags; the simulator sets them.
   Timing timing{};

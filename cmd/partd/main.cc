@@ -84,6 +84,10 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
                  "Largest index to preload into the page cache; 0: half of the available memory")
       ->check(CLI::Range(0, 1 << 24))
       ->capture_default_str();
+  app.add_option("--runs-from-mib", config.runs_from_mib,
+                 "Index size from which scattered writes go to sorted runs; 0: all writes do")
+      ->check(CLI::Range(0, 1 << 24))
+      ->capture_default_str();
   app.add_option("--trash-hours", config.trash_hours, "How long to keep dropped replicas and truncated log blocks")
       ->check(CLI::Range(0, 8760))
       ->capture_default_str();

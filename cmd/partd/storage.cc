@@ -2,6 +2,7 @@
 
 #include "lib/base/log.h"
 #include "lib/store/index/checked_index.h"
+#include "lib/store/index/run_list.h"
 
 namespace cantle::partd {
 
@@ -16,6 +17,7 @@ store::EngineConfig Storage::engine_config() const {
   engine.retention_bytes = uint64_t{config_.retention_mib} << 20;
   if (config_.cache_mib != 0)
     engine.record_cache_bytes = std::min(engine.record_cache_bytes, (uint64_t{config_.cache_mib} << 20) / 4);
+  engine.runs_from = uint64_t{config_.runs_from_mib} << 20;
   engine.trash_time = std::chrono::hours(config_.trash_hours);
   return engine;
 }
@@ -71,6 +73,7 @@ base::Status Storage::set_number(model::ServerNumber number) {
 base::Status Storage::raise_format(uint32_t format) {
   TRY(dir_->raise_format(format));
   if (engine_ && format >= store::kChecksumClusterFormat) engine_->enable_checksums();
+  if (engine_ && format >= store::kRunsClusterFormat) engine_->enable_runs();
   return base::ok();
 }
 

@@ -1,13 +1,19 @@
 #!/bin/bash
 # Measures scattered loads and gets on an index that is not in memory. See README.md.
 #
-#   [CANTLE_BIN=build/release/bin] [RECORDS=10000000] test/bench/beyond_memory.sh [load] [cold]
+#   [CANTLE_BIN=build/release/bin] [RECORDS=10000000] test/bench/beyond_memory.sh [load] [cold] [small] [huge]
 set -euo pipefail
+here=$(dirname "$0")
 PATH=$(realpath "${CANTLE_BIN:-build/release/bin}"):$PATH
 records=${RECORDS:-10000000}
 work=$(mktemp -d)
 cluster() { cantle-local --dir "$work/cluster" "$@"; }
-trap 'cluster down --purge >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
+clean_up() {
+  jobs -pr | xargs -r kill
+  for dir in cluster old; do cantle-local --dir "$work/$dir" down --purge >/dev/null 2>&1 || true; done
+  rm -rf "$work"
+}
+trap clean_up EXIT
 missed=0
 
 up() {
@@ -16,18 +22,48 @@ up() {
 }
 down() { cluster down --purge >/dev/null 2>&1; }
 pid_of_p1() { cluster status | awk '$1 == "p1" { print $3 }'; }
-# fill TABLE RECORDS [FLAGS OF TABLE CREATE]: prints the rate.
+# count SERVER NAME
+count() { "$here/../lib/rpc.py" "$work/cluster/run/$1.sock" status | jq ".counts[] | select(.name == \"$2\") | .value"; }
+# settle TABLE SERVER...: flushes the memtables and waits for the merges.
+settle() {
+  partc verify "$1" --timeout 30m >/dev/null
+  local server deadline=$((SECONDS + 3600))
+  for server in "${@:2}"; do
+    until [ "$(count "$server" index_merge_bytes)" = 0 ]; do
+      ((SECONDS < deadline)) || { echo "$server is still merging after an hour" >&2 && exit 1; }
+      sleep 1
+    done
+  done
+}
+# The device's own count. A process's count includes whole large folios of the page cache for each small write.
+device_kib() {
+  sync -f "$work"
+  awk '{ printf "%.0f", $7 / 2 }' "/sys/dev/block/$(findmnt -nro MAJ:MIN -T "$work")/stat"
+}
+rate_since() { awk -v n="$1" -v began="$2" -v now="$EPOCHREALTIME" 'BEGIN { printf "%d", n / (now - began) }'; }
+# [VALUE_BYTES=100] fill TABLE RECORDS [FLAGS OF TABLE CREATE]: prints the rate.
 fill() {
   zkctl table create "$1" --replication quorum "${@:3}" >/dev/null
   local began=$EPOCHREALTIME
-  seq -f "k%015.0f"$'\t'"$(printf '%0100d' 0)" 0 $(($2 - 1)) | partc load "$1" - --format tsv >/dev/null
-  awk -v n="$2" -v began="$began" -v now="$EPOCHREALTIME" 'BEGIN { printf "%d", n / (now - began) }'
+  seq -f "k%015.0f"$'\t'"$(printf "%0${VALUE_BYTES:-100}d" 0)" 0 $(($2 - 1)) |
+    partc load "$1" - --format tsv --timeout 60s >/dev/null
+  rate_since "$2" "$began"
 }
-# report NAME VALUE BASELINE min|max TARGET
+# rocksdb_fill RECORDS: three at once, as for three replicas. Prints the rate.
+rocksdb_fill() {
+  local began=$EPOCHREALTIME n
+  for n in 1 2 3; do
+    db_bench --benchmarks=filluniquerandom --num="$1" --key_size=16 --value_size=100 \
+      --batch_size=1000 --sync --compression_type=none --db="$work/rocksdb$n" >/dev/null 2>&1 &
+  done
+  wait
+  rate_since "$1" "$began"
+}
+# report NAME VALUE BASELINE [min|max TARGET]
 report() {
   awk 'BEGIN {
-    ratio = ARGV[2] / ARGV[3]; met = ARGV[4] == "min" ? ratio >= ARGV[5] : ratio <= ARGV[5]
-    printf "%-42s %10d / %8d = %5.2f (%s %s)%s\n", ARGV[1], ARGV[2], ARGV[3], ratio, ARGV[4], ARGV[5], met ? "" : " missed"
+    ratio = ARGV[2] / ARGV[3]; met = ARGC < 5 || (ARGV[4] == "min" ? ratio >= ARGV[5] : ratio <= ARGV[5])
+    printf "%-42s %10d / %8d = %5.2f %s %s%s\n", ARGV[1], ARGV[2], ARGV[3], ratio, ARGV[4], ARGV[5], met ? "" : " missed"
     exit !met
   }' "$@" || missed=2
 }
@@ -37,23 +73,30 @@ measure_load() {
   small=$(fill t $((records / 10)) --keyspace hash)
   down
   up --servers 3
+  while sleep 0.5; do awk '$1 == "RssAnon:" { print $2 }' "/proc/${pid:=$(pid_of_p1)}/status"; done >"$work/rss" &
+  before=$(device_kib)
   large=$(fill t "$records" --keyspace hash)
-  partc verify t --timeout 10m >/dev/null # flushes every replica
+  settle t p1 p2 p3
+  kill $!
   report "load rate, large / a tenth of it" "$large" "$small" min 0.7
-  report "KiB written / KiB of records" "$(awk '$1 == "write_bytes:" { printf "%d", $2 / 1024 }' "/proc/$(pid_of_p1)/io")" \
-    $((records * 116 / 1024)) max 8
+  report "KiB written / KiB of records" $((($(device_kib) - before) / 3)) $((records * 116 / 1024)) max 8
   report "KiB of index / KiB of records" "$(du -k "$work/cluster/p1/index/data.mdb" | cut -f1)" \
     $((records * 116 / 1024)) max 1.5
-  report "RssAnon in KiB / 200 MiB" "$(awk '$1 == "RssAnon:" { print $2 }' "/proc/$(pid_of_p1)/status")" 204800 max 1
+  report "peak RssAnon in KiB / 200 MiB" "$(sort -n "$work/rss" | tail -n 1)" 204800 max 1
   down
+  before=$(device_kib)
+  report "load rate / RocksDB's" "$large" "$(rocksdb_fill "$records")"
+  report "RocksDB: KiB written / KiB of records" $((($(device_kib) - before) / 3)) $((records * 116 / 1024))
+  rm -r "$work"/rocksdb?
 }
 
 hot_p50() { partc bench get hot --json --records 1000 --duration "$1" | jq .latency_us_p50; }
 
 measure_cold() {
   up --servers 1 --partd-arg --cache-mib=16
-  fill cold "$records" --replicas 1 >/dev/null
+  fill cold "$records" --replicas 1 --keyspace hash >/dev/null
   fill hot 1000 --replicas 1 >/dev/null
+  settle cold p1
   # partd drops its index from the page cache when it starts.
   { cluster stop p1 && cluster start p1 && partc get hot k000000000000000; } >/dev/null
   alone=$(hot_p50 2s)
@@ -69,12 +112,72 @@ measure_cold() {
   down
 }
 
-[ $# -gt 0 ] || set -- load cold
+median() { sort -n "$1" | sed -n 3p; }
+
+# Two clusters take turns, and each is driven by today's partc.
+measure_small() {
+  local old round side workload
+  old=$("$here/../compat/run.sh" --print-040)
+  "$old/cantle-local" --dir "$work/old" up --servers 3 --mdservers 1 >/dev/null
+  eval "$("$old/cantle-local" --dir "$work/old" env)"
+  PATH=$old:$PATH fill t 100000 >/dev/null
+  local -A coord=([old]=$CANTLE_COORD)
+  up --servers 3
+  fill t 100000 >/dev/null
+  coord[new]=$CANTLE_COORD
+  for workload in get put; do
+    for ((round = 0; round < 5; round++)); do
+      for side in old new; do
+        partc bench $workload t --coord "${coord[$side]}" --connections 16 --in-flight 16 --duration 2s --json |
+          jq '.operations_per_second | round' >>"$work/$side.$workload"
+      done
+    done
+    report "small table: ${workload}s / release 0.4.0" "$(median "$work/new.$workload")" "$(median "$work/old.$workload")" min 0.9
+  done
+  "$old/cantle-local" --dir "$work/old" down --purge >/dev/null
+  down
+}
+
+# mix NAME READ_SHARE RECORDS: fails if any request does.
+mix() {
+  partc bench mixed t --read-share "$2" --records "$3" --value-size 1000 --connections 4 --in-flight 16 --duration 15s --json |
+    jq -r --arg name "$1" '"\($name): \(.operations_per_second | round) per second, p99 \(.latency_us_p99) us"'
+}
+no_election_since() { report "elections, after / before" "$(count p1 elections_won)" "$1" max 1; }
+
+measure_huge() {
+  local kib n elections began
+  kib=$(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo)
+  n=$((kib * 4 / 5)) # a page holds three records
+  up --servers 1 --partd-arg --retention-mib=1024
+  echo "load of $n records: $(VALUE_BYTES=1000 fill t $n --replicas 1 --keyspace hash --buckets 16) per second"
+  settle t p1
+  report "KiB of index in use / KiB of memory" $((($(count p1 index_bytes) - $(count p1 index_free_bytes)) / 1024)) "$kib" min 1
+  mix "50% updates" 0.5 $n
+  mix "reads only" 1 $n
+  no_election_since 16
+  began=$SECONDS
+  { cluster stop p1 && cluster start p1 && zkctl wait table:t:settled --timeout 5m; } >/dev/null
+  echo "restart: $((SECONDS - began)) s"
+  began=$SECONDS
+  splitter split t "$(partc route t -o name | sed -n 1p)" --timeout 10m >/dev/null
+  echo "split: $((SECONDS - began)) s"
+  mix "reads only, after the split" 1 $n
+  elections=$(count p1 elections_won)
+  partc verify t --timeout 30m >/dev/null # counts the records of both halves
+  report "records / loaded" "$(zkctl table size t --json | jq -s 'map(.records) | add')" $n min 1
+  no_election_since "$elections"
+  down
+}
+
+[ $# -gt 0 ] || set -- load cold small huge
 for name; do
   case $name in
     load) measure_load ;;
     cold) measure_cold ;;
-    *) echo "unknown measurement '$name'; use load or cold" >&2 && exit 64 ;;
+    small) measure_small ;;
+    huge) measure_huge ;;
+    *) echo "unknown measurement '$name'; use load, cold, small or huge" >&2 && exit 64 ;;
   esac
 done
 exit "$missed"

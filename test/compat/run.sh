@@ -1,7 +1,7 @@
 #!/bin/bash
 # Tests upgrades from both releases to the programs in CANTLE_BIN. Arguments go to Bats.
 # The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0) or COMPAT_040_BIN (0.4.0) names a
-# directory with their programs.
+# directory with their programs. With --print-040, only prints that directory.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -33,8 +33,12 @@ use_release() {
   bin=$(realpath "$bin")
 }
 
+use_release COMPAT_040_BIN "$RELEASE_040" >&2
+if [ "${1:-}" = --print-040 ]; then
+  echo "$COMPAT_040_BIN"
+  exit
+fi
 use_release COMPAT_BIN "$RELEASE"
-use_release COMPAT_040_BIN "$RELEASE_040"
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
 export COMPAT_BIN COMPAT_040_BIN CANTLE_BIN RELEASE RELEASE_040
 exec bats --timing "$@" test/compat

@@ -66,3 +66,35 @@ works() {
   old cantle-local start m1 p1 r1
   works downgraded
 }
+
+@test "old data moves into sorted runs under load, with kills, after the format is raised" {
+  run_bytes() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" status | jq '.counts[] | select(.name == "index_run_bytes") | .value'; }
+  has_runs() { [ "$(run_bytes)" -gt 0 ]; }
+  restart_p1() { server start p1 -- --runs-from-mib=0; }
+  server stop r1 p1 m1
+  server start m1
+  restart_p1
+  server start r1
+  for kind in push quorum; do partc load "$kind" "$INPUT" --format tsv --ttl 1d; done
+  verified quorum
+  assert_equal "$(run_bytes)" 0
+  spawn "$BATS_TEST_TMPDIR/load.log" partc bench put busy-quorum --connections 4 --records 3000 --rate 2000 \
+    --duration 600s --keep-going --history "$BATS_TEST_TMPDIR/history"
+  WRITER=$SPAWN_PID
+  zkctl upgrade
+  for round in 1 2 3 4 5; do
+    for kind in push quorum; do partc load "$kind" "$INPUT" --format tsv --ttl 1d --timeout 60s; done
+    wait_for 30 has_runs
+    server kill p1
+    restart_p1
+  done
+  kill -INT "$WRITER"
+  wait "$WRITER" || true
+  works "migrated$round"
+  verified busy-quorum
+  partc scan busy-quorum k l --json >"$BATS_TEST_TMPDIR/dump"
+  "$BATS_TEST_DIRNAME/../lib/acked.py" "$BATS_TEST_TMPDIR/dump" "$BATS_TEST_TMPDIR/history"
+  # An old program must not read the tree alone.
+  run ! old partc get quorum k0000001 --direct "$CLUSTER_DIR/p1"
+  assert_output --partial format
+}

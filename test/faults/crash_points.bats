@@ -16,6 +16,7 @@ POINTS_LOAD="partd:journal.before_write partd:journal.before_sync partd:journal.
   partd:partd.reply partd:partd.before_send partd:partd.received partd:apply.before_commit partd:apply.after_commit
   partd:index.before_commit partd:index.after_commit partd:root.before_write partd:root.before_sync
   partd:root.after_sync"
+POINTS_RUNS="partd:runs.before_merge_commit partd:runs.after_commit"
 POINTS_PUSH="replpush:replpush.before_block replpush:replpush.block_answered replpush:replpush.before_end
   replpush:replpush.before_positions replpush:replpush.after_positions replpush:positions.before_commit"
 POINTS_SPLIT="partd:partd.divided partd:partd.before_observed partd:partd.observed partd:state.before_write
@@ -134,6 +135,12 @@ under_load() {
 @test "crash points: a partition server under load" {
   up
   each "$POINTS_LOAD" under_load
+}
+
+# bats test_tags=slow
+@test "crash points: while sorted runs are written and merged" {
+  up --partd-arg --runs-from-mib=0
+  each "$POINTS_RUNS partd:apply.before_commit partd:apply.after_commit" under_load
 }
 
 while_pushing() { # p2 was away and is behind

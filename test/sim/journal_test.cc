@@ -16,6 +16,7 @@
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"
 #include "test/sim/seeds.h"
+#include "test/sim/sorted_runs.h"
 
 namespace cantle::sim {
 namespace {
@@ -39,6 +40,7 @@ class JournalWorld {
     config_.reserve_bytes = 64 << 10;
     if (seed % 2 == 0) config_.spill_from = 0;  // every value is left in the journal
     config_.spill_value = 1;
+    if (seed % 3 == 0) use_sorted_runs(config_);
   }
 
   Verdict run() {
@@ -99,6 +101,7 @@ class JournalWorld {
 
   base::Status open() {
     TRY_ASSIGN(life_->dir, store::DataDir::open(life_->disk, {{"p1"}, cluster_}));
+    if (config_.runs_from == 0) TRY(life_->dir->raise_format(store::kRunsClusterFormat));
     TRY_ASSIGN(life_->page, store::LivePage::create(life_->disk, life_->dir->identity().incarnation));
     TRY_ASSIGN(life_->engine,
                store::Engine::open({life_->disk, life_->indexes, life_->executor, process_, life_->page.get()}, config_,
@@ -114,7 +117,9 @@ class JournalWorld {
   void burst() {
     auto& random = scheduler_.random();
     for (size_t n = 1 + random.below(6); n > 0; --n) {
-      const std::string digits = std::to_string(++written_), key = std::string(8 - digits.size(), '0') + digits;
+      const std::string digits = std::to_string(++written_);
+      std::string key = std::string(8 - digits.size(), '0') + digits;
+      if (config_.runs_from == 0) std::reverse(key.begin(), key.end());  // ascending keys would extend one run
       model::RecordView record;
       record.key = key;
       record.value = "the same value";

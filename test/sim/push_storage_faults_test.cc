@@ -4,6 +4,7 @@
 #include "lib/coord/dir_marker.h"
 #include "test/sim/daemons.h"
 #include "test/sim/push_world.h"
+#include "test/sim/sorted_runs.h"
 
 namespace cantle::sim {
 namespace {
@@ -27,6 +28,7 @@ class FaultyStorageWorld : public PushWorld {
     base::SeededRandom random(seed * 67 + 29);
     Chaos chaos = random.chance(0.3) ? Chaos::draw_merges(random) : Chaos::draw(random);
     chaos.flip = chaos.lose_server = chaos.wipe = false;
+    chaos.sorted_runs = seed % 3 == 0;
     chaos.replicas = 3;
     chaos.servers = 4 + random.below(2);
     return chaos;
@@ -44,7 +46,8 @@ Verdict run_index_damage(uint64_t seed) {
   w.repeat(1s, [&] {
     auto& scheduler = w.cluster().scheduler;
     w.victim().loses_data = true;
-    if (const auto key = w.victim().index.flip_bit(store::Db::records, scheduler.random().u64()))
+    w.victim().index.cold = seed % 6 == 0;
+    if (const auto key = w.victim().index.flip_bit(records_db(w.cluster().engine), scheduler.random().u64()))
       scheduler.note("flip_index", w.victim().id.name, base::escape(*key));
   });
   w.unsettled = [&] { return w.checks().unreadable(w.victim()); };

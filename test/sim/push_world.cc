@@ -4,6 +4,7 @@
 #include <set>
 
 #include "test/sim/daemons.h"
+#include "test/sim/sorted_runs.h"
 
 namespace cantle::sim {
 
@@ -92,6 +93,7 @@ void PushWorld::set_up() {
   cluster_.engine.trash_time = 1s;
   cluster_.engine.retention_bytes = chaos_.small_retention ? 64 << 10 : 4 << 20;
   cluster_.engine.reserve_bytes = 256 << 10;
+  if (chaos_.sorted_runs) use_sorted_runs(cluster_.engine);
   cluster_.watchers.violation = [this](const std::string& text) { checks_.fail(text); };
   cluster_.watchers.dropping = [this](Host& h, const store::TenureId& id, const std::string& why) {
     checks_.dropping(h, id, why);

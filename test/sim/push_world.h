@@ -27,7 +27,7 @@ struct Chaos {
   bool clocks = false, fail_sync = false, full = false, slow_disk = false;
   bool split = true, merge = false, replace = false, lose_server = false, wipe = false, abort = false,
        operators_die = false, tables = false;
-  bool flip = false, small_retention = false;
+  bool flip = false, small_retention = false, sorted_runs = false;
   size_t servers = 4, clients = 2;
   uint32_t replicas = 3;
   Duration lasts = 5s;

@@ -5,6 +5,7 @@
 #include "lib/coord/dir_marker.h"
 #include "test/sim/daemons.h"
 #include "test/sim/quorum_observer.h"
+#include "test/sim/sorted_runs.h"
 
 namespace cantle::sim {
 namespace {
@@ -34,7 +35,8 @@ class StorageFaults {
   }
 
   void flip_index_bit() {
-    const auto db = random_.chance(0.85) ? store::Db::records : static_cast<store::Db>(random_.below(store::kDbs));
+    const auto db =
+        random_.chance(0.85) ? records_db(world_.engine) : static_cast<store::Db>(random_.below(store::kDbs));
     if (victim_.index.flip_bit(db, random_.u64()))
       world_.scheduler.note("index_flip", victim_.id.name, static_cast<int>(db));
   }
@@ -86,6 +88,8 @@ Verdict run_storage_faults(uint64_t seed, bool QuorumChaos::*fault) {
   chaos.flip = chaos.recoveries = false;  // the other replicas must be intact
   chaos.*fault = true;
   QuorumWorld world(seed, chaos);
+  if (seed % 3 == 0) use_sorted_runs(world.engine);
+  for (const auto& host : world.hosts) host->index.cold = seed % 6 == 0;
   StorageFaults faults(world, *world.hosts[random.below(chaos.servers)]);
   return world.run();
 }

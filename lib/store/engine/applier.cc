@@ -30,11 +30,18 @@ void Applier::maybe_seal() {
   if (full || old || asked) seal();
 }
 
+// On a full disk, a delete must free its record's space at once, which only a write to the tree does.
+RunUse Applier::run_use() const {
+  if (!runs_enabled_ || health_.wants_space() || health_.index_full()) return RunUse::none;
+  if (env_.config.runs_from == 0) return RunUse::all;
+  return health_.index_space().file_bytes >= env_.config.runs_from ? RunUse::scattered : RunUse::none;
+}
+
 void Applier::seal() {
   sealed_n_ = queue_.durable_n();
   apply_began_ = env_.clock.now();
   tails_.gather_rows();
-  memtable_.begin_job();
+  memtable_.begin_job(run_use());
   job_records_ = 0;
   run_apply();
 }
@@ -99,7 +106,7 @@ base::Status Applier::apply_now() {
   if (memtable_.pending().empty() && memtable_.overlay().active()->empty()) return ok();
   sealed_n_ = queue_.durable_n();
   tails_.gather_rows();
-  memtable_.begin_job();
+  memtable_.begin_job(run_use());
   for (bool last = false; !last;) {
     TRY_ASSIGN(last, memtable_.job()->step());
   }

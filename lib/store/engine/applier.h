@@ -13,6 +13,7 @@
 #include "lib/store/engine/quorum_tails.h"
 #include "lib/store/engine/readers.h"
 #include "lib/store/engine/superblock.h"
+#include "lib/store/index/run_list.h"
 #include "lib/store/journal/journal.h"
 
 namespace cantle::store {
@@ -39,12 +40,14 @@ class Applier {
   void drain(Done done, bool or_full = false);
   bool has_unapplied(const model::PartitionId& partition) const;
   void check_drains();
+  void enable_runs() { runs_enabled_ = true; }
 
   bool job_running() const { return job_running_; }
   uint64_t applied_records() const { return applied_records_; }
 
  private:
   uint64_t backlog_max() const { return std::min(memtable_.backlog_max(), health_.backlog_limit()); }
+  RunUse run_use() const;
   void seal();
   void run_apply();
   void applied_step(const base::Result<bool>& result);
@@ -63,6 +66,7 @@ class Applier {
   Readers& readers_;
   QuorumTails& tails_;
 
+  bool runs_enabled_ = env_.identity.format >= kRunsClusterFormat;
   base::Instant apply_began_{}, apply_ended_{};
   base::Duration apply_took_{};
   bool job_running_ = false, job_waits_ = false;  // a step is on the lane; the next one waits for the tick

@@ -315,6 +315,7 @@ void Engine::retain_log(const model::PartitionId& partition, uint64_t snapshot) 
 void Engine::drain(Done done) { impl_->applier.drain(std::move(done)); }
 
 void Engine::enable_checksums() { impl_->integrity.enable_checksums(); }
+void Engine::enable_runs() { impl_->applier.enable_runs(); }
 std::vector<Engine::Damage> Engine::damaged() const { return impl_->integrity.damaged(); }
 base::Status Engine::replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
                              Done done) {

@@ -110,6 +110,9 @@ struct EngineConfig {
   // journal when they commit.
   uint64_t tail_bytes = uint64_t{16} << 20;
   uint64_t record_cache_bytes = uint64_t{64} << 20;
+  // Size of the index from which scattered writes go to sorted runs. With 0 all writes do, however few.
+  uint64_t runs_from = uint64_t{128} << 20;
+  uint32_t run_block_bytes = 4080;  // at most 32 KiB; the default fills one page of LMDB
 };
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
@@ -196,6 +199,7 @@ struct EngineStatus {
   std::vector<int> stale_readers;  // PIDs of other processes that have held one snapshot for a minute
   bool index_map_full = false;
   uint64_t cold_reads = 0;  // keys given to load()
+  uint64_t runs = 0, run_bytes = 0, merge_bytes = 0;  // sorted runs; merge_bytes are still to be merged
 };
 
 // A block for the leader to build. Of a kind other than data: it takes one LSN, and the payload says what it is.
@@ -477,6 +481,8 @@ class Engine {
   // --- index damage (lib/store/index/checked_index.h) ---------------------------------------------
   // Starts adding checksums in the background, as opening a directory of format 3 does. Raise its format first.
   void enable_checksums();
+  // Allows sorted runs (lib/store/index/run_index.h), as opening a directory of format 5 does. Raise its format first.
+  void enable_runs();
   // The key ranges of live replicas in which reads fail with is_record_damage(). A range is listed by the time the read
   // that found it fails. Writes to it continue.
   struct Damage {

@@ -84,6 +84,7 @@ void Engine::Impl::tick() {
   if (!health.index_full()) applier.resume();
   reclaimer.tick();
   maintenance.background();
+  compactor.tick();
   if (!health.closing()) readers.find_tombstone_runs();
   if (now - last_second < kSecond) return;
   last_second = now;
@@ -147,6 +148,7 @@ EngineStatus Engine::Impl::status() const {
   s.reader_lag = health.reader_lag();
   s.stale_readers = health.stale_pids();
   s.index_map_full = health.map_full();
+  compactor.report(s);
   return s;
 }
 

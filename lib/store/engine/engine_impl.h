@@ -15,6 +15,7 @@
 #include "lib/store/engine/catalog.h"
 #include "lib/store/engine/change_log.h"
 #include "lib/store/engine/checkpoints.h"
+#include "lib/store/engine/compactor.h"
 #include "lib/store/engine/deduplication.h"
 #include "lib/store/engine/environment.h"
 #include "lib/store/engine/health.h"
@@ -87,6 +88,7 @@ struct Engine::Impl {
   Retention retention{env,          catalog,       journal,    health,      segments, superblock,
                       index_writer, deduplication, log_reader, checkpoints, snapshots};
   Reclaimer reclaimer{env, catalog, health, log_trash, retention};
+  Compactor compactor{env, catalog, health, memtable, index_writer};
   Maintenance maintenance{env, catalog, health, index_writer, deduplication, applier};
 
   RecoveryReport report;

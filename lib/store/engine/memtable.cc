@@ -113,12 +113,12 @@ void Memtable::note_txn(model::ExtentId extent, const model::RecordView& record)
     pending_.txn_rows.erase(it);
 }
 
-void Memtable::begin_job() {
+void Memtable::begin_job(RunUse runs) {
   if (pending_.from.sequence == 0) pending_.from = pending_.upto;
   auto half = overlay_.seal();
-  job_ =
-      std::make_shared<ApplyJob>(catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
-                                 ApplyLimits{env_.config.slice_bytes, env_.config.slice_records});
+  job_ = std::make_shared<ApplyJob>(
+      catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
+      ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs, env_.config.run_block_bytes});
   pending_.upto = job_->pending().upto;
 }
 

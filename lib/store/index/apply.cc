@@ -4,6 +4,7 @@
 
 #include "lib/base/testing.h"
 #include "lib/store/index/content.h"
+#include "lib/store/index/flush_plan.h"
 
 namespace cantle::store {
 
@@ -46,6 +47,9 @@ base::Result<bool> ApplyJob::step() {
   Slice slice;
   slice.place = place_;
   TRY_ASSIGN(auto txn, index_->begin());
+  if (limits_.runs == RunUse::scattered && !scattered_) {
+    TRY_ASSIGN(scattered_, scattered_extents(*txn, *half_));
+  }
   while (slice.place.extent < extents_.size() && !slice.full) TRY(apply_extent(*txn, slice));
   if (!slice.full) TRY(apply_series(*txn, slice));
   const bool last = !slice.full;
@@ -80,6 +84,8 @@ void ApplyJob::shrink_slices() {
 base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   const auto extent = extents_[slice.place.extent];
   TRY_ASSIGN(auto row, read_extent(txn, extent));
+  const bool to_run = limits_.runs == RunUse::all || (scattered_ && scattered_->contains(extent));
+  txn.write_run(to_run ? limits_.run_block_bytes : 0);
   RecordKey keys(extent);
   Half::Walk walk(*half_, extent);
   const Entry* entry = walk.seek(slice.place.key.empty() ? std::string() : slice.place.key + '\0');

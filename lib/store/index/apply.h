@@ -55,9 +55,14 @@ struct Pending {
   bool empty() const { return points.empty() && reshapes.empty(); }
 };
 
+// Which records go to a sorted run (run_index.h).
+enum class RunUse : uint8_t { none, scattered, all };
+
 struct ApplyLimits {
   uint64_t bytes = 0;
   uint32_t records = 0;
+  RunUse runs = RunUse::none;
+  uint32_t run_block_bytes = 0;
 };
 
 class ApplyJob {
@@ -91,6 +96,7 @@ class ApplyJob {
   model::Version highest_;
   ApplyLimits limits_;
   std::vector<model::ExtentId> extents_;
+  std::optional<std::set<model::ExtentId>> scattered_;  // found by the first step
   Place place_;
   uint64_t records_ = 0;
   std::map<model::ExtentId, ExtentRow> changed_;

@@ -69,7 +69,7 @@ class DamageLog {
 };
 
 // Checks the rows of one snapshot or write transaction.
-class RowChecker {
+class RowChecker final : public Integrity {
  public:
   // Where a search ended. The cursor is on the damaged row, else on the exact match, else on `before`.
   struct Landing {
@@ -80,12 +80,18 @@ class RowChecker {
   RowChecker(std::shared_ptr<DamageLog> log, Source& raw, bool writes)
       : log_(std::move(log)), raw_(raw), writes_(writes) {}
   DamageLog& log() { return *log_; }
-  bool writes() const { return writes_; }
-  const IndexHeader& header() const { return header_; }
+  bool writes() const override { return writes_; }
+  const IndexHeader& header() const override { return header_; }
   bool header_changed() const { return header_changed_; }
-  IndexHeader& change_header() {
+  IndexHeader& change_header() override {
     header_changed_ = true;
     return header_;
+  }
+  base::Error condemn(const std::string& why) override { return log_->condemn(why); }
+  void note(const Interval& keys) override { log_->note(keys); }
+  std::vector<Interval> noted() override { return log_->noted(); }
+  bool is_quarantined(std::string_view key) const override {
+    return has_quarantine(Db::records) && quarantined(single_key(key));
   }
 
   base::Status load_header() {
@@ -168,7 +174,7 @@ class RowChecker {
       return state;
     }
     if (!header_.checks(db)) return raw_.get(db, key);
-    if (has_quarantine(db) && quarantined(single_key(key))) return base::fail(record_damage());
+    if (db == Db::records && is_quarantined(key)) return base::fail(record_damage());
     if (!writes_) {  // a hit needs no cursor
       TRY_ASSIGN(const auto value, raw_.get(db, key));
       if (value && key_ok(db, {key, *value}) && value_ok(db, {key, *value})) return payload(db, {key, *value});
@@ -193,7 +199,7 @@ class RowChecker {
     }
   }
 
-  base::Status quarantine(const Interval& keys) {
+  base::Status quarantine(const Interval& keys) override {
     add_range(change_header().quarantined, keys);
     if (header_.quarantined.size() <= kDamagedRangesMax) return ok();
     return base::fail(log_->condemn("index: more than " + std::to_string(kDamagedRangesMax) + " damaged key ranges"));
@@ -316,6 +322,8 @@ class CheckedReader final : public Reader {
   void report_damage(std::string_view key) override { checker_.log().note(single_key(key)); }
   bool resident(Db db, std::string_view key) override { return raw_->resident(db, key); }
   void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
+  void prefetch_value(std::string_view value) override { raw_->prefetch_value(value); }
+  Integrity* integrity() override { return &checker_; }
 
  private:
   std::unique_ptr<Reader> raw_;
@@ -337,6 +345,8 @@ class CheckedTxn final : public WriteTxn {
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return checker_.cursor(db); }
   void report_damage(std::string_view key) override { checker_.log().note(single_key(key)); }
   void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
+  void prefetch_value(std::string_view value) override { raw_->prefetch_value(value); }
+  Integrity* integrity() override { return &checker_; }
 
   base::Status put(Db db, std::string_view key, std::string_view value) override {
     if (checker_.moved(db, key)) return raw_->put(db, kMovedStateKey, value);

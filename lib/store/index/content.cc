@@ -357,13 +357,16 @@ struct Weighed {
   uint64_t weight;
 };
 
-base::Status gather_samples(Source& source, const Part& part, std::vector<Weighed>& out) {
+base::Status gather_samples(Source& source, const Part& part, std::vector<Weighed>& out,
+                            uint64_t weight_max = UINT64_MAX) {
   const auto prefix = extent_key(part.extent);
   TRY_ASSIGN(auto cursor, source.cursor(Db::samples));
   TRY_ASSIGN(auto at, cursor->seek(prefix + part.interval.begin));
-  while (at && in_extent(at->key, prefix) && part.interval.contains(at->key.substr(4))) {
+  uint64_t weight = 0;
+  while (at && weight < weight_max && in_extent(at->key, prefix) && part.interval.contains(at->key.substr(4))) {
     if (at->value.size() != 4) return fail(Code::corrupt, "index: invalid sample");
     out.push_back({std::string(at->key.substr(4)), base::get_u32_be(at->value.data())});
+    weight += out.back().weight;
     TRY_ASSIGN(at, cursor->next());
   }
   return ok();
@@ -410,6 +413,13 @@ base::Result<uint64_t> estimate_bytes(Source& source, const Part& part) {
   uint64_t bytes = 0;
   for (const auto& s : samples) bytes += s.weight;
   return bytes;
+}
+
+base::Result<bool> holds_at_least(Source& source, const Part& part, uint64_t bytes) {
+  std::vector<Weighed> samples;
+  TRY(gather_samples(source, part, samples, bytes));
+  for (const auto& s : samples) bytes -= std::min(bytes, s.weight);
+  return bytes == 0;
 }
 
 }  // namespace cantle::store

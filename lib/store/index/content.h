@@ -93,5 +93,7 @@ base::Status count_more(WriteTxn& txn, model::ExtentId extent, Piece& piece, uin
 base::Result<std::vector<std::string>> sample_parts(Source& source, const std::vector<Part>& parts, uint32_t n);
 // About how many bytes a part has, from the samples alone.
 base::Result<uint64_t> estimate_bytes(Source& source, const Part& part);
+// The same as comparing that estimate with `bytes`, but reads no more samples than it needs.
+base::Result<bool> holds_at_least(Source& source, const Part& part, uint64_t bytes);
 
 }  // namespace cantle::store

@@ -42,6 +42,10 @@ enum class Db : uint8_t { records, pieces, samples, partitions, series, extents,
 constexpr int kDbs = 8;
 constexpr std::chrono::milliseconds kReaderAgeMax{250};
 
+class Integrity;   // checked_index.h
+struct MergeStep;  // run_list.h
+struct RunList;
+
 struct KeyValue {
   std::string_view key, value;
 };
@@ -67,7 +71,8 @@ class Cursor {
   virtual base::Result<std::optional<KeyValue>> seek_before(std::string_view key) = 0;
   virtual base::Result<std::optional<KeyValue>> next() = 0;
   virtual base::Result<std::optional<KeyValue>> prev() = 0;
-  // Damage outside [begin, end) does not fail a move. The views must outlive the cursor.
+  // Damage outside [begin, end) does not fail a move. Unless that range is empty, rows outside it may be left out.
+  // The views must outlive the cursor.
   virtual void limit_checks(std::string_view /*begin*/, std::string_view /*end*/) {}
   // Deletes the current row, even if a search for its key would miss it. The cursor must not be used afterwards.
   virtual base::Status erase() { return base::fail(base::Code::invalid, "this cursor cannot delete rows"); }
@@ -87,6 +92,10 @@ class Source {
   virtual bool resident(Db /*db*/, std::string_view /*key*/) { return true; }
   // Starts reading the key's page in the background.
   virtual void prefetch(Db /*db*/, std::string_view /*key*/) {}
+  // The same for a value that this source returned and that has not been looked at.
+  virtual void prefetch_value(std::string_view /*value*/) {}
+  // Not null for the sources of with_checksums().
+  virtual Integrity* integrity() { return nullptr; }
 };
 
 class Reader : public Source {
@@ -111,6 +120,11 @@ class WriteTxn : public Source {
   virtual base::Status quarantine_damage() { return base::ok(); }
   // Does the same, and then declares these keys of Db::records complete.
   virtual base::Status lift_quarantine(const model::Interval& /*keys*/) { return base::ok(); }
+
+  // See run_index.h. Later puts into Db::records, which should ascend, go to a run with blocks of this size, or with 0
+  // to the tree. The first run makes the index unreadable for builds without runs.
+  virtual void write_run(uint32_t /*block_bytes*/) {}
+  virtual base::Status merge_runs(const MergeStep& /*step*/) { return base::ok(); }
 };
 
 struct IndexSpace {
@@ -153,6 +167,8 @@ class Index {
   // Deprecated; does nothing. A PID from the reader table may belong to another PID namespace.
   virtual bool evict(int /*pid*/) { return false; }
   virtual IndexHealth health() { return {}; }
+  // As this process last committed them; null if unknown. Any thread.
+  virtual std::shared_ptr<const RunList> runs() { return nullptr; }
   // True for some seconds after a read had to wait for the disk. Any thread.
   virtual bool cold() const { return false; }
   // Makes the next IndexFactory::open() fail with corrupt. Any thread.

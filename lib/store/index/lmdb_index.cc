@@ -22,6 +22,7 @@
 #include "lib/store/index/lmdb_audit.h"
 #include "lib/store/index/page_probe.h"
 #include "lib/store/index/prefetcher.h"
+#include "lib/store/index/run_index.h"
 #include "lib/store/index/suspect.h"
 
 namespace cantle::store {
@@ -79,6 +80,9 @@ struct Env {
   // Of the tree as it was last committed.
   std::optional<PageProbe> probe(MDB_txn* txn, MDB_dbi db) const;
   void prefetch(MDB_txn* txn, MDB_dbi db, std::string_view key, size_t leaves = 1, bool reverse = false) const;
+  void prefetch_value(std::string_view value) const {
+    if (map != nullptr && PageProbe::prefetch(value.data(), page)) prefetcher->note_miss();
+  }
 };
 
 void Env::find_map() {
@@ -289,6 +293,7 @@ class LmdbReader final : public Reader {
     return false;
   }
   void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
+  void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
 
  private:
   int start() { return txn_ == nullptr ? mdb_txn_begin(env_->env, nullptr, MDB_RDONLY, &txn_) : mdb_txn_renew(txn_); }
@@ -318,6 +323,7 @@ class LmdbTxn final : public WriteTxn {
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return cursor_of(env_, txn_, db, true); }
   void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
+  void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
   base::Status commit() override {
     CRASH_POINT("index.before_commit");
     MDB_txn* txn = std::exchange(txn_, nullptr);
@@ -618,7 +624,7 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
   TRY(open_dbs(*env, dbs.empty() ? kAll : dbs));
   if (env->prefetcher && env->map == nullptr) env->find_map();
   std::unique_ptr<Index> index = std::make_unique<LmdbIndex>(std::move(env));
-  return dbs.empty() ? with_checksums(std::move(index)) : std::move(index);
+  return dbs.empty() ? with_runs(with_checksums(std::move(index))) : std::move(index);
 }
 
 std::string lmdb_identity(const std::string& dir) { return file_identity(dir + "/data.mdb"); }

@@ -4,6 +4,7 @@
 
 #include "lib/base/check.h"
 #include "lib/store/index/checked_index.h"
+#include "lib/store/index/run_index.h"
 
 namespace cantle::store {
 namespace {
@@ -199,6 +200,7 @@ class MemIndex final : public Index {
     health.condemned = condemned_;
     return health;
   }
+  bool cold() const override { return files_.cold; }
   void condemn(std::string_view why) override { files_.damaged = condemned_ = why; }
 
  private:
@@ -243,7 +245,7 @@ std::optional<std::string> MemIndexFiles::flip_bit(Db db, uint64_t random) {
 base::Result<std::unique_ptr<Index>> MemIndexFactory::open() {
   if (!files_.damaged.empty()) return fail(Code::corrupt, files_.damaged);
   undo_uncommitted(files_);
-  return with_checksums(std::make_unique<MemIndex>(files_));
+  return with_runs(with_checksums(std::make_unique<MemIndex>(files_)));
 }
 
 base::Status MemIndexFactory::set_aside(std::string_view) {

@@ -34,6 +34,7 @@ struct MemIndexFiles {
   std::string damaged;  // not empty: the next open says `corrupt` with this text
   std::function<base::Status()> before_commit;
   uint64_t commits = 0;  // since the files were made, for tests
+  bool cold = false;     // Index::cold()
   void clear();
   // Flips one bit, chosen by `random`, in the key or value of a committed row. As on a disk, a row with a damaged key
   // keeps its position. Returns the row's original key, or nothing if the database is empty.

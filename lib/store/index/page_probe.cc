@@ -40,6 +40,12 @@ bool PageProbe::resident(const char* address, size_t page_bytes) {
   return ::mincore(page_start(address, page_bytes), page_bytes, &state) != 0 || (state & 1) != 0;
 }
 
+bool PageProbe::prefetch(const char* address, size_t page_bytes) {
+  if (resident(address, page_bytes)) return false;
+  ::madvise(page_start(address, page_bytes), page_bytes, MADV_WILLNEED);
+  return true;
+}
+
 std::optional<std::string_view> PageProbe::page(uint64_t number) const {
   if (number >= map_.size() / page_bytes_) return std::nullopt;
   return map_.substr(number * page_bytes_, page_bytes_);
@@ -83,10 +89,7 @@ bool PageProbe::prefetch(std::string_view key, size_t leaves, bool reverse) cons
   auto at = descend(key, nullptr);
   bool any = false;
   for (; at && leaves > 0 && at->index < lmdb_file::node_count(at->branch); leaves--) {
-    if (const auto leaf = child(*at); leaf && !resident(leaf->data(), page_bytes_)) {
-      ::madvise(const_cast<char*>(leaf->data()), page_bytes_, MADV_WILLNEED);
-      any = true;
-    }
+    if (const auto leaf = child(*at); leaf && prefetch(leaf->data(), page_bytes_)) any = true;
     at->index = reverse ? at->index - 1 : at->index + 1;  // wraps around below the first
   }
   return any;

@@ -25,6 +25,8 @@ class PageProbe {
   // The start of the map, from a value in one of its leaves.
   static const char* map_of(const char* value, size_t page_bytes);
   static bool resident(const char* address, size_t page_bytes);
+  // Starts reading the page. True if it was missing.
+  static bool prefetch(const char* address, size_t page_bytes);
 
  private:
   struct Position {

@@ -25,7 +25,7 @@ bool value_intact(const KeyValue& stored);  // requires key_intact()
 constexpr bool takes_checksums(Db db) { return db != Db::pieces && db < Db::meta; }
 
 struct IndexHeader {
-  static constexpr uint32_t kChecksummed = 2;
+  static constexpr uint32_t kChecksummed = 2, kWithRuns = 3;
 
   uint32_t format = 1;
   // Rows before this position have checksums, and so do all rows of Db::partitions.
@@ -34,7 +34,7 @@ struct IndexHeader {
   std::vector<model::Interval> quarantined;  // keys of Db::records
   CANTLE_FIELDS(format, next_db, next_key, quarantined)
 
-  bool enabled() const { return format == kChecksummed; }
+  bool enabled() const { return format >= kChecksummed; }
   bool complete() const { return next_db >= static_cast<uint32_t>(Db::meta); }
   bool checks(Db db) const { return enabled() && takes_checksums(db); }
   bool covers(Db db, std::string_view key) const {
