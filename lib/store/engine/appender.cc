@@ -24,7 +24,10 @@ base::Error overloaded(std::string text) {
 }  // namespace
 
 base::Status Appender::can_append(const Log* log, std::string_view payload) const {
-  const uint64_t payload_bytes = payload.size();
+  return check(log, payload, payload.size());
+}
+
+base::Status Appender::check(const Log* log, std::string_view payload, uint64_t payload_bytes) const {
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
   if (health_.closing() || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");

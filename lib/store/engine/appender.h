@@ -19,30 +19,33 @@ namespace cantle::store {
 class Appender {
  public:
   Appender(const Environment& env, Catalog& catalog, Journal& journal, Health& health, JournalQueue& queue,
-           Memtable& memtable, Admission& admission, QuorumTails& tails, Applier& applier)
+           Memtable& memtable, QuorumTails& tails, Applier& applier)
       : env_(env),
         catalog_(catalog),
         journal_(journal),
         health_(health),
         queue_(queue),
         memtable_(memtable),
-        admission_(admission),
         tails_(tails),
         applier_(applier) {}
 
   base::Status can_append(const Log* log, std::string_view payload) const;
+  // The same for any payload of that size.
+  base::Status can_append(const Log* log, uint64_t payload_bytes) const { return check(log, {}, payload_bytes); }
   bool has_room(uint64_t payload_bytes) const;
   base::Result<model::Lsn> append(const model::PartitionId& partition, std::string payload, Engine::Appended done);
   void on_durable(std::vector<JournalBlock> blocks, const std::shared_ptr<File>& file);
 
  private:
+  base::Status check(const Log* log, std::string_view payload, uint64_t payload_bytes) const;
+
   const Environment& env_;
   Catalog& catalog_;
   Journal& journal_;
   Health& health_;
   JournalQueue& queue_;
   Memtable& memtable_;
-  Admission& admission_;
+  Admission admission_{env_, catalog_, journal_, health_, memtable_};
   QuorumTails& tails_;
   Applier& applier_;
 };

@@ -9,7 +9,6 @@
 // Threads: the loop, but for what is handed to lanes: an ApplyJob, an IndexTask, a read.
 #pragma once
 
-#include "lib/store/engine/admission.h"
 #include "lib/store/engine/appender.h"
 #include "lib/store/engine/applier.h"
 #include "lib/store/engine/catalog.h"
@@ -63,7 +62,6 @@ struct Engine::Impl {
   Superblock superblock{env, catalog, journal, health, segments};
   JournalQueue queue{env, journal, health};
   Memtable memtable{env, catalog, cache, segments};
-  Admission admission{env, catalog, journal, health, memtable};
   IndexWriter index_writer{env, catalog, health};
   Readers readers{env, catalog, cache, superblock, memtable};
   PageLoader loader{env, catalog, readers};
@@ -77,8 +75,8 @@ struct Engine::Impl {
   Applier applier{env, catalog, journal, health, superblock, queue, memtable, index_writer, readers, tails};
   Checkpoints checkpoints{env, catalog, journal, health, superblock, queue, tails};
   Sweeper sweeper{env, catalog, cache, index_writer, readers, applier, checkpoints};
-  Appender appender{env, catalog, journal, health, queue, memtable, admission, tails, applier};
-  QuorumLogs quorum{env, catalog, journal, health, superblock, queue, memtable, admission, log_reader, tails, applier};
+  Appender appender{env, catalog, journal, health, queue, memtable, tails, applier};
+  QuorumLogs quorum{env, catalog, journal, health, superblock, queue, memtable, log_reader, tails, applier};
   Tenures tenures{env, catalog, journal, health, segments, queue, index_writer, readers, tails, applier, checkpoints};
   Reshaper reshaper{env,      catalog,    journal, health,  segments,    queue,
                     memtable, log_reader, tails,   applier, checkpoints, quorum};

@@ -27,8 +27,7 @@ namespace cantle::store {
 class QuorumLogs {
  public:
   QuorumLogs(const Environment& env, Catalog& catalog, Journal& journal, Health& health, Superblock& superblock,
-             JournalQueue& queue, Memtable& memtable, Admission& admission, LogReader& log_reader, QuorumTails& tails,
-             Applier& applier)
+             JournalQueue& queue, Memtable& memtable, LogReader& log_reader, QuorumTails& tails, Applier& applier)
       : env_(env),
         catalog_(catalog),
         journal_(journal),
@@ -36,7 +35,6 @@ class QuorumLogs {
         superblock_(superblock),
         queue_(queue),
         memtable_(memtable),
-        admission_(admission),
         log_reader_(log_reader),
         tails_(tails),
         applier_(applier) {}
@@ -72,7 +70,7 @@ class QuorumLogs {
   Superblock& superblock_;
   JournalQueue& queue_;
   Memtable& memtable_;
-  Admission& admission_;
+  Admission admission_{env_, catalog_, journal_, health_, memtable_};
   LogReader& log_reader_;
   QuorumTails& tails_;
   Applier& applier_;

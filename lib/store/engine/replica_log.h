@@ -52,7 +52,6 @@ struct QuorumState {
   model::Lsn recovered;                 // its row's, until the journal was replayed: of the log behind the last cut
   model::LogPoint visible;              // in the overlay, or in the index
   uint64_t log_time_ms = 0;             // through `visible`
-  std::optional<uint64_t> fence;        // likewise
   std::deque<TailBlock> tail;           // behind `visible`
   std::deque<Flying> flying;            // appended, not durable, not cut
   std::deque<model::LogPoint> cutting;  // truncates that are not durable
@@ -67,6 +66,7 @@ struct QuorumState {
   std::deque<CutOff> cut_off;
   std::vector<std::pair<model::LogPoint, std::function<void(base::Result<model::LogPoint>)>>> repeated;
   base::Instant last_block{};
+  std::optional<uint64_t> fence;  // through `visible`
   // Nothing behind it will stay.
   std::optional<model::LogPoint> lowest_cut() const {
     const auto it =

@@ -49,9 +49,9 @@ struct Pending {
   std::vector<Reshape> reshapes;                 // in the order of the journal: one may go on from another
   std::map<model::PartitionId, QuorumRow> rows;  // of quorum logs that changed
   SeriesTable series;                            // of quorum tables' records
-  TxnRowChanges txn_rows;                        // written with `points`, so that they match the applied LSN
   JournalPosition from;                          // the first of them; not set while there is none
   JournalPosition upto;                          // every durable block before this is in this half or an earlier one
+  TxnRowChanges txn_rows;                        // written with `points`, so that they match the applied LSN
   bool empty() const { return points.empty() && reshapes.empty(); }
 };
 
