@@ -17,9 +17,7 @@ namespace {
 bool hides_cause(const base::Error& error, const base::Error& earlier) {
   const bool disk_full = earlier.code == Code::read_only && earlier.detail.starts_with("no space");
   if (error.code == Code::unavailable) return earlier.code == Code::no_quorum || disk_full;
-  if (error.code != Code::not_leader) return false;
-  return earlier.code == Code::read_only || earlier.code == Code::no_quorum ||
-         (earlier.code == Code::unavailable && !error.detail.empty());
+  return error.code == Code::not_leader && (earlier.code == Code::read_only || earlier.code == Code::no_quorum);
 }
 
 }  // namespace

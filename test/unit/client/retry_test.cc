@@ -109,7 +109,8 @@ TEST(Attempts, a_redirect_does_not_hide_why_the_leader_failed) {
     Try t;
     t.failed(error(code));
     t.failed(redirect);
-    EXPECT_EQ(t.attempts.answer(redirect).code, code);
+    // UNAVAILABLE has another exit status, and a dead leader is a temporary failure.
+    EXPECT_EQ(t.attempts.answer(redirect).code, code == Code::unavailable ? Code::not_leader : code);
   }
 }
 
