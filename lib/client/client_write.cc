@@ -109,9 +109,9 @@ class BatchFlow final : public WriteFlow {
     if (!may_be_new_writes())
       return give_up(
           {Code::invalid, "a batch must stay within one partition, but its partition was split during the request"});
-    std::map<model::PartitionId, Part> parts;
+    std::map<std::string_view, Part> parts;  // by first key
     for (size_t i = 0; i < ops_.size(); i++) {
-      auto& part = parts[model::find_by_key(map, ops_[i].key)->id];
+      auto& part = parts[model::find_by_key(map, ops_[i].key)->interval.begin];
       part.ops.push_back(std::move(ops_[i]));
       part.positions.push_back(i);
     }
