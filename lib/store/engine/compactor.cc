@@ -21,10 +21,14 @@ void Compactor::tick() {
   if (std::exchange(flushed_, list->flushed) != list->flushed) last_flush_ = env_.clock.now();
   MergeStep step{conditions(), env_.config.slice_bytes, env_.config.run_block_bytes};
   if (!list->merging() && !plan_merge(*list, step.conditions)) return;
+  // While an old snapshot keeps LMDB from reusing pages, the file grows by all that is merged.
+  constexpr uint64_t kReaderLagMax = 32;
+  const bool crowded = list->runs.size() >= kSortedRunsMax / 2;
+  if (health_.reader_lag() > kReaderLagMax && (step.conditions.low_space || !crowded)) return;
   // A transaction needs new pages before it releases the old ones.
   if (step.conditions.low_space)
     step.bytes = step.bytes / 16 + 1;
-  else if (list->runs.size() >= kSortedRunsMax / 2)
+  else if (crowded)
     step.bytes *= 4;
   busy_ = true;
   index_writer_.index_txn([step](WriteTxn& txn) { return txn.merge_runs(step); },

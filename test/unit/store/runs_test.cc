@@ -303,6 +303,20 @@ TEST(SortedRuns, runs_wait_for_the_cluster_format) {
   EXPECT_EQ(s.engine->status().runs, 1U);
 }
 
+TEST(SortedRuns, merges_wait_for_an_old_snapshot) {
+  RunStore s(kRunsClusterFormat);
+  const auto reader = s.engine->index().reader();
+  ASSERT_TRUE(reader->renew());
+  for (int i = 0; i < 40; i++) s.load(0, 1, 1);
+  s.settle();
+  s.load(0, 2000, 1);
+  s.settle();
+  EXPECT_GT(s.engine->status().merge_bytes, 0U);
+  reader->reset();
+  s.settle();
+  EXPECT_EQ(s.engine->status().merge_bytes, 0U);
+}
+
 TEST(SortedRuns, merges_free_the_rows_that_runs_replace) {
   RunStore s(kRunsClusterFormat);
   s.load(0, 2000, 1);
