@@ -8,6 +8,7 @@ PATH=$(realpath "${CANTLE_BIN:-build/release/bin}"):$PATH
 records=${RECORDS:-10000000}
 work=$(mktemp -d)
 cluster() { cantle-local --dir "$work/cluster" "$@"; }
+# shellcheck disable=SC2317  # called by the trap
 clean_up() {
   jobs -pr | xargs -r kill
   for dir in cluster old; do cantle-local --dir "$work/$dir" down --purge >/dev/null 2>&1 || true; done
@@ -151,7 +152,6 @@ measure_huge() {
   n=$((kib * 4 / 5)) # a page holds three records
   up --servers 1 --partd-arg --retention-mib=1024
   echo "load of $n records: $(VALUE_BYTES=1000 fill t $n --replicas 1 --keyspace hash --buckets 16) per second"
-  settle t p1
   report "KiB of index in use / KiB of memory" $((($(count p1 index_bytes) - $(count p1 index_free_bytes)) / 1024)) "$kib" min 1
   mix "50% updates" 0.5 $n
   mix "reads only" 1 $n
