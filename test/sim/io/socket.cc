@@ -128,6 +128,8 @@ void ServerSocket::send(const wire::Frame& frame) {
 
 Acceptor::Acceptor(io::Loop& loop, io::Listener::Accept accept) : loop_(loop), accept_(std::move(accept)) {
   const auto& context = context_of(loop);
+  // A process that dies in a callback runs on to its end. Its next life must not inherit this handler.
+  if (!context.process->alive()) return;
   context.network->listen(*context.process, [this](const std::string& from, const std::any& rpc, Network::Reply reply) {
     deliver(from, std::any_cast<const Rpc&>(rpc), std::move(reply));
   });
