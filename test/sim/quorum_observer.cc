@@ -96,7 +96,10 @@ void QuorumObserver::see(const Replica& r, proto::election::SwapGovernment& e) {
 void QuorumObserver::logged(std::string_view event, Process::LogFields fields) {
   if (fields.size() == 0) return;
   const auto& last = *std::prev(fields.end());
-  const bool disk_full = host_.medium.faults().bytes_max == 0 && last.value.find("READ_ONLY") != std::string::npos;
+  // The store looks for free space once a second, so it stays read-only for a moment after the disk has room again.
+  const bool no_room = host_.medium.faults().bytes_max == 0;
+  if (event == "read-only" || event == "read-write") read_only_for_space_ = event == "read-only" && no_room;
+  const bool disk_full = (no_room || read_only_for_space_) && last.value.find("READ_ONLY") != std::string::npos;
   const bool failed = (last.key == "error" || last.key == "text") && !disk_full;
   // A repair must not hide a replication bug.
   const bool repairs = event == "divergence-repaired" || (event == "damage-found" && !world_.chaos().index_damage);

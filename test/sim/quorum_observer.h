@@ -66,6 +66,7 @@ class QuorumObserver {
     model::Lsn commit;
   };
   std::map<model::AssignmentId, Progress> before_install_;
+  bool read_only_for_space_ = false;
 };
 
 }  // namespace cantle::sim
