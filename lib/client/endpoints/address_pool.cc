@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/io/loop.h"
+#include "lib/model/unknown_method.h"
 
 namespace cantle::client {
 
@@ -26,7 +27,7 @@ struct AddressPool::Search {
   Request request;
   base::Instant deadline;
   std::vector<io::Address> addresses;
-  size_t asked = 0, failed = 0, refusals = 0;
+  size_t asked = 0, failed = 0, refusals = 0, unsupported = 0;
   std::optional<base::Error> refusal;
   std::string failures;
 
@@ -95,7 +96,10 @@ void AddressPool::answered(const std::shared_ptr<Search>& search, const io::Addr
     const auto name = to_string(address);
     search->failures += "; " + (error.text.find(name) == std::string::npos ? name + ": " : "") + error.text;
   }
-  if (!is_transient(error.code)) {
+  // A server without the method knows nothing about the request, so its error counts only if all servers give it.
+  if (model::is_unknown_method(error)) {
+    if (++search->unsupported == search->addresses.size()) search->refusal = error;
+  } else if (!is_transient(error.code)) {
     if (!search->refusal) search->refusal = error;
     if (++search->refusals == kRefusalsMax) return search->give_up();
   }
