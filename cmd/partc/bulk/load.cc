@@ -98,7 +98,9 @@ void Loader::pump() {
     map_ = map;
     queue_.reroute(partition_of_);
   }
-  while (!failed_ && queue_.ready() && queue_.out() < options_.window) {
+  // Filling every small gap in the window would cut the batches into ever smaller ones.
+  const size_t room_min = std::max<size_t>(1, std::min(options_.group.records, options_.window / 2));
+  while (!failed_ && queue_.ready() && queue_.out() + room_min <= options_.window) {
     const uint64_t allowed = pacer_.allowed(client_.loop().now());
     if (allowed == 0) {
       wake_.start(std::max(pacer_.next() - client_.loop().now(), base::Duration(1)));

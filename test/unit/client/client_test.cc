@@ -335,6 +335,23 @@ TEST_F(ClientTest, a_load_ends_with_the_last_record_of_each_key_whatever_the_ser
   EXPECT_GT(client().counts().retries, 0u);
 }
 
+TEST_F(ClientTest, a_load_keeps_its_batches_full_when_the_window_is) {
+  InputFeed::Portion portion;
+  for (uint64_t line = 1; line <= 800; line++)
+    portion.entries.push_back({.key = std::to_string(line), .value = "1", .line = line});
+  portion.last = true;
+  std::optional<base::Status> finished;
+  Loader loader(client(), {.table = "t", .window = 20, .group = {.records = 8}},
+                {.rejected = [](const Rejected&) {},
+                 .gap = {},
+                 .finished = [&](base::Status s) { finished = std::move(s); },
+                 .hungry = [] {}});
+  loader.add(std::move(portion));
+  ASSERT_TRUE(loop.run_for(30s, [&] { return finished.has_value(); }));
+  EXPECT_EQ(cluster.records.size(), 800u);
+  EXPECT_EQ(loader.figures().requests, 100u);
+}
+
 TEST_F(ClientTest, a_load_counts_the_records_that_are_refused_and_goes_on) {
   cluster.before = [&](const std::string&, std::string_view method) -> std::optional<Error> {
     // A batch is refused for one of its records; alone, only that record is.
