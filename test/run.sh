@@ -11,6 +11,7 @@
 #   conformance     the coordination backends
 #   bats[:FILTER]   test/bats/*.bats;  faults[:FILTER]  test/faults/*.bats; FILTER is a tag expression
 #   processes[:FILTER]  both in one pool of TEST_JOBS parallel files (default: two per core)
+#   timed           the process tests with this tag, one at a time and with nothing beside them
 # beside=SUITE, of one with a single program: what comes after it runs beside it, and has the processors first (SCHED_IDLE).
 # Bats waits more than it works.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
@@ -143,6 +144,11 @@ for suite in "$@"; do
     conformance) gtest conformance "$dir/test/conformance" --gtest_color=no ;;
     bats | faults) bats_dir "$kind" "$arg" "test/$kind" ;;
     processes) bats_dir "$kind" "$arg" test/faults test/bats ;;
+    timed)
+      await_beside
+      sync
+      TEST_JOBS=1 bats_dir "$kind" timed test/faults test/bats
+      ;;
     *) echo "test/run.sh: unknown suite $suite"; failed=$((failed + 1)) ;;
   esac
 done

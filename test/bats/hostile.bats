@@ -56,6 +56,7 @@ alive() {
   done
 }
 
+# bats test_tags=timed
 @test "R40: other clients do not notice" {
   local quiet busy
   quiet=$(hostile ping "$(address p1)" 3)

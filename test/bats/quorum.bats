@@ -161,6 +161,7 @@ load_while() {
   run -0 partc verify q --against "$INPUT" --format tsv --timeout 60s
 }
 
+# bats test_tags=timed
 @test "a leader that is stopped hands over: nobody waits for a suspicion" {
   quorum_up
   local old

@@ -51,6 +51,7 @@ merge_all() {
   splitter merge q $(neighbours) || [ "$(partitions)" = 1 ]
 }
 
+# bats test_tags=timed
 @test "split and merged again under load: every increment counts once, and the pauses are short" {
   quorum_up
   count_up 400 3600

@@ -34,6 +34,7 @@ sum_is_exact() {
   [ "$counted" = "$1" ] && [ "$sum" = "$counted" ]
 }
 
+# bats test_tags=timed
 @test "a partition is split under load: every increment counts once, and the pause is short" {
   quorum_up
   count_up 400 2400
