@@ -143,6 +143,26 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 60 partc put small k v --timeout 1s
 }
 
+@test "sorted runs stay readable on a full disk, and deleting their records makes it writable" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --runs-from-mib=0
+  small_disk 260m p1
+  zkctl table create t --replication quorum --replicas 1
+  for round in 1 2 3; do
+    records rows 20000 1000 "$round"
+    partc load t rows --format tsv
+    verified t # flushes the memtable
+  done
+  fill_disk 4096 p1
+  partc dump t --format tsv | cmp - rows
+  server kill p1
+  server start p1
+  partc dump t --format tsv | cmp - rows
+  partc delete t --prefix k --timeout 60s
+  wait_for 60 partc put t k v
+  run -0 partc scan t
+  assert_output --regexp '^k\s+v$'
+}
+
 @test "deletes make room in a full index map" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --index-map-mib=16
   zkctl table create t --replicas 1 --replication quorum
