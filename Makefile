@@ -21,7 +21,7 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev \
-  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
@@ -56,7 +56,7 @@ export CCACHE_IGNOREOPTIONS := --param=ggc-*
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -lprometheus-cpp-core $(ABSL_LIBS)
+LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -lprometheus-cpp-core $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
@@ -109,10 +109,10 @@ include $(UNITY_DIR)/units.mk
 objects = $(call obj,$(foreach v,$(sort $(filter UNITS_$(1) UNITS_$(1)/%,$(.VARIABLES))),$($(v))))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
-ifeq ($(DEBUG)$(SAN),)
+ifeq ($(DEBUG),)
 $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ cmd/partd/main cmd/partc/main \
-  cmd/replpush/main cmd/httpgate/main cmd/respgate/main): private OPT := -O1 -g1 -Wno-maybe-uninitialized
-$(call objects_under,test/unit/ test/conformance/): private OPT := -Og -Wno-maybe-uninitialized
+  cmd/replpush/main cmd/httpgate/main cmd/respgate/main): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
+$(call objects_under,test/unit/ test/conformance/): private OPT := -Og$(if $(SAN), -g1) -Wno-maybe-uninitialized
 # Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 endif
@@ -241,7 +241,7 @@ test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
 TEST_SEEDS := 100
 test: deps ## everything but the long tests; ends with N passed, N failed, N skipped
 	+@$(BUILD) test-build
-	@test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) unit conformance processes:'!slow'
+	@test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) unit conformance processes:'!slow,!timed' timed
 test-unit: deps ## unit tests alone
 	+@$(BUILD) $(UNIT_TESTS)
 	@test/run.sh $(B) unit
@@ -253,7 +253,7 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 	@test/run.sh $(B) conformance
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
-	@test/run.sh $(B) bats faults:'!slow'
+	@test/run.sh $(B) bats:'!timed' faults:'!slow,!timed' timed
 test-compat: deps ## rolling upgrades from both releases (COMPAT_BIN=dir, COMPAT_040_BIN=dir: use programs already built)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh

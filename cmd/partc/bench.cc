@@ -243,7 +243,8 @@ class Bench {
                        const bool absent = !r && r.error().code == Code::not_found;
                        if (absent) ++result_.not_found;
                        ended(slot, "get", key, r ? &r->value : nullptr, std::nullopt, begun,
-                             r || absent ? std::nullopt : std::optional(r.error()), r ? to_string(r->version) : "");
+                             r || absent ? std::nullopt : std::optional(r.error()),
+                             r && history_ ? to_string(r->version) : "");
                      });
   }
 
@@ -266,7 +267,7 @@ class Bench {
     if (r) ++result_.acknowledged;
     if (r && r->repeat.value_or(false)) ++result_.repeats;
     ended(slot, op, key, &value, r ? r->result : std::nullopt, begun, r ? std::nullopt : std::optional(r.error()),
-          r ? to_string(r->version) : "");
+          r && history_ ? to_string(r->version) : "");
   }
 
   void ended(const Slot& slot, const char* op, const std::string& key, const std::string* value,

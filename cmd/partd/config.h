@@ -39,7 +39,7 @@ struct Config {
   std::string index_dir;       // empty: DATA-DIR/index
   std::string pusher;          // Unix socket of the replpush beside it; empty: it has to come by itself
   uint32_t session_ms = 4000;  // of the coordination service
-  uint32_t read_threads = 2;
+  uint32_t read_threads = 4;
   uint32_t trash_hours = 24;
   uint32_t cache_mib = 0;      // 0: half of the available memory
   uint32_t index_map_mib = 0;  // 0: 1 TiB

@@ -57,3 +57,41 @@ END
   run -0 partc count q
   assert_output --partial 20000
 }
+
+# get_all: gets every record of the file `rows`, 50 at a time, and compares the values.
+get_all() {
+  /usr/bin/python3 - "$CLUSTER_DIR/run/p1.sock" "$BATS_TEST_TMPDIR/rows" <<'END'
+import random, socket, sys, msgpack
+s = socket.socket(socket.AF_UNIX)
+s.settimeout(60)
+s.connect(sys.argv[1])
+rows = [line.split() for line in open(sys.argv[2], "rb")]
+random.Random(1).shuffle(rows)
+replies = msgpack.Unpacker(s.makefile("rb", 0))
+for first in range(0, len(rows), 50):
+    ids = range(first, min(first + 50, len(rows)))
+    s.sendall(b"".join(msgpack.packb([0, i, "get", [{"table": "q", "key": rows[i][0]}]]) for i in ids))
+    for _, (_, i, error, result) in zip(ids, replies):
+        assert error is None and result["value"] == rows[i][1], (rows[i], error, result)
+END
+}
+
+@test "cold gets from sorted runs return the newest values while other records are flushed" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --cache-mib=1 --partd-arg --runs-from-mib=0
+  zkctl table create q --replication quorum --replicas 1
+  zkctl table create other --replication quorum --replicas 1
+  for round in 1 2; do
+    records "$BATS_TEST_TMPDIR/rows" 10000 900 "$round"
+    partc load q "$BATS_TEST_TMPDIR/rows" --format tsv
+    verified q # flushes the memtable
+  done
+  server stop p1
+  server start p1
+  wait_for 20 leads
+  evict
+  (($(fincore -bn -o RES "$CLUSTER_DIR/p1/index/data.mdb") < 4 << 20)) || skip "this file system keeps its page cache"
+  spawn "$BATS_TEST_TMPDIR/bench.log" partc bench put other --records 100 --rate 200 --duration 5m
+  WRITER=$SPAWN_PID
+  get_all
+  (($(cold_reads) > 0))
+}

@@ -91,6 +91,7 @@ measure_load() {
   rm -r "$work"/rocksdb?
 }
 
+median() { sort -n "$1" | sed -n 3p; }
 hot_p50() { partc bench get hot --json --records 1000 --duration "$1" | jq .latency_us_p50; }
 
 measure_cold() {
@@ -98,22 +99,23 @@ measure_cold() {
   fill cold "$records" --replicas 1 --keyspace hash >/dev/null
   fill hot 1000 --replicas 1 >/dev/null
   settle cold p1
-  # partd drops its index from the page cache when it starts.
-  { cluster stop p1 && cluster start p1 && partc get hot k000000000000000; } >/dev/null
-  alone=$(hot_p50 2s)
-  # Few enough that most of them still miss.
-  partc bench get cold --json --records "$records" --connections 4 --in-flight 16 --count $((records / 100)) >"$work/gets" &
-  beside=$(hot_p50 1s)
-  wait $!
-  disk=$(fio --name cold --filename "$work/cluster/p1/index/data.mdb" --readonly --rw randread --bs 4k --direct 1 \
-    --ioengine libaio --iodepth 32 --size $((records * 100)) --runtime 3 --time_based --output-format json |
-    jq '.jobs[0].read.iops | round')
-  report "uncached gets / fio at depth 32" "$(jq '.operations_per_second | round' "$work/gets")" "$disk" min 0.5
-  report "p50 of cached gets in us, beside / alone" "$beside" "$alone" max 3
+  for _ in 1 2 3 4 5; do
+    # partd drops its index from the page cache when it starts.
+    { cluster stop p1 && cluster start p1 && partc get hot k000000000000000; } >/dev/null
+    hot_p50 1s >>"$work/alone"
+    partc bench get cold --json --records "$records" --connections 4 --in-flight 16 --duration 5s |
+      jq '.operations_per_second | round' >>"$work/gets" &
+    sleep 2
+    hot_p50 500ms >>"$work/beside"
+    wait $!
+    fio --name cold --filename "$work/cluster/p1/index/data.mdb" --readonly --rw randread --bs 4k --direct 1 \
+      --ioengine libaio --iodepth 32 --size $((records * 100)) --runtime 2 --time_based --output-format json |
+      jq '.jobs[0].read.iops | round' >>"$work/fio"
+  done
+  report "uncached gets / fio at depth 32" "$(median "$work/gets")" "$(median "$work/fio")" min 0.5
+  report "p50 of cached gets in us, beside / alone" "$(median "$work/beside")" "$(median "$work/alone")" max 3
   down
 }
-
-median() { sort -n "$1" | sed -n 3p; }
 
 # Two clusters take turns, and each is driven by today's partc.
 measure_small() {

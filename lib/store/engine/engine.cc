@@ -227,12 +227,13 @@ base::Result<std::vector<Engine::Pin>> Engine::pin_together(const std::vector<mo
 void Engine::get_async(const model::PartitionId& partition, std::string_view key,
                        std::function<void(base::Result<std::optional<Fetched>>)> done) {
   if (index().cold())
-    return load(partition, {&key, 1}, [this, partition, kept = std::string(key), done = std::move(done)] {
-      done(get(partition, kept).map([](const std::optional<Found>& f) -> std::optional<Fetched> {
-        if (!f) return std::nullopt;
-        return Fetched{f->deleted, f->version, std::string(f->value), f->flags, f->expires_ms};
-      }));
-    });
+    return impl_->loader.load_for_get(
+        partition, key, [this, partition, kept = std::string(key), done = std::move(done)] {
+          done(get(partition, kept).map([](const std::optional<Found>& f) -> std::optional<Fetched> {
+            if (!f) return std::nullopt;
+            return Fetched{f->deleted, f->version, std::string(f->value), f->flags, f->expires_ms};
+          }));
+        });
   ScanRange range;
   range.from = std::string(key);
   range.to = range.from + '\0';

@@ -25,6 +25,19 @@ const Part* part_of(const TenureRow& row, std::string_view key) {
 
 }  // namespace
 
+bool Readers::use_loaded(LoadedRows& rows) {
+  const auto reader = turn_reader();
+  if (!reader || !rows.snapshot || rows.snapshot != (*reader)->snapshot_id()) return false;
+  loaded_.by_key.merge(rows.by_key);
+  return true;
+}
+
+base::Result<std::optional<std::string_view>> Readers::stored_row(Reader& reader, std::string_view key) const {
+  if (const auto row = loaded_.by_key.find(key); row != loaded_.by_key.end())
+    return std::optional<std::string_view>(row->second);
+  return reader.get(Db::records, key);
+}
+
 base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partition, std::string_view key) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   const Part* part = key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, key);
@@ -36,7 +49,7 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
     if (const auto found = find_cached(part->extent, key)) return *found;
   TRY_ASSIGN(Reader * reader, turn_reader());
   RecordKey keys(part->extent);
-  TRY_ASSIGN(const auto bytes, reader->get(Db::records, keys.of(key)));
+  TRY_ASSIGN(const auto bytes, stored_row(*reader, keys.of(key)));
   if (!bytes && held.entry == nullptr) return std::nullopt;
   if (!bytes) return found_in(*held.entry);
   TRY_ASSIGN(const auto row, decode_stored(*bytes));
@@ -211,6 +224,7 @@ void Readers::end_turn() {
   turn_->reset();
   turn_open_ = turn_stale_ = false;
   turn_values_.clear();
+  loaded_.by_key.clear();
 }
 
 void Readers::begin_ingest() {

@@ -3,6 +3,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -15,6 +16,12 @@
 #include "lib/store/index/scan.h"
 
 namespace cantle::store {
+
+// Rows of Db::records that a read thread has looked up.
+struct LoadedRows {
+  std::optional<uint64_t> snapshot;
+  std::map<std::string, std::optional<std::string>, std::less<>> by_key;
+};
 
 class Readers {
  public:
@@ -35,6 +42,8 @@ class Readers {
   // A snapshot of now, for a read thread; back into the pool when let go.
   base::Result<std::shared_ptr<Reader>> pooled_reader();
   void give_back(std::shared_ptr<Reader> reader);
+  // Lets get() use the rows until the end of the turn. False if the index has changed since they were read.
+  bool use_loaded(LoadedRows& rows);
   void begin_scan(const model::PartitionId& partition, const ScanRange& range,
                   std::function<void(base::Result<Engine::ScanRows>)> done);
   void begin_sample(const model::PartitionId& partition, uint32_t n,
@@ -49,6 +58,7 @@ class Readers {
 
  private:
   base::Result<std::optional<Found>> found_in(const Entry& e);
+  base::Result<std::optional<std::string_view>> stored_row(Reader& reader, std::string_view key) const;
   ScanPlan plan_for(const Log& log, const ScanRange& range);
   void search_around(const Log& log, const std::string& key);
   std::optional<Found> find_cached(model::ExtentId extent, std::string_view key);
@@ -60,6 +70,7 @@ class Readers {
   Memtable& memtable_;
 
   std::unique_ptr<Reader> turn_;
+  LoadedRows loaded_;  // in the snapshot of turn_
   bool turn_open_ = false;
   bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
   bool searching_ = false;

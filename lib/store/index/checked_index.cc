@@ -317,12 +317,14 @@ class CheckedReader final : public Reader {
   }
   void reset() override { raw_->reset(); }
   bool active() const override { return raw_->active(); }
+  std::optional<uint64_t> snapshot_id() const override { return raw_->snapshot_id(); }
   base::Result<MaybeValue> get(Db db, std::string_view key) override { return checker_.get(db, key); }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return checker_.cursor(db); }
   void report_damage(std::string_view key) override { checker_.log().note(single_key(key)); }
   bool resident(Db db, std::string_view key) override { return raw_->resident(db, key); }
   void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
   void prefetch_value(std::string_view value) override { raw_->prefetch_value(value); }
+  void fetch_values(std::span<std::string_view> values) override { raw_->fetch_values(values); }
   Integrity* integrity() override { return &checker_; }
 
  private:

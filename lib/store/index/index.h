@@ -29,6 +29,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -103,6 +104,15 @@ class Reader : public Source {
   virtual base::Status renew() = 0;  // resets first if needed; overloaded: no reader slot is free
   virtual void reset() = 0;
   virtual bool active() const = 0;
+  // Active readers of one index that return the same number see the same rows. Nothing if that is not known.
+  virtual std::optional<uint64_t> snapshot_id() const { return std::nullopt; }
+  // Like prefetch() for keys of Db::records, but it may wait for the disk, and other readers may not benefit.
+  // It ends the views of the rows that the previous call fetched.
+  virtual void fetch(std::span<const std::string> keys) {
+    for (const auto& key : keys) prefetch(Db::records, key);
+  }
+  // Like prefetch_value(), but it may wait and replace values with copies, which last until the next call.
+  virtual void fetch_values(std::span<std::string_view> /*values*/) {}
 };
 
 class WriteTxn : public Source {

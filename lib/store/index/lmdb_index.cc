@@ -19,6 +19,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/store/index/checked_index.h"
+#include "lib/store/index/direct_io.h"
 #include "lib/store/index/lmdb_audit.h"
 #include "lib/store/index/page_probe.h"
 #include "lib/store/index/prefetcher.h"
@@ -55,6 +56,7 @@ struct Env {
   uint64_t size = 0, page = 4096, spare_bytes = 0;
   bool has_spare = false;                        // belongs to the writing thread
   mutable std::optional<Prefetcher> prefetcher;  // only in the process that writes
+  std::optional<DirectIo> direct;                // likewise
   const char* map = nullptr;                     // set if pages can be probed
 
   Env() { dbi.fill(kNoDbi); }
@@ -270,6 +272,9 @@ class LmdbReader final : public Reader {
     active_ = false;
   }
   bool active() const override { return active_; }
+  std::optional<uint64_t> snapshot_id() const override {
+    return active_ ? std::optional<uint64_t>(mdb_txn_id(txn_)) : std::nullopt;
+  }
   base::Result<MaybeView> get(Db db, std::string_view key) override {
     CHECK(active_);
     return get_from(*env_, txn_, db, key);
@@ -294,12 +299,16 @@ class LmdbReader final : public Reader {
   }
   void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
   void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
+  void fetch_values(std::span<std::string_view> values) override {
+    if (env_->map != nullptr && env_->direct->fetch(env_->map, values, copies_)) env_->prefetcher->note_miss();
+  }
 
  private:
   int start() { return txn_ == nullptr ? mdb_txn_begin(env_->env, nullptr, MDB_RDONLY, &txn_) : mdb_txn_renew(txn_); }
   std::shared_ptr<Env> env_;
   MDB_txn* txn_ = nullptr;
   bool active_ = false;
+  std::string copies_;
 };
 
 class LmdbTxn final : public WriteTxn {
@@ -610,7 +619,10 @@ base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const Lmd
     const auto identity = file_identity(dir + "/data.mdb");
     opened->identity = identity;
     opened->rebuildable = dbs.empty();
-    if (options.write && dbs.empty()) opened->prefetcher.emplace(dir + "/data.mdb", options.cache_bytes);
+    if (options.write && dbs.empty()) {
+      opened->prefetcher.emplace(dir + "/data.mdb", options.cache_bytes);
+      opened->direct.emplace(dir + "/data.mdb", opened->page, opened->prefetcher->budget());
+    }
     env = std::shared_ptr<Env>(opened.release(), [identity](Env* e) {
       delete e;
       const std::lock_guard closing(registry().mutex);

@@ -87,6 +87,7 @@ class MemReader final : public Reader {
     commit_.reset();
   }
   bool active() const override { return commit_.has_value(); }
+  std::optional<uint64_t> snapshot_id() const override { return commit_; }
   base::Result<std::optional<std::string_view>> get(Db db, std::string_view key) override {
     CHECK(commit_);
     return value_at(files_.dbs[static_cast<size_t>(db)], key, *commit_);

@@ -81,7 +81,7 @@ void Prefetcher::read_file(const std::stop_token& stop) const {
   const int fd = ::open(path_.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return;
   struct stat st {};
-  if (::fstat(fd, &st) == 0 && static_cast<uint64_t>(st.st_size) <= (budget_ != 0 ? budget_ : available_memory() / 2)) {
+  if (::fstat(fd, &st) == 0 && static_cast<uint64_t>(st.st_size) <= budget()) {
     ::posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
     for (off_t at = 0; !stop.stop_requested() && (at = ::lseek(fd, at, SEEK_DATA)) >= 0;) {
       for (const off_t end = at + kPrefetchWindow; at < end; at += kPrefetchRequest)

@@ -28,6 +28,7 @@ class Prefetcher {
   // A page was not in memory. cold() is then true until check_faults() finds that some seconds have passed.
   void note_miss();
   bool cold() const { return cold_.load(std::memory_order_relaxed); }
+  uint64_t budget() const { return budget_ != 0 ? budget_ : available_memory() / 2; }
 
  private:
   using Clock = std::chrono::steady_clock;

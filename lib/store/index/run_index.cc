@@ -1,5 +1,6 @@
 #include "lib/store/index/run_index.h"
 
+#include <map>
 #include <mutex>
 #include <utility>
 
@@ -48,6 +49,7 @@ class RunSnapshot final : public Reader {
       : shared_(std::move(shared)), tree_(shared_->tree().reader()), runs_(*tree_, shared_->tree()) {}
 
   base::Status renew() override {
+    fetched_.clear();
     TRY(tree_->renew());
     auto loaded = runs_.load();
     if (!loaded) tree_->reset();
@@ -56,10 +58,14 @@ class RunSnapshot final : public Reader {
   }
   void reset() override { tree_->reset(); }
   bool active() const override { return tree_->active(); }
+  std::optional<uint64_t> snapshot_id() const override { return tree_->snapshot_id(); }
 
   base::Result<std::optional<std::string_view>> get(Db db, std::string_view key) override {
     if (db != Db::records || runs_.runs().empty()) return tree_->get(db, key);
-    TRY_ASSIGN(const auto hit, runs_.find(key));
+    auto hit = find_fetched(key);
+    if (!hit) {
+      TRY_ASSIGN(hit, runs_.find(key));
+    }
     if (!hit) return tree_->get(db, key);
     auto& integrity = *tree_->integrity();
     if (!hit->block.intact) integrity.note(block_keys(runs_.runs()[hit->run], hit->block));
@@ -73,11 +79,28 @@ class RunSnapshot final : public Reader {
     return !(db == Db::records && runs_.covers(key)) && tree_->resident(db, key);
   }
   void prefetch(Db db, std::string_view key) override { prefetch_with_runs(runs_, db, key); }
+  void fetch(std::span<const std::string> keys) override {
+    fetched_.clear();
+    for (const auto& key : keys)
+      if (const auto block = runs_.locate(key)) fetched_.emplace(key, *block);
+    std::vector<std::string_view> values;
+    values.reserve(fetched_.size());
+    for (const auto& [key, block] : fetched_) values.push_back(block.stored.value);
+    tree_->fetch_values(values);
+    for (auto value = values.begin(); auto& [key, block] : fetched_) block.stored.value = *value++;
+  }
 
  private:
+  std::optional<RunReader::Hit> find_fetched(std::string_view key) const {
+    const auto block = fetched_.find(key);
+    return block == fetched_.end() ? std::nullopt : runs_.find_in(block->second, key);
+  }
+
   std::shared_ptr<SharedRuns> shared_;
   std::unique_ptr<Reader> tree_;
   RunReader runs_;
+  // By the last fetch() in this snapshot.
+  std::map<std::string, RunReader::UncheckedBlock, std::less<>> fetched_;
   bool published_ = false;
 };
 

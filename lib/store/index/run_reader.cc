@@ -4,6 +4,16 @@
 #include <utility>
 
 namespace cantle::store {
+namespace {
+
+std::optional<RunReader::Hit> hit_in(size_t run, const Tile& tile, std::string_view key) {
+  const RunBlock block(tile.body);
+  const size_t at = block.lower_bound(key);
+  if (at == block.size() || block[at].key != key) return std::nullopt;
+  return RunReader::Hit{run, tile, block[at].value};
+}
+
+}  // namespace
 
 base::Result<Tile> TileCursor::find(std::string_view key) {
   TRY_ASSIGN(cursor_, tree_.cursor(Db::pieces));
@@ -88,11 +98,16 @@ base::Result<std::optional<RunReader::Hit>> RunReader::find(std::string_view key
     if (!likely) continue;
     TRY_ASSIGN(const auto tile, TileCursor(tree_, TileKind::block, runs()[i]).find(key));
     if (!tile.intact && block_keys(runs()[i], tile).contains(key)) return Hit{i, tile, {}};
-    const RunBlock block(tile.body);
-    if (const size_t at = block.lower_bound(key); at < block.size() && block[at].key == key)
-      return Hit{i, tile, block[at].value};
+    if (const auto hit = hit_in(i, tile, key)) return hit;
   }
   return std::nullopt;
+}
+
+std::optional<RunReader::Hit> RunReader::find_in(const UncheckedBlock& block, std::string_view key) const {
+  if (!block.stored.key.starts_with(tile_prefix(TileKind::block, runs()[block.run].id)) ||
+      !key_intact(Db::pieces, block.stored))
+    return std::nullopt;
+  return hit_in(block.run, decode_tile(block.stored), key);
 }
 
 bool RunReader::covers(std::string_view key) const {
@@ -100,17 +115,24 @@ bool RunReader::covers(std::string_view key) const {
 }
 
 // Errors are left to the read that follows.
-void RunReader::prefetch(std::string_view key) {
+std::optional<RunReader::UncheckedBlock> RunReader::locate(std::string_view key) {
   const auto hash = base::hash128(key);
   for (size_t i = 0; i < runs().size(); i++) {
-    if (!matches(prefetch_filters_, i, key, hash).value_or(false)) continue;
+    const auto likely = matches(prefetch_filters_, i, key, hash);
+    if (!likely) return std::nullopt;
+    if (!*likely) continue;
     const auto cursor = tree_.cursor(Db::pieces);
-    if (!cursor) return;
+    if (!cursor) return std::nullopt;
     const auto row = (*cursor)->seek(tile_prefix(TileKind::block, runs()[i].id).append(key)).value_or(std::nullopt);
-    if (row) tree_.prefetch_value(row->value);
-    return;
+    if (!row) return std::nullopt;
+    return UncheckedBlock{i, *row};
   }
   tree_.prefetch(Db::records, key);
+  return std::nullopt;
+}
+
+void RunReader::prefetch(std::string_view key) {
+  if (const auto block = locate(key)) tree_.prefetch_value(block->stored.value);
 }
 
 }  // namespace cantle::store

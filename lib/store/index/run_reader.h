@@ -60,8 +60,18 @@ class RunReader {
   // False only if the run certainly has no row with the key.
   base::Result<bool> may_contain(size_t run, std::string_view key);
   bool covers(std::string_view key) const;
+
+  // The block for a key in the newest run that may have the key.
+  struct UncheckedBlock {
+    size_t run = 0;
+    KeyValue stored;
+  };
+  // Does not read the block. If no run has the key, it prefetches the key's page of the tree instead.
+  std::optional<UncheckedBlock> locate(std::string_view key);
   // Starts reading the page that most likely holds the key.
   void prefetch(std::string_view key);
+  // The same result as find(), or nothing if the block is damaged or lacks the key.
+  std::optional<Hit> find_in(const UncheckedBlock& block, std::string_view key) const;
 
  private:
   // The filter that each run used last. Filters never change, and sorted lookups need the same one many times.

@@ -105,6 +105,13 @@ class Workload {
   uint64_t written_ = 0;
 };
 
+// Gets must return the same rows and errors with and without this.
+void fetch_some(Reader& reader, Workload& w) {
+  std::vector<std::string> keys(kKeys / 2);
+  for (auto& key : keys) key = row_key(w.random() % kKeys);
+  reader.fetch(keys);
+}
+
 void check_against_model(Workload& w) {
   const auto old = w.index->reader(), fresh = w.index->reader();
   Rows old_rows;
@@ -114,6 +121,7 @@ void check_against_model(Workload& w) {
     w.transaction();
     most_runs = std::max(most_runs, w.index->runs()->runs.size());
     ASSERT_TRUE(fresh->renew());
+    if (i % 2 == 0) fetch_some(*fresh, w);
     w.expect_rows(*fresh, w.rows);
     if (i % 10 != 9) continue;
     w.expect_rows(*old, std::exchange(old_rows, w.rows));
@@ -158,6 +166,7 @@ TEST(SortedRuns, reads_and_snapshots_match_a_map_in_lmdb) {
 bool expect_no_wrong_row(Workload& w) {
   const auto reader = w.index->reader();
   EXPECT_TRUE(reader->renew());
+  fetch_some(*reader, w);
   for (uint64_t n = 0; n < kKeys; n++) {
     const auto it = w.rows.find(row_key(n));
     const auto value = reader->get(Db::records, row_key(n));
@@ -301,6 +310,25 @@ TEST(SortedRuns, runs_wait_for_the_cluster_format) {
   s.engine->enable_runs();
   s.load(0, 2000, 1);
   EXPECT_EQ(s.engine->status().runs, 1U);
+}
+
+TEST(SortedRuns, a_cold_get_does_not_use_a_row_that_was_replaced_while_it_waited) {
+  RunStore s(kRunsClusterFormat);
+  s.load(0, 2000, 1);
+  s.files.cold = true;
+  for (const bool replaced : {false, true}) {
+    const std::string key = replaced ? "k100007" : "k100008";
+    std::string value;
+    s.gate.shut.insert(Lane::read);
+    s.engine->get_async(partition(1), key, [&](const auto& found) { value = found.value().value().value; });
+    s.run();
+    ASSERT_TRUE(!replaced || s.write(1, key, s.expected[key] = "newer"));
+    s.settle();
+    s.gate.open();
+    s.run();
+    EXPECT_EQ(value, s.expected[key]);
+    EXPECT_EQ(s.get(1, key), s.expected[key]);
+  }
 }
 
 TEST(SortedRuns, merges_wait_for_an_old_snapshot) {

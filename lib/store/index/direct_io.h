@@ -1,0 +1,49 @@
+// DirectIo: reads pages of the index past the page cache.
+//
+// Putting a page into the cache and mapping it costs about as much CPU as reading it, and evicts another page. That
+// is wasted unless the page is needed again, so a page is admitted to the cache only at its second miss.
+//
+// Threads: any.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace cantle::store {
+
+constexpr size_t kDirectPagesMax = 32;  // per fetch()
+
+class DirectIo {
+ public:
+  // Misses are forgotten whenever they add up to `cache_bytes`.
+  DirectIo(const std::string& path, size_t page_bytes, uint64_t cache_bytes);
+  ~DirectIo();
+  DirectIo(const DirectIo&) = delete;
+  DirectIo& operator=(const DirectIo&) = delete;
+
+  // `values` lie in the file's memory map, which starts at `map`. Those that are not in memory are either prefetched,
+  // or read in parallel and replaced with copies in `buffer`. True if there were any.
+  bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer);
+
+ private:
+  // Records a miss. True if the page should go through the page cache, as all do if direct I/O is not available.
+  bool admit(uint64_t page);
+  // `buffer` is aligned to a page. False if any read failed.
+  bool read(std::span<const uint64_t> pages, char* buffer) const;
+
+  int fd_;
+  size_t page_bytes_;
+  uint64_t misses_max_;
+  std::atomic<uint64_t> streak_{0};  // pages since the last one that was found in memory
+  std::mutex mutex_;
+  std::vector<bool> missed_;  // by page number, modulo its size
+  uint64_t misses_ = 0;
+};
+
+}  // namespace cantle::store

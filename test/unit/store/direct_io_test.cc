@@ -1,0 +1,84 @@
+#include "lib/store/index/direct_io.h"
+
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cstdlib>
+
+#include "lib/store/index/page_probe.h"
+
+namespace cantle::store {
+namespace {
+
+class DirectIoTest : public ::testing::Test {
+ protected:
+  static constexpr size_t kPages = 2 * kDirectPagesMax;
+
+  void SetUp() override {
+    const int fd = ::mkstemp(path.data());
+    ASSERT_GE(fd, 0);
+    for (size_t i = 0; i < kPages * page; i++) content += static_cast<char>(i % 251);
+    ASSERT_EQ(::write(fd, content.data(), content.size()), std::ssize(content));
+    ::fsync(fd);
+    ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    map = static_cast<char*>(::mmap(nullptr, content.size(), PROT_READ, MAP_SHARED, fd, 0));
+    ::madvise(map, content.size(), MADV_RANDOM);
+    ::close(fd);
+    if (PageProbe::resident(map, page)) GTEST_SKIP() << "this file system keeps its page cache";
+  }
+  void TearDown() override {
+    ::munmap(map, content.size());
+    ::unlink(path.c_str());
+  }
+  // Fetches a value from each of these pages, checks its bytes, and returns how many were copied.
+  size_t copies(DirectIo& io, size_t first, size_t count, size_t bytes = 100) {
+    constexpr size_t kOffset = 16;
+    std::vector<std::string_view> values(count);
+    for (size_t i = 0; i < count; i++) values[i] = {map + (first + i) * page + kOffset, bytes};
+    std::string buffer;
+    io.fetch(map, values, buffer);
+    size_t copied = 0;
+    for (size_t i = 0; i < count; i++) {
+      const size_t at = (first + i) * page + kOffset;
+      EXPECT_EQ(values[i], content.substr(at, bytes)) << "page " << first + i;
+      copied += values[i].data() == map + at ? 0 : 1;
+    }
+    return copied;
+  }
+
+  const size_t page = static_cast<size_t>(::sysconf(_SC_PAGESIZE));
+  std::string path = ::testing::TempDir() + "direct.XXXXXX", content;
+  char* map = nullptr;
+};
+
+TEST_F(DirectIoTest, a_page_enters_the_cache_at_its_second_miss) {
+  DirectIo io(path, page, kPages * page);
+  EXPECT_EQ(copies(io, 0, 8), 8U);
+  EXPECT_FALSE(PageProbe::resident(map, page));
+  EXPECT_EQ(copies(io, 0, 12), 4U);
+  EXPECT_TRUE(PageProbe::resident(map, page));
+}
+
+TEST_F(DirectIoTest, misses_beyond_the_cache_budget_are_forgotten) {
+  DirectIo io(path, page, 8 * page);
+  EXPECT_EQ(copies(io, 0, 8), 8U);
+  EXPECT_EQ(copies(io, 0, 8), 8U);
+}
+
+TEST_F(DirectIoTest, what_cannot_be_copied_is_read_through_the_map) {
+  DirectIo io(path, page, kPages * page);
+  EXPECT_EQ(copies(io, 0, 1, page), 0U);  // it spans two pages
+  EXPECT_EQ(copies(io, 2, kDirectPagesMax + 4), kDirectPagesMax);
+  DirectIo unavailable(path + ".missing", page, kPages * page);
+  EXPECT_EQ(copies(unavailable, kPages - 4, 2), 0U);
+  const auto empty = path + ".empty";  // every read of it is short
+  ::close(::creat(empty.c_str(), 0600));
+  DirectIo failing(empty, page, kPages * page);
+  ::unlink(empty.c_str());
+  EXPECT_EQ(copies(failing, kPages - 2, 2), 0U);
+}
+
+}  // namespace
+}  // namespace cantle::store
