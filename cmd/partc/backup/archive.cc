@@ -18,6 +18,11 @@ bool is_idle(const Segment& last, const Cut& cut) {
 
 }  // namespace
 
+uint64_t time_after(uint64_t previous_ms, uint64_t mark_ms) {
+  constexpr uint64_t kClockMarginMs = 60000;
+  return previous_ms > base::SystemClock().wall_ms() + kClockMarginMs ? mark_ms : std::max(mark_ms, previous_ms + 1);
+}
+
 uint64_t keep_since(uint64_t newest_ms, base::Duration keep) {
   const auto now_ms = std::min(newest_ms, base::SystemClock().wall_ms());
   return now_ms - std::min(now_ms, static_cast<uint64_t>(base::to_ms(keep)));
@@ -64,6 +69,7 @@ base::Status Archive::append(Cut& cut) {
   if (const auto reader = segment(newest())) {
     const auto& last = reader->segment();
     next.previous_id = last.id;
+    next.time_ms = time_after(last.time_ms, next.time_ms);
     if (is_idle(last, cut)) next = {last.format, last.number, last.id, last.previous_id, next.time_ms, next.tables};
   }
   TRY(write_segment(segment_path(next.number), cut));

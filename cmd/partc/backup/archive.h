@@ -29,6 +29,7 @@ class Archive {
   base::Result<Base> base_of(const SegmentTable& table) const;
 
   // The cut must have the number newest() + 1. While nothing changes, it replaces the newest segment instead.
+  // Its time is adjusted by time_after().
   base::Status append(Cut& cut);
   // Removes what is not needed to restore the state at `time_ms` or later.
   base::Status prune(uint64_t time_ms);
@@ -41,6 +42,9 @@ class Archive {
   std::set<uint64_t> numbers_;
 };
 
+// The time under which to store an instant. Marks take their time from the leaders, whose clocks differ, but --at needs
+// increasing times. A previous time that this host's clock also finds to be in the future is not followed.
+uint64_t time_after(uint64_t previous_ms, uint64_t mark_ms);
 // The time to prune at. It takes both this host's clock and the cluster's to be ahead to remove too much.
 uint64_t keep_since(uint64_t newest_ms, base::Duration keep);
 

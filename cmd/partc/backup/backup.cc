@@ -61,9 +61,21 @@ base::Result<std::vector<client::MapPtr>> choose_tables(partc::Tool& tool, const
   return maps;
 }
 
+// 0 if the directory has no readable instant.
+uint64_t newest_instant(const std::string& path) {
+  if (const auto archive = Archive::open(path)) {
+    const auto last = archive->segment(archive->newest());
+    return last ? last->segment().time_ms : 0;
+  }
+  const auto directory = Directory::open(path);
+  if (!directory || directory->backups().empty()) return 0;
+  const auto last = directory->manifest(*directory->backups().rbegin());
+  return last ? last->instant_ms : 0;
+}
+
 // Scans the tables, and brings the quorum tables to one instant. The result lists only those.
 base::Result<Cut> read_tables(partc::Tool& tool, const std::vector<client::MapPtr>& maps, TableBackups& backups,
-                              Capture& capture, base::Duration timeout) {
+                              Capture& capture, uint64_t previous_ms, base::Duration timeout) {
   base::Status marked = base::ok();
   // Marks need new servers, and watches an upgraded cluster.
   const auto too_old = [&] { return !marked && marked.error().code == base::Code::invalid; };
@@ -85,6 +97,7 @@ base::Result<Cut> read_tables(partc::Tool& tool, const std::vector<client::MapPt
                 "warning: each partition was read at its own instant; upgrade all servers, then run zkctl upgrade");
   else
     TRY(marked);
+  cut.segment.time_ms = time_after(previous_ms, cut.segment.time_ms);
   for (size_t i = 0; i < cut.changes.size(); i++)
     TRY(backups.at(cut.segment.tables[i].name)->roll_forward(cut.changes[i], cut.segment.time_ms));
   return cut;
@@ -137,7 +150,7 @@ base::Status take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job
                TableBackup::open(map, archive ? archive->table_path(map->name) : path,
                                  {.full = flags.full, .progress = flags.progress, .level = level, .timeout = timeout}));
   }
-  TRY_ASSIGN(const auto cut, read_tables(tool, maps, backups, *capture, timeout));
+  TRY_ASSIGN(const auto cut, read_tables(tool, maps, backups, *capture, newest_instant(path), timeout));
   capture.reset();
   for (const auto& [name, backup] : backups) {
     if (flags.verify) TRY(backup->verify());

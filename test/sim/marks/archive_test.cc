@@ -96,6 +96,7 @@ class ArchiveWorld final : ToolWorld {
       TRY_ASSIGN(const auto reader, archive.segment(number));
       if (reader.segment().tables.size() < kBankTables) continue;  // a table was still being copied
       TRY_ASSIGN(const auto sums, restore(target, reader.segment().time_ms));
+      first().scheduler.note("restored", number, reader.segment().time_ms, sums.transfers, acknowledged);
       const auto instant = "instant " + std::to_string(number);
       if (sums.accounts != 0)
         return base::fail(base::Code::corrupt, instant + ": the accounts add up to " + std::to_string(sums.accounts));

@@ -18,7 +18,8 @@ class AddressPoolTest : public testing::Test {
   base::Error ask(const std::vector<std::string>& servers) {
     std::vector<io::Address> addresses;
     addresses.reserve(servers.size());
-    for (const auto& name : servers) addresses.push_back(cluster.find({name})->address().value());
+    for (const auto& name : servers)
+      addresses.push_back(io::parse_address("unix:" + cluster.find({name})->active.unix_socket).value());
     AddressPool pool(loop, {});
     pool.assign(addresses);
     const auto result = await<base::Nothing>(loop, 20s, [&](Done<base::Nothing> done) {

@@ -3,6 +3,7 @@
 
 #include <random>
 
+#include "cmd/partc/backup/archive.h"
 #include "cmd/partc/backup/change_set.h"
 #include "cmd/partc/backup/segment.h"
 #include "cmd/partc/backup/time_text.h"
@@ -24,6 +25,15 @@ RecordSink collect_into(Changes& changes) {
     changes.emplace(record.key, record.value);
     return base::ok();
   };
+}
+
+TEST(ArchiveTime, times_increase_unless_the_previous_one_is_far_in_the_future) {
+  const uint64_t now = base::SystemClock().wall_ms();
+  EXPECT_EQ(backup::time_after(now - 1, now), now);
+  EXPECT_EQ(backup::time_after(now, now), now + 1);
+  EXPECT_EQ(backup::time_after(now + 300, now), now + 301);
+  EXPECT_EQ(backup::time_after(now, 1000), now + 1);
+  EXPECT_EQ(backup::time_after(now + 3600000, now), now);
 }
 
 TEST(ChangeSet, keeps_the_last_change_or_the_highest_version_across_spills_and_merges) {
