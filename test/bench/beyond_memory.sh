@@ -3,25 +3,9 @@
 #
 #   [CANTLE_BIN=build/release/bin] [RECORDS=10000000] test/bench/beyond_memory.sh [load] [cold] [small] [huge]
 set -euo pipefail
-here=$(dirname "$0")
-PATH=$(realpath "${CANTLE_BIN:-build/release/bin}"):$PATH
+# shellcheck source=test/bench/lib.bash
+. "$(dirname "$0")/lib.bash"
 records=${RECORDS:-10000000}
-work=$(mktemp -d)
-cluster() { cantle-local --dir "$work/cluster" "$@"; }
-# shellcheck disable=SC2317  # called by the trap
-clean_up() {
-  jobs -pr | xargs -r kill
-  for dir in cluster old; do cantle-local --dir "$work/$dir" down --purge >/dev/null 2>&1 || true; done
-  rm -rf "$work"
-}
-trap clean_up EXIT
-missed=0
-
-up() {
-  cluster up --mdservers 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
-  eval "$(cluster env)"
-}
-down() { cluster down --purge >/dev/null 2>&1; }
 pid_of_p1() { cluster status | awk '$1 == "p1" { print $3 }'; }
 # count SERVER NAME
 count() { "$here/../lib/rpc.py" "$work/cluster/run/$1.sock" status | jq ".counts[] | select(.name == \"$2\") | .value"; }
@@ -41,15 +25,6 @@ device_kib() {
   sync -f "$work"
   awk '{ printf "%.0f", $7 / 2 }' "/sys/dev/block/$(findmnt -nro MAJ:MIN -T "$work")/stat"
 }
-rate_since() { awk -v n="$1" -v began="$2" -v now="$EPOCHREALTIME" 'BEGIN { printf "%d", n / (now - began) }'; }
-# [VALUE_BYTES=100] fill TABLE RECORDS [FLAGS OF TABLE CREATE]: prints the rate.
-fill() {
-  zkctl table create "$1" --replication quorum "${@:3}" >/dev/null
-  local began=$EPOCHREALTIME
-  seq -f "k%015.0f"$'\t'"$(printf "%0${VALUE_BYTES:-100}d" 0)" 0 $(($2 - 1)) |
-    partc load "$1" - --format tsv --timeout 60s >/dev/null
-  rate_since "$2" "$began"
-}
 # rocksdb_fill RECORDS: three at once, as for three replicas. Prints the rate.
 rocksdb_fill() {
   local began=$EPOCHREALTIME n
@@ -59,14 +34,6 @@ rocksdb_fill() {
   done
   wait
   rate_since "$1" "$began"
-}
-# report NAME VALUE BASELINE [min|max TARGET]
-report() {
-  awk 'BEGIN {
-    ratio = ARGV[2] / ARGV[3]; met = ARGC < 5 || (ARGV[4] == "min" ? ratio >= ARGV[5] : ratio <= ARGV[5])
-    printf "%-42s %10d / %8d = %5.2f %s %s%s\n", ARGV[1], ARGV[2], ARGV[3], ratio, ARGV[4], ARGV[5], met ? "" : " missed"
-    exit !met
-  }' "$@" || missed=2
 }
 
 measure_load() {
@@ -91,7 +58,6 @@ measure_load() {
   rm -r "$work"/rocksdb?
 }
 
-median() { sort -n "$1" | sed -n 3p; }
 hot_p50() { partc bench get hot --json --records 1000 --duration "$1" | jq .latency_us_p50; }
 
 measure_cold() {
@@ -121,8 +87,8 @@ measure_cold() {
 measure_small() {
   local old round side workload
   old=$("$here/../compat/run.sh" --print-040)
-  "$old/cantle-local" --dir "$work/old" up --servers 3 --mdservers 1 >/dev/null
-  eval "$("$old/cantle-local" --dir "$work/old" env)"
+  "$old/cantle-local" --dir "$work/other" up --servers 3 --mdservers 1 >/dev/null
+  eval "$("$old/cantle-local" --dir "$work/other" env)"
   PATH=$old:$PATH fill t 100000 >/dev/null
   local -A coord=([old]=$CANTLE_COORD)
   up --servers 3
@@ -137,7 +103,7 @@ measure_small() {
     done
     report "small table: ${workload}s / release 0.4.0" "$(median "$work/new.$workload")" "$(median "$work/old.$workload")" min 0.9
   done
-  "$old/cantle-local" --dir "$work/old" down --purge >/dev/null
+  "$old/cantle-local" --dir "$work/other" down --purge >/dev/null
   down
 }
 

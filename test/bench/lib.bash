@@ -1,0 +1,41 @@
+# shellcheck shell=bash
+# Shared by benchmark scripts: a temporary directory `work` with clusters in it, and reports. Exit with "$missed".
+# shellcheck disable=SC2034  # used by the scripts
+here=$(dirname "$0")
+PATH=$(realpath "${CANTLE_BIN:-build/release/bin}"):$PATH
+work=$(mktemp -d)
+cluster() { cantle-local --dir "$work/cluster" "$@"; }
+# shellcheck disable=SC2317  # called by the trap
+clean_up() {
+  jobs -pr | xargs -r kill
+  for dir in cluster other; do cantle-local --dir "$work/$dir" down --purge >/dev/null 2>&1 || true; done
+  rm -rf "$work"
+}
+trap clean_up EXIT
+missed=0
+
+up() {
+  cluster up --mdservers 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+  eval "$(cluster env)"
+}
+down() { cluster down --purge >/dev/null 2>&1; }
+rate_since() { awk -v n="$1" -v began="$2" -v now="$EPOCHREALTIME" 'BEGIN { printf "%d", n / (now - began) }'; }
+# [VALUE_BYTES=100] fill TABLE RECORDS [FLAGS OF TABLE CREATE]: prints the rate.
+fill() {
+  zkctl table create "$1" --replication quorum "${@:3}" >/dev/null
+  local began=$EPOCHREALTIME
+  seq -f "k%015.0f"$'\t'"$(printf "%0${VALUE_BYTES:-100}d" 0)" 0 $(($2 - 1)) |
+    partc load "$1" - --format tsv --timeout 60s >/dev/null
+  rate_since "$2" "$began"
+}
+# Of five rounds.
+median() { sort -n "$1" | sed -n 3p; }
+# shellcheck disable=SC2034  # `missed` is used by the scripts
+# report NAME VALUE BASELINE [min|max TARGET]
+report() {
+  awk 'BEGIN {
+    ratio = ARGV[2] / ARGV[3]; met = ARGC < 5 || (ARGV[4] == "min" ? ratio >= ARGV[5] : ratio <= ARGV[5])
+    printf "%-42s %10d / %8d = %5.2f %s %s%s\n", ARGV[1], ARGV[2], ARGV[3], ratio, ARGV[4], ARGV[5], met ? "" : " missed"
+    exit !met
+  }' "$@" || missed=2
+}
