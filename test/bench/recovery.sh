@@ -63,7 +63,7 @@ report_memory mirror "$(peak_kib $mirror)"
 kill $mirror
 cantle-local --dir "$work/other" down --purge >/dev/null 2>&1
 
-fill many 100000 --keyspace hash --buckets 1000 >/dev/null
+fill many 100000 --keyspace hash --buckets 1024 >/dev/null
 compare many longest_gap_ms --connections 4 --in-flight 16 --rate 1000
 report "longest pause in ms with instants / 20" "$(median "$work/on")" 20 max 1
 report "the same / without instants" "$(median "$work/on")" "$(median "$work/off")"
