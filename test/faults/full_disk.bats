@@ -159,8 +159,8 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   partc dump t --format tsv | cmp - rows
   partc delete t --prefix k --timeout 60s
   wait_for 60 partc put t k v
-  run -0 partc scan t
-  assert_output --regexp '^k\s+v$'
+  run -0 partc dump t --format tsv
+  assert_output $'k\tv'
 }
 
 @test "deletes make room in a full index map" {
