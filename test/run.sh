@@ -107,7 +107,8 @@ bats_dir() {
   local name=$1 filter=$2 out=$log/$1.tap start=$SECONDS
   local args=(-F tap -T -r)
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
-  if command -v parallel >/dev/null; then args+=(--jobs "${TEST_JOBS:-$((2 * $(nproc)))}" --no-parallelize-within-files); fi
+  local jobs=${TEST_JOBS:-$((2 * $(nproc)))}
+  if ((jobs > 1)) && command -v parallel >/dev/null; then args+=(--jobs "$jobs" --no-parallelize-within-files); fi
   BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "${@:3}" >"$out" 2>"$out.err"
   local status=$? p f s
   p=$(grep -E '^ok ' "$out" | grep -cvE '# skip')
