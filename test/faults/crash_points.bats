@@ -499,7 +499,7 @@ POINTS_COORDINATION="zkctl:coordination.batch_rebuilt"
   for program in partd mdserver replpush splitter zkctl partc; do
     for point in $("$program" --list-crash-points); do
       [[ "$POINTS_COORDINATION \
-        $POINTS_START $POINTS_LOAD $POINTS_PUSH $POINTS_SPLIT $POINTS_SEGMENT $POINTS_MOVE $POINTS_QUORUM_LOAD \
+        $POINTS_START $POINTS_LOAD $POINTS_RUNS $POINTS_PUSH $POINTS_SPLIT $POINTS_SEGMENT $POINTS_MOVE $POINTS_QUORUM_LOAD \
         $POINTS_QUORUM_ELECT $POINTS_QUORUM_HAND_OVER $POINTS_QUORUM_CUT $POINTS_QUORUM_SPLIT $POINTS_QUORUM_MERGE \
         $POINTS_QUORUM_MOVE $POINTS_QUORUM_SNAPSHOT $POINTS_QUORUM_DAMAGED " =~ :${point}[[:space:]] ]] ||
         { echo "$point of $program is in no scenario" && false; }
