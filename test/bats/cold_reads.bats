@@ -91,7 +91,7 @@ END
   evict
   (($(fincore -bn -o RES "$CLUSTER_DIR/p1/index/data.mdb") < 4 << 20)) || skip "this file system keeps its page cache"
   spawn "$BATS_TEST_TMPDIR/bench.log" partc bench put other --records 100 --rate 200 --duration 5m
-  WRITER=$SPAWN_PID
+  export WRITER=$SPAWN_PID
   get_all
   (($(cold_reads) > 0))
 }
