@@ -297,6 +297,8 @@ void Leader::go_on(Instant now, Peer& peer, Effects& out) {
     return send_kept(now, peer, next, out);
   }
   if (peer.parts.size() >= kOldParts || next > log_.durable().lsn || now < peer.again) return;
+  // Clients that wait for slow writes send no new ones, which must not end the pacing.
+  if (!uncommitted_.empty()) pacer_.wrote(now, 0);
   const bool paced = is_spare_voter(peer) && !pacer_.exempt(now, kOldBytes);
   if (paced && now < peer.paced_until) return;
   if (paced) peer.paced_until = now + CatchUpPacer::kInterval;

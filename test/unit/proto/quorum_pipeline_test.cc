@@ -480,6 +480,13 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
   EXPECT_EQ(next_part(), 0U);
   r.now = r.now + CatchUpPacer::kInterval;
   EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
+  // A write that takes long to commit still counts.
+  r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
+  r.leader->flush(r.now, r.out);
+  for (const auto& e : std::exchange(r.out, {}))
+    if (const auto* build = std::get_if<Build>(&e)) r.place(*build);
+  r.now = r.now + 2 * CatchUpPacer::kIdleAfter;
+  EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
   r.leader->link_lost(r.now, r.hops[0].server, r.out);
   r.leader->tick(r.now, r.out);
   r.leader->point_found(r.now, lagging, generation, at(1, sent), r.out);
