@@ -16,7 +16,7 @@ teardown() {
 # figures FILTER: of the loader's figures; what it said besides is in the same file.
 figures() { grep '^{' "$BATS_TEST_TMPDIR/load.json" | jq -e "$1"; }
 
-# main_job RATE: with a loader at that rate while things happen.
+# main_job RATE: the loader writes 4,000 records at that rate, which must outlast a split and a kill.
 main_job() {
   zkctl table create t --keyspace range --replication push --replicas 3
   records "$INPUT" 4000 500
@@ -44,7 +44,7 @@ newer_than_first_load() { partc get t k0000100 | grep -q '^v2\.'; }
 
 @test "load, split, kill, start again, verify" {
   cluster_up --servers 3 --mdservers 3
-  main_job 1000
+  main_job 250
 }
 
 @test "a server that was away for a whole load catches up" {
@@ -97,5 +97,5 @@ newer_than_first_load() { partc get t k0000100 | grep -q '^v2\.'; }
 @test "the main job on ZooKeeper" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   COORD=zk cluster_up --servers 3 --mdservers 3
-  main_job 1000
+  main_job 250
 }
