@@ -85,6 +85,9 @@ END
     partc load q "$BATS_TEST_TMPDIR/rows" --format tsv
     verified q # flushes the memtable
   done
+  # A merge after the restart would bring the index back into memory.
+  merged() { rpc status | jq -e '.counts[] | select(.name == "index_merge_bytes") | .value == 0'; }
+  wait_for 60 merged
   server stop p1
   server start p1
   wait_for 20 leads
