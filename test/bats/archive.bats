@@ -1,6 +1,8 @@
 #!/usr/bin/env bats
 # One instant across partitions and tables: consistent scans, backup --all, partc archive and restore --at.
+# bats file_tags=san
 load ../lib/cluster
+load ../lib/clock
 load ../lib/recovery
 
 setup_file() { CANTLE_METRICS_LISTEN=127.0.0.1:0 cluster_up --servers 4 --mdservers 1; }
@@ -135,6 +137,23 @@ utc_now() { date -u +%FT%T.%3NZ; }
   partc backup --all sets
   partc backup --all sets --full --keep 0s
   assert_equal "$(cd sets && echo *.segment t/*)" '000002.segment t/000002.manifest t/000002.zst'
+}
+
+@test "a wrong clock on the archiving host changes no instant, prunes nothing and does not put off backups" {
+  local offset n=0
+  need_faketime
+  fill t --replication quorum
+  for offset in -30d +30d +0; do
+    partc put t k "$offset" --ttl 1h
+    contents t >"expected$((++n))"
+    with_clock "$offset" checkpoint --backup-every 1d --keep 7d >"instant$n"
+    (($(date +%s) - $(date -d "$(<"instant$n")" +%s) < 600))
+    assert_exists "dir/t/00000$n.manifest"
+  done
+  for n in 1 2 3; do
+    with_clock +30d partc restore dir --at "$(<"instant$n")" --as "copy$n" --replicas 1 --verify
+    contents "copy$n" | cmp - "expected$n"
+  done
 }
 
 @test "backup --all restores every table with its options and group" {

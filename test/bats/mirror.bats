@@ -1,6 +1,8 @@
 #!/usr/bin/env bats
 # partc mirror, from a cluster of four servers (east, the default) to a cluster of one (west).
+# bats file_tags=san
 load ../lib/cluster
+load ../lib/clock
 load ../lib/recovery
 
 setup_file() {
@@ -95,6 +97,19 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   assert_equal "$(partc incr left new)" 3
   assert_total left right
   run -75 west partc put left k v
+}
+
+@test "a mirror on a host with a wrong clock copies expiry times unchanged" {
+  local offset
+  need_faketime
+  zkctl table create t --replication quorum
+  for offset in +30d -30d; do
+    partc put t "k$offset" v --ttl 1h
+    west with_clock "$offset" partc mirror run dir --from "$EAST" --once
+    same t
+  done
+  with_clock +30d partc mirror switchover dir
+  assert_equal "$(west partc scan t -o name | xargs)" 'k+30d k-30d'
 }
 
 @test "a standby stays fenced through splits, merges and restarts, and never overwrites other records" {

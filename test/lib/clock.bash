@@ -1,4 +1,4 @@
-# Servers with wrong wall clocks. Load it after cluster.bash. The offsets are files in the current directory.
+# Programs with wrong wall clocks. Load it after cluster.bash. The offsets are files in the current directory.
 # shellcheck shell=bash
 
 FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
@@ -10,6 +10,9 @@ set_clock() {
   local name
   for name in "${@:2}"; do printf '%+d' "$1" >clock.new && mv clock.new "$name.clock"; done
 }
+
+# with_clock OFFSET COMMAND...: runs a command whose wall clock is off by that much, such as -2h.
+with_clock() { LD_PRELOAD=$FAKETIME_LIB FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 "${@:2}"; }
 
 # start_with_clock SERVER [FLAG...]: starts a server that follows set_clock.
 start_with_clock() {

@@ -20,7 +20,8 @@ bool is_idle(const Segment& last, const Cut& cut) {
 
 uint64_t time_after(uint64_t previous_ms, uint64_t mark_ms) {
   constexpr uint64_t kClockMarginMs = 60000;
-  return previous_ms > base::SystemClock().wall_ms() + kClockMarginMs ? mark_ms : std::max(mark_ms, previous_ms + 1);
+  const auto now_ms = std::max(mark_ms, base::SystemClock().wall_ms());
+  return previous_ms > now_ms + kClockMarginMs ? mark_ms : std::max(mark_ms, previous_ms + 1);
 }
 
 uint64_t keep_since(uint64_t newest_ms, base::Duration keep) {

@@ -43,7 +43,7 @@ class Archive {
 };
 
 // The time under which to store an instant. Marks take their time from the leaders, whose clocks differ, but --at needs
-// increasing times. A previous time that this host's clock also finds to be in the future is not followed.
+// increasing times. A previous time far ahead of both the mark and this host's clock is ignored.
 uint64_t time_after(uint64_t previous_ms, uint64_t mark_ms);
 // The time to prune at. It takes both this host's clock and the cluster's to be ahead to remove too much.
 uint64_t keep_since(uint64_t newest_ms, base::Duration keep);

@@ -26,7 +26,11 @@ class Archiver final : public Destination {
   bool needs_copy(const model::Metadata&, const SegmentTable* entry) override {
     if (entry == nullptr) return true;
     const auto found = archive_.base_of(*entry);
-    return !found || found->manifest.started_ms <= keep_since(UINT64_MAX, times_.backup_every);
+    if (!found) return true;
+    // A start time in the future was taken from a wrong clock, and must not put off the next backup.
+    const auto now_ms = base::SystemClock().wall_ms(), started_ms = found->manifest.started_ms;
+    const auto apart_ms = std::max(now_ms, started_ms) - std::min(now_ms, started_ms);
+    return apart_ms >= static_cast<uint64_t>(base::to_ms(times_.backup_every));
   }
 
   base::Result<SegmentTable> copy(const client::MapPtr& map, const Tick& tick) override {

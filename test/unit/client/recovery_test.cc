@@ -36,6 +36,11 @@ TEST(ArchiveTime, times_increase_unless_the_previous_one_is_far_in_the_future) {
   EXPECT_EQ(backup::time_after(now + 3600000, now), now);
 }
 
+TEST(ArchiveTime, times_increase_although_the_clock_of_this_host_is_slow) {
+  const uint64_t cluster = base::SystemClock().wall_ms() + 3600000;
+  EXPECT_EQ(backup::time_after(cluster + 300, cluster), cluster + 301);
+}
+
 TEST(ChangeSet, keeps_the_last_change_or_the_highest_version_across_spills_and_merges) {
   for (const bool versioned : {false, true}) {
     std::mt19937 random(1);
