@@ -7,8 +7,10 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <system_error>
 
 #include "lib/base/check.h"
+#include "lib/base/log.h"
 #include "lib/store/index/page_probe.h"
 
 namespace cantle::store {
@@ -18,10 +20,17 @@ namespace {
 constexpr uint64_t kMissBitsMin = uint64_t{1} << 20, kMissesRememberedMax = uint64_t{1} << 23;
 constexpr uint64_t kStreakMin = 16, kCheckOneIn = 8;
 
+void report_unavailable(const char* call, int error) {
+  base::log(base::Level::notice, "direct_io_unavailable",
+            {{"call", call}, {"error", std::generic_category().message(error)}, {"effect", "gets use the page cache"}});
+}
+
 // Each thread has its own, so that it receives only its own completions.
 struct AioContext {
   io_context_t id = nullptr;  // null if the kernel refuses
-  AioContext() { io_setup(kDirectPagesMax, &id); }
+  AioContext() {
+    if (const int status = io_setup(kDirectPagesMax, &id); status < 0) report_unavailable("io_setup", -status);
+  }
   ~AioContext() {
     if (id != nullptr) io_destroy(id);
   }
@@ -39,7 +48,9 @@ io_context_t aio_context() {
 DirectIo::DirectIo(const std::string& path, size_t page_bytes, uint64_t cache_bytes)
     : fd_(::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC)),
       page_bytes_(page_bytes),
-      misses_max_(std::clamp<uint64_t>(cache_bytes / page_bytes, 1, kMissesRememberedMax)) {}
+      misses_max_(std::clamp<uint64_t>(cache_bytes / page_bytes, 1, kMissesRememberedMax)) {
+  if (fd_ < 0) report_unavailable("open", errno);
+}
 
 DirectIo::~DirectIo() {
   if (fd_ >= 0) ::close(fd_);
