@@ -28,13 +28,12 @@ const Part* part_of(const TenureRow& row, std::string_view key) {
 bool Readers::use_loaded(LoadedRows& rows) {
   const auto reader = turn_reader();
   if (!reader || !rows.snapshot || rows.snapshot != (*reader)->snapshot_id()) return false;
-  loaded_.by_key.merge(rows.by_key);
+  loaded_.merge(rows.by_key);
   return true;
 }
 
 base::Result<std::optional<std::string_view>> Readers::stored_row(Reader& reader, std::string_view key) const {
-  if (const auto row = loaded_.by_key.find(key); row != loaded_.by_key.end())
-    return std::optional<std::string_view>(row->second);
+  if (const auto row = loaded_.find(key); row != loaded_.end()) return std::optional<std::string_view>(row->second);
   return reader.get(Db::records, key);
 }
 
@@ -224,7 +223,7 @@ void Readers::end_turn() {
   turn_->reset();
   turn_open_ = turn_stale_ = false;
   turn_values_.clear();
-  loaded_.by_key.clear();
+  loaded_.clear();
 }
 
 void Readers::begin_ingest() {

@@ -19,8 +19,9 @@ namespace cantle::store {
 
 // Rows of Db::records that a read thread has looked up.
 struct LoadedRows {
+  using ByKey = std::map<std::string, std::optional<std::string>, std::less<>>;
   std::optional<uint64_t> snapshot;
-  std::map<std::string, std::optional<std::string>, std::less<>> by_key;
+  ByKey by_key;
 };
 
 class Readers {
@@ -70,7 +71,7 @@ class Readers {
   Memtable& memtable_;
 
   std::unique_ptr<Reader> turn_;
-  LoadedRows loaded_;  // in the snapshot of turn_
+  LoadedRows::ByKey loaded_;  // in the snapshot of turn_
   bool turn_open_ = false;
   bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
   bool searching_ = false;
