@@ -4,6 +4,7 @@
 #
 # SEED repeats the choices of the long run; ROUNDS sets its length.
 load ../lib/cluster
+load ../lib/clock
 load ../lib/netns
 
 readonly SERVERS=(p1 p2 p3 p4) TABLES=(q t)
@@ -11,8 +12,7 @@ readonly NOTICE_SECONDS=15 SETTLE_SECONDS=60
 
 setup() {
   net_have || skip "$(net_why)"
-  FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
-  [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"
+  need_faketime
   cd "$BATS_TEST_TMPDIR" || return
   WRITERS=() RESHAPES=0
   PROBE_KEYS=(!) # one in each partition
@@ -25,7 +25,7 @@ setup() {
   for name in "${SERVERS[@]}"; do
     mkdir "$NET_DIR/$name"
     on "$name" mount -t tmpfs -o size=600m tmpfs "$NET_DIR/$name"
-    set_clock "$name" 0
+    set_clock 0 "$name"
     start_server "$name"
   done
   net_ready "${SERVERS[@]}"
@@ -45,7 +45,6 @@ start_server() {
     net_start "$1" "r${1#p}"
 }
 restart() { net_kill KILL "$1" "r${1#p}" 2>/dev/null && start_server "$1"; }
-set_clock() { printf '%+d' "$2" >clock.new && mv clock.new "$1.clock"; } # SERVER SECONDS
 # Fails if the server allocates space meanwhile.
 fill_disk() {
   local free
@@ -58,7 +57,7 @@ isolate() {
 }
 repair() {
   heal
-  set_clock "$1" 0
+  set_clock 0 "$1"
   on "$1" rm -f "$NET_DIR/$1/foreign"
 }
 
@@ -97,12 +96,12 @@ probe() {
 }
 
 @test "status reports a wrong clock once, and does not call the tables unavailable" {
-  set_clock p1 86400
+  set_clock 86400 p1
   wait_for 30 reports clock p1
   probe
   only_the_clock() { zkctl status --json | jq -e '[.findings[] | .kind + " " + .server] == ["clock p1"]'; }
   wait_for 30 only_the_clock
-  set_clock p1 0
+  set_clock 0 p1
   settles
 }
 
@@ -131,7 +130,7 @@ round() { # FAULT
   reshape
   if ((RANDOM % 2)); then echo "kill $peer" && restart "$peer" && net_ready "$peer"; fi
   case $1 in
-    clock) set_clock "$victim" $((RANDOM % 2 ? 86400 : -86400)) && kinds=clock ;;
+    clock) set_clock $((RANDOM % 2 ? 86400 : -86400)) "$victim" && kinds=clock ;;
     disk) wait_for 30 fill_disk "$victim" && kinds=disk-full ;;
     isolation) isolate "$victim" && kinds=cut-off ;;
     link) lose "$victim" "$peer" && kinds=broken-link ;;

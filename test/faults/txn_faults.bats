@@ -2,6 +2,7 @@
 # Transactions with a lost majority, a dropped or restored table, a full disk and a wrong clock. Table q is on p1 to p3,
 # and table solo is on p4.
 load ../lib/cluster
+load ../lib/clock
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
@@ -101,13 +102,12 @@ lock_undecided() {
 }
 
 @test "a server with a wrong clock commits transactions, and expires nothing early" {
-  local library offset table count=1
-  library=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
-  [ -e "$library" ] || skip "libfaketime is not installed"
+  local offset table count=1
+  need_faketime
   partc put solo stays v --ttl 1h --timeout 60s
   for offset in +10d -10d; do
     server stop p4
-    server start p4 --wrap "env LD_PRELOAD=$library FAKETIME=$offset FAKETIME_DONT_FAKE_MONOTONIC=1"
+    server start p4 --wrap "env LD_PRELOAD=$FAKETIME_LIB FAKETIME=$offset FAKETIME_DONT_FAKE_MONOTONIC=1"
     wait_for 60 clock_is_wrong
     txn incr q n incr solo n
     txn incr solo n incr q n
