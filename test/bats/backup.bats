@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # partc backup and partc restore.
 # shellcheck disable=SC2030,SC2031  # setup assigns T for each test
+# bats file_tags=san
 load ../lib/cluster
 
 setup_file() { cluster_up --servers 4 --mdservers 1; }

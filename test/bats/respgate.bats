@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # respgate as Redis clients use it.
+# bats file_tags=san
 load ../lib/cluster
 load ../lib/resp
 

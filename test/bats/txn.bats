@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Transactions through partc and HTTP. Table a is a range table, h a hash table, s a spatial table and p a push table.
+# bats file_tags=san
 load ../lib/cluster
 load ../lib/http
 

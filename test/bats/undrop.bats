@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # zkctl table undrop, and the procedure for a dropped table in cantle-operations(7).
+# bats file_tags=san
 load ../lib/cluster
 
 setup_file() { cluster_up --servers 4 --mdservers 1 --roles; }
