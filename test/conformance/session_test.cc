@@ -62,11 +62,11 @@ TEST_P(Sessions, silence_expires_a_session_and_a_new_one_begins_by_itself) {
   std::vector<Event> events;
   a->session().on_event([&](Event e) { events.push_back(e); });
   a->create("/e", "", CreateMode::ephemeral).value();
-  b->create("/n", "").value();
+  a->create("/n", "").value();  // a's server may not have seen another session's write yet
   int fired = 0;
   bool answered = false;
   a->session().get(
-      "/n", [&] { fired++; }, [&](auto) { answered = true; });
+      "/n", [&] { fired++; }, [&](auto node) { answered = node.has_value(); });
   ASSERT_TRUE(silent.run_for(5s, [&] { return answered; }));
 
   const auto gone_after = until_gone(*b, "/e");
