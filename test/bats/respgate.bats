@@ -2,6 +2,7 @@
 # respgate as Redis clients use it.
 # bats file_tags=san
 load ../lib/cluster
+load ../lib/clock
 load ../lib/resp
 
 setup_file() {
@@ -73,7 +74,8 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
 }
 
 @test "a gateway whose clock is wrong stores the right TTL" {
-  FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME=-2d LD_PRELOAD=$(faketime -f +0 printenv LD_PRELOAD) resp_up --timeout 120s
+  need_faketime
+  with_clock -2d resp_up --timeout 120s
   URL=$RESP_URL cli set lease x nx ex 36000
   (($(cli ttl lease) > 30000))
   (($(URL=$RESP_URL cli ttl lease) > 86400))

@@ -290,14 +290,15 @@ TEST_F(IndexFile, a_database_that_loses_its_name_while_open_does_not_look_empty)
 TEST_F(IndexFile, only_a_crash_inside_lmdb_marks_the_index) {
   build(1, 1);
   const auto crash = [&](int signal, bool inside) {
+    ::signal(signal, SIG_DFL);  // a sanitizer's handler would report the crash
     mark_suspect_on_crash(dir);
     const LmdbCall call(inside);
     ::raise(signal);
   };
   for (const int signal : {SIGSEGV, SIGABRT}) {
-    EXPECT_DEATH(crash(signal, false), "");
+    EXPECT_EXIT(crash(signal, false), testing::KilledBySignal(signal), "");
     EXPECT_TRUE(LmdbIndexFactory(dir).open());
-    EXPECT_DEATH(crash(signal, true), "");
+    EXPECT_EXIT(crash(signal, true), testing::KilledBySignal(signal), "");
     EXPECT_FALSE(LmdbIndexFactory(dir).open());
     EXPECT_TRUE(LmdbIndexFactory(dir).set_aside("test"));
   }
