@@ -41,12 +41,15 @@ holds() { partc dump t --format tsv | cmp - "$1"; }
   partc load t rows --format tsv
   verified t
   partc put t k0000500 the-newer-value
+  verified t
+  server stop p2 p3 # otherwise p1 may find and repair the damage before it is read
   corrupt_index p1 the-newer-value the-wrong-value
   on_p1() {
     partc get t k0000500 --direct "$CLUSTER_DIR/p1" | tee -a answers | grep -qx the-newer-value
   }
   run ! on_p1
-  partc repair t
+  server start p2 p3
+  partc repair t --timeout 60s
   wait_for 60 on_p1
   assert_equal "$(sort -u answers)" the-newer-value
   verified t
