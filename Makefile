@@ -271,7 +271,7 @@ test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
 	  build/mutants/$(B) mutants $(SAN_SUITES)
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)
-	@test/run.sh $(SAN_SUITES)
+	@SUITE_TIMEOUT=14400 test/run.sh $(SAN_SUITES)
 # Sorts of sanitizers, and what is run with each: the simulation has one thread, so that a few seeds will do for `thread`.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
