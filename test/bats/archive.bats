@@ -144,8 +144,9 @@ utc_now() { date -u +%FT%T.%3NZ; }
   need_faketime
   fill t --replication quorum
   for offset in -30d +30d +0; do
+    n=$((n + 1))
     partc put t k "$offset" --ttl 1h
-    contents t >"expected$((++n))"
+    contents t >"expected$n"
     with_clock "$offset" checkpoint --backup-every 1d --keep 7d >"instant$n"
     (($(date +%s) - $(date -d "$(<"instant$n")" +%s) < 600))
     assert_exists "dir/t/00000$n.manifest"
