@@ -21,7 +21,7 @@ constexpr uint64_t kMissBitsMin = uint64_t{1} << 20, kMissesRememberedMax = uint
 constexpr uint64_t kStreakMin = 16, kCheckOneIn = 8;
 
 void report_unavailable(const char* call, int error) {
-  base::log(base::Level::notice, "direct_io_unavailable",
+  base::log(base::Level::notice, "direct-io-unavailable",
             {{"call", call}, {"error", std::generic_category().message(error)}, {"effect", "gets use the page cache"}});
 }
 

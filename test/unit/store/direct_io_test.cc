@@ -73,7 +73,7 @@ TEST_F(DirectIoTest, what_cannot_be_copied_is_read_through_the_map) {
   EXPECT_EQ(copies(io, 2, kDirectPagesMax + 4), kDirectPagesMax);
   testing::internal::CaptureStderr();
   DirectIo unavailable(path + ".missing", page, kPages * page);
-  EXPECT_NE(testing::internal::GetCapturedStderr().find("direct_io_unavailable call=open"), std::string::npos);
+  EXPECT_NE(testing::internal::GetCapturedStderr().find("direct-io-unavailable call=open"), std::string::npos);
   EXPECT_EQ(copies(unavailable, kPages - 4, 2), 0U);
   const auto empty = path + ".empty";  // every read of it is short
   ::close(::creat(empty.c_str(), 0600));
