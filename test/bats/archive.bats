@@ -140,7 +140,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
 }
 
 @test "a wrong clock on the archiving host changes no instant, prunes nothing and does not put off backups" {
-  local offset n=0
+  local offset age n=0
   need_faketime
   fill t --replication quorum
   for offset in -30d +30d +0; do
@@ -148,7 +148,8 @@ utc_now() { date -u +%FT%T.%3NZ; }
     partc put t k "$offset" --ttl 1h
     contents t >"expected$n"
     with_clock "$offset" checkpoint --backup-every 1d --keep 7d >"instant$n"
-    (($(date +%s) - $(date -d "$(<"instant$n")" +%s) < 600))
+    age=$(($(date +%s) - $(date -d "$(<"instant$n")" +%s)))
+    ((age > -600 && age < 600))
     assert_exists "dir/t/00000$n.manifest"
   done
   for n in 1 2 3; do
