@@ -33,8 +33,8 @@ restart_with_clock() {
     verified $table
   done
   partc put q cas v --ttl 1h
-  run -3 faketime --exclude-monotonic -f +2h partc get q get --direct "$CLUSTER_DIR/p1"
-  assert_equal "$(faketime --exclude-monotonic -f +2h partc scan t --direct "$CLUSTER_DIR/p1" -o name)" stays
+  run -3 with_clock +2h partc get q get --direct "$CLUSTER_DIR/p1"
+  assert_equal "$(with_clock +2h partc scan t --direct "$CLUSTER_DIR/p1" -o name)" stays
 
   restart_with_clock 7200
   for table in q t; do
