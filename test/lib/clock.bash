@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 
 FAKETIME_LIB=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
-# Otherwise ASan's allocator reads the clock, and deadlocks when libfaketime allocates memory to initialize itself.
+# Keeps ASan's allocator from reading the clock, which deadlocks while libfaketime initializes itself.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-}:allocator_release_to_os_interval_ms=-1
 
 need_faketime() { [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed"; }

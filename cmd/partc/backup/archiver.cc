@@ -27,7 +27,7 @@ class Archiver final : public Destination {
     if (entry == nullptr) return true;
     const auto found = archive_.base_of(*entry);
     if (!found) return true;
-    // A start time in the future was taken from a wrong clock, and must not put off the next backup.
+    // A wrong clock can leave a start time far in the future, so the distance counts in both directions.
     const auto now_ms = base::SystemClock().wall_ms(), started_ms = found->manifest.started_ms;
     const auto apart_ms = std::max(now_ms, started_ms) - std::min(now_ms, started_ms);
     return apart_ms >= static_cast<uint64_t>(base::to_ms(times_.backup_every));
