@@ -21,13 +21,12 @@ base::Result<Job> Job::open(const JobFlags& flags, const char* kind) {
   return job;
 }
 
-void Job::reached(uint64_t instant_ms) {
+void Job::reached(uint64_t instant_ms, base::Duration lag) {
   if (job_.instant_ms == 0) due_ = {};
   job_.instant_ms = instant_ms;
-  job_.lag_ms = std::max(base::SystemClock().wall_ms(), instant_ms) - instant_ms;
+  job_.lag_ms = static_cast<uint64_t>(base::to_ms(lag));
+  if (std::exchange(gap_pending_, false)) job_.gap_ms = instant_ms;
 }
-
-void Job::gap() { job_.gap_ms = base::SystemClock().wall_ms(); }
 
 void Job::set_problem(const std::string& text) { job_.problem = text.substr(0, model::kJobProblemMax); }
 

@@ -15,8 +15,10 @@ class Job {
  public:
   static base::Result<Job> open(const JobFlags& flags, const char* kind);
 
-  void reached(uint64_t instant_ms);
-  void gap();
+  // `lag`: how long after the instant its state was stored.
+  void reached(uint64_t instant_ms, base::Duration lag);
+  // The gap gets the time of the next instant, because this host's clock may be wrong.
+  void gap() { gap_pending_ = true; }
   void set_problem(const std::string& text);
 
   // Waits for the answer. The tool may have failed to connect.
@@ -28,6 +30,7 @@ class Job {
   void send(Tool& tool, client::Client& client, const std::function<void()>& done);
 
   model::Job job_;
+  bool gap_pending_ = false;
   base::Instant due_{};
   std::shared_ptr<std::string> last_warning_ = std::make_shared<std::string>();
 };

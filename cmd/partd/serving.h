@@ -114,8 +114,10 @@ class Serving {
              expiry_,
              config_.report_tombstones};
   Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_, expiry_};
-  marks::Marks marks_{
-      {loop_, engine_, tables_, quorum_.requests(), transactions_.participant(), scans_.kept()}, storage_, peers_};
+  marks::Marks marks_{{loop_, engine_, tables_, quorum_.requests(), transactions_.participant(), scans_.kept()},
+                      storage_,
+                      peers_,
+                      run_.clock()};
   PeerRequests peer_requests_{loop_,   storage_.identity(),      engine_, parked_, push_, scans_, guard_,
                               repair_, [this] { maybe_ready(); }};
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};

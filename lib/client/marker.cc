@@ -55,6 +55,10 @@ base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
     });
   });
   failures_ = mark ? 0 : failures_ + 1;
+  // With roles, a release that lacks the method denies it.
+  if (!mark && request.tables.empty() &&
+      (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))
+    return model::Mark{client_.loop().wall_ms()};
   if (mark || !is_transient(mark.error())) return mark;
   return base::fail(base::Code::unavailable, "cannot find a consistent instant: " + mark.error().text);
 }

@@ -22,7 +22,8 @@ class Marker {
  public:
   explicit Marker(Client& client) : client_(client) {}
 
-  // model::is_unknown_method(): a server is too old.
+  // model::is_unknown_method(): a server is too old. Without tables, the mark has only the cluster's time, or this
+  // host's if the server is too old.
   base::Result<model::Mark> attempt(model::MarkRequest request);
   base::Result<model::Mark> take(const model::MarkRequest& request, base::Duration timeout);
   // Gives all partitions one new fence, which every range of the result has. After an error, some may have it.

@@ -158,6 +158,22 @@ utc_now() { date -u +%FT%T.%3NZ; }
   done
 }
 
+@test "push instants, relative times and a job's lag do not depend on the clock of partc's host" {
+  local offset age
+  need_faketime
+  fill t --replication push
+  for offset in +30d -30d; do
+    partc put t k "$offset" --level all
+    age=$(($(date +%s) - $(date -d "$(with_clock "$offset" checkpoint t --job log)" +%s)))
+    ((age > -600 && age < 600))
+    zkctl jobs --json | jq -e '.state == "ok" and .lag_ms < 600000'
+    with_clock "$offset" partc restore dir --at now --as "copy${offset/+/_}" --replicas 1
+    assert_equal "$(partc get "copy${offset/+/_}" k)" "$offset"
+    run -3 with_clock "$offset" partc restore dir --at '1h ago' --as early
+  done
+  zkctl jobs --remove log
+}
+
 @test "backup --all restores every table with its options and group" {
   fill b --replication quorum --group g --option ttl=1d
   fill a --replication quorum --group g

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # An archive and a mirror that fall behind the journal of their source. The tests share one outage.
 load ../lib/cluster
+load ../lib/clock
 load ../lib/recovery
 
 setup_file() {
@@ -39,7 +40,8 @@ teardown() { cluster_diagnose; }
 cursor_is_lost() { partc put filler k v && partc watch t --from @cursor --limit 1 --json 2>&1 | grep FEED_LOST; }
 
 @test "an archive reports the gap, takes a new backup and keeps the earlier instants" {
-  run -0 partc archive archive t --once --job log
+  need_faketime
+  run -0 with_clock -30d partc archive archive t --once --job log # a slow clock must not hide the gap
   assert_output --partial 'changes of table t are lost'
   has_finding job-gap
   assert_equal "$(partc archive archive --verify --json | jq -s length)" 2

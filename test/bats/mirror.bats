@@ -99,7 +99,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   run -75 west partc put left k v
 }
 
-@test "a mirror on a host with a wrong clock copies expiry times unchanged" {
+@test "a mirror on a host with a wrong clock keeps expiry times and reports the real loss window" {
   local offset
   need_faketime
   zkctl table create t --replication quorum
@@ -110,6 +110,8 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   done
   with_clock +30d partc mirror switchover dir
   assert_equal "$(west partc scan t -o name | xargs)" 'k+30d k-30d'
+  partc mirror run dir --once
+  with_clock +30d partc mirror failover dir --json | jq -e '.loss_window_ms > 0 and .loss_window_ms < 600000'
 }
 
 @test "a standby stays fenced through splits, merges and restarts, and never overwrites other records" {

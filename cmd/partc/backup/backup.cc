@@ -86,7 +86,7 @@ base::Result<Cut> read_tables(partc::Tool& tool, const std::vector<client::MapPt
     TRY(backups.at(map->name)->scan(tool));
     capture.include(map->name, {});
   }
-  Cut cut{{.time_ms = tool.loop().wall_ms()}, {}};
+  Cut cut{{.time_ms = tool.loop().wall_ms()}, {}, tool.loop().refresh_now()};
   if (marked)
     marked = client::retry_transient(tool.loop(), timeout, [&]() -> base::Status {
       TRY_ASSIGN(cut, capture.cut(0));
@@ -158,7 +158,7 @@ base::Status take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job
   }
   if (archive) TRY(append_set(*archive, backups, cut.segment));
   report_backups(tool, backups, flags.all);
-  job.reached(cut.segment.time_ms);
+  job.reached(cut.segment.time_ms, tool.loop().refresh_now() - cut.taken);
   if (!archive || flags.keep.empty()) return base::ok();
   return archive->prune(keep_since(cut.segment.time_ms, keep));
 }

@@ -81,7 +81,7 @@ std::vector<client::MapPtr> Capture::included_maps() const {
 base::Result<Cut> Capture::cut(uint64_t number) {
   if (!pending_ms_) TRY(begin_cut());
   TRY(wait([](const Table& table) { return !table.cutting || table.feed->complete(); }));
-  Cut cut{{.number = number, .id = client_.loop().random().u64(), .time_ms = *pending_ms_}, {}};
+  Cut cut{{.number = number, .id = client_.loop().random().u64(), .time_ms = *pending_ms_}, {}, taken_};
   pending_ms_.reset();
   for (auto& [name, table] : tables_) {
     if (!table.cutting) continue;
@@ -104,8 +104,7 @@ base::Status Capture::begin_cut() {
   auto ordered = included_maps();
   std::erase_if(ordered, [](const auto& map) { return map->replication != model::Replication::quorum; });
   for (auto& [name, table] : tables_) table.feed->pause(true);
-  const auto mark =
-      ordered.empty() ? model::Mark{client_.loop().wall_ms()} : marker_.attempt(client::mark_request(ordered));
+  const auto mark = marker_.attempt(client::mark_request(ordered));
   for (auto& [name, table] : tables_) {
     if (mark) table.cutting = table.entry;
     if (mark && table.entry)
@@ -114,6 +113,7 @@ base::Status Capture::begin_cut() {
   }
   TRY(mark);
   pending_ms_ = mark->time_ms;
+  taken_ = client_.loop().refresh_now();
   return base::ok();
 }
 

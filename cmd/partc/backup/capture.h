@@ -55,6 +55,7 @@ class Capture {
   client::Marker marker_{client_};
   std::map<std::string, Table> tables_;
   std::optional<uint64_t> pending_ms_;
+  base::Instant taken_{};  // of the pending cut
   base::Instant turn_at_{};
 };
 

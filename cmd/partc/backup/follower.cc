@@ -103,7 +103,7 @@ base::Status Follower::cut() {
   TRY(failure_);
   stored_.clear();
   for (const auto& table : cut->segment.tables) stored_.insert(table.name);
-  job_.reached(cut->segment.time_ms);
+  job_.reached(cut->segment.time_ms, source_.loop().refresh_now() - cut->taken);
   return base::ok();
 }
 

@@ -7,6 +7,8 @@
 #include "cmd/partc/backup/archive.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/base/printable.h"
+#include "lib/client/marker.h"
+#include "lib/daemon/duration.h"
 #include "lib/model/key_mapping.h"
 #include "lib/route/group.h"
 
@@ -14,6 +16,18 @@ namespace cantle::backup {
 namespace {
 
 using Sources = std::vector<RestoreSource>;
+
+// Instants carry the cluster's time, so a relative time must not count from this host's clock.
+base::Result<uint64_t> resolve_time(partc::Tool& tool, const RestoreFlags& flags) {
+  const auto& text = *flags.at;
+  TRY_ASSIGN(const auto time_ms, parse_time(text, base::SystemClock().wall_ms()));
+  if (!is_relative_time(text)) return time_ms;
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY(tool.require_coordination("restore"));
+  TRY_ASSIGN(auto* client, tool.client());
+  TRY_ASSIGN(const auto now, client::Marker(*client).take({}, timeout));
+  return parse_time(text, now.time_ms);
+}
 
 base::Result<Manifest> choose_backup(partc::Tool& tool, const Directory& directory, const RestoreFlags& flags,
                                      std::optional<uint64_t> at_ms) {
@@ -147,7 +161,7 @@ base::Status RestoreSource::for_each(const RecordSink& sink) const {
 base::Result<Sources> open_sources(partc::Tool& tool, const RestoreFlags& flags) {
   std::optional<uint64_t> at_ms;
   if (flags.at) {
-    TRY_ASSIGN(at_ms, parse_time(*flags.at, base::SystemClock().wall_ms()));
+    TRY_ASSIGN(at_ms, resolve_time(tool, flags));
   }
   TRY_ASSIGN(const auto prefix, partc::parse_key(flags.prefix.value_or(""), flags));
   if (flags.prefix && prefix.empty())

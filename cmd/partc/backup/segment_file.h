@@ -10,6 +10,7 @@ namespace cantle::backup {
 struct Cut {
   Segment segment;
   std::vector<ChangeSet> changes;  // one per table, or none
+  base::Instant taken{};           // the instant on this host's steady clock
 };
 
 base::Result<SegmentReader> open_segment(const std::string& path);

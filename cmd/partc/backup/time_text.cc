@@ -1,6 +1,7 @@
 #include "cmd/partc/backup/time_text.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
 #include <absl/time/time.h>
 
 #include <algorithm>
@@ -30,6 +31,11 @@ std::optional<double> parse_date(const std::string& text, const char* zone) {
 
 std::string utc_text(uint64_t ms) { return format_ms("%Y-%m-%dT%H:%M:%SZ", ms); }
 std::string instant_text(uint64_t ms) { return format_ms("%Y-%m-%dT%H:%M:%E3SZ", ms); }
+
+bool is_relative_time(const std::string& text) {
+  const auto rest = absl::StripAsciiWhitespace(text);
+  return rest == "now" || absl::EndsWith(rest, " ago");
+}
 
 base::Result<uint64_t> parse_time(const std::string& text, uint64_t now_ms) {
   std::string rest(absl::StripAsciiWhitespace(text));

@@ -144,8 +144,12 @@ base::Status Steps::isolate() {
   const auto old = directory_.state().standby();
   if (const auto last = directory_.segment(old); last && *last) {
     const auto instant_ms = (*last)->segment().time_ms;
+    const auto mark = site(directory_.state().primary()).and_then([](ClusterSite* promoted) {
+      return client::Marker(promoted->client()).take({}, kIsolateTimeout);
+    });
+    const auto now_ms = mark ? mark->time_ms : tool_.loop().wall_ms();
     report_.emplace_back("writes_lost_after", backup::instant_text(instant_ms));
-    report_.emplace_back("loss_window_ms", std::max(tool_.loop().wall_ms(), instant_ms) - instant_ms);
+    report_.emplace_back("loss_window_ms", std::max(now_ms, instant_ms) - instant_ms);
   }
   const auto fenced = set_fence(old, true, kIsolateTimeout);
   report_.emplace_back("old_primary_fenced", fenced.has_value());

@@ -20,8 +20,8 @@ void answer(const rpc::Responder& responder, const base::Result<model::Mark>& ma
 }
 
 base::Status check_request(const model::MarkRequest& request, const rpc::Caller& caller) {
-  if (request.tables.empty() || (request.snapshots && request.tables.size() > 1))
-    return base::fail(Code::invalid, "a mark needs at least one table, and exactly one for snapshots");
+  if ((request.fence != 0 && request.tables.empty()) || (request.snapshots && request.tables.size() != 1))
+    return base::fail(Code::invalid, "a fence needs at least one table, and snapshots need exactly one");
   std::set<std::string_view> names;
   for (const auto& table : request.tables) {
     if (const auto& who = caller.principal;
@@ -56,6 +56,11 @@ base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder)
   TRY_ASSIGN(auto request, wire::decode<model::MarkRequest>(call.params));
   TRY(check_request(request, call.caller));
   TRY(check_fence(request, call.method == "fence"));
+  if (request.tables.empty()) {
+    const proto::health::Now now{loop_.now(), loop_.wall_ms()};
+    answer(responder, model::Mark{clock_.time(now).value_or(now.wall)});
+    return base::ok();
+  }
   TRY_ASSIGN(auto servers, servers_of(request));
   request.lapse_ms = std::clamp(request.lapse_ms, model::kMarkLapseMinMs, model::kMarkLapseMaxMs);
   const auto taking =

@@ -8,16 +8,18 @@
 #include "cmd/partd/cluster/peers.h"
 #include "cmd/partd/marks/holder.h"
 #include "cmd/partd/storage.h"
+#include "lib/proto/health/cluster_clock.h"
 #include "lib/proto/marks/taker.h"
 
 namespace cantle::partd::marks {
 
 class Marks {
  public:
-  Marks(const Holder::Parts& parts, Storage& storage, Peers& peers)
+  Marks(const Holder::Parts& parts, Storage& storage, Peers& peers, const proto::health::ClusterClock& clock)
       : loop_(parts.loop),
         storage_(storage),
         peers_(peers),
+        clock_(clock),
         tables_(parts.tables),
         scans_(parts.scans),
         holder_(parts) {}
@@ -41,6 +43,7 @@ class Marks {
   io::Loop& loop_;
   Storage& storage_;
   Peers& peers_;
+  const proto::health::ClusterClock& clock_;
   const Tables& tables_;
   KeptScans& scans_;
   Holder holder_;
