@@ -41,6 +41,15 @@ works() {
   assert_equal "$(partc get busy-quorum before)" new
 }
 
+@test "a new partc backs up and restores on servers that have no marks" {
+  for kind in push quorum; do
+    partc backup "$kind" "$BATS_TEST_TMPDIR/$kind"
+    partc restore "$BATS_TEST_TMPDIR/$kind" --as "early-$kind"
+    partc verify "early-$kind" --against "$INPUT" --format tsv
+    zkctl table drop "early-$kind" --accept-loss
+  done
+}
+
 @test "both kinds of table work after each process is upgraded" {
   for name in p1 r2 m1 p2 r1 p3 r3; do
     server stop "$name"
