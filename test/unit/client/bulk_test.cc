@@ -23,17 +23,12 @@ class BulkTest : public testing::Test {
   base::Result<model::WriteReply> put(const WriteOptions& options = {}) {
     return await<model::WriteReply>(loop, 20s, [&](auto done) { client.put("t", "k", "v", options, done); });
   }
-  // The servers refuse the client's map until it has fetched that of a new table.
   void recreate(model::Keyspace keyspace) {
     auto map = std::make_shared<model::Metadata>(*map_of(1, {""}));
     map->table.bytes[0] = 1;
     map->keyspace = keyspace;
     cluster.maps = {map};
     cluster.records.clear();
-    cluster.before = [this, fetches = cluster.fetches](const std::string&, std::string_view) {
-      return cluster.fetches > fetches ? std::nullopt
-                                       : std::optional(base::Error(base::Code::stale_route, "recreated"));
-    };
   }
 };
 
@@ -114,6 +109,7 @@ TEST_F(BulkTest, a_write_follows_a_recreated_table_with_the_same_kind_of_keys) {
 
 TEST_F(BulkTest, a_write_fails_if_the_recreated_table_has_other_dimensions) {
   ASSERT_TRUE(put());
+  loop.run_for(kMapRefreshMin, [] { return false; });  // the first retry then races the map's refresh
   recreate(model::Keyspace::space2);
   EXPECT_EQ(put().error().code, base::Code::conflict);
   EXPECT_EQ(put({.dimensions = 0}).error().code, base::Code::conflict);

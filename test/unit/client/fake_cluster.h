@@ -63,7 +63,9 @@ struct AnyRequest {
   std::string key;
   model::TxnSeq txnseq;
   std::optional<uint64_t> client, series, series_low, age_ms;
-  CANTLE_FIELDS(key, txnseq, client, series, series_low, age_ms)
+  std::string table;
+  std::optional<model::TableUuid> table_uuid;
+  CANTLE_FIELDS(key, txnseq, client, series, series_low, age_ms, table, table_uuid)
 };
 
 class FakeCluster : public Servers, public MapSource {
@@ -148,6 +150,8 @@ class FakeCluster : public Servers, public MapSource {
     }
     if (before)
       if (auto error = before(name, call.method)) return responder.fail(*error);
+    if (any->table == "t" && any->table_uuid && *any->table_uuid != maps.front()->table)
+      return responder.fail({base::Code::stale_route, "the table was recreated"});
     if (any->txnseq.value < served_txnseq) {
       base::Error stale(base::Code::stale_route, "the map is old");
       stale.txnseq = served_txnseq;
