@@ -253,9 +253,12 @@ base::Status RealDisk::sync_dir(std::string_view path) {
 
 base::Result<std::vector<std::string>> RealDisk::list(std::string_view path) {
   std::vector<std::string> names;
-  DIR* dir = ::opendir(full(path).c_str());
+  // ThreadSanitizer misses the open in opendir() and libuv's close, and would report a reused descriptor as a race.
+  Fd fd(::open(full(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  DIR* dir = fd.get() < 0 ? nullptr : ::fdopendir(fd.get());
   if (dir == nullptr && errno == ENOENT) return names;
   if (dir == nullptr) return fail(errno_error("listing " + full(path), errno));
+  fd.release();
   while (const dirent* entry = ::readdir(dir)) {
     const std::string_view name = entry->d_name;
     if (name != "." && name != "..") names.emplace_back(name);
