@@ -275,7 +275,7 @@ test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thre
 # Sorts of sanitizers, and what is run with each: the simulation has one thread, so that a few seeds will do for `thread`.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
-SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),20,100) bats:san)
+SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),20,100) 'bats:san,!timed' timed:san)
 bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
 	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery; do \

@@ -11,7 +11,7 @@
 #   conformance     the coordination backends
 #   bats[:FILTER]   test/bats/*.bats;  faults[:FILTER]  test/faults/*.bats; FILTER is a tag expression
 #   processes[:FILTER]  both in one pool of TEST_JOBS parallel files (default: two per core)
-#   timed           the process tests with this tag, one at a time, on tmpfs and with nothing beside them
+#   timed[:TAG]     the process tests with this tag, one at a time, on tmpfs and with nothing beside them
 # beside=SUITE, of one with a single program: what comes after it runs beside it, and has the processors first (SCHED_IDLE).
 # Bats waits more than it works.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
@@ -154,7 +154,7 @@ for suite in "$@"; do
     processes) bats_dir "$kind" "$arg" test/faults test/bats ;;
     timed)
       await_beside
-      TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir "$kind" timed test/faults test/bats
+      TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir "$kind" "timed${arg:+,$arg}" test/faults test/bats
       ;;
     *) echo "test/run.sh: unknown suite $suite"; failed=$((failed + 1)) ;;
   esac
