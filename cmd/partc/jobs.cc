@@ -45,6 +45,7 @@ void Job::send(Tool& tool, client::Client& client, const std::function<void()>& 
 void Job::report(Tool& tool) {
   if (job_.name.empty()) return;
   tool.loop().refresh_now();
+  tool.loop().run_for(kReportEvery + kSlack, [this] { return unanswered_.expired(); });
   if (const auto client = tool.client())
     (void)client::await<base::Nothing>(tool.loop(), kReportEvery + kSlack,
                                        [&](const auto& done) { send(tool, **client, [done] { done(base::ok()); }); });
@@ -52,10 +53,12 @@ void Job::report(Tool& tool) {
 
 void Job::report_if_due(std::initializer_list<Tool*> tools) {
   const auto now = base::SystemClock().now();
-  if (job_.name.empty() || now < due_) return;
+  if (job_.name.empty() || now < due_ || !unanswered_.expired()) return;
   due_ = now + kReportEvery;
+  const auto token = std::make_shared<base::Nothing>();
+  unanswered_ = token;
   for (auto* tool : tools)
-    if (const auto client = tool->client()) send(*tool, **client, [] {});
+    if (const auto client = tool->client()) send(*tool, **client, [token] {});
 }
 
 }  // namespace cantle::partc

@@ -32,6 +32,8 @@ class Job {
   model::Job job_;
   bool gap_pending_ = false;
   base::Instant due_{};
+  // Held by unanswered reports. Reports must not overlap, because different servers could store them in any order.
+  std::weak_ptr<void> unanswered_;
   std::shared_ptr<std::string> last_warning_ = std::make_shared<std::string>();
 };
 

@@ -210,6 +210,24 @@ utc_now() { date -u +%FT%T.%3NZ; }
   zkctl table show copy --json | jq -e '.format == 1'
 }
 
+@test "a job's last report does not race its earlier one" {
+  [ -e "$CLUSTER_DIR/coord/writer" ] || skip "needs the file backend"
+  fill t --replication push
+  checkpoint
+  for _ in 1 2 3; do
+    # Delays writes to the coordination service, so that the first report is still unanswered at the end.
+    rm -f locked
+    background lock.log /usr/bin/python3 -c 'import fcntl, sys, time
+file = open(sys.argv[1], "r+"); fcntl.lockf(file, fcntl.LOCK_EX); open("locked", "w"); time.sleep(1)' \
+      "$CLUSTER_DIR/coord/writer"
+    wait_for 20 test -e locked
+    run -0 partc archive dir --once --job log
+    refute_output --partial 'cannot report'
+    zkctl jobs --json | jq -e '.state == "ok"'
+    zkctl jobs --remove log
+  done
+}
+
 @test "the units' jobs appear in status and metrics" {
   fill t --replication quorum
   metric() {
