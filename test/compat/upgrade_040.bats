@@ -43,7 +43,9 @@ works() {
 
 @test "a new partc backs up and restores on servers that have no marks" {
   for kind in push quorum; do
-    partc backup "$kind" "$BATS_TEST_TMPDIR/$kind"
+    run -0 partc backup "$kind" "$BATS_TEST_TMPDIR/$kind"
+    # A push table needs no mark, only a time.
+    if [ "$kind" = push ]; then refute_output --partial warning; else assert_output --partial 'upgrade all servers'; fi
     partc restore "$BATS_TEST_TMPDIR/$kind" --as "early-$kind"
     partc verify "early-$kind" --against "$INPUT" --format tsv
     zkctl table drop "early-$kind" --accept-loss
