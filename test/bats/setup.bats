@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # zkctl cert and zkctl setup.
 load ../lib/cluster
+load ../lib/clock
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
@@ -48,8 +49,8 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
 }
 
 @test "renew extends the certificates that are due, also expired ones and the CA" {
-  faketime -f -20d zkctl cert ca --valid 40d
-  faketime -f -20d zkctl cert issue expired --host db1 --valid 1d
+  with_clock -20d zkctl cert ca --valid 40d
+  with_clock -20d zkctl cert issue expired --host db1 --valid 1d
   run -0 zkctl cert issue capped
   assert_output --partial 'expires together with the CA'
   run ! valid_for_days capped.pem 21

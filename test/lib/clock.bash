@@ -14,6 +14,7 @@ set_clock() {
 }
 
 # with_clock OFFSET COMMAND...: runs a command whose wall clock is off by that much, such as -2h.
+# Do not use faketime(1): it fails if a killed process with the same PID left its semaphore in /dev/shm.
 with_clock() { LD_PRELOAD=$FAKETIME_LIB FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 "${@:2}"; }
 
 # start_with_clock SERVER [FLAG...]: starts a server that follows set_clock.

@@ -1,12 +1,15 @@
 # Certificates and background load for the TLS tests. Load it after cluster.bash.
 # shellcheck shell=bash
 
+# shellcheck source=test/lib/clock.bash
+source "${BASH_SOURCE[0]%/*}/clock.bash"
+
 # make_certificate PATH OPENSSL_ARG...: writes PATH.pem and PATH.key, valid for two days from now, or from
-# ISSUED (an offset for faketime). The common name is the last component of PATH.
+# ISSUED (an offset for with_clock). The common name is the last component of PATH.
 make_certificate() {
   mkdir -p "${1%/*}"
-  faketime -f "${ISSUED:--1m}" openssl req -config /dev/null -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
-    -days 2 -subj "/CN=${1##*/}" -keyout "$1.key" -out "$1.pem" "${@:2}" 2>/dev/null
+  with_clock "${ISSUED:--1m}" openssl req -config /dev/null -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
+    -days 2 -subj "/CN=${1##*/}" -keyout "$1.key" -out "$1.pem" "${@:2}"
 }
 
 make_ca() { make_certificate "$1" -addext basicConstraints=critical,CA:TRUE -addext keyUsage=keyCertSign; }
