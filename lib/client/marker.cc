@@ -42,7 +42,10 @@ base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
   // A loaded cluster gets more time for each step.
   request.lapse_ms = std::min(model::kMarkLapseMinMs << std::min(failures_ / 2, 4U), model::kMarkLapseMaxMs);
   const auto limit = std::chrono::milliseconds(3 * request.lapse_ms + 2000);
-  client_.loop().refresh_now();
+  const auto now = client_.loop().refresh_now();
+  const auto since = refused_since_.value_or(now);
+  const int64_t waited_ms = (now - since) / std::chrono::milliseconds(1);
+  request.waited_ms = static_cast<uint32_t>(std::min<int64_t>(waited_ms, UINT32_MAX));
   if (failures_ > 0)
     (void)await<base::Nothing>(client_.loop(), kMapTimeout,
                                [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });
@@ -55,6 +58,7 @@ base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
     });
   });
   failures_ = mark ? 0 : failures_ + 1;
+  refused_since_ = !mark && mark.error().code == base::Code::overloaded ? std::optional(since) : std::nullopt;
   // With roles, a release that lacks the method denies it.
   if (!mark && request.tables.empty() &&
       (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))

@@ -32,6 +32,7 @@ class Marker {
  private:
   Client& client_;
   unsigned failures_ = 0;  // consecutive
+  std::optional<base::Instant> refused_since_;
 };
 
 // Client::batch() for the holder of a closed fence, or with 0 for an ordinary client. `ops` is not empty.

@@ -26,7 +26,8 @@ struct MarkRequest {
   uint32_t lapse_ms = kMarkLapseMinMs;  // a leader resumes if the next step takes longer
   bool snapshots = false;               // keep the marked state for consistent scans
   uint64_t fence = 0;                   // `fence` only: first raise every partition's fence to this
-  CANTLE_FIELDS(tables, lapse_ms, snapshots, fence)
+  uint32_t waited_ms = 0;               // since the first of the caller's consecutive OVERLOADED errors
+  CANTLE_FIELDS(tables, lapse_ms, snapshots, fence, waited_ms)
 };
 
 // A change of one of these keys belongs to the mark if its LSN is at most end.lsn, even after later splits and merges.

@@ -43,7 +43,7 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
     }
   }
   if (ranges.empty()) return done(model::Mark{});
-  if (const auto available = check_free(request.mark); !available) return done(base::fail(available.error()));
+  if (const auto admitted = admit(request.mark); !admitted) return done(base::fail(admitted.error()));
   const auto now = loop_.refresh_now();
   const auto added = attempts_.emplace(
       request.id, Attempt{{std::move(ranges), request.mark, now}, request.mark, partitions, now, std::move(done)});
@@ -55,14 +55,14 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
   check(request.id);
 }
 
-base::Status Holder::check_free(const model::MarkRequest& request) const {
-  if (!budget_.allows(loop_.now()))
-    return base::fail(Code::overloaded, "marks have paused this server for a quarter of the time; take fewer");
+base::Status Holder::admit(const model::MarkRequest& request) {
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
       for (const auto& table : request.tables)
         if (table.uuid == busy.uuid)
           return base::fail(Code::overloaded, "another mark of table " + table.name + " is being taken; retry");
+  if (!budget_.admit(loop_.now(), std::chrono::milliseconds(request.waited_ms)))
+    return base::fail(Code::overloaded, "marks have paused this server for a quarter of the time; take fewer");
   return base::ok();
 }
 

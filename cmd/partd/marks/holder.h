@@ -43,7 +43,7 @@ class Holder {
     Done waiting;
   };
   void open(const model::MarkStepRequest& request, Done done);
-  base::Status check_free(const model::MarkRequest& request) const;
+  base::Status admit(const model::MarkRequest& request);
   std::optional<proto::marks::LeaderState> leader_state(const model::PartitionId& partition) const;
   void raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt);
   void pause(const Attempt& attempt, base::Instant quiet_until, bool hold);

@@ -6,6 +6,9 @@ namespace cantle::proto::marks {
 
 using model::MarkStep;
 
+constexpr base::Duration kReserveFor = std::chrono::seconds(2);  // longer than a client's pause between attempts
+constexpr base::Duration kWaitMax = std::chrono::minutes(1);     // so that no caller can stay ahead of all others
+
 Hold::Hold(std::vector<model::MarkRange> ranges, const model::MarkRequest& request, base::Instant now)
     : ranges_(std::move(ranges)),
       fence_(request.fence),
@@ -39,6 +42,14 @@ base::Result<bool> Hold::check(const std::vector<std::optional<LeaderState>>& le
   }
   answered_ = ready;
   return ready;
+}
+
+bool PauseBudget::admit(base::Instant now, base::Duration waited) {
+  if (now < reserved_until_ && waited < longest_wait_) return false;
+  const bool admitted = now >= free_at_;
+  longest_wait_ = std::min(waited, kWaitMax);
+  reserved_until_ = admitted ? now : now + kReserveFor;
+  return admitted;
 }
 
 }  // namespace cantle::proto::marks

@@ -42,15 +42,17 @@ class Hold {
   bool answered_ = false;
 };
 
-// Limits marks to a quarter of a server's time, after a short burst, because any reader may ask for them.
+// Limits marks to a quarter of a server's time, after a short burst, because any reader may ask for them. The next
+// mark is reserved for the refused caller that has waited longest, or one that retries often would get them all.
 class PauseBudget {
  public:
-  bool allows(base::Instant now) const { return now >= free_at_; }
+  bool admit(base::Instant now, base::Duration waited);
   void spend(base::Instant from, base::Instant to) { free_at_ = std::max(free_at_, from - kBurst) + (to - from) * 4; }
 
  private:
   static constexpr base::Duration kBurst = std::chrono::seconds(3);
-  base::Instant free_at_{-kBurst};
+  base::Instant free_at_{-kBurst}, reserved_until_{};
+  base::Duration longest_wait_{};
 };
 
 }  // namespace cantle::proto::marks

@@ -223,12 +223,45 @@ TEST(MarkHold, back_to_back_marks_get_a_quarter_of_the_time) {
   proto::marks::PauseBudget budget;
   base::Duration paused{};
   for (base::Instant now{}; now.since_boot < 100s; now = now + 100ms) {
-    if (!budget.allows(now)) continue;
+    if (!budget.admit(now, {})) continue;
     budget.spend(now, now + 100ms);
     paused += 100ms;
   }
   EXPECT_GE(paused, 25s);
   EXPECT_LE(paused, 26s);
+}
+
+TEST(MarkHold, callers_take_turns_however_often_they_retry) {
+  using namespace std::chrono_literals;
+  struct Caller {
+    base::Duration retry_every;
+    base::Instant waiting_since{}, next{};
+  };
+  for (const base::Duration length : {10ms, 150ms, 700ms}) {
+    proto::marks::PauseBudget budget;
+    std::vector<Caller> callers{{10ms}, {100ms}, {800ms}};
+    for (base::Instant now{}; now.since_boot < 100s; now = now + 10ms)
+      for (auto& caller : callers) {
+        if (now < caller.next) continue;
+        ASSERT_LT(now - caller.waiting_since, 3 * (4 * length + 800ms)) << length.count();
+        if (budget.admit(now, now - caller.waiting_since)) {
+          budget.spend(now, now + length);
+          caller.waiting_since = now = now + length;
+        }
+        caller.next = now + caller.retry_every;
+      }
+  }
+}
+
+TEST(MarkHold, a_caller_loses_its_turn_if_it_stops_retrying_or_exaggerates) {
+  using namespace std::chrono_literals;
+  const base::Instant start{};
+  proto::marks::PauseBudget budget;
+  budget.spend(start, start + 1s);
+  ASSERT_FALSE(budget.admit(start + 500ms, 1000h));
+  EXPECT_FALSE(budget.admit(start + 2s, 59s));
+  EXPECT_TRUE(proto::marks::PauseBudget(budget).admit(start + 2s, 60s));
+  EXPECT_TRUE(budget.admit(start + 2500ms, 0s));
 }
 
 }  // namespace
