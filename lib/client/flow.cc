@@ -8,6 +8,10 @@ namespace cantle::client {
 
 using base::Code;
 
+constexpr size_t kLargeRequestBytes = size_t{64} << 10;
+constexpr unsigned kQuickAttempts = 4;
+constexpr base::Duration kAttemptLimitMax = std::chrono::milliseconds(model::kDeadlineMaxMs);
+
 Flow::Flow(Client& client, std::string table, Purpose purpose, base::Duration timeout)
     : client_(client),
       table_(std::move(table)),
@@ -75,15 +79,26 @@ void Flow::attempt(const MapPtr& map) {
 void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others) {
   ++client_.counts_.attempts;
   const auto left = std::max(attempts_.deadline() - client_.loop_.now(), base::Duration(std::chrono::milliseconds(1)));
-  const auto limit = std::min(left, client_.options_.attempt);
+  const auto limit = std::min(left, attempt_limit_);
   auto params = encode(map->txnseq, static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(limit))));
+  const auto bytes = params.size();
+  const auto expires = client_.loop_.now() + limit;
   client_.call(server, std::string(method()), std::move(params), limit + kAnswerGrace,
-               [self = shared_from_this(), server, others](base::Result<std::string_view> result) {
+               [self = shared_from_this(), server, others, bytes, expires](base::Result<std::string_view> result) {
+                 if (!result && self->client_.loop_.now() >= expires) self->attempt_timed_out(bytes);
                  if (!result) return self->attempt_failed(server, result.error(), others);
                  self->client_.health_.answered(server);
                  if (self->of_leader_) self->client_.leaders_[self->partition_] = server;
                  if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());
                });
+}
+
+// With a fixed limit, a transfer that needs longer would never succeed, and each attempt would queue behind the last.
+// Small requests keep the limit at first, because there a timeout usually means that the server has failed.
+void Flow::attempt_timed_out(size_t request_bytes) {
+  const bool large = request_bytes >= kLargeRequestBytes || method() == "scan";
+  if (++timeouts_ < kQuickAttempts && !large) return;
+  attempt_limit_ = std::max(attempt_limit_, std::min(2 * attempt_limit_, kAttemptLimitMax));
 }
 
 void Flow::attempt_failed(const model::ServerId& server, const base::Error& error, size_t others) {

@@ -64,11 +64,14 @@ class Flow : public std::enable_shared_from_this<Flow> {
   void find_map();
   void map_failed(base::Error error);
   void send(const model::ServerId& server, const MapPtr& map, size_t others);
+  void attempt_timed_out(size_t request_bytes);
   void attempt_failed(const model::ServerId& server, const base::Error& error, size_t others);
 
   void learn_leader(const model::ServerId& server, const base::Error& error);
   std::string place() const;  // of the last attempt, for people
 
+  base::Duration attempt_limit_ = client_.options_.attempt;
+  unsigned timeouts_ = 0;
   model::TxnSeq at_least_, acted_on_;
   MapPtr map_;  // that the last attempt acted on, and the partition there
   model::Region region_;

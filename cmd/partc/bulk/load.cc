@@ -100,7 +100,7 @@ void Loader::pump() {
   }
   // Filling every small gap in the window would cut the batches into ever smaller ones.
   const size_t room_min = std::max<size_t>(1, std::min(options_.group.records, options_.window / 2));
-  while (!failed_ && queue_.ready() && queue_.out() + room_min <= options_.window) {
+  while (!failed_ && queue_.ready() && queue_.out() + room_min <= options_.window && byte_window_.has_room()) {
     const uint64_t allowed = pacer_.allowed(client_.loop().now());
     if (allowed == 0) {
       wake_.start(std::max(pacer_.next() - client_.loop().now(), base::Duration(1)));
@@ -119,6 +119,7 @@ void Loader::pump() {
 
 void Loader::feed() {
   if (asked_ || input_over_ || failed_ || queue_.waiting() > 2 * options_.window) return;
+  if (queue_.waiting_bytes() >= ByteWindow::kMax) return;
   asked_ = true;
   hooks_.hungry();
 }
@@ -133,12 +134,15 @@ void Loader::send(WriteQueue::Group&& group) {
                    .expires_ms = w.expiry(client_.loop().wall_ms())});
   const auto now = client_.loop().refresh_now();
   gaps_.sent(now);
+  const auto request = byte_window_.send(group.bytes, now);
   ++figures_.requests;
   client_.batch(options_.table, std::move(ops),
                 {.level = options_.level, .timeout = options_.timeout, .may_divide = true, .ttl_ms = options_.ttl_ms},
-                [this, alive = alive_, now, group = std::make_shared<WriteQueue::Group>(std::move(group))](
+                [this, alive = alive_, request, group = std::make_shared<WriteQueue::Group>(std::move(group))](
                     base::Result<model::WriteReply> result) {
-                  if (*alive) ended(std::move(*group), now, result);
+                  if (!*alive) return;
+                  byte_window_.ended(request, client_.loop().now());
+                  ended(std::move(*group), request.sent, result);
                 });
 }
 

@@ -4,6 +4,7 @@ namespace cantle::client {
 
 void WriteQueue::add(Entry&& entry, const PartitionOf& partition_of) {
   ++waiting_;
+  waiting_bytes_ += entry.key.size() + entry.value.size();
   const auto [it, fresh] = keys_.try_emplace(entry.key);
   if (fresh)
     make_ready(std::move(entry), partition_of);
@@ -19,7 +20,9 @@ void WriteQueue::make_ready(Entry&& entry, const PartitionOf& partition_of) {
 std::optional<WriteQueue::Group> WriteQueue::next(const Limits& limits) {
   Group group;
   const auto take = [&](std::deque<Entry>& from) {
-    group.bytes += from.front().key.size() + from.front().value.size();
+    const size_t bytes = from.front().key.size() + from.front().value.size();
+    group.bytes += bytes;
+    waiting_bytes_ -= bytes;
     group.writes.push_back(std::move(from.front()));
     from.pop_front();
     --waiting_;
@@ -57,6 +60,7 @@ void WriteQueue::done(Group&& group, const PartitionOf& partition_of) {
 void WriteQueue::apart(Group&& group) {
   out_ -= group.writes.size();
   waiting_ += group.writes.size();
+  waiting_bytes_ += group.bytes;
   for (auto& entry : group.writes) alone_.push_back(std::move(entry));
 }
 

@@ -48,6 +48,7 @@ class WriteQueue {
 
   size_t waiting() const { return waiting_; }  // records added and not yet out
   size_t out() const { return out_; }          // records out
+  size_t waiting_bytes() const { return waiting_bytes_; }
   bool ready() const { return !alone_.empty() || !ready_.empty(); }
 
  private:
@@ -60,7 +61,7 @@ class WriteQueue {
   std::map<uint64_t, std::deque<Entry>> ready_;  // by partition; no empty deques
   uint64_t turn_ = 0;                            // partitions take turns
   std::deque<Entry> alone_;
-  size_t waiting_ = 0, out_ = 0;
+  size_t waiting_ = 0, waiting_bytes_ = 0, out_ = 0;
 };
 
 }  // namespace cantle::client

@@ -1,5 +1,7 @@
 #include "lib/client/client.h"
 
+#include <thread>
+
 #include "cmd/partc/bulk/load.h"
 #include "cmd/partc/bulk/pages.h"
 #include "test/unit/client/fake_cluster.h"
@@ -333,6 +335,39 @@ TEST_F(ClientTest, a_load_ends_with_the_last_record_of_each_key_whatever_the_ser
   EXPECT_EQ(cluster.records, want);
   EXPECT_EQ(loader.figures().acknowledged, 3000u);
   EXPECT_GT(client().counts().retries, 0u);
+}
+
+TEST_F(ClientTest, attempts_get_more_time_from_the_fourth_timeout) {
+  ASSERT_TRUE(put("a", "1"));
+  made.reset();
+  options = {.identity = {}, .retry = {.deadline = 15s}, .attempt = 20ms};
+  std::vector<uint32_t> limits;
+  cluster.on_get = [&](const model::GetRequest& request) {
+    limits.push_back(request.deadline_ms);
+    std::this_thread::sleep_for(std::chrono::milliseconds(request.deadline_ms + 2));
+  };
+  cluster.lost = [&](const std::string&) {
+    return limits.size() < 6 ? std::optional(Error(Code::unavailable, "timed out")) : std::nullopt;
+  };
+  ASSERT_TRUE(get("a"));
+  limits.resize(6);
+  EXPECT_EQ(limits, (std::vector<uint32_t>{20, 20, 20, 20, 40, 80}));
+}
+
+TEST_F(ClientTest, a_load_stops_reading_while_too_many_bytes_wait) {
+  cluster.silent = true;
+  size_t portions = 0;
+  Loader loader(client(), {.table = "t", .group = {}},
+                {.rejected = {}, .gap = {}, .finished = {}, .hungry = [&] { ++portions; }});
+  loader.start();
+  ASSERT_TRUE(loop.run_for(10s, [&] { return portions == 1; }));
+  for (size_t added = 0; added < portions && added < 100; ++added) {
+    InputFeed::Portion portion;
+    portion.entries.push_back({.key = std::to_string(added), .value = std::string(size_t{1} << 20, 'x')});
+    loader.add(std::move(portion));
+  }
+  EXPECT_EQ(loader.under_way(), 1u);
+  EXPECT_EQ(portions, 33u);
 }
 
 TEST_F(ClientTest, a_load_keeps_its_batches_full_when_the_window_is) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cmd/partc/bulk/byte_window.h"
 #include "cmd/partc/bulk/stats.h"
 #include "lib/base/random.h"
 
@@ -137,6 +138,37 @@ TEST(GapMeter, measures_between_answers_and_leaves_out_our_own_pauses) {
   EXPECT_EQ(m.longest(), 5ms);
   EXPECT_EQ(m.longest_end(), t0 + 7ms);
   EXPECT_EQ(gaps, (std::vector<base::Duration>{2ms, 5ms, 1ms}));
+}
+
+TEST(WriteQueue, counts_the_bytes_of_waiting_records) {
+  WriteQueue q;
+  for (const char* key : {"a", "a", "b"}) q.add(write(key, "123"), all_one);
+  auto group = q.next({});
+  EXPECT_EQ(q.waiting_bytes(), 4u);
+  q.apart(std::move(*group));
+  EXPECT_EQ(q.waiting_bytes(), 12u);
+}
+
+// The link carries one request at a time, and each reply takes another 100 ms.
+TEST(ByteWindow, fills_a_link_without_queueing_past_the_attempt_limit) {
+  constexpr size_t kRequest = 200'000, kRequests = 5000;
+  for (const base::Duration transfer : {1ms, 10ms, 100ms, 300ms}) {
+    ByteWindow window;
+    base::Instant now{}, link_free{};
+    std::deque<std::pair<ByteWindow::Request, base::Instant>> in_flight;
+    for (size_t n = 0; n < kRequests; ++n) {
+      while (window.has_room()) {
+        link_free = std::max(link_free, now) + transfer;
+        in_flight.emplace_back(window.send(kRequest, now), link_free + 100ms);
+      }
+      const auto [request, answered] = in_flight.front();
+      in_flight.pop_front();
+      ASSERT_LT(answered - request.sent, 2s) << transfer.count();
+      window.ended(request, answered);
+      now = answered;
+    }
+    EXPECT_LT(now.since_boot, kRequests * transfer + 1s) << transfer.count();
+  }
 }
 
 TEST(Pacer, lets_through_the_rate_and_forgets_most_of_a_pause) {
