@@ -33,10 +33,18 @@ read_only() { partc status --server "$1" | grep -q 'no space'; }
 fill_disk() {
   local p
   for p in "${@:2}"; do wait_for 30 allocate "$1" "$CLUSTER_DIR/$p"; done
-  for p in "${@:2}"; do wait_for 30 read_only "$p"; done
+  for p in "${@:2}"; do wait_for 30 keep_full "$1" "$p"; done
+}
+# A compaction that ends meanwhile frees space, which has to be taken too.
+keep_full() {
+  allocate "$1" "$CLUSTER_DIR/$2" || true
+  read_only "$2"
 }
 # Fails if the server allocates a journal segment meanwhile.
-allocate() { fallocate -l "$(($(df -k --output=avail "$2" | tail -n 1) - $1))K" "$2/other"; }
+allocate() {
+  touch "$2/other"
+  fallocate -o "$(stat -c %s "$2/other")" -l "$(($(df -k --output=avail "$2" | tail -n 1) - $1))K" "$2/other"
+}
 rows() { awk -v n="$1" 'BEGIN { v = sprintf("%4000s", "x"); for (i = 0; i < n; i++) print "key" i "\t" v }'; }
 applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = "$2" ]; }
 
