@@ -1,5 +1,6 @@
 #include "lib/coord/zk_link.h"
 
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <uv.h>
 
@@ -91,6 +92,16 @@ void Link::stop() {
   zookeeper_close(std::exchange(handle_, nullptr));  // answers what is outstanding with ZCLOSING
   in_library_ = false;
   changes_.clear();
+}
+
+// zookeeper_close() ends the session if it can reach the server.
+void Link::detach() {
+  if (connected() && poll_fd_ >= 0) ::shutdown(poll_fd_, SHUT_RDWR);
+  stop();
+}
+
+void Link::note_expired() {
+  if (connected()) changes_.push_back(Change::expired);  // otherwise the library reports it
 }
 
 bool Link::connected() const { return handle_ && zoo_state(handle_) == ZOO_CONNECTED_STATE; }

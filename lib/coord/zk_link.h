@@ -53,6 +53,10 @@ class Link {
   bool start(const std::string& addresses, base::Duration timeout, const clientid_t* resume);
   // Without telling the server, when it is not connected.
   void stop();
+  // Stops without ending the session, so that start() can resume it.
+  void detach();
+  // From a completion: a server has answered that the session has expired, but has kept the connection open.
+  void note_expired();
   zhandle_t* handle() const { return handle_; }  // null between stop() and start()
   bool connected() const;
   void kick();  // soon: requests were handed over

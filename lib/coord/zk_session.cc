@@ -256,7 +256,7 @@ void ZkSession::tick() {
   // with it, so they fire: a watch is a hint.
   base::log(Level::warn, "coord.reconnect",
             {{"offline_ms", base::to_ms(now - offline_since_)}, {"error", library_said()}});
-  link_.stop();
+  link_.detach();
   fire_all_watches();
   resolve_and_start(true);
 }
@@ -289,6 +289,7 @@ void ZkSession::on_string(int rc, const char* value, const void* data) { on_repl
 void ZkSession::on_acl(int rc, ACL_vector* acl, ::Stat*, const void* data) { on_reply(data, {.rc = rc, .acl = acl}); }
 
 void ZkSession::completed(Call* call, const Reply& reply) {
+  if (reply.rc == ZSESSIONEXPIRED) link_.note_expired();
   if (!is_open(reply.rc) && !is_refused(reply.rc)) confirm(call->sent);
   if (auto own = internal_.extract(call->number)) return own.mapped()(reply, call->sent);
   auto node = sent_.extract(call->number);

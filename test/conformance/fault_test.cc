@@ -218,6 +218,28 @@ TEST_P(Faults, a_session_that_expired_in_a_partition_is_replaced_after_it) {
   EXPECT_NE(through_->session().session_id(), first);
 }
 
+TEST_P(Faults, replacing_a_stuck_connection_keeps_the_session) {
+  const auto first = through_->session().session_id();
+  through_->create("/e", "", CreateMode::ephemeral).value();
+  EXPECT_EQ(proxy_->ask("fail any -127"), "ok");  // ZTHROTTLEDOP: the next connection never becomes usable
+  EXPECT_EQ(proxy_->ask("cut"), "ok");
+  loop_.run_for(5s, [] { return false; });  // it is replaced after twice the session timeout
+  EXPECT_FALSE(through_->session().connected());
+  EXPECT_EQ(proxy_->ask("fail any 0"), "ok");
+  ASSERT_TRUE(eventually([&] { return through_->session().connected(); }, 15s));
+  EXPECT_EQ(through_->session().session_id(), first);
+  EXPECT_TRUE(through_->exists("/e"));
+}
+
+TEST_P(Faults, a_session_that_expired_on_an_open_connection_is_replaced) {
+  auto& session = through_->session();
+  const auto first = session.session_id();
+  direct_->create("/n", "").value();
+  EXPECT_EQ(proxy_->ask("fail set -112"), "ok");  // ZSESSIONEXPIRED
+  EXPECT_EQ(through_->set("/n", "", kAnyVersion).error().code, Code::outcome_unknown);
+  EXPECT_TRUE(eventually([&] { return session.connected() && session.session_id() != first; }, 15s));
+}
+
 TEST_P(Faults, a_change_that_is_never_answered_ends_at_its_deadline) {
   direct_->create("/n", "").value();
   auto session =

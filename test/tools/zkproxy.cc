@@ -10,6 +10,7 @@
 //   lose KIND       cut the connection instead of passing the next request of KIND on: "ok"
 //   keep KIND N     pass the next N requests of KIND, keep the one behind them, and all that follows it on its
 //                   connection, until `release`; other connections go on: "ok"
+//   fail KIND CODE  pass all requests of KIND, but put this error code in their replies; CODE 0 ends that: "ok"
 //   swallowed       how many replies were kept back, how many requests lost: "2 0"
 //   kept            how many requests `keep` has kept: "1"
 //   hold WAY        WAY is requests, replies or all: pass nothing more that way, keep it: "ok"
@@ -41,6 +42,7 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -94,6 +96,7 @@ struct Way {  // one direction of a connection
 struct Connection {
   Way requests, replies;
   std::optional<int32_t> keep_back;  // the xid whose reply is kept back
+  std::set<int32_t> failing;         // the xids whose replies get an error code
   bool mute = false;                 // it came: nothing more to this client
   bool stuck = false;                // a request of it is kept: it waits for `release`
   bool dead = false;
@@ -127,7 +130,8 @@ class Proxy {
   int listener_;
   uint16_t target_;
   std::list<Connection> connections_;
-  std::string swallow_, lose_, keep_;
+  std::string swallow_, lose_, keep_, fail_;
+  int32_t error_ = 0;
   unsigned swallowed_ = 0, lost_ = 0, kept_ = 0, passes_ = 0;
   bool hold_requests_ = false, hold_replies_ = false, refuse_ = false, quit_ = false;
 };
@@ -180,6 +184,7 @@ void Proxy::pump_requests(Connection& c) {
         c.dead = true;
         return;
       }
+      if (error_ != 0 && is_kind(fail_, type)) c.failing.insert(xid);
       if (is_kind(swallow_, type)) {
         swallow_.clear();
         c.keep_back = xid;
@@ -192,13 +197,17 @@ void Proxy::pump_requests(Connection& c) {
 
 void Proxy::pump_replies(Connection& c) {
   while (!hold_replies_ && !c.mute) {
-    const auto message = next_message(c.replies.in);
+    auto message = next_message(c.replies.in);
     if (message.empty()) return;
     c.replies.in.erase(0, message.size());
     if (c.replies.greeted && message.size() >= 8 && c.keep_back && int_at(message, 4) == *c.keep_back) {
       c.mute = true;
       swallowed_++;
       return;
+    }
+    if (c.replies.greeted && message.size() >= 20 && c.failing.erase(int_at(message, 4))) {
+      const uint32_t error = htonl(static_cast<uint32_t>(error_));
+      std::memcpy(message.data() + 16, &error, 4);  // after the length, the xid and the zxid
     }
     c.replies.greeted = true;
     c.replies.out += message;
@@ -264,10 +273,11 @@ std::string Proxy::command(const std::string& line) {
   const auto word = space == line.npos ? "" : line.substr(space + 1);
   if (verb == "swallow" && known_kind(word)) return swallow_ = word, "ok";
   if (verb == "lose" && known_kind(word)) return lose_ = word, "ok";
-  if (verb == "keep") {
+  if (verb == "keep" || verb == "fail") {
     const auto gap = word.find(' ');
     const auto kind = word.substr(0, gap);
     if (!known_kind(kind) || gap == word.npos) return "unknown: " + line;
+    if (verb == "fail") return fail_ = kind, error_ = std::atoi(word.c_str() + gap), "ok";
     passes_ = static_cast<unsigned>(std::strtoul(word.c_str() + gap, nullptr, 10));
     return keep_ = kind, "ok";
   }
