@@ -65,7 +65,7 @@ constexpr base::Duration kAnswerGrace = std::chrono::milliseconds(250);  // for 
 struct ClientOptions {
   rpc::Identity identity;
   RetryOptions retry;
-  base::Duration attempt = std::chrono::seconds(2);  // one server has this long, then another is asked
+  base::Duration attempt = std::chrono::seconds(2);  // time limit of the first attempt; grows after timeouts
 };
 
 // A write's identity (lib/model/series.h), chosen by the caller so that another process can retry the write. Quorum

@@ -85,8 +85,10 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const auto expires = client_.loop_.now() + limit;
   client_.call(server, std::string(method()), std::move(params), limit + kAnswerGrace,
                [self = shared_from_this(), server, others, bytes, expires](base::Result<std::string_view> result) {
-                 if (!result && self->client_.loop_.now() >= expires) self->attempt_timed_out(bytes);
-                 if (!result) return self->attempt_failed(server, result.error(), others);
+                 if (!result) {
+                   if (self->client_.loop_.now() >= expires) self->attempt_timed_out(bytes);
+                   return self->attempt_failed(server, result.error(), others);
+                 }
                  self->client_.health_.answered(server);
                  if (self->of_leader_) self->client_.leaders_[self->partition_] = server;
                  if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());

@@ -44,8 +44,7 @@ base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
   const auto limit = std::chrono::milliseconds(3 * request.lapse_ms + 2000);
   const auto now = client_.loop().refresh_now();
   const auto since = refused_since_.value_or(now);
-  const int64_t waited_ms = (now - since) / std::chrono::milliseconds(1);
-  request.waited_ms = static_cast<uint32_t>(std::min<int64_t>(waited_ms, UINT32_MAX));
+  request.waited_ms = static_cast<uint32_t>(std::min<int64_t>(base::to_ms(now - since), UINT32_MAX));
   if (failures_ > 0)
     (void)await<base::Nothing>(client_.loop(), kMapTimeout,
                                [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });

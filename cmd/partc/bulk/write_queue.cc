@@ -1,10 +1,15 @@
 #include "cmd/partc/bulk/write_queue.h"
 
 namespace cantle::client {
+namespace {
+
+size_t bytes_of(const Entry& entry) { return entry.key.size() + entry.value.size(); }
+
+}  // namespace
 
 void WriteQueue::add(Entry&& entry, const PartitionOf& partition_of) {
   ++waiting_;
-  waiting_bytes_ += entry.key.size() + entry.value.size();
+  waiting_bytes_ += bytes_of(entry);
   const auto [it, fresh] = keys_.try_emplace(entry.key);
   if (fresh)
     make_ready(std::move(entry), partition_of);
@@ -20,7 +25,7 @@ void WriteQueue::make_ready(Entry&& entry, const PartitionOf& partition_of) {
 std::optional<WriteQueue::Group> WriteQueue::next(const Limits& limits) {
   Group group;
   const auto take = [&](std::deque<Entry>& from) {
-    const size_t bytes = from.front().key.size() + from.front().value.size();
+    const size_t bytes = bytes_of(from.front());
     group.bytes += bytes;
     waiting_bytes_ -= bytes;
     group.writes.push_back(std::move(from.front()));
@@ -39,7 +44,7 @@ std::optional<WriteQueue::Group> WriteQueue::next(const Limits& limits) {
   auto& from = it->second;
   do take(from);
   while (!from.empty() && group.writes.size() < limits.records &&
-         group.bytes + from.front().key.size() + from.front().value.size() <= limits.bytes);
+         group.bytes + bytes_of(from.front()) <= limits.bytes);
   if (from.empty()) ready_.erase(it);
   return group;
 }
