@@ -6,7 +6,7 @@
 #include "lib/base/testing.h"
 #include "lib/model/client_messages.h"
 #include "lib/model/repair_messages.h"
-#include "lib/store/engine/digest_ranges.h"
+#include "lib/store/index/range_digest.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::replpush {

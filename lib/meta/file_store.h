@@ -27,7 +27,7 @@
 
 #include "lib/base/result.h"
 #include "lib/model/ids.h"
-#include "lib/proto/metadata/metadata_replica.h"
+#include "lib/proto/metadata/metadata_types.h"
 #include "lib/store/disk/executor.h"
 #include "lib/store/index/index.h"
 #include "lib/wire/metadata_codec.h"

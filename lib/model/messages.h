@@ -171,7 +171,7 @@ struct DigestEntry {
   Version version;
   CANTLE_FIELDS(key, version)
 };
-// Stands for all of the sender's entries from key `first` through key `last` (lib/store/engine/digest_ranges.h).
+// Stands for all of the sender's entries from key `first` through key `last` (lib/store/index/range_digest.h).
 struct DigestRange {
   static constexpr size_t kListMax = 128;
   std::string first, last;

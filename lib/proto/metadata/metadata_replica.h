@@ -38,15 +38,6 @@ constexpr size_t kStoresAtOnce = 64;  // of one table; more are refused with `ov
 
 namespace replica {
 
-// A METADATA file, by what is known without opening it.
-struct FileInfo {
-  model::TxnId txnid, prev;
-  model::TxnSeq txnseq;
-  std::string hash;
-  base::WallMs stored_ms = 0;  // wall clock when it was stored: only for keeping
-  friend bool operator==(const FileInfo&, const FileInfo&) = default;
-};
-
 // Inputs.
 struct Opened {  // first of all: what is on disk
   base::Instant now;

@@ -25,6 +25,17 @@ struct VersionedConfig {
 // A read after a sync: what stands there; nullopt: there is no such table. An error says nothing.
 using ConfigAnswer = base::Result<std::optional<VersionedConfig>>;
 
+namespace replica {
+// A METADATA file, by what is known without opening it.
+struct FileInfo {
+  model::TxnId txnid, prev;
+  model::TxnSeq txnseq;
+  std::string hash;
+  base::WallMs stored_ms = 0;  // wall clock when it was stored: only for keeping
+  friend bool operator==(const FileInfo&, const FileInfo&) = default;
+};
+}  // namespace replica
+
 enum class SwapResult : uint8_t {
   done = 1,
   conflict,  // refused: another version, or (creating) it exists: this swap will not happen

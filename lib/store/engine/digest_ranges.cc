@@ -9,26 +9,7 @@ namespace {
 
 constexpr size_t kScanBytesMax = size_t{4} << 20;
 
-void append_entry(std::string& out, std::string_view key, const model::Version& version) {
-  base::put_u32_be(out, static_cast<uint32_t>(key.size()));
-  out += key;
-  out += version.view();
-}
-
 }  // namespace
-
-std::vector<model::DigestRange> summarize(const std::vector<model::DigestEntry>& entries) {
-  std::vector<model::DigestRange> ranges;
-  std::string bytes;
-  for (size_t first = 0; first < entries.size(); first += kRangeEntries) {
-    const size_t end = std::min(first + kRangeEntries, entries.size());
-    bytes.clear();
-    for (size_t i = first; i < end; i++) append_entry(bytes, entries[i].key, entries[i].version);
-    ranges.push_back(
-        {entries[first].key, entries[end - 1].key, static_cast<uint32_t>(end - first), base::hash128(bytes)});
-  }
-  return ranges;
-}
 
 std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& partition,
                                    const std::vector<model::DigestRange>& ranges) {
@@ -55,13 +36,6 @@ std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& par
     if (end && base::hash128(bytes) == range.hash) equal.push_back(i);
   }
   return equal;
-}
-
-std::vector<uint32_t> unmatched(size_t entries, const std::vector<uint32_t>& equal) {
-  std::vector<uint32_t> rest;
-  for (uint32_t i = 0; i < entries; i++)
-    if (!std::binary_search(equal.begin(), equal.end(), i / kRangeEntries)) rest.push_back(i);
-  return rest;
 }
 
 }  // namespace cantle::store

@@ -1,28 +1,14 @@
-// Range digests: compare two replicas with one hash for a run of keys, instead of one entry for each key.
-//
-//   sender     ranges = summarize(entries)
-//   receiver   equal = equal_ranges(engine, partition, ranges)
-//   sender     sends the entries unmatched(entries.size(), equal) as an ordinary digest
-//
-// A range that is not reported as equal says nothing, so a receiver may ignore any range.
+// The receiver's side of range digests.
 #pragma once
 
-#include <vector>
-
-#include "lib/model/messages.h"
+#include "lib/store/index/range_digest.h"
 
 namespace cantle::store {
 
 class Engine;
 
-constexpr size_t kRangeEntries = model::kDigestEntriesMax / model::DigestRange::kListMax;
-
-// `entries`: consecutive keys of a replica in order, tombstones included.
-std::vector<model::DigestRange> summarize(const std::vector<model::DigestEntry>& entries);
 // Reads a bounded amount of data, because it runs on the event loop.
 std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& partition,
                                    const std::vector<model::DigestRange>& ranges);
-// Indexes of the entries outside the equal ranges, ascending.
-std::vector<uint32_t> unmatched(size_t entries, const std::vector<uint32_t>& equal);
 
 }  // namespace cantle::store
