@@ -69,38 +69,18 @@ LDFLAGS += -fsanitize=$(SAN) $(if $(findstring undefined,$(SAN)),-static-libasan
 endif
 
 # --- what there is -----------------------------------------------------------------------------
-# Each room of lib is an archive; a room lists the rooms that it leans on (lib/README.md).
-ROOMS := $(notdir $(patsubst %/,%,$(wildcard lib/*/)))
-NEEDS_base :=
-NEEDS_model := base
-NEEDS_wire := model base
-NEEDS_io := base
-NEEDS_http := io base
-NEEDS_proto := model base
-NEEDS_route := model base
-NEEDS_coord := io model base
-NEEDS_store := wire model base
-NEEDS_rpc := io wire model base
-NEEDS_daemon := coord rpc wire io model base
-NEEDS_metrics := http daemon $(NEEDS_daemon)
-NEEDS_meta := store coord wire io route proto model base
-NEEDS_host := store coord wire io model base
-NEEDS_client := daemon coord rpc wire io route proto model base
-NEEDS_partd := metrics http client host store $(NEEDS_client)
-NEEDS_respgate := client $(NEEDS_client)
-NEEDS_zkctl := client meta $(NEEDS_meta) $(NEEDS_client)
-# What tests share (test/support) is an archive, too, linked into its unit tests, the simulation and the tools.
-NEEDS_support := base
-archive = $(B)/lib$(1).a
-archives = $(foreach r,$(1) $(NEEDS_$(1)),$(call archive,$(r)))
-ALL_ARCHIVES := $(foreach r,client meta metrics host daemon store coord http rpc wire io route proto model base,$(call archive,$(r)))
+# One archive per module of lib, and per program without its main(). test/lint/layers.sh says which may use which.
+MODULES := $(filter-out lib/api,$(patsubst %/,%,$(wildcard lib/*/)))
+BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
+archive = $(patsubst %,$(B)/obj/%.a,$(1))
+ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header.
 UNITY ?= 16
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata_scenarios_test.cc test/sim/metadata_test.cc test/sim/metadata_world.cc test/unit/client/write_queue_test.cc
-GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc))))
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
+GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
 	@mkdir -p $(@D)
@@ -117,7 +97,6 @@ $(call objects_under,test/unit/ test/conformance/): private OPT := -Og$(if $(SAN
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 endif
 
-BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
@@ -167,15 +146,16 @@ $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
 	@echo "  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
 	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
-define room_rules
-$(call archive,$(1)): $(filter-out %/main.o,$(call objects,$(2)))
+define archive_rules
+$(1): $(sort $(filter-out %/main.o,$(foreach d,$(2),$(call objects,$(d)))))
 	@mkdir -p $$(@D)
-	@rm -f $$@.$$$$$$$$ && ar rcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
+	@rm -f $$@.$$$$$$$$ && ar qcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
 endef
-$(foreach r,$(ROOMS),$(eval $(call room_rules,$(r),lib/$(r))))
-$(eval $(call room_rules,support,test/support))
-# Each program without its main(), for the tests.
-$(foreach b,$(BINARIES),$(eval $(call room_rules,$(b),cmd/$(b))))
+$(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support,$(eval $(call archive_rules,$(call archive,$(d)),$(d))))
+# The released archives, $(B)/libMODULE.a, also hold the code of the module's headers that have moved to a program.
+moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/.*)/.*,\1,p' .build/moved-headers))
+$(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(d) $(call moved_from,$(d)))))
+programs: $(MODULES:lib/%=$(B)/lib%.a)
 
 link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
@@ -198,24 +178,32 @@ programs: $(B)/lib/$(LIBRARY)
 $(B)/bin/cantle-local: cmd/cantle-local/cantle-local
 	@install -D -m 755 $< $@
 
-# One test program a room, so that a room is tested alone.
+# One test program per folder of test/unit. It links the program of the same name, and those in TESTED_folder.
+TESTED_client := partc splitter
+TESTED_election := partd
+TESTED_meta := mdserver
+TESTED_proto := splitter
+TESTED_push := partd replpush
+TESTED_quorum := partd
+TESTED_route := routegen
+TESTED_store := partd
 define unit_rules
-$(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(call archives,$(1))
+$(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(ALL_ARCHIVES) \
+  $(call archive,test/support $(addprefix cmd/,$(filter $(1),$(BINARIES)) $(TESTED_$(1))))
 	$$(call link,-lgtest_main -lgtest)
 endef
 $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
-$(B)/test/unit_client: $(call archives,metrics) $(call archive,partc) $(call archive,splitter) $(call archive,store)
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) $(filter-out %/libio.a,$(ALL_ARCHIVES)) \
-  $(foreach a,partd replpush httpgate partc support,$(call archive,$(a)))
+$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) $(filter-out %/io.a,$(ALL_ARCHIVES)) \
+  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate partc routegen zkctl) test/support)
 	$(call link,-lgtest)
 $(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)
-$(B)/test/conformance: $(call objects,test/conformance) $(call archives,coord)
+$(B)/test/conformance: $(call objects,test/conformance) $(ALL_ARCHIVES)
 	$(call link,-lgtest)
-$(B)/test/bench: $(call objects,test/bench) $(ALL_ARCHIVES)
+$(B)/test/bench: $(call objects,test/bench) $(ALL_ARCHIVES) $(call archive,cmd/partd cmd/mdserver)
 	$(call link,$(ALLOCATOR))
 # Not among what `make test` builds: it needs packages of its own.
 $(B)/test/peers: $(call objects,test/peers) $(call obj,test/bench/bench.cc test/bench/local_cluster.cc) $(ALL_ARCHIVES)
@@ -233,7 +221,7 @@ demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEE
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
 TEST_PROGRAMS := $(UNIT_TESTS) $(B)/test/models $(if $(wildcard test/sim/*.cc),$(B)/test/sim) $(if $(wildcard test/conformance/*.cc),$(B)/test/conformance)
 TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc))
-$(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(call archive,partc) $(ALL_ARCHIVES) $(call archive,support)
+$(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,cmd/partc test/support)
 	$(call link)
 
 test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
@@ -258,7 +246,7 @@ test-compat: deps ## rolling upgrades from both releases (COMPAT_BIN=dir, COMPAT
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 # The patched copy of the tree, and the programs that test/sim/mutants.cc names.
-build_mutants = test/mutants/tree.sh apply && $(BUILD) -C build/mutants $(addprefix $(B)/test/,sim unit_proto unit_store)
+build_mutants = test/mutants/tree.sh apply && $(BUILD) -C build/mutants $(addprefix $(B)/test/,sim $(sort $(shell grep -oE '\bunit_[a-z]+:' test/sim/mutants.cc | tr -d :)))
 test-mutants: deps ## check that the tests catch every deliberate bug in test/mutants
 	+@$(build_mutants)
 	@SUITE_TIMEOUT=14400 test/run.sh build/mutants/$(B) mutants
@@ -287,12 +275,12 @@ bench-peers: peers-deps ## the figures of quorum tables beside etcd's and Redis'
 # --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
 FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
 FUZZ_SECONDS ?= 300
-FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/model/*/*.cc lib/wire/*.cc lib/store/*/*.cc lib/io/*.cc lib/rpc/*.cc)
+FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/model/*/*.cc lib/wire/*.cc lib/store/*/*.cc lib/store/*/*/*.cc lib/io/*.cc lib/rpc/*.cc)
 FUZZ_SOURCES += $(wildcard lib/rpc/access/*.cc) lib/daemon/access/roles_file.cc
 FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib/client/json/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
-FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc $(addprefix lib/proto/quorum/,quorum_recovery.cc quorum_log.cc)
-FUZZ_SOURCES += lib/proto/watch/cursor.cc
-FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc segment.cc time_text.cc) cmd/partc/mirror/state.cc lib/proto/mirror/plan.cc
+FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc cmd/zkctl/recover/logic/quorum_recovery.cc lib/proto/quorum/quorum_log.cc
+FUZZ_SOURCES += lib/proto/watch/cursor.cc $(wildcard cmd/partd/engine/*.cc cmd/partd/engine/*/*.cc)
+FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc segment.cc time_text.cc) cmd/partc/mirror/state.cc cmd/partc/mirror/logic/plan.cc
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/data/value.cc
 FUZZ_OBJ := build/fuzz/obj
@@ -312,10 +300,8 @@ fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 
 # --- quality ---------------------------------------------------------------------------------------
 # Files that were in the first release, moved or not, are exempt.
-RELEASED := a00a156
 ifneq ($(filter lint tidy typecheck fmt,$(MAKECMDGOALS)),)
-NEW_FILES := $(sort $(shell git diff --name-only --diff-filter=A -M $(RELEASED) && git ls-files -o --exclude-standard))
-$(if $(filter 0,$(.SHELLSTATUS)),,$(error linting needs a git clone that contains commit $(RELEASED)))
+NEW_FILES := $(sort $(shell git ls-files -co --exclude-standard | grep -vxFf .build/unlinted))
 endif
 # $(call on,COMMAND,PATTERNS): runs the command on the new files that match, if there are any.
 on = $(if $(filter $(2),$(NEW_FILES)),$(1) $(filter $(2),$(NEW_FILES)))

@@ -1,7 +1,7 @@
 // Records as JSON lines, with the same fields as in the output of partc.
 #pragma once
 
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/watch_event.h"
 
 namespace cantle::httpgate {

@@ -16,7 +16,7 @@
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/timer.h"
-#include "lib/meta/service.h"
+#include "cmd/mdserver/meta/service.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/rpc_monitor.h"
 #include "lib/rpc/server.h"

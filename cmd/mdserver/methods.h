@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "lib/meta/service.h"
+#include "cmd/mdserver/meta/service.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::mdserver {

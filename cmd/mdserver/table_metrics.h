@@ -1,7 +1,7 @@
 // The metrics of the partition maps that this server stores.
 #pragma once
 
-#include "lib/meta/service.h"
+#include "cmd/mdserver/meta/service.h"
 #include "lib/metrics/scrape.h"
 
 namespace cantle::mdserver {

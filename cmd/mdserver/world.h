@@ -10,9 +10,9 @@
 
 #include "lib/base/random.h"
 #include "lib/io/loop.h"
-#include "lib/meta/format_gate.h"
-#include "lib/meta/host.h"
-#include "lib/meta/node_watch.h"
+#include "cmd/mdserver/meta/format_gate.h"
+#include "cmd/mdserver/meta/host.h"
+#include "cmd/mdserver/meta/node_watch.h"
 #include "lib/rpc/identity.h"
 #include "lib/rpc/peer.h"
 

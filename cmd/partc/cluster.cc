@@ -11,7 +11,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/key_mapping.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"

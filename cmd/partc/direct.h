@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cmd/partc/tool.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::store {

@@ -5,8 +5,8 @@
 #include "lib/client/marker.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/model/scan_filter.h"
-#include "lib/model/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partc {

@@ -6,7 +6,7 @@
 
 #include "cmd/partc/bulk/pages.h"
 #include "lib/io/timer.h"
-#include "lib/model/mark_messages.h"
+#include "lib/model/messages/mark_messages.h"
 
 namespace cantle::partc {
 

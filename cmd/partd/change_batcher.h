@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "lib/io/timer.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 
 namespace cantle::partd {
 

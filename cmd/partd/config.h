@@ -7,9 +7,9 @@
 #include <string>
 
 #include "lib/daemon/app.h"
-#include "lib/proto/push/push_types.h"
-#include "lib/proto/repair/scrub_schedule.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/push/logic/push_types.h"
+#include "cmd/partd/repair/logic/scrub_schedule.h"
+#include "cmd/partd/engine/engine.h"
 
 namespace cantle::partd {
 

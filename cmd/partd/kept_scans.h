@@ -13,8 +13,8 @@
 #include "lib/base/random.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
-#include "lib/model/client_messages.h"
-#include "lib/store/engine/engine.h"
+#include "lib/model/messages/client_messages.h"
+#include "cmd/partd/engine/engine.h"
 
 namespace cantle::partd {
 

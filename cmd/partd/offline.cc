@@ -9,9 +9,9 @@
 #include "lib/daemon/descriptor.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 #include "lib/store/index/direct_reader.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/wire/block.h"
 #include "lib/wire/snapshot_file.h"
 

@@ -11,11 +11,11 @@
 #include "lib/store/disk/live_page.h"
 #include "lib/store/disk/root.h"
 #include "lib/store/index/direct_reader.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"
 #include "lib/store/journal/recovery.h"
-#include "lib/store/index/txn_rows.h"
+#include "cmd/partd/engine/index/txn_rows.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {

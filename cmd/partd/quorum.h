@@ -31,7 +31,7 @@
 #include <vector>
 
 #include "cmd/partd/quorum/catch_up.h"
-#include "cmd/partd/quorum/handover.h"
+#include "cmd/partd/election/handover.h"
 #include "cmd/partd/quorum/lifecycle.h"
 #include "cmd/partd/quorum/pipes.h"
 #include "cmd/partd/quorum/reads.h"

@@ -4,10 +4,10 @@
 #include <functional>
 #include <utility>
 
+#include "cmd/partd/health/logic/monitor.h"
 #include "lib/base/log.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
-#include "lib/proto/health/monitor.h"
 
 namespace cantle::partd {
 

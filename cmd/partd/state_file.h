@@ -16,7 +16,7 @@
 
 #include "lib/base/random.h"
 #include "lib/base/result.h"
-#include "lib/proto/push/push_types.h"
+#include "cmd/partd/push/logic/push_types.h"
 #include "lib/store/disk/disk.h"
 
 namespace cantle::partd {

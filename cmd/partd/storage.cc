@@ -2,7 +2,7 @@
 
 #include "lib/base/log.h"
 #include "lib/store/index/checked_index.h"
-#include "lib/store/index/run_list.h"
+#include "lib/store/index/runs/run_list.h"
 
 namespace cantle::partd {
 

@@ -5,11 +5,11 @@
 #include <memory>
 
 #include "cmd/partd/config.h"
+#include "cmd/partd/engine/engine.h"
 #include "cmd/partd/run_state.h"
 #include "cmd/partd/state_file.h"
 #include "lib/coord/timers.h"
 #include "lib/host/host.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

@@ -18,7 +18,7 @@
 #include "cmd/replpush/links.h"
 #include "cmd/replpush/source.h"
 #include "lib/io/timer.h"
-#include "lib/proto/mover/mover.h"
+#include "cmd/replpush/logic/mover.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/map_delta.h"
 

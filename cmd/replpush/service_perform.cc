@@ -4,8 +4,8 @@
 #include "cmd/replpush/service.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
-#include "lib/model/client_messages.h"
-#include "lib/model/repair_messages.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/repair_messages.h"
 #include "lib/store/index/range_digest.h"
 #include "lib/wire/codec.h"
 

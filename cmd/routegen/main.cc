@@ -3,7 +3,7 @@
 
 #include "cmd/routegen/commands.h"
 #include "lib/daemon/access/access_flags.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 #include "lib/route/topology.h"
 
 namespace {

@@ -10,7 +10,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/daemon/json.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::routegen {
 namespace {

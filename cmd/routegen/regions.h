@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 #include "lib/model/space/box.h"
 
 namespace cantle::routegen {

@@ -10,7 +10,7 @@
 #include "cmd/routegen/plan_file.h"
 #include "cmd/routegen/regions.h"
 #include "lib/base/bytes.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::routegen {
 namespace {

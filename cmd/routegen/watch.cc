@@ -1,5 +1,5 @@
 // routegen watch: the I/O layer around route::Watch.
-#include "lib/route/watch.h"
+#include "cmd/routegen/logic/watch.h"
 
 #include "cmd/routegen/commands.h"
 #include "cmd/routegen/connection.h"

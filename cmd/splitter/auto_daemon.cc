@@ -3,6 +3,7 @@
 #include <csignal>
 
 #include "cmd/splitter/group.h"
+#include "cmd/splitter/logic/auto_split.h"
 #include "cmd/splitter/neighbours.h"
 #include "cmd/splitter/wave.h"
 #include "lib/base/log.h"
@@ -11,7 +12,6 @@
 #include "lib/daemon/supervisor.h"
 #include "lib/io/signal.h"
 #include "lib/metrics/endpoint.h"
-#include "lib/proto/reshape/auto_split.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::splitter {

@@ -9,7 +9,7 @@
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/wave.h"
 #include "lib/daemon/duration.h"
-#include "lib/model/buckets.h"
+#include "lib/model/map/buckets.h"
 
 namespace cantle::splitter {
 namespace {

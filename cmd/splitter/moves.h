@@ -6,7 +6,7 @@
 
 #include "cmd/splitter/drive.h"
 #include "cmd/splitter/point.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::splitter {
 

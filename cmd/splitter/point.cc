@@ -8,11 +8,11 @@
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
 #include "lib/base/random.h"
-#include "lib/model/buckets.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
-#include "lib/model/validate.h"
+#include "lib/model/map/validate.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/wire/codec.h"
 

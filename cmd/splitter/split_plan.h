@@ -17,7 +17,7 @@
 #include <string_view>
 
 #include "lib/base/result.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 
 namespace cantle::client {
 

@@ -24,7 +24,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/key_mapping.h"
-#include "lib/proto/quorum/quorum_recovery.h"
+#include "cmd/zkctl/recover/logic/quorum_recovery.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {

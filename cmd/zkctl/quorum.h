@@ -1,8 +1,8 @@
 // The steps of `zkctl quorum recover` that `zkctl recover` also uses.
 #pragma once
 
+#include "cmd/zkctl/recover/logic/quorum_recovery.h"
 #include "cmd/zkctl/tool.h"
-#include "lib/proto/quorum/quorum_recovery.h"
 
 namespace cantle::zkctl {
 

@@ -13,7 +13,7 @@
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 #include "lib/proto/push/push_plan.h"
 
 namespace cantle::zkctl {

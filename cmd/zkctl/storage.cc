@@ -7,7 +7,7 @@
 #include "lib/coord/format_survey.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
-#include "lib/model/storage_messages.h"
+#include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {

@@ -12,15 +12,15 @@
 
 #include "lib/base/random.h"
 #include "lib/base/result.h"
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/sync_session.h"
 #include "lib/daemon/app.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
-#include "lib/model/client_messages.h"
-#include "lib/model/table_config.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::zkctl {
 

@@ -3,7 +3,7 @@
 #include <cstdio>
 #include <set>
 
-#include "lib/model/txn_peer_messages.h"
+#include "lib/model/messages/txn_peer_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {

@@ -7,7 +7,7 @@
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
-#include "lib/model/unknown_method.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {

@@ -31,12 +31,12 @@
 #include "lib/client/route.h"
 #include "lib/client/servers.h"
 #include "lib/client/session_gaps.h"
-#include "lib/model/client_messages.h"
-#include "lib/model/metadata.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/map/metadata.h"
 #include "lib/rpc/identity.h"
 
 namespace cantle::model {
-struct TxnOp;  // lib/model/txn_messages.h
+struct TxnOp;  // lib/model/messages/txn_messages.h
 struct TxnReply;
 }  // namespace cantle::model
 namespace cantle::rpc {
@@ -147,7 +147,7 @@ class Client {
   // The reply's `result` is the new value. invalid: what is there is no number, or it would not fit.
   void incr(const std::string& table, std::string key, int64_t by, const UpdateOptions& options,
             Done<model::WriteReply> done);
-  // Runs a transaction on quorum tables (lib/model/txn_messages.h). A failed check is a reply with `committed` false,
+  // Runs a transaction on quorum tables (lib/model/messages/txn_messages.h). A failed check is a reply with `committed` false,
   // not an error. Retries apply it at most once. unavailable: nothing was applied, for example because of lock
   // conflicts until the deadline. A transaction without writes never fails with outcome_unknown.
   void txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done);

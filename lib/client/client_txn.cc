@@ -11,9 +11,9 @@
 #include "lib/client/numbered_flow.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/key_mapping.h"
-#include "lib/model/table_config.h"
-#include "lib/model/txn_messages.h"
-#include "lib/model/unknown_method.h"
+#include "lib/model/map/table_config.h"
+#include "lib/model/messages/txn_messages.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {

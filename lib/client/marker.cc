@@ -4,7 +4,7 @@
 
 #include "lib/client/await.h"
 #include "lib/model/fence.h"
-#include "lib/model/unknown_method.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {

@@ -21,7 +21,7 @@
 #include <memory>
 #include <string>
 
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/proto/reshape/driver.h"
 
 namespace cantle::client {

@@ -5,7 +5,7 @@
 // Ownership: the session and the client outlive it.
 #pragma once
 
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/coord/sync_session.h"
 #include "lib/io/signal.h"
 #include "lib/route/goals.h"

@@ -15,7 +15,7 @@
 
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
-#include "lib/model/partition.h"
+#include "lib/model/map/partition.h"
 
 namespace cantle::client {
 

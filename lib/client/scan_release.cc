@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "lib/io/loop.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 

@@ -10,8 +10,8 @@
 
 #include "lib/base/result.h"
 #include "lib/model/ids.h"
+#include "lib/model/messages/txn_messages.h"
 #include "lib/model/space/point.h"
-#include "lib/model/txn_messages.h"
 
 namespace cantle::client {
 

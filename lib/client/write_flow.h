@@ -7,8 +7,8 @@
 #include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
-#include "lib/model/table_config.h"
-#include "lib/model/unknown_method.h"
+#include "lib/model/map/table_config.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "lib/coord/layout.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::coord {
 namespace {

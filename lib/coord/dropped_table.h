@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "lib/base/result.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::coord {
 

@@ -21,7 +21,7 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 #include "lib/model/quorum.h"
 #include "lib/model/verdict.h"
 

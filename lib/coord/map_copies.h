@@ -5,7 +5,7 @@
 #include <set>
 #include <vector>
 
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::coord {
 

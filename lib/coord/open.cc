@@ -4,8 +4,8 @@
 
 #include "lib/coord/audited_session.h"
 #include "lib/coord/coord.h"
-#include "lib/coord/file_session.h"
-#include "lib/coord/zk_session.h"
+#include "lib/coord/embedded/file_session.h"
+#include "lib/coord/zookeeper/zk_session.h"
 
 namespace cantle::coord {
 

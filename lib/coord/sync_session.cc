@@ -4,7 +4,7 @@
 
 #include "lib/base/check.h"
 #include "lib/coord/settle.h"
-#include "lib/coord/zk_link.h"
+#include "lib/coord/zookeeper/zk_link.h"
 #include "lib/io/loop.h"
 
 namespace cantle::coord {

@@ -19,7 +19,7 @@
 #include "lib/io/held_signal.h"
 #include "lib/io/standard_descriptors.h"
 #include "lib/io/tls.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::daemon {
 namespace {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "lib/store/disk/position.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/suspect.h"
 
 namespace cantle::host {

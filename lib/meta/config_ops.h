@@ -19,9 +19,9 @@
 
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
-#include "lib/model/metadata.h"
-#include "lib/model/operation.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/map/operation.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::meta {
 

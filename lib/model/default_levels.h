@@ -1,8 +1,8 @@
 // The consistency level of a request that does not specify one: the table options read_level and write_level.
 #pragma once
 
-#include "lib/model/client_messages.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/messages/client_messages.h"
 
 namespace cantle::model {
 

@@ -6,7 +6,7 @@
 
 #include "lib/base/duration_text.h"
 #include "lib/base/printable.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::model {
 

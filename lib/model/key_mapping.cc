@@ -4,7 +4,7 @@
 #include <xxhash.h>
 
 #include "lib/base/bytes.h"
-#include "lib/model/buckets.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
 

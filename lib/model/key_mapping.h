@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::model {
 

@@ -20,7 +20,7 @@
 #include "lib/model/cut.h"
 #include "lib/model/fields.h"
 #include "lib/model/ids.h"
-#include "lib/model/messages.h"
+#include "lib/model/messages/messages.h"
 
 namespace cantle::model {
 
@@ -128,7 +128,7 @@ struct Released {
 };
 
 // quorum.beacon: ten a second between servers that share a quorum partition. To answer is to promise not to seal
-// against the asker as a leader for kPromise (lib/proto/election/beacons.h).
+// against the asker as a leader for kPromise (cmd/partd/election/logic/beacons.h).
 struct QuorumBeacon {
   ServerId from;
   Incarnation incarnation;

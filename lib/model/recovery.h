@@ -1,5 +1,5 @@
 // Recovery of a quorum table's partition whose majority is gone for good: what is asked of the replicas that are left,
-// and the plan that an operator makes of it (lib/proto/quorum/quorum_recovery.h decides, `zkctl quorum recover` does it).
+// and the plan that an operator makes of it (cmd/zkctl/recover/logic/quorum_recovery.h decides, `zkctl quorum recover` does it).
 //
 // Limits: a list of a type with a kListMax is refused by the codec where it is longer (lib/wire/codec.h).
 #pragma once

@@ -13,8 +13,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/model/client_messages.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/space/box.h"
 
 namespace cantle::model {

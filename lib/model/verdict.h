@@ -1,7 +1,7 @@
 // ServerVerdict: whether a running server is fit for its work.
 //
-// Each partd computes its own verdict (lib/proto/health/monitor.h) and publishes it in its registration, its heartbeats
-// and its status. Everything that prefers or avoids a server reads this value and does not judge for itself.
+// Each partd computes its own verdict (cmd/partd/health/logic/monitor.h) and publishes it in its registration, its
+// heartbeats and its status. Everything that prefers or avoids a server reads this value and does not judge for itself.
 // The default is a fit server, which is also how a release without verdicts appears.
 #pragma once
 

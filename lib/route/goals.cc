@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/route/cluster_balance.h"
 
 namespace cantle::route {

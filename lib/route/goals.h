@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 #include "lib/route/cluster_load.h"
 #include "lib/route/planner.h"
 

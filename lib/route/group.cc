@@ -4,7 +4,7 @@
 #include <array>
 
 #include "lib/model/key_mapping.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/route/goals.h"
 
 namespace cantle::route {

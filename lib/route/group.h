@@ -11,7 +11,7 @@
 
 #include <set>
 
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 
 namespace cantle::route {
 

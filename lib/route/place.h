@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "lib/base/result.h"
-#include "lib/model/partition.h"
+#include "lib/model/map/partition.h"
 
 namespace cantle::route {
 

@@ -1,5 +1,5 @@
 // Requests of clients as they stand on the wire, decoded by hand without copying: the hot path of a partd.
-// The fields are those of lib/model/client_messages.h; unknown ones are ignored, unless they look like
+// The fields are those of lib/model/messages/client_messages.h; unknown ones are ignored, unless they look like
 // a condition that the method does not have.
 //
 // Errors: malformed for a wrong type, with the field's name; invalid for a value that no request may have;
@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "lib/base/result.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::wire {

@@ -6,7 +6,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/newer_format.h"
-#include "lib/model/validate.h"
+#include "lib/model/map/validate.h"
 #include "lib/wire/map_delta.h"
 #include "lib/wire/metadata_nodes.h"
 #include "lib/wire/msgpack.h"

@@ -13,7 +13,7 @@
 //
 // Invariants
 //   * One Metadata has one encoding; what decodes to it but has other bytes is refused.
-//   * Whatever decodes was validated (lib/model/validate.h).
+//   * Whatever decodes was validated (lib/model/map/validate.h).
 //   * A node's bytes are believed only under their own hash.
 // Limits: a node has at most kNodeMax bytes, region numbers are below model::kRegionMax.
 // Threads: any.
@@ -30,8 +30,8 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/result.h"
-#include "lib/model/metadata.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/map/operation.h"
 
 namespace cantle::wire {
 

@@ -22,7 +22,7 @@
 
 #include "lib/base/result.h"
 #include "lib/model/block.h"
-#include "lib/model/pipe.h"
+#include "lib/model/messages/pipe.h"
 
 namespace cantle::wire {
 

@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "lib/base/bytes.h"
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/sync_session.h"

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "lib/base/random.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
 #include "test/bench/bench.h"

@@ -9,7 +9,7 @@
 
 #include "lib/base/check.h"
 #include "lib/io/loop.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"

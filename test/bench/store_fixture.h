@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "lib/store/engine/engine.h"
-#include "lib/store/index/lmdb_index.h"
+#include "cmd/partd/engine/engine.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "test/unit/store/mini_loop.h"
 
 namespace cantle::bench {

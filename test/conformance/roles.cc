@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "lib/base/random.h"
-#include "lib/coord/file_env.h"
-#include "lib/coord/file_writer.h"
+#include "lib/coord/embedded/file_env.h"
+#include "lib/coord/embedded/file_writer.h"
 #include "lib/coord/registration.h"
 #include "lib/coord/sync_session.h"
 #include "lib/io/loop.h"

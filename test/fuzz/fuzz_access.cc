@@ -1,7 +1,7 @@
 // Roles files, and the parameters that access control reads: it must see the same table as the handlers.
 #include "lib/base/check.h"
 #include "lib/daemon/access/roles_file.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/rpc/access/params.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"

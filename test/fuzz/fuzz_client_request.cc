@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "lib/base/check.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/series.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"

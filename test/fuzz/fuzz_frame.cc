@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "lib/base/check.h"
-#include "lib/model/messages.h"
+#include "lib/model/messages/messages.h"
 #include "lib/model/quorum.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"

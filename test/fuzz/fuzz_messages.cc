@@ -9,12 +9,12 @@
 #include <type_traits>
 
 #include "lib/base/check.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/local.h"
-#include "lib/model/md_messages.h"
-#include "lib/model/messages.h"
+#include "lib/model/messages/md_messages.h"
+#include "lib/model/messages/messages.h"
 #include "lib/model/recovery.h"
-#include "lib/model/txn_peer_messages.h"
+#include "lib/model/messages/txn_peer_messages.h"
 #include "lib/rpc/hello.h"
 #include "lib/store/index/position_store.h"
 #include "lib/wire/codec.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "lib/base/check.h"
-#include "lib/model/validate.h"
+#include "lib/model/map/validate.h"
 #include "lib/wire/metadata_codec.h"
 #include "lib/wire/metadata_nodes.h"
 

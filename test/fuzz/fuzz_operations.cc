@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "lib/base/check.h"
-#include "lib/model/operation.h"
-#include "lib/model/validate.h"
+#include "lib/model/map/operation.h"
+#include "lib/model/map/validate.h"
 #include "lib/wire/metadata_codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

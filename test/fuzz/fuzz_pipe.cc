@@ -11,9 +11,9 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
-#include "lib/model/pipe.h"
+#include "lib/model/messages/pipe.h"
 #include "lib/model/quorum.h"
-#include "lib/model/quorum_snapshot.h"
+#include "lib/model/messages/quorum_snapshot.h"
 #include "lib/model/record.h"
 #include "lib/store/index/rows.h"
 #include "lib/wire/block.h"

@@ -25,7 +25,7 @@
 #include "lib/base/random.h"
 #include "lib/model/cut.h"
 #include "lib/store/disk/live_page.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/mem_index.h"
 #include "lib/store/index/rows.h"

@@ -13,7 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/recovery_text.h"
-#include "lib/proto/quorum/quorum_recovery.h"
+#include "cmd/zkctl/recover/logic/quorum_recovery.h"
 
 namespace {
 

@@ -11,8 +11,8 @@
 #include "lib/coord/recovery_text.h"
 #include "lib/coord/ring.h"
 #include "lib/io/address.h"
-#include "lib/model/client_messages.h"
-#include "lib/model/table_config.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/map/table_config.h"
 
 namespace {
 

@@ -15,7 +15,8 @@ bats_load_library bats-support
 bats_load_library bats-assert
 bats_load_library bats-file
 
-export CANTLE_BIN=${CANTLE_BIN:-$(cd "$BATS_TEST_DIRNAME/../.." && pwd)/build/release/bin}
+TEST_LIB=${BASH_SOURCE[0]%/*}
+export CANTLE_BIN=${CANTLE_BIN:-$(cd "$TEST_LIB/../.." && pwd)/build/release/bin}
 export PATH=$CANTLE_BIN:$PATH
 
 # Sanitizers report to files, each Bats file's to a directory of its own (test/run.sh says where).

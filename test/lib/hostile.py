@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a peer may do wrong, for test/bats/hostile.bats (R40). Each verb prints what it saw and exits 0 only if
+"""What a peer may do wrong, for test/bats/security/hostile.bats (R40). Each verb prints what it saw and exits 0 only if
 every connection ended as it must.
 
   hostile.py flood ADDRESS COUNT SECONDS    opens COUNT idle connections, holds them, closes them

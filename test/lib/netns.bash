@@ -180,7 +180,7 @@ net_alive() { kill -0 "${NET_PID[$1]:-0}" 2>/dev/null; }
 
 net_proxy() { # MACHINE
   spawn "$NET_DIR/run/$1.proxy" nsenter -t "${NET_HOLDER[$1]}" -n -m -- \
-    "$BATS_TEST_DIRNAME/../lib/rpcproxy.py" 7999 "$NET_DIR/run/$1.control" "$NET_DIR/run/$1.passed"
+    "$TEST_LIB/rpcproxy.py" 7999 "$NET_DIR/run/$1.control" "$NET_DIR/run/$1.passed"
   NET_PROXIES+=("$SPAWN_PID")
   : >"$NET_DIR/run/$1.passed"
   wait_for 10 grep -q listening "$NET_DIR/run/$1.proxy"

@@ -32,7 +32,7 @@ start_bank() {
   echo a50 >points
   zkctl table create left --replication quorum --points points --servers p1,p2,p3
   zkctl table create right --replication quorum --keyspace hash --buckets 2
-  background bank.log /usr/bin/python3 "$BATS_TEST_DIRNAME/../lib/transfers.py" bank "$CLUSTER_DIR"/run/p?.sock
+  background bank.log /usr/bin/python3 "$TEST_LIB/transfers.py" bank "$CLUSTER_DIR"/run/p?.sock
   export BANK=$SPAWN_PID
   wait_for 60 test -s transfers
 }
@@ -45,5 +45,5 @@ assert_total() {
 # unit_command NAME INSTANCE: prints the unit's command, with its state directory in the current one.
 unit_command() {
   sed -n "s|%i|$2|g; s|%S|$PWD|g; s| \$PARTC_ARGS||; s|^ExecStart=@PREFIX@/bin/||p" \
-    "$BATS_TEST_DIRNAME/../../systemd/$1@.service"
+    "$TEST_LIB/../../systemd/$1@.service"
 }

@@ -20,7 +20,7 @@ allowed() {
     host) echo "host store coord wire io model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
     metrics) echo "metrics http daemon rpc io model base" ;;
-    client) echo "client daemon coord rpc wire io store proto route model base" ;;
+    client) echo "client daemon coord rpc wire io proto route model base" ;;
     api) echo "api client coord rpc io model base" ;;
     *) echo "" ;;
   esac
@@ -46,10 +46,8 @@ done
 
 # The folders of lib/proto and lib/store, and the sibling folders that each may include.
 declare -A siblings=(
-  [proto/metadata]='' [proto/election]='metadata' [proto/quorum]='election' [proto/push]='mover' [proto/mover]='push'
-  [proto/reshape]='' [proto/watch]='' [proto/tombstones]='' [proto/repair]='push' [proto/expiry]='push'
-  [proto/health]='push' [proto/marks]='watch' [proto/mirror]='' [proto/txn]='quorum'
-  [store/disk]='' [store/index]='disk' [store/journal]='disk index' [store/engine]='disk index journal'
+  [proto/metadata]='' [proto/quorum]='' [proto/push]='' [proto/reshape]='' [proto/watch]=''
+  [store/disk]='' [store/index]='disk' [store/journal]='disk index'
 )
 for path in lib/proto/* lib/store/*; do
   folder=${path#lib/}
@@ -68,17 +66,49 @@ fi
 
 # Whatever decides is pure: no libuv, LMDB, ZooKeeper, MessagePack, file, socket, clock or thread.
 impure='<(uv|lmdb|zookeeper[^>]*|msgpack[^>]*|fcntl|unistd|sys/[a-z]+|netinet/[a-z]+|thread|mutex|condition_variable|future|fstream|iostream|filesystem|time|ctime|pthread)(\.h(pp)?)?>'
-for room in model proto route; do
-  [ -d "lib/$room" ] || continue
-  if grep -nE "^#include $impure" -r "lib/$room"; then
-    echo "lib/$room must be pure: the includes above are not"
+mapfile -t logic < <(find cmd -type d -name logic)
+for room in lib/{model,proto,route} "${logic[@]}"; do
+  if grep -nE "^#include $impure" -r "$room"; then
+    echo "$room must be pure: the includes above are not"
     bad=1
   fi
-  if grep -nE '(steady_clock|system_clock|high_resolution_clock|SystemClock|SystemRandom|random_device|getenv)\b' -r "lib/$room" --include='*.cc' --include='*.h'; then
-    echo "lib/$room must be pure: time and chance come in as inputs"
+  if grep -nE '(steady_clock|system_clock|high_resolution_clock|SystemClock|SystemRandom|random_device|getenv)\b' -r "$room" --include='*.cc' --include='*.h'; then
+    echo "$room must be pure: time and chance come in as inputs"
     bad=1
   fi
 done
+
+if grep -rnP '^#include "(?!lib/(base|model|proto|route)/|cmd/.*/logic/)' "${logic[@]}"; then
+  echo "a logic folder may include only lib/base, lib/model, lib/proto, lib/route and other logic folders"
+  bad=1
+fi
+# partd's logic folders, and the others that each may include.
+declare -A uses=([quorum]=election [txn]=quorum [repair]=push [expiry]=push [health]=push)
+for path in cmd/partd/*/logic; do
+  part=$(cut -d/ -f3 <<<"$path")
+  if grep -rnP "^#include \"cmd/partd/(?!($part|${uses[$part]:-})/)" "$path"; then
+    echo "$path may include only this other logic folder: ${uses[$part]:-none}"
+    bad=1
+  fi
+done
+if grep -rnP '^#include "(?!lib/(base|model|wire|store)/|cmd/partd/engine/)' cmd/partd/engine; then
+  echo "cmd/partd/engine may include only lib/base, lib/model, lib/wire and lib/store"
+  bad=1
+fi
+
+# A module of lib serves at least two programs, directly or through another module.
+for path in lib/*/ lib/{proto,store}/*/; do
+  [ "$path" != lib/api/ ] || continue
+  users=$(grep -rl "^#include \"$path" cmd lib | grep -v "^$path" | cut -d/ -f1-2 | sort -u || true)
+  if [[ $users != *lib/* && $users != *$'\n'* ]]; then
+    echo "$path is used only by ${users:-tests}: move it there"
+    bad=1
+  fi
+done
+if find cmd lib test man -type f -printf '%h\n' | sort | uniq -c | awk '$1 > 45' | grep .; then
+  echo "the folders above have more than 45 files: group the files by job"
+  bad=1
+fi
 
 # Programs share through lib, not through each other.
 while IFS=: read -r file line text; do

@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "lib/base/random.h"
-#include "lib/model/client_messages.h"
-#include "lib/model/txn_messages.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/txn_messages.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
 #include "test/peers/protocols.h"

@@ -13,7 +13,7 @@
 
 #include "cmd/partd/config.h"
 #include "lib/model/ids.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 #include "lib/store/index/mem_index.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"

@@ -5,10 +5,10 @@
 #pragma once
 
 #include "cmd/partd/config.h"
-#include "lib/proto/mover/mover.h"
-#include "lib/proto/push/push_server.h"
+#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/push/logic/push_server.h"
+#include "cmd/replpush/logic/mover.h"
 #include "lib/store/disk/data_dir.h"
-#include "lib/store/engine/engine.h"
 #include "test/sim/host.h"
 
 namespace cantle::partd {

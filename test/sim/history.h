@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "lib/base/result.h"
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "test/sim/scheduler.h"
 
 namespace cantle::sim {

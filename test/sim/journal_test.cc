@@ -9,7 +9,7 @@
 
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 #include "lib/store/index/mem_index.h"
 #include "lib/store/journal/journal_reader.h"
 #include "lib/wire/block.h"

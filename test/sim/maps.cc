@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
-#include "lib/model/table_config.h"
-#include "lib/model/validate.h"
+#include "lib/model/map/table_config.h"
+#include "lib/model/map/validate.h"
 
 namespace cantle::sim {
 

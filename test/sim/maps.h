@@ -20,10 +20,10 @@
 #include <vector>
 
 #include "lib/coord/layout.h"
-#include "lib/model/metadata.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/map/operation.h"
 #include "test/sim/coord.h"
-#include "test/sim/md_rpc.h"
+#include "test/sim/metadata/md_rpc.h"
 
 namespace cantle::sim {
 

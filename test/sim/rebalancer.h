@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "cmd/mdserver/meta/logic/move_batch.h"
+#include "cmd/routegen/logic/watch.h"
 #include "lib/coord/layout.h"
-#include "lib/proto/reshape/move_batch.h"
-#include "lib/route/watch.h"
 #include "test/sim/coord.h"
 
 namespace cantle::sim {

@@ -11,7 +11,7 @@
 #include <optional>
 
 #include "test/sim/daemons.h"
-#include "test/sim/push_world.h"
+#include "test/sim/push/push_world.h"
 
 namespace cantle::sim {
 

@@ -1,8 +1,8 @@
 // Makes a simulated store keep its few records in sorted runs.
 #pragma once
 
-#include "lib/store/engine/engine.h"
-#include "lib/store/index/run_list.h"
+#include "cmd/partd/engine/engine.h"
+#include "lib/store/index/runs/run_list.h"
 
 namespace cantle::sim {
 

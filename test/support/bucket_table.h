@@ -4,8 +4,8 @@
 #include <memory>
 
 #include "lib/base/check.h"
-#include "lib/model/buckets.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/buckets.h"
+#include "lib/model/map/operation.h"
 
 namespace cantle::test {
 

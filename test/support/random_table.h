@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "lib/base/check.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 
 namespace cantle::test {
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "cmd/partc/backup/logic/positions.h"
 #include "lib/io/loop.h"
 #include "lib/model/fence.h"
 #include "lib/model/restore_marker.h"
-#include "lib/proto/marks/positions.h"
 
 namespace cantle::backup {
 

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "cmd/partc/backup/logic/positions.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/space/point.h"
-#include "lib/proto/marks/positions.h"
 
 namespace cantle::backup {
 

@@ -3,10 +3,10 @@
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/coord/layout.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
+#include "lib/model/map/table_config.h"
 #include "lib/model/record.h"
 #include "lib/model/restore_marker.h"
-#include "lib/model/table_config.h"
 
 namespace cantle::backup {
 namespace {

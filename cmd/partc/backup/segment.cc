@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::backup {

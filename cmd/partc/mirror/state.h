@@ -5,8 +5,8 @@
 #include <set>
 #include <string>
 
+#include "cmd/partc/mirror/logic/plan.h"
 #include "lib/model/ids.h"
-#include "lib/proto/mirror/plan.h"
 
 namespace cantle::mirror {
 

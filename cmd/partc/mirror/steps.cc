@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/table_sync.h"
-#include "lib/proto/marks/positions.h"
 
 namespace cantle::mirror {
 

@@ -1,4 +1,4 @@
-// Steps: performs a command of partc mirror, as lib/proto/mirror/plan.h lays it out.
+// Steps: performs a command of partc mirror, as cmd/partc/mirror/logic/plan.h lays it out.
 #pragma once
 
 #include "cmd/partc/mirror/commands.h"

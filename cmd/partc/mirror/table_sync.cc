@@ -1,11 +1,11 @@
 #include "cmd/partc/mirror/table_sync.h"
 
 #include "cmd/partc/backup/files.h"
+#include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/formats/format.h"
 #include "lib/daemon/output_file.h"
 #include "lib/io/loop.h"
-#include "lib/proto/marks/positions.h"
 
 namespace cantle::mirror {
 namespace {

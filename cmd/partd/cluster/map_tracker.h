@@ -9,7 +9,7 @@
 #include "cmd/partd/alive.h"
 #include "cmd/partd/change_batcher.h"
 #include "cmd/partd/storage.h"
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/coord/timers.h"
 #include "lib/coord/watch_set.h"
 

@@ -7,7 +7,7 @@
 #include "cmd/partd/alive.h"
 #include "cmd/partd/enroll.h"
 #include "cmd/partd/storage.h"
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/coord/registration.h"
 #include "lib/daemon/sockets.h"
 

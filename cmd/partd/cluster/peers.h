@@ -6,7 +6,7 @@
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/links.h"
-#include "lib/client/md_client.h"
+#include "lib/client/metadata/md_client.h"
 #include "lib/coord/timers.h"
 #include "lib/coord/watch_set.h"
 #include "lib/io/loop.h"

@@ -1,7 +1,7 @@
 #include "cmd/partd/expiry/expiry.h"
 
 #include "lib/model/expiry.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {

@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "cmd/partd/expiry/expiry.h"
-#include "lib/proto/expiry/pass.h"
+#include "cmd/partd/expiry/logic/pass.h"
 
 namespace cantle::partd {
 

@@ -5,7 +5,7 @@
 
 #include "cmd/partd/health/published_versions.h"
 #include "lib/base/log.h"
-#include "lib/model/unknown_method.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

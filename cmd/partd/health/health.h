@@ -1,4 +1,5 @@
-// Health: runs the health monitor (lib/proto/health/monitor.h) and passes its verdict to the parts that act on it.
+// Health: runs the health monitor (cmd/partd/health/logic/monitor.h) and passes its verdict to the parts that act on
+// it.
 #pragma once
 
 #include "cmd/partd/cluster/membership.h"

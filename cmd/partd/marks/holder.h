@@ -1,13 +1,13 @@
-// Holder: pauses this server's leaders for the marks that are being taken (lib/proto/marks/hold.h). A table takes part
-// in one mark at a time.
+// Holder: pauses this server's leaders for the marks that are being taken (cmd/partd/marks/logic/hold.h). A table takes
+// part in one mark at a time.
 #pragma once
 
 #include <map>
 
 #include "cmd/partd/kept_scans.h"
+#include "cmd/partd/marks/logic/hold.h"
 #include "cmd/partd/tables.h"
 #include "cmd/partd/txn/participant.h"
-#include "lib/proto/marks/hold.h"
 
 namespace cantle::partd::marks {
 

@@ -1,15 +1,15 @@
 // Marks: the methods `mark`, `fence`, `mark.step` and `scan.keep`.
 //
-// The server that receives a request coordinates the mark (lib/proto/marks/taker.h), so a slow or distant client cannot
-// prolong the pause.
+// The server that receives a request coordinates the mark (cmd/partd/marks/logic/taker.h), so a slow or distant client
+// cannot prolong the pause.
 #pragma once
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/peers.h"
+#include "cmd/partd/health/logic/cluster_clock.h"
 #include "cmd/partd/marks/holder.h"
+#include "cmd/partd/marks/logic/taker.h"
 #include "cmd/partd/storage.h"
-#include "lib/proto/health/cluster_clock.h"
-#include "lib/proto/marks/taker.h"
 
 namespace cantle::partd::marks {
 

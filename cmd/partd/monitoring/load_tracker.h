@@ -8,7 +8,7 @@
 #include <unordered_map>
 
 #include "lib/metrics/scrape.h"
-#include "lib/model/load_messages.h"
+#include "lib/model/messages/load_messages.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::partd {

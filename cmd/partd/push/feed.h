@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "lib/proto/push/push_server.h"
+#include "cmd/partd/push/logic/push_server.h"
 
 namespace cantle::partd {
 

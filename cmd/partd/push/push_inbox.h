@@ -4,11 +4,11 @@
 #include <deque>
 #include <unordered_map>
 
+#include "cmd/partd/engine/engine.h"
 #include "cmd/partd/push/feed.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/rpc/server.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

@@ -4,9 +4,9 @@
 #include <unordered_map>
 
 #include "cmd/partd/cluster/peers.h"
+#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/health/logic/cluster_clock.h"
 #include "cmd/partd/push/feed.h"
-#include "lib/proto/health/cluster_clock.h"
-#include "lib/store/engine/engine.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd {

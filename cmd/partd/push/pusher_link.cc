@@ -1,7 +1,7 @@
 #include "cmd/partd/push/pusher_link.h"
 
+#include "cmd/partd/tombstones/logic/opening.h"
 #include "lib/base/log.h"
-#include "lib/proto/tombstones/opening.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 

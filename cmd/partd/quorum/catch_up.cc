@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "lib/base/log.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd::quorum {

@@ -7,7 +7,7 @@
 #include <span>
 #include <unordered_map>
 
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 
 namespace cantle::partd::quorum {
 

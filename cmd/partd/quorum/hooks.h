@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/model/client_messages.h"
 #include "lib/model/horizon.h"
-#include "lib/model/metadata.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/map/operation.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/client_request.h"
 

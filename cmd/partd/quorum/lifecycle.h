@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "cmd/partd/quorum/elections.h"
+#include "cmd/partd/election/elections.h"
 #include "cmd/partd/quorum/writes.h"
 
 namespace cantle::partd::quorum {

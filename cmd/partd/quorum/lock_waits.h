@@ -6,9 +6,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
-#include "lib/proto/quorum/quorum_judge.h"
 
 namespace cantle::partd::quorum {
 

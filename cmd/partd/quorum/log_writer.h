@@ -7,9 +7,9 @@
 #include <string>
 #include <unordered_map>
 
+#include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/replica_set.h"
 #include "lib/io/loop.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd::quorum {
 

@@ -12,11 +12,11 @@
 #include <utility>
 
 #include "cmd/partd/alive.h"
+#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "cmd/partd/quorum/transport.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/proto/quorum/copy_throttle.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd::quorum {
 

@@ -6,8 +6,8 @@
 #include <unordered_map>
 
 #include "cmd/partd/quorum/log_writer.h"
+#include "cmd/partd/quorum/logic/block_assembler.h"
 #include "cmd/partd/quorum/transport.h"
-#include "lib/proto/quorum/block_assembler.h"
 
 namespace cantle::partd::quorum {
 

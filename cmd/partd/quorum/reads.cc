@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/model/default_levels.h"
-#include "lib/store/engine/txn_entries.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::quorum {

@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 
+#include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/router.h"
-#include "lib/store/engine/engine.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd::quorum {

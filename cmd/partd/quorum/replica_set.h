@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/proto/quorum/quorum_replica.h"
+#include "cmd/partd/quorum/logic/quorum_replica.h"
 
 namespace cantle::partd::quorum {
 

@@ -12,10 +12,10 @@
 
 #include "cmd/partd/links.h"
 #include "cmd/partd/quorum/hooks.h"
+#include "cmd/partd/quorum/logic/quorum_tables.h"
 #include "cmd/partd/quorum/replica_set.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
-#include "lib/proto/quorum/quorum_tables.h"
 
 namespace cantle::partd::quorum {
 

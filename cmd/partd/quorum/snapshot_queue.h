@@ -9,11 +9,11 @@
 #include <list>
 #include <memory>
 
+#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "lib/io/timer.h"
-#include "lib/model/quorum_snapshot.h"
-#include "lib/proto/quorum/copy_throttle.h"
+#include "lib/model/messages/quorum_snapshot.h"
 #include "lib/rpc/server.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

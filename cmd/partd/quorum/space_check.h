@@ -2,8 +2,8 @@
 // would stay uncommitted and block the deletes after it.
 #pragma once
 
+#include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/hooks.h"
-#include "lib/store/engine/engine.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd::quorum {

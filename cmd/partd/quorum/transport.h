@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "cmd/partd/links.h"
+#include "cmd/partd/quorum/logic/quorum_tables.h"
 #include "cmd/partd/quorum/replica_set.h"
-#include "lib/proto/quorum/quorum_tables.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 

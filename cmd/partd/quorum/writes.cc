@@ -1,10 +1,10 @@
 #include "cmd/partd/quorum/writes.h"
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
-#include "lib/store/engine/txn_entries.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 

@@ -6,7 +6,7 @@
 //   perform(Reply)   the client is answered
 //
 // A write that gets no position at once is decoded again by admit_waiting(). Either way, writes are evaluated in log
-// order (lib/proto/quorum/quorum_judge.h).
+// order (cmd/partd/quorum/logic/quorum_judge.h).
 #pragma once
 
 #include <map>
@@ -17,8 +17,8 @@
 #include "cmd/partd/quorum/cold_writes.h"
 #include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/log_writer.h"
+#include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "cmd/partd/quorum/router.h"
-#include "lib/proto/quorum/quorum_judge.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd::quorum {

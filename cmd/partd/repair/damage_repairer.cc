@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/repair/logic/gap_repair.h"
 #include "lib/base/log.h"
-#include "lib/proto/repair/gap_repair.h"
 
 namespace cantle::partd {
 namespace {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cmd/partd/repair/damage_repairer.h"
-#include "lib/proto/repair/comparison.h"
+#include "cmd/partd/repair/logic/comparison.h"
 
 namespace cantle::partd {
 

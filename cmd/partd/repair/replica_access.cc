@@ -3,8 +3,8 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/push/logic/hlc.h"
 #include "lib/model/expiry.h"
-#include "lib/proto/push/hlc.h"
 #include "lib/proto/push/push_plan.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"

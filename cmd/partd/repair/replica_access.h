@@ -9,13 +9,13 @@
 #include <map>
 #include <memory>
 
+#include "cmd/partd/engine/engine.h"
 #include "cmd/partd/links.h"
+#include "cmd/partd/repair/logic/exchange.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/model/metadata.h"
-#include "lib/proto/repair/exchange.h"
+#include "lib/model/map/metadata.h"
 #include "lib/rpc/server.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

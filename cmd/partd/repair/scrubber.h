@@ -1,10 +1,10 @@
-// Scrubber checks every local replica in the background, page by page (lib/proto/repair/scrub_schedule.h).
+// Scrubber checks every local replica in the background, page by page (cmd/partd/repair/logic/scrub_schedule.h).
 //
 // Its position is kept in the file `scrub`. The file is not synced: if it is lost or damaged, the pass starts over.
 #pragma once
 
+#include "cmd/partd/repair/logic/scrub_schedule.h"
 #include "cmd/partd/repair/page_checker.h"
-#include "lib/proto/repair/scrub_schedule.h"
 
 namespace cantle::partd {
 

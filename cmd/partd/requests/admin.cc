@@ -1,9 +1,9 @@
 #include "cmd/partd/requests/admin.h"
 
+#include "cmd/partd/engine/log/log_report.h"
 #include "cmd/partd/requests/table_list.h"
+#include "lib/model/map/table_config.h"
 #include "lib/model/recovery.h"
-#include "lib/model/table_config.h"
-#include "lib/store/engine/log_report.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 

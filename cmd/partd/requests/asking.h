@@ -6,7 +6,7 @@
 
 #include "cmd/partd/push/feed.h"
 #include "lib/model/expiry.h"
-#include "lib/model/messages.h"
+#include "lib/model/messages/messages.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::partd {

@@ -1,10 +1,10 @@
 #include "cmd/partd/requests/gets.h"
 
+#include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/space/point.h"
-#include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

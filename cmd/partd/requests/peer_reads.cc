@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "lib/model/unknown_method.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

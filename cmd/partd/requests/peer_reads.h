@@ -14,7 +14,7 @@
 #include "cmd/partd/alive.h"
 #include "cmd/partd/links.h"
 #include "lib/io/loop.h"
-#include "lib/model/push_read_batch.h"
+#include "lib/model/messages/push_read_batch.h"
 
 namespace cantle::partd {
 

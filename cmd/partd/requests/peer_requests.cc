@@ -1,10 +1,10 @@
 #include "cmd/partd/requests/peer_requests.h"
 
+#include "cmd/partd/engine/digest_ranges.h"
+#include "cmd/partd/push/logic/hlc.h"
 #include "cmd/partd/requests/asking.h"
-#include "lib/model/push_read_batch.h"
+#include "lib/model/messages/push_read_batch.h"
 #include "lib/model/space/box.h"
-#include "lib/proto/push/hlc.h"
-#include "lib/store/engine/digest_ranges.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 

@@ -4,7 +4,7 @@
 #include "cmd/partd/alive.h"
 #include "cmd/partd/requests/scans.h"
 #include "cmd/partd/tombstones/horizon_guard.h"
-#include "lib/model/push_read_batch.h"
+#include "lib/model/messages/push_read_batch.h"
 
 namespace cantle::partd {
 

@@ -1,10 +1,10 @@
 #include "cmd/partd/requests/scans.h"
 
+#include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
 #include "lib/model/scan_filter.h"
-#include "lib/proto/quorum/quorum_read.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/requests/storage_requests.h"
 
-#include "lib/model/storage_messages.h"
+#include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

@@ -1,9 +1,9 @@
 // StorageRequests: the storage.* methods, and the index's part of the status reply.
 #pragma once
 
-#include "lib/model/client_messages.h"
+#include "cmd/partd/engine/engine.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/rpc/server.h"
-#include "lib/store/engine/engine.h"
 
 namespace cantle::partd {
 

@@ -2,7 +2,7 @@
 
 #include "lib/model/access/policy.h"
 #include "lib/model/expiry.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::partd {
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cmd/partd/tables.h"
-#include "lib/model/table_list.h"
+#include "lib/model/messages/table_list.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::partd {

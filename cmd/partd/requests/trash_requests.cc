@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "lib/store/index/trash_reader.h"
+#include "cmd/partd/engine/index/trash_reader.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/client_messages.h"
-#include "lib/model/metadata.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/messages/client_messages.h"
 
 namespace cantle::partd {
 

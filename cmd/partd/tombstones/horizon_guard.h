@@ -1,5 +1,5 @@
 // HorizonGuard: keeps deleted records from returning to push replicas after their tombstones were collected.
-// The rules are in lib/proto/tombstones/fence.h and opening.h.
+// The rules are in cmd/partd/tombstones/logic/fence.h and opening.h.
 #pragma once
 
 #include <map>
@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "cmd/partd/push/push_host.h"
-#include "lib/proto/tombstones/fence.h"
-#include "lib/proto/tombstones/opening.h"
+#include "cmd/partd/tombstones/logic/fence.h"
+#include "cmd/partd/tombstones/logic/opening.h"
 
 namespace cantle::partd {
 

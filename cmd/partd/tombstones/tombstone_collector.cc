@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 

@@ -9,7 +9,7 @@
 
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/tables.h"
-#include "lib/proto/tombstones/collection.h"
+#include "cmd/partd/tombstones/logic/collection.h"
 
 namespace cantle::partd {
 

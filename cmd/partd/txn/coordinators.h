@@ -1,12 +1,12 @@
 // Coordinators: serves `txn`. It routes each request to the leader of its home partition, and there runs attempts
-// (lib/proto/txn/coordinator.h) until one gives an answer or the deadline passes.
+// (cmd/partd/txn/logic/coordinator.h) until one gives an answer or the deadline passes.
 #pragma once
 
 #include <memory>
 
+#include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/resolver.h"
 #include "lib/coord/timers.h"
-#include "lib/proto/txn/coordinator.h"
 
 namespace cantle::partd::txn {
 

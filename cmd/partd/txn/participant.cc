@@ -4,8 +4,8 @@
 #include <map>
 #include <tuple>
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
-#include "lib/store/engine/txn_entries.h"
 
 namespace cantle::partd::txn {
 

@@ -1,4 +1,5 @@
-// Participant: runs the steps of transactions (lib/proto/txn/evaluate.h) on the partitions that this server leads.
+// Participant: runs the steps of transactions (cmd/partd/txn/logic/evaluate.h) on the partitions that this server
+// leads.
 #pragma once
 
 #include <functional>
@@ -10,7 +11,7 @@
 
 #include "cmd/partd/alive.h"
 #include "cmd/partd/quorum.h"
-#include "lib/proto/txn/evaluate.h"
+#include "cmd/partd/txn/logic/evaluate.h"
 
 namespace cantle::partd::txn {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "lib/store/engine/txn_entries.h"
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::txn {

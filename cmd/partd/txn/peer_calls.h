@@ -1,4 +1,4 @@
-// PeerCalls: both ends of the requests between a transaction's partitions (lib/model/txn_peer_messages.h).
+// PeerCalls: both ends of the requests between a transaction's partitions (lib/model/messages/txn_peer_messages.h).
 //
 // A call enters this server's own handler, which forwards it to the partition's leader like a client's request.
 // If this server may not reach the leader, the call goes through another replica.

@@ -1,6 +1,6 @@
 #include "cmd/partd/txn/resolver.h"
 
-#include "lib/store/engine/txn_entries.h"
+#include "cmd/partd/engine/log/txn_entries.h"
 
 namespace cantle::partd::txn {
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/watch/feeds.h"
 
-#include "lib/model/buckets.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/space/point.h"
 #include "lib/wire/block.h"
 

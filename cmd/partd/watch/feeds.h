@@ -14,7 +14,7 @@
 #include <set>
 
 #include "lib/base/time.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::partd::watch {
 

@@ -1,7 +1,7 @@
 #include "cmd/partd/watch/range_reader.h"
 
 #include "lib/model/key_mapping.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/table_config.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd::watch {

@@ -6,12 +6,12 @@
 #pragma once
 
 #include "cmd/partd/alive.h"
+#include "cmd/partd/engine/log/change_log.h"
+#include "cmd/partd/push/logic/push_server.h"
 #include "cmd/partd/storage.h"
 #include "cmd/partd/watch/feeds.h"
 #include "cmd/partd/watch/rollback_check.h"
-#include "lib/model/watch_messages.h"
-#include "lib/proto/push/push_server.h"
-#include "lib/store/engine/change_log.h"
+#include "lib/model/messages/watch_messages.h"
 
 namespace cantle::partd::watch {
 

@@ -18,7 +18,7 @@
 #include "cmd/partd/storage.h"
 #include "lib/coord/dir_marker.h"
 #include "lib/coord/watch_history.h"
-#include "lib/model/watch_messages.h"
+#include "lib/model/messages/watch_messages.h"
 
 namespace cantle::partd::watch {
 

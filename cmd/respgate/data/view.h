@@ -14,7 +14,7 @@
 
 #include "cmd/respgate/data/value.h"
 #include "lib/base/random.h"
-#include "lib/model/txn_messages.h"
+#include "lib/model/messages/txn_messages.h"
 
 namespace cantle::respgate {
 

@@ -6,7 +6,7 @@
 #include "lib/base/newer_format.h"
 #include "lib/daemon/output_file.h"
 #include "lib/meta/file_store.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"
 #include "lib/wire/codec.h"

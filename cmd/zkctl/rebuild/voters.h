@@ -8,7 +8,7 @@
 #include <functional>
 #include <optional>
 
-#include "lib/model/partition.h"
+#include "lib/model/map/partition.h"
 #include "lib/model/quorum.h"
 
 namespace cantle::rebuild {

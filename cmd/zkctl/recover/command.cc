@@ -23,7 +23,7 @@
 #include "lib/client/rebalancer.h"
 #include "lib/coord/watch_history.h"
 #include "lib/daemon/duration.h"
-#include "lib/model/md_restore.h"
+#include "lib/model/messages/md_restore.h"
 #include "lib/route/goals.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"

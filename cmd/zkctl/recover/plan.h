@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/operation.h"
-#include "lib/proto/quorum/quorum_recovery.h"
+#include "cmd/zkctl/recover/logic/quorum_recovery.h"
+#include "lib/model/map/operation.h"
 #include "lib/route/place.h"
 
 namespace cantle::recovery {

@@ -1,7 +1,7 @@
 #include <deque>
 
 #include "cmd/zkctl/security/commands.h"
-#include "lib/coord/zk_session.h"
+#include "lib/coord/zookeeper/zk_session.h"
 #include "lib/daemon/access/access_control.h"
 
 namespace cantle::zkctl {

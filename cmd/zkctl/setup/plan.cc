@@ -7,7 +7,7 @@
 #include "cmd/zkctl/setup/certificates.h"
 #include "lib/base/printable.h"
 #include "lib/coord/layout.h"
-#include "lib/coord/zk_hosts.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/sockets.h"
 #include "lib/io/address.h"
 

@@ -7,9 +7,9 @@
 #include "cmd/zkctl/undrop/trash.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/printable.h"
-#include "lib/client/md_maps.h"
+#include "lib/client/metadata/md_maps.h"
 #include "lib/daemon/duration.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 #include "lib/route/goals.h"
 
 namespace cantle::zkctl::undrop {

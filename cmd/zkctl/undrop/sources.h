@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "lib/coord/dropped_table.h"
-#include "lib/model/trash_messages.h"
+#include "lib/model/messages/trash_messages.h"
 
 namespace cantle::zkctl::undrop {
 

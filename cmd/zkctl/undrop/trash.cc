@@ -6,7 +6,7 @@
 
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
-#include "lib/model/storage_messages.h"
+#include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl::undrop {

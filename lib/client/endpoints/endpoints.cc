@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "lib/io/loop.h"
-#include "lib/model/unknown_method.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 

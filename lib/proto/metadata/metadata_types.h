@@ -10,8 +10,8 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
-#include "lib/model/metadata.h"
-#include "lib/model/table_config.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/map/table_config.h"
 
 namespace cantle::proto {
 

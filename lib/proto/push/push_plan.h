@@ -24,8 +24,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/client_messages.h"
-#include "lib/model/metadata.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::proto::push {
 

@@ -32,8 +32,8 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
-#include "lib/model/metadata.h"
-#include "lib/model/operation.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/map/operation.h"
 #include "lib/model/quorum.h"
 
 namespace cantle::proto {

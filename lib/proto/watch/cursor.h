@@ -4,7 +4,7 @@
 // cursors, so a change to the fields needs a new format byte.
 #pragma once
 
-#include "lib/model/watch_messages.h"
+#include "lib/model/messages/watch_messages.h"
 
 namespace cantle::proto::watch {
 

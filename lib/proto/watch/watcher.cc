@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/unknown_method.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
-#include "lib/model/unknown_method.h"
 #include "lib/proto/watch/cursor.h"
 
 namespace cantle::proto::watch {

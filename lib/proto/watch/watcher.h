@@ -16,9 +16,9 @@
 #include <map>
 #include <set>
 
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
+#include "lib/model/messages/watch_messages.h"
 #include "lib/model/watch_event.h"
-#include "lib/model/watch_messages.h"
 
 namespace cantle::proto::watch {
 

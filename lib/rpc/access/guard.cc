@@ -2,7 +2,7 @@
 
 #include "lib/base/printable.h"
 #include "lib/model/access/rules.h"
-#include "lib/model/txn_messages.h"
+#include "lib/model/messages/txn_messages.h"
 #include "lib/rpc/access/params.h"
 #include "lib/wire/codec.h"
 

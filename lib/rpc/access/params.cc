@@ -1,11 +1,11 @@
 #include "lib/rpc/access/params.h"
 
-#include "lib/model/client_messages.h"
 #include "lib/model/local.h"
-#include "lib/model/mark_messages.h"
-#include "lib/model/md_messages.h"
-#include "lib/model/repair_messages.h"
-#include "lib/model/storage_messages.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/mark_messages.h"
+#include "lib/model/messages/md_messages.h"
+#include "lib/model/messages/repair_messages.h"
+#include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 

@@ -8,7 +8,7 @@
 #include "lib/base/log.h"
 #include "lib/base/newer_format.h"
 #include "lib/base/testing.h"
-#include "lib/model/metadata.h"
+#include "lib/model/map/metadata.h"
 #include "lib/store/disk/position.h"
 
 namespace cantle::store {

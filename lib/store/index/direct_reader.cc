@@ -6,7 +6,7 @@
 #include "lib/base/check.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/index/content.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/scan.h"
 #include "lib/wire/block.h"

@@ -4,7 +4,7 @@
 
 #include "lib/base/check.h"
 #include "lib/store/index/checked_index.h"
-#include "lib/store/index/run_index.h"
+#include "lib/store/index/runs/run_index.h"
 
 namespace cantle::store {
 namespace {

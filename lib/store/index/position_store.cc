@@ -6,7 +6,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/store/disk/position.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::store {

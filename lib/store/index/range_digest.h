@@ -9,7 +9,7 @@
 
 #include <vector>
 
-#include "lib/model/messages.h"
+#include "lib/model/messages/messages.h"
 
 namespace cantle::store {
 

@@ -17,7 +17,7 @@
 #include "lib/model/horizon.h"
 #include "lib/model/ids.h"
 #include "lib/model/quorum.h"
-#include "lib/model/quorum_snapshot.h"
+#include "lib/model/messages/quorum_snapshot.h"
 #include "lib/model/series.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/position.h"

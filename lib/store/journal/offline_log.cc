@@ -5,7 +5,7 @@
 
 #include "lib/store/disk/live_page.h"
 #include "lib/store/disk/root.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/quorum_log.h"
 #include "lib/wire/block.h"

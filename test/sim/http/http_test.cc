@@ -10,7 +10,7 @@
 #include "cmd/httpgate/gateway.h"
 #include "lib/base/check.h"
 #include "test/sim/io/socket.h"
-#include "test/sim/quorum_world.h"
+#include "test/sim/quorum/quorum_world.h"
 
 namespace cantle::sim {
 namespace {

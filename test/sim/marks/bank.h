@@ -1,8 +1,8 @@
 // A workload of transfers among the accounts k0 to k5 of two tables. The accounts always add up to 0.
 #pragma once
 
-#include "lib/model/txn_messages.h"
-#include "test/sim/quorum_world.h"
+#include "lib/model/messages/txn_messages.h"
+#include "test/sim/quorum/quorum_world.h"
 
 namespace cantle::sim {
 

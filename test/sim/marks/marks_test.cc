@@ -7,9 +7,9 @@
 
 #include <deque>
 
+#include "cmd/partc/backup/logic/positions.h"
 #include "lib/model/fence.h"
 #include "lib/model/key_mapping.h"
-#include "lib/proto/marks/positions.h"
 #include "lib/proto/watch/watcher.h"
 #include "test/sim/marks/bank.h"
 #include "test/sim/rpc.h"

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/txn_messages.h"
-#include "test/sim/quorum_world.h"
+#include "lib/model/messages/txn_messages.h"
+#include "test/sim/quorum/quorum_world.h"
 #include "test/sim/rpc.h"
 #include "test/support/serializable.h"
 

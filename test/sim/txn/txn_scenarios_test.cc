@@ -6,8 +6,8 @@
 #include <memory>
 #include <optional>
 
-#include "lib/model/txn_peer_messages.h"
-#include "test/sim/quorum_observer.h"
+#include "lib/model/messages/txn_peer_messages.h"
+#include "test/sim/quorum/quorum_observer.h"
 #include "test/sim/txn/txn_clients.h"
 
 namespace cantle::sim {

@@ -12,7 +12,7 @@
 #include "lib/client/await.h"
 #include "lib/client/client.h"
 #include "lib/io/loop.h"
-#include "lib/model/txn_messages.h"
+#include "lib/model/messages/txn_messages.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 

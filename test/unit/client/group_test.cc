@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/proto/reshape/auto_split.h"
-#include "lib/proto/reshape/move_batch.h"
+#include "cmd/mdserver/meta/logic/move_batch.h"
+#include "cmd/splitter/logic/auto_split.h"
 #include "lib/route/goals.h"
 #include "test/support/bucket_table.h"
 

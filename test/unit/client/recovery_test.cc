@@ -8,10 +8,10 @@
 #include "cmd/partc/backup/segment.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/state.h"
+#include "cmd/partd/marks/logic/hold.h"
+#include "cmd/partd/marks/logic/taker.h"
 #include "lib/model/fence.h"
 #include "lib/model/restore_marker.h"
-#include "lib/proto/marks/hold.h"
-#include "lib/proto/marks/taker.h"
 
 namespace cantle::backup {
 namespace {

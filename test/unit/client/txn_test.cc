@@ -2,7 +2,7 @@
 #include <vector>
 
 #include "lib/client/client.h"
-#include "lib/model/txn_messages.h"
+#include "lib/model/messages/txn_messages.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

@@ -1,4 +1,4 @@
-#include "lib/coord/zk_hosts.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "lib/base/bytes.h"
-#include "lib/model/buckets.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/scan_filter.h"
 #include "test/support/bucket_table.h"
 

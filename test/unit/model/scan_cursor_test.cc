@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 
 namespace cantle::model {
 namespace {

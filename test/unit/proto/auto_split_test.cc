@@ -1,4 +1,4 @@
-#include "lib/proto/reshape/auto_split.h"
+#include "cmd/splitter/logic/auto_split.h"
 
 #include <gtest/gtest.h>
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/operation.h"
+#include "lib/model/map/operation.h"
 #include "lib/proto/reshape/driver.h"
 
 namespace cantle::proto::test {

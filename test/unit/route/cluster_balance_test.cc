@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/route/watch.h"
+#include "cmd/routegen/logic/watch.h"
 #include "test/unit/route/cluster.h"
 
 namespace cantle::route {

@@ -1,4 +1,4 @@
-#include "lib/route/watch.h"
+#include "cmd/routegen/logic/watch.h"
 
 #include <gtest/gtest.h>
 

@@ -1,8 +1,8 @@
 // Group commit and range digests.
 #include <gtest/gtest.h>
 
-#include "lib/store/engine/digest_ranges.h"
-#include "lib/store/index/txn_group.h"
+#include "cmd/partd/engine/digest_ranges.h"
+#include "cmd/partd/engine/index/txn_group.h"
 #include "test/unit/store/engine_fixture.h"
 
 namespace cantle::store {

@@ -1,5 +1,5 @@
 // The history that watches read from a quorum replica that has left this server.
-#include "lib/store/engine/change_log.h"
+#include "cmd/partd/engine/log/change_log.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/store/index/direct_io.h"
+#include "lib/store/index/lmdb/direct_io.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -7,7 +7,7 @@
 
 #include <cstdlib>
 
-#include "lib/store/index/page_probe.h"
+#include "lib/store/index/lmdb/page_probe.h"
 
 namespace cantle::store {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "lib/store/disk/live_page.h"
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 #include "lib/store/index/mem_index.h"
 #include "lib/wire/block.h"
 #include "test/unit/store/mem_disk.h"

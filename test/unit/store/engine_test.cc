@@ -1,4 +1,4 @@
-#include "lib/store/engine/engine.h"
+#include "cmd/partd/engine/engine.h"
 
 #include <gtest/gtest.h>
 

@@ -14,7 +14,7 @@
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
 #include "lib/store/disk/root.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/mem_index.h"
 #include "lib/store/index/position_store.h"
 #include "test/unit/store/engine_fixture.h"

@@ -10,7 +10,7 @@
 #include <random>
 
 #include "lib/store/index/content.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/row_checksum.h"
 #include "lib/store/index/suspect.h"
 #include "test/unit/store/engine_fixture.h"

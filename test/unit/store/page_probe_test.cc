@@ -6,7 +6,7 @@
 
 #include <filesystem>
 
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 
 namespace cantle::store {
 namespace {

@@ -1,4 +1,4 @@
-#include "lib/store/index/prefetcher.h"
+#include "lib/store/index/lmdb/prefetcher.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
-// Records that were read (lib/store/index/record_cache.h): never another than was last given, in bounded memory, and what the
+// Records that were read (cmd/partd/engine/index/record_cache.h): never another than was last given, in bounded memory, and what the
 // engine makes of them.
-#include "lib/store/index/record_cache.h"
+#include "cmd/partd/engine/index/record_cache.h"
 
 #include <gtest/gtest.h>
 

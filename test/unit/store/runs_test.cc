@@ -4,10 +4,10 @@
 #include <filesystem>
 #include <random>
 
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
-#include "lib/store/index/run_format.h"
-#include "lib/store/index/run_list.h"
+#include "lib/store/index/runs/run_format.h"
+#include "lib/store/index/runs/run_list.h"
 #include "test/unit/store/engine_fixture.h"
 
 namespace cantle::store::sorted_runs {

@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "lib/store/index/direct_reader.h"
-#include "lib/store/index/lmdb_index.h"
+#include "lib/store/index/lmdb/lmdb_index.h"
 #include "test/unit/store/mini_loop.h"
 #include "test/unit/store/quorum_fixture.h"
 

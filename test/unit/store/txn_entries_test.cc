@@ -1,11 +1,11 @@
 // Locks and decisions in the store: they follow the visible LSN, and survive restarts, splits and snapshots.
-#include "lib/store/engine/txn_entries.h"
+#include "cmd/partd/engine/log/txn_entries.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "lib/store/index/txn_rows.h"
+#include "cmd/partd/engine/index/txn_rows.h"
 #include "test/unit/store/quorum_fixture.h"
 
 namespace cantle::store {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/model/client_messages.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::wire {

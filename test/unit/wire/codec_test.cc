@@ -5,7 +5,7 @@
 
 #include "lib/base/random.h"
 #include "lib/model/fields.h"
-#include "lib/model/messages.h"
+#include "lib/model/messages/messages.h"
 #include "lib/model/quorum.h"
 
 namespace cantle::wire {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/model/validate.h"
+#include "lib/model/map/validate.h"
 #include "lib/wire/metadata_nodes.h"
 #include "test/support/random_table.h"
 

@@ -5,7 +5,7 @@
 #include <limits>
 
 #include "lib/base/random.h"
-#include "lib/model/pipe.h"
+#include "lib/model/messages/pipe.h"
 #include "lib/model/quorum.h"
 #include "lib/model/record.h"
 #include "lib/wire/block.h"

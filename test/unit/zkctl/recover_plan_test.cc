@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/zkctl/recover/plan.h"
-#include "lib/proto/reshape/move_batch.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::recovery {

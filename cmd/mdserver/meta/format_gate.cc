@@ -1,0 +1,93 @@
+#include "cmd/mdserver/meta/format_gate.h"
+
+#include "cmd/mdserver/meta/hint.h"
+#include "lib/base/log.h"
+
+namespace cantle::meta {
+namespace {
+constexpr base::Duration kFormatPoll = std::chrono::seconds(5);
+}
+
+FormatGate::FormatGate(coord::Session& session, coord::Layout layout, coord::Timers& timers)
+    : session_(session), layout_(std::move(layout)), timers_(timers) {}
+
+void FormatGate::start(std::function<void(const coord::Format&)> on_format) {
+  on_format_ = std::move(on_format);
+  poll();
+}
+
+void FormatGate::require(uint32_t format, Done done) {
+  auto surveyed = [this, alive = std::weak_ptr(alive_), format,
+                   done = std::move(done)](const base::Result<coord::FormatSurvey>& survey) {
+    if (alive.expired()) return;
+    if (!survey) return done(base::fail(survey.error()));
+    auto supported = coord::check_format(*survey, format);
+    if (!supported || survey->cluster.format >= format) return done(std::move(supported));
+    record(*survey, format, done);
+  };
+  coord::read_format_survey(session_, layout_, std::move(surveyed));
+}
+
+void FormatGate::poll() {
+  refresh();
+  timers_.after(kFormatPoll, [this, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) poll();
+  });
+}
+
+void FormatGate::refresh() {
+  read_again_ = std::exchange(reading_, true);
+  if (read_again_) return;
+  const std::weak_ptr alive(alive_);
+  const auto disarm_on_error = [alive](bool& armed) {
+    return [alive, flag = &armed](const auto& result) {
+      if (!alive.expired() && !result) *flag = false;
+    };
+  };
+  if (auto watch = hint_watch(versions_armed_, alive_, [this] { refresh(); }))
+    session_.children(layout_.versions(), std::move(watch), disarm_on_error(versions_armed_));
+  if (auto watch = hint_watch(format_armed_, alive_, [this] { refresh(); }))
+    session_.get(layout_.format(), std::move(watch), disarm_on_error(format_armed_));
+  coord::read_format_survey(session_, layout_, [this, alive](const base::Result<coord::FormatSurvey>& survey) {
+    if (alive.expired()) return;
+    reading_ = false;
+    if (survey) {
+      on_format_(survey->cluster);
+      record(*survey, survey->cluster.format, [](const base::Status&) {});
+      fence_outdated(*survey);
+    }
+    if (read_again_) refresh();
+  });
+}
+
+void FormatGate::record(const coord::FormatSurvey& survey, uint32_t format, Done done) {
+  const auto next = coord::updated_format(survey, format);
+  if (next == survey.cluster) return done(base::ok());
+  const bool raises = next.format > survey.cluster.format;
+  session_.set(layout_.format(), coord::format_text(next), survey.cluster_version,
+               [raises, format, done = std::move(done)](const base::Result<coord::Stat>& set) {
+                 // Whatever became of this write, the caller's change has not started and can be retried.
+                 if (!set)
+                   return done(base::fail(base::Code::unavailable, "updating the cluster format: " + set.error().text));
+                 if (raises) base::log(base::Level::notice, "format-raised", {{"format", format}});
+                 done(base::ok());
+               });
+}
+
+void FormatGate::fence_outdated(const coord::FormatSurvey& survey) {
+  const auto logged = std::exchange(outdated_, {});
+  for (const auto& [id, server] : survey.servers) {
+    if (!server.version || server.version->format_max >= survey.cluster.format) continue;
+    outdated_.insert(id);
+    if (!logged.contains(id))
+      base::log(base::Level::error, "server-outdated",
+                {{"server", id.name}, {"supports", server.version->format_max}, {"cluster", survey.cluster.format}});
+    if (!server.info || server.info->role != coord::Role::partd || server.info->drain || server.info->dead) continue;
+    auto info = *server.info;
+    info.drain = true;
+    // The next poll repeats a failed write.
+    session_.set(layout_.info(id), coord::info_text(info), server.info_version, [](const auto&) {});
+  }
+}
+
+}  // namespace cantle::meta

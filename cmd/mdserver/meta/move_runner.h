@@ -1,0 +1,57 @@
+// MoveRunner: runs all moves of one table on its first live metadata server. Each round reads the coordination
+// service and commits what proto::next_move_batch() decides, in one transaction.
+//
+// A round starts after a commit, a new map, a notification from a leader or a new `observed` value. A slow timer
+// covers lost watches. Two runners for one table are safe: the loser's transaction is refused.
+//
+// Threads: the loop's. Ownership: host and agent outlive it.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/mdserver/meta/logic/move_batch.h"
+#include "cmd/mdserver/meta/table_agent.h"
+#include "lib/coord/watch_set.h"
+
+namespace cantle::meta {
+
+// A tool that drives its own move creates the task just after committing REPLACE.
+constexpr base::Duration kTaskGrace = std::chrono::milliseconds(200);
+
+class MoveRunner {
+ public:
+  MoveRunner(Host& host, TableAgent& agent) : host_(host), agent_(agent) {}
+  MoveRunner(const MoveRunner&) = delete;
+  MoveRunner& operator=(const MoveRunner&) = delete;
+
+  // Call every kAgentTick. Notifications between two ticks share one round.
+  void tick();
+  // What the first `limit` moves were waiting for in the last round, by operation ID.
+  std::map<std::string, std::string> waiting(size_t limit) const;
+
+ private:
+  template <class Fn>
+  auto in_round(Fn fn);
+  void read_nodes();
+  void read_tasks();
+  void skip_driven(const std::vector<std::string>& tasks);
+  void read_progress();
+  void commit();
+  void retry(const base::Error& error);
+  base::Instant now() { return host_.timers().now(); }
+
+  Host& host_;
+  TableAgent& agent_;
+  std::shared_ptr<proto::MoveView> round_;  // null between rounds; late answers to an earlier round are dropped
+  proto::MoveView last_;                    // of the last round that read everything
+  model::TxnId seen_;                       // the map of the last round
+  bool pending_ = false;                    // that map has moves or goals
+  base::Instant next_round_, round_deadline_, committed_at_;
+  std::map<model::AttemptId, base::Instant> first_seen_;
+  coord::WatchSet watches_{[this] { next_round_ = {}; }};
+};
+
+}  // namespace cantle::meta

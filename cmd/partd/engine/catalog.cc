@@ -1,0 +1,173 @@
+#include "cmd/partd/engine/catalog.h"
+
+#include <algorithm>
+
+#include "lib/store/index/checked_index.h"
+
+namespace cantle::store {
+
+using base::Code;
+using base::ok;
+
+base::Status Catalog::open_index(RecoveryReport& report) {
+  const auto attempt = [this]() -> base::Status {
+    TRY_ASSIGN(auto opened, env_.indexes.open());
+    index_ = std::move(opened);
+    return load_rows();
+  };
+  auto first = attempt();
+  if (!first && first.error().code != Code::corrupt) return first;
+  if (!first) {
+    index_.reset();
+    live_.clear();
+    others_.clear();
+    extents_.clear();
+    quorum_logs_ = 0;
+    index_applied_ = {};
+    report.index_rebuilt = true;
+    report.index_reason = first.error().text;
+    TRY(env_.indexes.set_aside(first.error().text));
+    TRY(attempt());
+  }
+  return ok();
+}
+
+// Opens it and judges it: damaged, foreign, or fine. A reason: it is to be set aside.
+base::Status Catalog::load_rows() {
+  auto reader = index_->reader();
+  TRY(reader->renew());
+  TRY_ASSIGN(const auto meta, read_meta(*reader));
+  TRY(txn_entries_.load(*reader));
+  if (!meta) return ok();
+  if (meta->server != env_.identity.server.name || meta->cluster != env_.identity.cluster)
+    return base::fail(Code::corrupt, "the index belongs to server '" + meta->server + "' of another data directory");
+  if (meta->rebuilding) return base::fail(Code::corrupt, "the index was being rebuilt when the server stopped");
+  TRY_ASSIGN(const auto rows, read_tenures(*reader));
+  TRY_ASSIGN(const auto pieces, read_extents(*reader));
+  {
+    TRY_ASSIGN(const auto cursor, reader->cursor(Db::series));
+    TRY_ASSIGN(const auto first, cursor->seek(""));
+    had_series_ = first.has_value();
+  }
+  index_applied_ = meta->applied;
+  highest_ = std::max(highest_, meta->highest);
+  for (const auto& [extent, row] : pieces) extents_[extent] = row;
+  for (const auto& row : rows) {
+    if (row.tombstones) raise_highest(row.tombstones->floor);
+    if (row.state != RowState::live) {
+      others_[{row.partition, row.assignment}] = row;
+      continue;
+    }
+    auto log = std::make_shared<Log>();
+    log->row = row;
+    begin_log(*log);
+    live_[row.partition] = std::move(log);
+  }
+  count_quorum_logs();
+  return ok();
+}
+
+base::Status Catalog::create_meta(bool rebuilding) {
+  MetaRow meta;
+  meta.server = env_.identity.server.name;
+  meta.cluster = env_.identity.cluster;
+  meta.incarnation = env_.identity.incarnation;
+  meta.applied = index_applied_ = kBeginning;
+  meta.rebuilding = rebuilding;
+  TRY_ASSIGN(auto txn, index_->begin());
+  TRY(write_meta(*txn, meta));
+  if (env_.identity.format >= kChecksumClusterFormat) TRY(txn->add_checksums(UINT32_MAX));
+  return txn->commit();
+}
+
+Log* Catalog::find_log(const model::PartitionId& partition) const {
+  const auto it = live_.find(partition);
+  return it == live_.end() ? nullptr : it->second.get();
+}
+
+TenureRow* Catalog::find_row(const TenureId& id) {
+  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return &log->row;
+  const auto it = others_.find(id);
+  return it == others_.end() ? nullptr : &it->second;
+}
+
+base::Result<const Log*> Catalog::readable(const model::PartitionId& partition) const {
+  const Log* log = find_log(partition);
+  if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
+  return log;
+}
+
+base::Result<Log*> Catalog::quorum_log_of(const model::PartitionId& partition) const {
+  Log* log = find_log(partition);
+  if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
+  if (!log->quorum) return base::fail(Code::invalid, "the partition does not belong to a quorum table");
+  return log;
+}
+
+Done Catalog::unbusy(const model::PartitionId& partition, Done done) {
+  return [this, partition, done = std::move(done)](const base::Status& s) {
+    busy_.erase(partition);
+    if (done) done(s);
+  };
+}
+
+// Stores a row that is not live, and removes its log if it had one.
+void Catalog::put_other(TenureRow row) {
+  const TenureId id{row.partition, row.assignment};
+  if (const Log* log = find_log(id.partition); log != nullptr && log->id() == id) {
+    if (log->quorum && quorum_logs_ > 0) quorum_logs_--;
+    // The row lags behind the log, and ChangeLog reads the log of a partition that has ended.
+    if (log->quorum && row.quorum && !row.children.empty()) row.quorum->epochs = log->quorum->epochs.starts();
+    live_.erase(id.partition);
+  }
+  others_[id] = std::move(row);
+}
+
+void Catalog::update_extent(model::ExtentId extent, ExtentRow row) {
+  if (row.pieces.empty())
+    extents_.erase(extent);
+  else
+    extents_[extent] = std::move(row);
+}
+
+void Catalog::update_extents(const std::map<model::ExtentId, ExtentRow>& changed) {
+  for (const auto& [extent, row] : changed) update_extent(extent, row);
+}
+
+void Catalog::reassign_pieces(const TenureId& from, const TenureRow& to) {
+  for (const auto& part : to.parts)
+    for (auto& piece : extents_[part.extent].pieces)
+      if (piece.partition == from.partition && piece.assignment == from.assignment) piece.assignment = to.assignment;
+}
+
+void Catalog::count_quorum_logs() {
+  quorum_logs_ = static_cast<size_t>(
+      std::count_if(live_.begin(), live_.end(), [](const auto& l) { return l.second->quorum != nullptr; }));
+}
+
+void Catalog::job_applied(const ApplyJob& done) {
+  index_applied_ = std::max(index_applied_, done.pending().upto);
+  points_applied(done.pending());
+  update_extents(done.changed());
+  for (const auto& reshape : done.pending().reshapes) reshape_applied(reshape);
+  rows_applied(done.pending());
+}
+
+void Catalog::points_applied(const Pending& half) {
+  for (const auto& [partition, point] : half.points)
+    if (Log* log = find_log(partition); log != nullptr && is_of(point, log->row) && point.at.lsn > log->row.applied.lsn)
+      log->row.applied = point.at;
+}
+
+void Catalog::rows_applied(const Pending& half) {
+  for (const auto& [partition, row] : half.rows)
+    if (Log* log = find_log(partition); log != nullptr && log->quorum && log->quorum->begins == row.begins)
+      log->row.quorum = row;
+}
+
+void Catalog::reshape_applied(const Reshape& reshape) {
+  for (const auto& made : made_by(reshape))
+    if (Log* log = find_log(made)) log->indexed = true;
+}
+
+}  // namespace cantle::store

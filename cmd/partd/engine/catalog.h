@@ -1,0 +1,72 @@
+// Catalog: the open index and the in-memory copy of its replica and extent rows.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <unordered_map>
+
+#include "cmd/partd/engine/environment.h"
+#include "cmd/partd/engine/index/apply.h"
+#include "cmd/partd/engine/log/replica_log.h"
+#include "cmd/partd/engine/log/txn_entries.h"
+
+namespace cantle::store {
+
+constexpr JournalPosition kBeginning{1, 0, 1};
+
+class Catalog {
+ public:
+  explicit Catalog(const Environment& env) : env_(env) {}
+
+  base::Status open_index(RecoveryReport& report);
+  base::Status create_meta(bool rebuilding);
+  Log* find_log(const model::PartitionId& partition) const;
+  TenureRow* find_row(const TenureId& id);
+  base::Result<const Log*> readable(const model::PartitionId& partition) const;
+  base::Result<Log*> quorum_log_of(const model::PartitionId& partition) const;
+  Done unbusy(const model::PartitionId& partition, Done done);
+  void put_other(TenureRow row);
+  void update_extent(model::ExtentId extent, ExtentRow row);
+  void update_extents(const std::map<model::ExtentId, ExtentRow>& changed);
+  void reassign_pieces(const TenureId& from, const TenureRow& to);
+  void count_quorum_logs();
+  void job_applied(const ApplyJob& done);
+  void add_log(const std::shared_ptr<Log>& log) { live_[log->row.partition] = log; }
+  void erase_other(const TenureId& id) { others_.erase(id); }
+  bool mark_busy(const model::PartitionId& partition) { return busy_.insert(partition).second; }
+  void raise_highest(const model::Version& version) { highest_ = std::max(highest_, version); }
+
+  const std::shared_ptr<Index>& index() const { return index_; }
+  const std::unordered_map<model::PartitionId, std::shared_ptr<Log>>& live() const { return live_; }
+  const std::map<TenureId, TenureRow>& others() const { return others_; }
+  const std::map<model::ExtentId, ExtentRow>& extents() const { return extents_; }
+  const std::set<model::PartitionId>& busy() const { return busy_; }
+  size_t quorum_logs() const { return quorum_logs_; }
+  const model::Version& highest() const { return highest_; }
+  const JournalPosition& index_applied() const { return index_applied_; }
+  bool had_series() const { return had_series_; }
+  TxnEntries& txn_entries() { return txn_entries_; }
+
+ private:
+  base::Status load_rows();
+  void points_applied(const Pending& half);
+  void rows_applied(const Pending& half);
+  void reshape_applied(const Reshape& reshape);
+
+  const Environment& env_;
+
+  std::shared_ptr<Index> index_;
+  std::unordered_map<model::PartitionId, std::shared_ptr<Log>> live_;
+  std::map<TenureId, TenureRow> others_;          // aside, trash, ended
+  std::map<model::ExtentId, ExtentRow> extents_;  // as of the last apply
+  std::set<model::PartitionId> busy_;             // a create, retag, … of it is under way
+  size_t quorum_logs_ = 0;                        // of `live_`
+  model::Version highest_;
+  JournalPosition index_applied_;  // as the index's meta row says
+  bool had_series_ = false;        // when the index was opened
+  TxnEntries txn_entries_{*this};
+};
+
+}  // namespace cantle::store

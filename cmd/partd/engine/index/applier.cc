@@ -1,0 +1,163 @@
+#include "cmd/partd/engine/index/applier.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "lib/base/check.h"
+
+namespace cantle::store {
+
+using base::Code;
+using base::ok;
+
+namespace {
+
+constexpr base::Duration kStreamPause = std::chrono::milliseconds(100);  // without a block: the stream has ended
+constexpr base::Duration kApplyGapMax = std::chrono::seconds(10);
+
+}  // namespace
+
+void Applier::maybe_seal() {
+  if (health_.failed() || memtable_.overlay().sealed() || (memtable_.pending().empty() && !tails_.rows_due())) return;
+  const bool full = memtable_.pending().empty() || memtable_.active_bytes() >= env_.config.overlay_bytes / 2 ||
+                    memtable_.backlog() >= backlog_max() / 2;
+  // Under load each round is at least as long as the one before took: larger halves rewrite fewer pages for a record.
+  const auto now = env_.clock.now();
+  const bool old = now - memtable_.active_since() >= env_.config.overlay_age &&
+                   now - apply_ended_ >= std::min(apply_took_, kApplyGapMax);
+  const bool asked = !drains_.empty() && drains_.front().mark > sealed_n_ && drains_.front().mark <= queue_.durable_n();
+  if (full || old || asked) seal();
+}
+
+// On a full disk, a delete must free its record's space at once, which only a write to the tree does.
+RunUse Applier::run_use() const {
+  if (!runs_enabled_ || health_.wants_space() || health_.index_full()) return RunUse::none;
+  if (env_.config.runs_from == 0) return RunUse::all;
+  return health_.index_space().file_bytes >= env_.config.runs_from ? RunUse::scattered : RunUse::none;
+}
+
+void Applier::seal() {
+  sealed_n_ = queue_.durable_n();
+  apply_began_ = env_.clock.now();
+  tails_.gather_rows();
+  memtable_.begin_job(run_use());
+  job_records_ = 0;
+  run_apply();
+}
+
+void Applier::run_apply() {
+  CHECK(memtable_.job() && !job_running_);
+  index_writer_.close_group();
+  job_running_ = true;
+  job_waits_ = false;
+  auto result = std::make_shared<base::Result<bool>>(false);
+  env_.executor.run(
+      Lane::apply, [job = memtable_.job(), result] { *result = job->step(); },
+      env_.guarded([this, result] { applied_step(*result); }));
+}
+
+void Applier::resume() {
+  if (memtable_.job() && job_waits_ && !job_running_) run_apply();
+}
+
+void Applier::applied_step(const base::Result<bool>& result) {
+  job_running_ = false;
+  if (health_.failed()) return;
+  if (!result && result.error().code == Code::corrupt) return superblock_.fail_damaged(result.error());
+  if (!result && result.error().code != Code::no_space) return health_.fail(result.error());
+  health_.set_index_full(!result);
+  if (health_.index_full()) {  // the overlay keeps what it has; the tick tries again
+    job_waits_ = true;
+    memtable_.job()->shrink_slices();
+    health_.set_read_only();
+    return check_drains();
+  }
+  applied_records_ += memtable_.job()->records() - job_records_;
+  job_records_ = memtable_.job()->records();
+  if (*result) {
+    // The loop's readers must see the last commit before the overlay lets go of what it holds, and views handed out in
+    // this turn must stay: so at its end.
+    env_.executor.defer(env_.guarded([this] { finish_apply(); }));
+    return;
+  }
+  // While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
+  // off as soon as it pauses.
+  const bool room =
+      memtable_.overlay_bytes() < env_.config.overlay_bytes / 2 && memtable_.backlog() < backlog_max() / 2;
+  const bool stream = journal_.streaming() && env_.clock.now() - queue_.last_block() < kStreamPause;
+  job_waits_ = drains_.empty() && !health_.closing() && !health_.low_space() && room &&
+               (stream || memtable_.backlog() < env_.config.overlay_bytes / 2);
+  if (!job_waits_) run_apply();
+}
+
+void Applier::finish_apply() {
+  readers_.end_turn();
+  apply_ended_ = env_.clock.now();
+  apply_took_ = apply_ended_ - apply_began_;
+  health_.check_space(true);  // the job no longer counts as backlog, so the space that it took must be known
+  release_half();
+  maybe_seal();
+  check_drains();
+}
+
+base::Status Applier::apply_now() {
+  memtable_.overlay().settle();
+  if (memtable_.pending().empty() && memtable_.overlay().active()->empty()) return ok();
+  sealed_n_ = queue_.durable_n();
+  tails_.gather_rows();
+  memtable_.begin_job(run_use());
+  for (bool last = false; !last;) {
+    TRY_ASSIGN(last, memtable_.job()->step());
+  }
+  release_half();
+  return ok();
+}
+
+void Applier::release_half() {
+  applied_n_ = sealed_n_;
+  catalog_.job_applied(*memtable_.job());
+  memtable_.end_job();
+  tails_.let_in_waiting();
+}
+
+bool Applier::has_unapplied(const model::PartitionId& partition) const {
+  return memtable_.pending().points.contains(partition) ||
+         (memtable_.job() && memtable_.job()->pending().points.contains(partition));
+}
+
+void Applier::drain(Done done, bool or_full) {
+  drains_.push_back({queue_.added_n(), std::move(done), or_full});
+  env_.executor.defer(env_.guarded([this] {
+    maybe_seal();
+    check_drains();
+    if (memtable_.job() && job_waits_ && !health_.index_full()) run_apply();
+  }));
+}
+
+void Applier::end_stalled_drains() {
+  // A split or merge needs the rows of its replicas until it is in the index.
+  if (!health_.index_full() || !memtable_.job() || !memtable_.job()->pending().reshapes.empty() ||
+      !memtable_.pending().reshapes.empty())
+    return;
+  std::vector<Done> ended;
+  for (auto& d : drains_)
+    if (d.or_full && d.done && d.mark <= queue_.durable_n()) ended.push_back(std::exchange(d.done, nullptr));
+  for (const auto& done : ended) done(ok());
+}
+
+void Applier::check_drains() {
+  end_stalled_drains();
+  while (!drains_.empty() && !health_.failed()) {
+    // Blocks without records or rows need no apply: then being durable is enough.
+    const bool applied = applied_n_ >= drains_.front().mark;
+    const bool nothing_left =
+        queue_.durable_n() >= drains_.front().mark && !memtable_.overlay().sealed() && memtable_.pending().empty();
+    if (!applied && !nothing_left) return;
+    const auto done = std::move(drains_.front().done);
+    drains_.pop_front();
+    if (done) done(ok());
+  }
+}
+
+}  // namespace cantle::store

@@ -1,0 +1,138 @@
+#include "cmd/partd/engine/index/memtable.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/base/check.h"
+#include "lib/model/fence.h"
+#include "lib/wire/block.h"
+
+namespace cantle::store {
+
+using model::BlockKind;
+
+void Memtable::note_frame(const Frame& frame) {
+  segments_.note_segment(frame);
+  pending_.upto = std::max(pending_.upto, frame.end());
+}
+
+void Memtable::take_durable(const Frame& frame, std::string_view payload, Log* log, const std::shared_ptr<File>& file) {
+  const auto& h = frame.header;
+  note_frame(frame);
+  if (h.kind == BlockKind::divide) {
+    auto note = decode_note(payload);
+    CHECK(note);  // its checksum is right, so we wrote it
+    begin_pending(frame.at);
+    for (const auto& child : {note->low.partition, note->high.partition})
+      if (Log* c = catalog_.find_log(child)) {
+        if (c->durable.lsn < note->at.lsn) c->durable = note->at;
+        if (c->quorum) c->quorum->dirty = true;
+      }
+    pending_.reshapes.emplace_back(std::move(*note));
+  }
+  if (h.kind == BlockKind::merge) {
+    auto note = decode_merge_note(payload);
+    CHECK(note);
+    begin_pending(frame.at);
+    if (Log* target = catalog_.find_log(note->target.partition)) {
+      if (target->durable.lsn < note->start().lsn) target->durable = note->start();
+      if (target->quorum) target->quorum->dirty = true;
+    }
+    pending_.reshapes.emplace_back(std::move(*note));
+  }
+  if (h.kind != BlockKind::data || log == nullptr) return;
+  log->durable = point_of(h);
+  begin_pending(frame.at);
+  pending_.points[h.partition] = {log->durable};
+  const PayloadPlace place{file, frame.at.offset + kFrameAndHeader, payload.data()};
+  segments_.hold_file(frame.at.segment, file);
+  put_records(*log, payload, &place);
+  publish(h, payload);
+}
+
+void Memtable::note_visible(const Log& log) {
+  begin_pending(pending_.upto);
+  pending_.points[log.row.partition] = {log.quorum->visible, log.quorum->begins};
+}
+
+void Memtable::begin_pending(const JournalPosition& from) {
+  if (pending_.from.sequence != 0) return;
+  active_since_ = env_.clock.now();
+  pending_.from = from;
+}
+
+void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlace* place, uint64_t time_ms) {
+  wire::RecordReader in(payload);
+  const Part* part = nullptr;
+  Deletes* deletes = nullptr;
+  for (model::RecordView r; in.next(r);) {
+    if (part == nullptr || !part->interval.contains(r.key)) {
+      const auto it = std::find_if(log.row.parts.begin(), log.row.parts.end(),
+                                   [&](const Part& p) { return p.interval.contains(r.key); });
+      if (it == log.row.parts.end()) continue;  // of a divided parent: what lies elsewhere now
+      part = &*it;
+    }
+    // A quorum table's come in the order of their versions, which are of another kind than the clocks'.
+    const bool newest = log.quorum ? !log.quorum->filled && !log.row.hollow : r.version > catalog_.highest();
+    if (newest && !log.quorum) catalog_.raise_highest(r.version);
+    const auto* left = r.value.size() >= env_.config.spill_value && crowded() ? place : nullptr;
+    if (model::changes_record(r.op)) {
+      overlay_.put(part->extent, r, newest, left);
+      cache_.erase(part->extent, r.key);
+      if (r.op == model::Op::del) {
+        if (deletes == nullptr) deletes = &deletes_[log.row.partition];
+        deletes->count++;
+        deletes->key = r.key;
+      } else {
+        runs_.put(part->extent, r.key);
+      }
+    }
+    if (log.quorum && model::is_txn_record(r.op)) note_txn(part->extent, r);
+    if (log.quorum && r.op == model::Op::fence)
+      log.quorum->fence = std::max(log.quorum->fence.value_or(0), model::fence_of(r.value));
+    if (log.quorum && r.client != 0) note_series(log, r, time_ms);
+  }
+}
+
+void Memtable::note_series(const Log& log, const model::RecordView& record, uint64_t time_ms) {
+  const auto outcome = model::outcome_of(record);
+  CHECK(outcome);  // looked at when the block was built or taken
+  pending_.series.add(series_key(log.row, record.client), {record.series, *outcome, time_ms});
+}
+
+// Most entries are removed again before the next flush, and then never reach the index.
+void Memtable::note_txn(model::ExtentId extent, const model::RecordView& record) {
+  const auto [attempt, existed] = catalog_.txn_entries().apply(extent, record);
+  const auto [it, first] = pending_.txn_rows.try_emplace(txn_row_key(extent, record.key, attempt));
+  auto& change = it->second;
+  if (first) change = {extent, std::string(record.key), {}, !existed};
+  change.record.clear();
+  if (record.op == model::Op::txn_put)
+    wire::append_record(change.record, {record.op, record.key, record.value, record.version});
+  else if (change.is_new)
+    pending_.txn_rows.erase(it);
+}
+
+void Memtable::begin_job(RunUse runs) {
+  if (pending_.from.sequence == 0) pending_.from = pending_.upto;
+  auto half = overlay_.seal();
+  job_ = std::make_shared<ApplyJob>(
+      catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
+      ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs, env_.config.run_block_bytes});
+  pending_.upto = job_->pending().upto;
+}
+
+// Of the journal, from the first block that has something for the index to the last that is durable.
+uint64_t Memtable::backlog() const {
+  if (!job_ && pending_.empty()) return 0;
+  const auto& first = job_ ? job_->pending().from : pending_.from;
+  const auto place = [this](const JournalPosition& p) { return p.segment * env_.config.segment_bytes + p.offset; };
+  return place(pending_.upto) - std::min(place(pending_.upto), place(first));
+}
+
+bool Memtable::has_overlay_room(uint64_t payload_bytes) const {
+  const bool empty = !overlay_.sealed() && overlay_.active()->empty();
+  return empty || overlay_bytes() + payload_bytes <= env_.config.overlay_bytes;
+}
+
+}  // namespace cantle::store

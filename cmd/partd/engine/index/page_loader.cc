@@ -1,0 +1,80 @@
+#include "cmd/partd/engine/index/page_loader.h"
+
+#include <memory>
+#include <utility>
+
+#include "lib/store/index/content.h"
+#include "lib/store/index/runs/run_format.h"
+
+namespace cantle::store {
+
+void PageLoader::load(const model::PartitionId& partition, std::span<const std::string_view> keys,
+                      std::function<void()> done) {
+  next_.only_gets = false;
+  add(partition, keys, std::move(done));
+}
+
+void PageLoader::load_for_get(const model::PartitionId& partition, std::string_view key, std::function<void()> done) {
+  add(partition, {&key, 1}, std::move(done));
+}
+
+void PageLoader::add(const model::PartitionId& partition, std::span<const std::string_view> keys,
+                     std::function<void()> done) {
+  if (const Log* log = catalog_.find_log(partition))
+    for (const auto key : keys)
+      for (const auto& part : log->row.parts)
+        if (key.size() <= model::kRoutingKeyMax && part.interval.contains(key))
+          next_.records.emplace_back(part.extent, key);
+  loaded_ += keys.size();
+  next_.done.push_back(std::move(done));
+  if (next_.records.size() >= kLoadBatchKeys) return start_next();
+  if (next_.done.size() == 1) env_.executor.defer(env_.guarded([this] { start_next(); }));
+}
+
+// Errors are left to the read that follows on the loop.
+void PageLoader::Batch::read(Reader& reader) {
+  std::vector<std::string> keys;
+  keys.reserve(records.size());
+  for (const auto& [extent, key] : records) keys.emplace_back(RecordKey(extent).of(key));
+  if (only_gets)
+    reader.fetch(keys);
+  else
+    for (const auto& key : keys) reader.prefetch(Db::records, key);
+  rows = {reader.snapshot_id(), {}};
+  std::string buffer;
+  for (size_t i = 0; i < keys.size(); i++) {
+    const auto row = reader.get(Db::records, keys[i]);
+    if (row && row->value_or("").size() <= kRunRowMax) {
+      rows.by_key.emplace(std::move(keys[i]), *row);
+      if (!*row || !decode_stored(**row).value_or(StoredRow{}).in_pieces) continue;
+    }
+    RecordKey stored(records[i].first);
+    (void)read_record(reader, stored, records[i].second, buffer);
+  }
+  reader.reset();
+}
+
+void PageLoader::start_next() {
+  if (!next_.done.empty()) start(std::make_shared<Batch>(std::exchange(next_, {})));
+}
+
+void PageLoader::start(const std::shared_ptr<Batch>& batch) {
+  readers_.read_async([this, batch] {
+    auto reader = readers_.pooled_reader().value_or(nullptr);
+    const auto task = [batch, reader] {
+      if (reader) batch->read(*reader);
+    };
+    env_.executor.run(Lane::read, task, env_.guarded([this, batch, reader] {
+      if (reader) readers_.give_back(reader);
+      finish(batch);
+    }));
+  });
+}
+
+// After a commit the loop must look the rows up itself, and fetch() may not have left their pages in memory.
+void PageLoader::finish(const std::shared_ptr<Batch>& batch) {
+  if (!readers_.use_loaded(batch->rows) && std::exchange(batch->only_gets, false)) return start(batch);
+  for (const auto& done : batch->done) done();
+}
+
+}  // namespace cantle::store

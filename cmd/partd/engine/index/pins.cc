@@ -1,0 +1,133 @@
+#include "cmd/partd/engine/index/pins.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/store/index/scan.h"
+
+namespace cantle::store {
+
+using base::Code;
+
+namespace {
+
+// The part of a page: what of the overlay's rows lies in it, in the order of the scan.
+OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, bool reverse) {
+  const auto at = [&](const std::string& key) {
+    return std::lower_bound(all.entries.begin(), all.entries.end(), key,
+                            [](const Entry* e, const std::string& k) { return e->key() < k; });
+  };
+  OverlayRows rows;
+  rows.entries.assign(at(interval.begin), interval.end.empty() ? all.entries.end() : at(interval.end));
+  if (reverse) std::reverse(rows.entries.begin(), rows.entries.end());
+  return rows;
+}
+
+}  // namespace
+
+// One snapshot of the index, for all pins that were taken together.
+struct PinnedIndex {
+  std::shared_ptr<Index> index;
+  std::unique_ptr<Reader> reader;
+  bool reading = false;  // one page after the other
+  std::shared_ptr<size_t> count;
+
+  ~PinnedIndex() {
+    if (reader) reader->reset();
+    (*count)--;
+  }
+};
+
+// What is in the snapshot of the index, and what the overlay held besides, in key order. Both are never changed: the
+// entries stay where they are as long as their halves are kept.
+struct Engine::Pin::State {
+  std::shared_ptr<PinnedIndex> shared;
+  std::vector<Part> parts;
+  std::vector<OverlayRows> overlay;  // one a part
+  std::vector<std::shared_ptr<Half>> held;
+  model::Interval interval;
+  model::Lsn at;
+};
+
+model::Lsn Engine::Pin::at() const { return state_->at; }
+
+const model::Interval& Engine::Pin::interval() const { return state_->interval; }
+
+base::Result<Engine::Pin> Pins::pin_now(const model::PartitionId& partition) {
+  TRY_ASSIGN(const auto pins, pin_together({partition}));
+  return pins.front();
+}
+
+base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<model::PartitionId>& partitions) {
+  std::vector<const Log*> logs;
+  for (const auto& partition : partitions) {
+    TRY_ASSIGN(logs.emplace_back(), catalog_.readable(partition));
+  }
+  if (*pins_ >= kPinsMax) {
+    base::Error full(Code::overloaded, "too many consistent scans open on this server (limit " +
+                                           std::to_string(kPinsMax) + "); retry later");
+    full.retry_after_ms = kPinRetryMs;
+    return base::fail(full);
+  }
+  auto shared = std::make_shared<PinnedIndex>();
+  ++*pins_;
+  shared->count = pins_;
+  shared->index = catalog_.index();
+  shared->reader = catalog_.index()->reader();
+  TRY(shared->reader->renew());
+  ScanRange all;
+  all.tombstones = true;
+  all.records_max = UINT32_MAX;
+  all.bytes_max = SIZE_MAX;
+  std::vector<Engine::Pin> pins;
+  for (const auto* log : logs) {
+    auto plan = plan_scan(log->row.parts, all);
+    collect(plan, memtable_.overlay());
+    pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(
+        Engine::Pin::State{shared, std::move(plan.parts), std::move(plan.overlay), std::move(plan.held),
+                           log->row.interval, log->seen()})));
+  }
+  return pins;
+}
+
+void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
+                    std::function<void(base::Result<Engine::ScanRows>)> done) {
+  struct Work {
+    std::shared_ptr<Engine::Pin::State> state;
+    ScanPlan plan;
+    base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
+  };
+  auto work = std::make_shared<Work>();
+  work->state = pin.state_;
+  auto& state = *pin.state_;
+  if (std::exchange(state.shared->reading, true))
+    return env_.executor.defer(env_.guarded([done = std::move(done)] {
+      done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
+    }));
+  work->plan = plan_scan(state.parts, range);
+  for (const auto& part : work->plan.parts) {
+    const auto whole = std::find_if(state.parts.begin(), state.parts.end(),
+                                    [&](const Part& p) { return p.interval.contains(part.interval.begin); });
+    const auto& rows = state.overlay[static_cast<size_t>(whole - state.parts.begin())];
+    work->plan.overlay.push_back(rows_in(rows, part.interval, range.reverse));
+  }
+  auto task = [work] {
+    auto end = merge(*work->state->shared->reader, work->plan, [&](std::string_view key, const Found& f) {
+      work->rows->rows.push_back(
+          {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
+      return true;
+    });
+    if (end)
+      work->rows->end = std::move(*end);
+    else
+      work->rows = base::fail(std::move(end).error());
+  };
+  env_.executor.run(Lane::read, std::move(task), env_.guarded([work, done = std::move(done)] {
+    work->state->shared->reading = false;
+    if (work->rows) work->rows->end.at = work->state->at;
+    work->state.reset();
+    done(std::move(work->rows));
+  }));
+}
+
+}  // namespace cantle::store

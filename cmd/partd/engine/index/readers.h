@@ -1,0 +1,86 @@
+// Readers: gets and scans: the overlay's newest, then the index; on the loop, or on a read thread.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/environment.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/index/record_cache.h"
+#include "cmd/partd/engine/superblock.h"
+#include "lib/store/index/scan.h"
+
+namespace cantle::store {
+
+// Rows of Db::records that a read thread has looked up.
+struct LoadedRows {
+  using ByKey = std::map<std::string, std::optional<std::string>, std::less<>>;
+  std::optional<uint64_t> snapshot;
+  ByKey by_key;
+};
+
+class Readers {
+ public:
+  Readers(const Environment& env, Catalog& catalog, RecordCache& cache, Superblock& superblock, Memtable& memtable)
+      : env_(env), catalog_(catalog), cache_(cache), superblock_(superblock), memtable_(memtable) {}
+
+  base::Result<std::optional<Found>> get(const model::PartitionId& partition, std::string_view key);
+  bool needs_disk(const model::PartitionId& partition, std::string_view key);
+  base::Result<ScanEnd> scan(const model::PartitionId& partition, const ScanRange& range, const Engine::Each& each);
+  base::Result<std::vector<uint32_t>> lacking(const model::PartitionId& partition,
+                                              const std::vector<Engine::Offer>& offers);
+  Engine::Size size(const model::PartitionId& partition);
+  base::Result<Reader*> turn_reader();
+  void end_turn();
+  void begin_ingest();
+  // Begins a read on a read thread, now or when one of those under way has ended: each holds a slot of the index.
+  void read_async(std::function<void()> begin);
+  // A snapshot of now, for a read thread; back into the pool when let go.
+  base::Result<std::shared_ptr<Reader>> pooled_reader();
+  void give_back(std::shared_ptr<Reader> reader);
+  // Lets get() use the rows until the end of the turn. False if the index has changed since they were read.
+  bool use_loaded(LoadedRows& rows);
+  void begin_scan(const model::PartitionId& partition, const ScanRange& range,
+                  std::function<void(base::Result<Engine::ScanRows>)> done);
+  void begin_sample(const model::PartitionId& partition, uint32_t n,
+                    std::function<void(base::Result<std::vector<std::string>>)> done);
+  // Searches around recent deletes on a read thread, so that the first scan after a mass delete is fast too.
+  void find_tombstone_runs();
+  void open_reader() { turn_ = catalog_.index()->reader(); }
+  void end_ingest() {
+    ingesting_--;
+    turn_stale_ = turn_open_;
+  }
+
+ private:
+  base::Result<std::optional<Found>> found_in(const Entry& e);
+  base::Result<std::optional<std::string_view>> stored_row(Reader& reader, std::string_view key) const;
+  ScanPlan plan_for(const Log& log, const ScanRange& range);
+  void search_around(const Log& log, const std::string& key);
+  std::optional<Found> find_cached(model::ExtentId extent, std::string_view key);
+
+  const Environment& env_;
+  Catalog& catalog_;
+  RecordCache& cache_;
+  Superblock& superblock_;
+  Memtable& memtable_;
+
+  std::unique_ptr<Reader> turn_;
+  LoadedRows::ByKey loaded_;  // in the snapshot of turn_
+  bool turn_open_ = false;
+  bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
+  bool searching_ = false;
+  model::PartitionId searched_;  // partitions take turns
+  std::deque<std::string> turn_values_;
+  size_t ingesting_ = 0;  // chunks on their way into the index, past the overlay: the cache is not asked meanwhile
+  std::vector<std::shared_ptr<Reader>> pool_;
+  size_t reads_under_way_ = 0;  // on read threads, or on their way there
+  std::deque<std::function<void()>> reads_waiting_;
+};
+
+}  // namespace cantle::store

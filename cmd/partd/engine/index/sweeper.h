@@ -1,0 +1,44 @@
+// Sweeper: paged passes that select or erase index rows, and the stored state of tombstone collection.
+// Rows are selected on a read thread, so a page with nothing to erase costs no write transaction.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/log/checkpoints.h"
+
+namespace cantle::store {
+
+class Sweeper {
+ public:
+  Sweeper(const Environment& env, Catalog& catalog, RecordCache& cache, IndexWriter& index_writer, Readers& readers,
+          Applier& applier, Checkpoints& checkpoints)
+      : env_(env),
+        catalog_(catalog),
+        cache_(cache),
+        index_writer_(index_writer),
+        readers_(readers),
+        applier_(applier),
+        checkpoints_(checkpoints) {}
+
+  void sweep(const model::PartitionId& partition, Engine::Sweep step, Engine::Swept done);
+  std::vector<model::PartitionId> with_tombstones() const;
+  std::map<model::PartitionId, Expiring> expiring() const;
+  void change_state(const model::PartitionId& partition, Engine::TombstoneChange change, Done done);
+
+ private:
+  struct Work;
+  void select(const std::shared_ptr<Work>& work);
+  void erase(const std::shared_ptr<Work>& work);
+
+  const Environment& env_;
+  Catalog& catalog_;
+  RecordCache& cache_;
+  IndexWriter& index_writer_;
+  Readers& readers_;
+  Applier& applier_;
+  Checkpoints& checkpoints_;
+};
+
+}  // namespace cantle::store

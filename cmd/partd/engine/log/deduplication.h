@@ -1,0 +1,44 @@
+// Deduplication: looks up and expires the sequence numbers (series) of quorum tables' clients.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/environment.h"
+#include "cmd/partd/engine/index/index_writer.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/index/readers.h"
+
+namespace cantle::store {
+
+class Deduplication {
+ public:
+  Deduplication(const Environment& env, Catalog& catalog, Memtable& memtable, IndexWriter& index_writer,
+                Readers& readers)
+      : env_(env), catalog_(catalog), memtable_(memtable), index_writer_(index_writer), readers_(readers) {}
+
+  base::Result<model::ClientSeries> series(const model::PartitionId& partition, uint64_t client);
+  bool series_sweep_due() const;
+  void sweep_series(std::function<void()> done);
+  void start(base::Instant now) {
+    last_series_sweep_ = now;
+    series_sweep_wanted_ = catalog_.had_series();
+  }
+  void want_sweep() { series_sweep_wanted_ = true; }
+
+ private:
+  const Environment& env_;
+  Catalog& catalog_;
+  Memtable& memtable_;
+  IndexWriter& index_writer_;
+  Readers& readers_;
+
+  std::string series_swept_to_;                // in the middle of a sweep: the next key
+  std::shared_ptr<const void> series_owners_;  // and what it found of the tenures when it began
+  base::Instant last_series_sweep_{};
+  // A tenure with series is gone since the last sweep began, or may have gone in the life before.
+  bool series_sweep_wanted_ = false;
+};
+
+}  // namespace cantle::store

@@ -1,0 +1,56 @@
+// LogReader: finds and reads the blocks of quorum logs in the journal.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/environment.h"
+#include "cmd/partd/engine/log/segments.h"
+#include "lib/store/journal/journal.h"
+#include "lib/store/journal/log_walk.h"
+
+namespace cantle::store {
+
+class LogReader {
+ public:
+  LogReader(const Environment& env, Catalog& catalog, Journal& journal, Segments& segments)
+      : env_(env), catalog_(catalog), journal_(journal), segments_(segments) {}
+
+  base::Result<std::optional<model::LogPoint>> find_point(Log& log, model::Lsn lsn);
+  base::Result<JournalPosition> place_of(Log& log, model::Lsn lsn);
+  base::Result<std::vector<model::Block>> read_log(const model::PartitionId& partition, model::Lsn from,
+                                                   size_t bytes_max);
+  // Shows the log's durable blocks that end at or behind `from`, until `each` says false.
+  base::Status walk(const Log& log, model::Lsn from, JournalPosition at, bool payload, const LogWalk::Each& each);
+  void stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, Engine::SeeBlock see,
+                  Engine::LocateBlock locate, Done done);
+  void stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, Engine::SeeBlock see,
+                  Done done) {
+    stream_log(partition, from, bytes_max, std::move(see), nullptr, std::move(done));
+  }
+  base::Result<std::vector<model::Block>> read_gap(const model::PartitionId& partition, const model::LogGap& missing);
+  base::Result<Engine::Behind> read_behind(const model::PartitionId& partition, model::Lsn after, size_t bytes_max);
+  void forget_segment(uint64_t segment);
+  void set_scan_start(uint64_t sequence) { scan_start_ = sequence; }
+
+ private:
+  struct Learning;
+  const TailBlock* mended_at(const Log& log, model::Lsn first) const;
+  base::Result<std::shared_ptr<File>> log_file(uint64_t segment);
+  void learn_logs();
+  void learn_next(std::shared_ptr<Learning> work);
+
+  const Environment& env_;
+  Catalog& catalog_;
+  Journal& journal_;
+  Segments& segments_;
+
+  bool learning_logs_ = false;
+  uint64_t scan_start_ = 0;  // of the last recovery: what lies before is in no LogIndex until it is learned
+  std::map<uint64_t, std::shared_ptr<File>> log_files_;
+};
+
+}  // namespace cantle::store

@@ -1,0 +1,56 @@
+// Segments: what each journal segment holds, and how much of each log other replicas still need.
+#pragma once
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/environment.h"
+
+namespace cantle::store {
+
+// What retention asks of a segment.
+struct SegmentInfo {
+  bool known = false;                             // `last` is complete
+  std::map<model::PartitionId, model::Lsn> last;  // highest LSN of each partition in it
+  uint64_t newest_ms = 0;
+  // As halves of the overlay may hold it that have values in it; a scan may go on with one after it was applied.
+  std::vector<std::weak_ptr<File>> files;
+  bool held() const {
+    return std::any_of(files.begin(), files.end(), [](const auto& f) { return !f.expired(); });
+  }
+};
+
+// The headers of a segment's frames, in order, past what cannot be read, until `see` says no. For the background.
+void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::function<bool(const Frame&)>& see);
+
+class Segments {
+ public:
+  Segments(const Environment& env, Catalog& catalog) : env_(env), catalog_(catalog) {}
+
+  void note_segment(const Frame& frame);
+  void hold_file(uint64_t segment, const std::shared_ptr<File>& file);
+  bool needed(uint64_t, const SegmentInfo& info) const;
+  void learn(uint64_t number);
+  void add_segment(uint64_t segment) { segments_.try_emplace(segment); }
+  void erase_oldest() { segments_.erase(segments_.begin()); }
+  void erase_after(uint64_t segment) { segments_.erase(segments_.upper_bound(segment), segments_.end()); }
+  void set_needed(const TenureId& id, model::Lsn from) { needed_from_[id] = from; }
+  void forget_needed(const TenureId& id) { needed_from_.erase(id); }
+
+  const std::map<uint64_t, SegmentInfo>& all() const { return segments_; }
+  const std::map<TenureId, model::Lsn>& needed_from() const { return needed_from_; }
+
+ private:
+  const Environment& env_;
+  Catalog& catalog_;
+
+  std::map<uint64_t, SegmentInfo> segments_;
+  bool learning_ = false;
+  std::map<TenureId, model::Lsn> needed_from_;
+};
+
+}  // namespace cantle::store

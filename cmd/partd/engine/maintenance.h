@@ -1,0 +1,43 @@
+// Maintenance: background work on the index, one small transaction at a time.
+#pragma once
+
+#include <functional>
+
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/environment.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/index_writer.h"
+#include "cmd/partd/engine/log/deduplication.h"
+
+namespace cantle::store {
+
+class Maintenance {
+ public:
+  Maintenance(const Environment& env, Catalog& catalog, Health& health, IndexWriter& index_writer,
+              Deduplication& deduplication, Applier& applier)
+      : env_(env),
+        catalog_(catalog),
+        health_(health),
+        index_writer_(index_writer),
+        deduplication_(deduplication),
+        applier_(applier) {}
+
+  void background();
+  void hash(const TenureId& id, std::function<void(base::Result<Engine::HashAt>)> done);
+
+ private:
+  void free_some(model::ExtentId extent, size_t piece);
+  void count_some(model::ExtentId extent, model::Interval interval, Done done);
+
+  const Environment& env_;
+  Catalog& catalog_;
+  Health& health_;
+  IndexWriter& index_writer_;
+  Deduplication& deduplication_;
+  Applier& applier_;
+
+  bool background_busy_ = false, free_failed_ = false;
+};
+
+}  // namespace cantle::store

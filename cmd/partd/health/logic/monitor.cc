@@ -1,0 +1,154 @@
+#include "cmd/partd/health/logic/monitor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cmd/partd/push/logic/hlc.h"
+
+namespace cantle::proto::health {
+
+namespace {
+
+constexpr base::Duration kSampleRoundTripMax = std::chrono::seconds(1);
+constexpr base::Duration kTickGapMax = std::chrono::milliseconds(750);
+constexpr size_t kRunsSeenMax = 4096;
+
+}  // namespace
+
+base::Duration Monitor::interval() const {
+  return std::max<base::Duration>(kProbeEvery, kProbeEveryPerPeer * std::ssize(peers_));
+}
+
+bool Monitor::fresh(const Now& now, const Peer& peer) const {
+  return peer.answered_at && now.at - *peer.answered_at <= kSilentProbes * interval();
+}
+
+void Monitor::set_servers(const Now& now, const Servers& members, const Servers& running) {
+  servers_known_ = true;
+  std::erase_if(peers_, [&](const auto& p) { return !members.contains(p.first) && !running.contains(p.first); });
+  for (const auto& id : members) peers_[id];
+  for (const auto& id : running) peers_[id];
+  for (auto& [id, peer] : peers_) {
+    const bool runs = running.contains(id);
+    if (runs && !peer.running) peer.next_probe = peer.silent_since = now.at;
+    peer.running = runs;
+  }
+  judge(now);
+}
+
+std::vector<model::ServerId> Monitor::tick(const Now& now) {
+  const bool paused = now.at - ticked_at_ > kTickGapMax;
+  ticked_at_ = now.at;
+  for (auto& [id, peer] : peers_)
+    if (paused && !unreachable_.contains(id)) peer.silent_since = now.at;
+  judge(now);
+  std::vector<model::ServerId> due;
+  for (auto& [id, peer] : peers_) {
+    if (peer.probed_at || now.at < peer.next_probe) continue;
+    peer.probed_at = now.at;
+    peer.next_probe = now.at + interval();
+    due.push_back(id);
+  }
+  return due;
+}
+
+void Monitor::probed_by(const Now& now, const model::ServerId& peer) {
+  const auto it = peers_.find(peer);
+  if (it != peers_.end() && !fresh(now, it->second)) it->second.next_probe = now.at;
+}
+
+void Monitor::answered(const Now& now, const model::ServerId& id, const model::HealthReply& reply) {
+  const auto it = peers_.find(id);
+  if (it == peers_.end()) return;
+  Peer& peer = it->second;
+  const auto sent = std::exchange(peer.probed_at, std::nullopt);
+  if (!sent) return;
+  peer.surveyed = true;
+  peer.asked_at = sent;
+  peer.answered_at = peer.silent_since = now.at;
+  if (reply.run != peer.reply.run) runs_.push_back(reply.run);
+  if (runs_.size() > kRunsSeenMax) runs_.pop_front();
+  peer.reply = reply;
+  const auto sample = [&](base::WallMs ms) -> std::optional<Origin> {
+    if (ms == 0 || now.at - *sent > kSampleRoundTripMax) return std::nullopt;
+    return origin_of({now.at, ms});
+  };
+  peer.wall = sample(reply.wall_ms);
+  peer.cluster = sample(reply.cluster_ms);
+  clock_.extend_versions_until(reply.versions_until_ms);
+  judge(now);
+}
+
+void Monitor::failed(const model::ServerId& id) {
+  const auto it = peers_.find(id);
+  if (it == peers_.end()) return;
+  it->second.probed_at.reset();
+  it->second.surveyed = true;
+}
+
+void Monitor::judge(const Now& now) {
+  if (!servers_known_) return;
+  ClusterClock::Evidence evidence{1, {}, {}};
+  size_t running = 1;
+  unreachable_.clear();
+  for (const auto& [id, peer] : peers_) {
+    running += peer.running ? 1 : 0;
+    if (peer.running && now.at - peer.silent_since > kSilentProbes * interval()) unreachable_.insert(id);
+    const bool current = fresh(now, peer);
+    if (!current || peer.reply.wall_ms != 0) evidence.servers++;
+    if (current && peer.wall) evidence.peers.push_back(*peer.wall);
+    if (current && peer.cluster) evidence.hearsay = peer.cluster;
+  }
+  cut_off_ = 2 * unreachable_.size() >= running;
+  clock_.update(now, evidence);
+  if (verdict(now).fit()) {
+    unfit_since_.reset();
+  } else if (!unfit_since_) {
+    unfit_since_ = now.at;
+    for (auto& [id, peer] : peers_) peer.next_probe = now.at;
+  }
+}
+
+Monitor::Servers Monitor::unfit_peers() const {
+  Servers unfit = unreachable_;
+  for (const auto& [id, peer] : peers_)
+    if (!peer.reply.verdict.fit() || peer.asked_at < unfit_since_) unfit.insert(id);
+  return unfit;
+}
+
+model::ServerVerdict Monitor::verdict_of(const model::ServerId& peer) const {
+  const auto it = peers_.find(peer);
+  return it == peers_.end() ? model::ServerVerdict{} : it->second.reply.verdict;
+}
+
+bool Monitor::saw_run(uint64_t run) const { return std::ranges::find(runs_, run) != runs_.end(); }
+
+bool Monitor::surveyed() const {
+  return servers_known_ && std::all_of(peers_.begin(), peers_.end(),
+                                       [](const auto& p) { return p.second.surveyed || !p.second.running; });
+}
+
+bool Monitor::coordination_outage(const Now& now) const {
+  size_t reachable = 1;
+  for (const auto& [id, peer] : peers_) {
+    if (!fresh(now, peer)) continue;
+    if (peer.reply.coordinated) return false;
+    reachable++;
+  }
+  return 2 * reachable > peers_.size() + 1;
+}
+
+std::optional<int64_t> Monitor::clock_offset_ms(const Now& now, const model::ServerId& peer) const {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end() || !fresh(now, it->second) || !it->second.wall) return std::nullopt;
+  return *it->second.wall - origin_of(now);
+}
+
+std::optional<int64_t> Monitor::median_offset_ms(const Now& now) const {
+  std::vector<int64_t> offsets;
+  for (const auto& [id, peer] : peers_)
+    if (const auto offset = clock_offset_ms(now, id)) offsets.push_back(*offset);
+  return median_offset(std::move(offsets));
+}
+
+}  // namespace cantle::proto::health

@@ -1,0 +1,55 @@
+#include "cmd/partd/marks/logic/hold.h"
+
+#include <utility>
+
+namespace cantle::proto::marks {
+
+using model::MarkStep;
+
+constexpr base::Duration kReserveFor = std::chrono::seconds(2);  // longer than a client's pause between attempts
+constexpr base::Duration kWaitMax = std::chrono::minutes(1);     // so that no caller can stay ahead of all others
+
+Hold::Hold(std::vector<model::MarkRange> ranges, const model::MarkRequest& request, base::Instant now)
+    : ranges_(std::move(ranges)),
+      fence_(request.fence),
+      lapse_(std::chrono::milliseconds(std::clamp(request.lapse_ms, model::kMarkLapseMinMs, model::kMarkLapseMaxMs))),
+      lapses_at_(now + lapse_) {}
+
+base::Status Hold::begin(MarkStep step, base::Instant now) {
+  if (!answered_ || step != (step_ == MarkStep::quiet ? MarkStep::hold : MarkStep::release))
+    return base::fail(base::Code::unavailable, "a step of the mark arrived out of order");
+  step_ = step;
+  answered_ = false;
+  lapses_at_ = now + lapse_;
+  return base::ok();
+}
+
+base::Result<bool> Hold::check(const std::vector<std::optional<LeaderState>>& leaders, base::Instant now) {
+  if (now >= lapses_at_) return base::fail(base::Code::unavailable, "timed out waiting for writes in progress");
+  if (answered_) return false;
+  bool ready = true;
+  for (size_t i = 0; i < ranges_.size(); i++) {
+    const auto& leader = leaders[i];
+    if (!leader) return base::fail(base::Code::unavailable, "a partition changed its leader, or is being split");
+    if (step_ == MarkStep::release && leader->end != ranges_[i].end)
+      return base::fail(base::Code::unavailable, "a partition was written while the mark was taken");
+    // The write that removes the lock would wait for the hold.
+    if (step_ != MarkStep::quiet && leader->locked)
+      return base::fail(base::Code::unavailable, "a transaction is still in progress");
+    ready = ready && !leader->locked && leader->fence >= fence_ && (step_ == MarkStep::quiet || leader->settled);
+    ranges_[i].end = leader->end;
+    ranges_[i].fence = leader->fence;
+  }
+  answered_ = ready;
+  return ready;
+}
+
+bool PauseBudget::admit(base::Instant now, base::Duration waited) {
+  if (now < reserved_until_ && waited < longest_wait_) return false;
+  const bool admitted = now >= free_at_;
+  longest_wait_ = std::min(waited, kWaitMax);
+  reserved_until_ = admitted ? now : now + kReserveFor;
+  return admitted;
+}
+
+}  // namespace cantle::proto::marks

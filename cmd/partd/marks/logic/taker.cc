@@ -1,0 +1,86 @@
+#include "cmd/partd/marks/logic/taker.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "lib/model/messages/unknown_method.h"
+
+namespace cantle::proto::marks {
+
+using model::MarkStep;
+
+Taker::Taker(std::vector<model::MarkTable> tables, std::set<model::ServerId> servers)
+    : tables_(std::move(tables)), servers_(std::move(servers)) {
+  std::sort(tables_.begin(), tables_.end(), [](const auto& a, const auto& b) { return a.uuid < b.uuid; });
+}
+
+std::vector<Taker::Send> Taker::begin(MarkStep step) {
+  step_ = step;
+  waiting_ = servers_;
+  ranges_.clear();
+  times_.clear();
+  error_.reset();
+  std::vector<Send> sends;
+  sends.reserve(servers_.size());
+  for (const auto& server : servers_) sends.push_back({server, step});
+  return sends;
+}
+
+std::vector<Taker::Send> Taker::on_reply(const Send& send, base::Result<model::Mark> reply) {
+  if (result_ || send.step != step_ || waiting_.erase(send.to) == 0) return {};
+  if (!reply) {
+    if (!error_ || !model::is_unknown_method(*error_)) error_ = reply.error();
+    if (!model::is_unknown_method(*error_)) error_ = std::move(reply).error().wrap("server " + send.to.name);
+    // In the first round, the server may turn out to lead nothing.
+    if (step_ != MarkStep::quiet) return fail(*error_);
+  } else {
+    times_.push_back(reply->time_ms);
+    for (auto& range : reply->ranges) {
+      range.server = send.to;
+      ranges_.push_back(std::move(range));
+    }
+  }
+  if (step_ != MarkStep::quiet && !waiting_.empty()) return {};
+  const auto covered = check_coverage();
+  if (covered) return next_round();
+  return waiting_.empty() ? fail(error_.value_or(covered.error())) : std::vector<Send>();
+}
+
+std::vector<Taker::Send> Taker::next_round() {
+  if (step_ == MarkStep::release) {
+    std::sort(times_.begin(), times_.end());
+    result_ = model::Mark{times_[times_.size() / 2], std::move(ranges_)};
+    return {};
+  }
+  const auto unneeded = waiting_;
+  servers_.clear();
+  for (const auto& range : ranges_) servers_.insert(range.server);
+  auto sends = begin(step_ == MarkStep::quiet ? MarkStep::hold : MarkStep::release);
+  for (const auto& server : unneeded) sends.push_back({server, MarkStep::cancel});
+  return sends;
+}
+
+std::vector<Taker::Send> Taker::fail(base::Error error) {
+  result_ = base::fail(std::move(error));
+  return begin(MarkStep::cancel);
+}
+
+base::Status Taker::check_coverage() {
+  std::sort(ranges_.begin(), ranges_.end(),
+            [](const auto& a, const auto& b) { return std::tie(a.table, a.keys) < std::tie(b.table, b.keys); });
+  auto range = ranges_.begin();
+  for (const auto& table : tables_) {
+    auto position = table.keys.begin;
+    do {
+      if (range == ranges_.end() || range->table != table.uuid || range->keys.begin != position)
+        return base::fail(base::Code::unavailable,
+                          "a partition of table " + table.name + " has no leader, or is being split or merged");
+      position = (range++)->keys.end;
+    } while (position != table.keys.end);
+  }
+  if (range != ranges_.end()) return base::fail(base::Code::unavailable, "a partition changed its leader");
+  return base::ok();
+}
+
+}  // namespace cantle::proto::marks

@@ -1,0 +1,427 @@
+#include "cmd/partd/quorum/logic/quorum_judge.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/base/bytes.h"
+#include "lib/base/check.h"
+#include "lib/model/expiry.h"
+#include "lib/model/fence.h"
+
+namespace cantle::proto::quorum {
+
+using base::Code;
+using model::Lsn;
+using model::WriteKind;
+
+namespace {
+
+size_t cost(std::string_view key, size_t value) { return kPendingCost + 2 * key.size() + value; }
+
+// `detail` says what is there, for who wants to try again.
+base::Error condition_failed(std::string text, const std::optional<HeldValue>& held) {
+  base::Error e(Code::condition_failed, std::move(text));
+  if (held) e.detail = model::to_string(held->version);
+  return e;
+}
+
+// append and incr do not change when an existing record expires.
+std::optional<uint64_t> kept_expiry(const std::optional<HeldValue>& held) {
+  return held ? std::optional(held->expires_ms) : std::nullopt;
+}
+
+bool needs_record(const model::ExpectView& e) { return e.version || e.value || e.present; }
+
+// `detail` has the value that a transaction recorded with its refusal.
+base::Error refused_before(const model::WriteOutcome& outcome) {
+  base::Error e(Code::condition_failed, "the condition failed when this request was first evaluated");
+  if (outcome.value != 0) e.detail = std::to_string(outcome.value);
+  return e;
+}
+
+}  // namespace
+
+std::optional<Verdict> Judge::begin(const Write& write, model::Epoch epoch, Lsn first) {
+  CHECK(pending_.empty() || first > pending_.back().lsn);
+  if (epoch != epoch_) {
+    CHECK(pending_.empty());
+    epoch_ = epoch;
+    from_ = Lsn{first.value - 1};
+  }
+  if (shown_ < from_) {
+    base::Error behind(Code::overloaded, "the store has not applied all committed writes; retry later");
+    behind.retry_after_ms = kPendingRetryMs;
+    return Refusal{std::move(behind), {}};
+  }
+  return judge_series(write);
+}
+
+KeyLocks Judge::locks(std::string_view key) const {
+  return txns_.overlay(key, state_.locks ? state_.locks(key) : std::span<const model::TxnEntry>());
+}
+
+std::optional<Refusal> Judge::check_fence(uint64_t writer) const {
+  uint64_t fence = state_.fence ? state_.fence() : 0;
+  for (const auto& [lsn, pending] : fences_) fence = std::max(fence, pending);
+  if (model::admits(fence, writer)) return std::nullopt;
+  return Refusal{model::fence_error(writer), fences_.empty() ? Lsn{} : fences_.rbegin()->first};
+}
+
+size_t Judge::delete_bucket(std::string_view key) { return base::crc32c(key) % kDeleteBuckets; }
+
+base::Result<std::vector<model::RecordView>> Judge::append(std::vector<model::Record> records, model::Epoch epoch,
+                                                           Lsn first) {
+  size_t bytes = 0;
+  for (const auto& r : records) bytes += cost(r.key, r.value.size());
+  if (auto refusal = full(bytes)) return base::fail(std::move(refusal->error));
+  bytes_ += bytes;
+  std::vector<model::RecordView> views;
+  views.reserve(records.size());
+  for (auto& record : records) {
+    const Lsn lsn{first.value + views.size()};
+    record.version = model::quorum_version(epoch, lsn);
+    note(std::move(record), lsn);
+    const auto& r = pending_.back().record;
+    views.push_back({r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms});
+    if (model::is_txn_record(r.op)) txns_.add(views.back());
+    if (r.op == model::Op::fence) fences_[lsn] = model::fence_of(r.value);
+  }
+  return views;
+}
+
+Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
+  CHECK(!write.ops.empty());
+  if (auto known = begin(write, epoch, first)) return std::move(*known);
+  if (write.kind != WriteKind::expire)
+    if (auto fenced = check_fence(write.writer)) return std::move(*fenced);
+  for (const auto& op : write.ops)
+    if (const auto held = locks(op.key).held; !held.empty())
+      return Refusal{{Code::unavailable, "the key is locked by a transaction; retry"},
+                     {},
+                     Blocker{std::string(op.key), held.front()->attempt}};
+  if (write.kind == WriteKind::write) return add(write, write.ops, model::ResultKind::place, epoch, first);
+  if (write.kind == WriteKind::expire) return judge_expire(write, epoch, first);
+  CHECK(write.ops.size() == 1);
+  auto key = look(write.ops[0].key);
+  if (!key) return Refusal{key.error(), {}};
+  if (auto& held = key->held;
+      held && held->expires_ms != 0 && model::has_expired(held->expires_ms, state_.wall_time())) {
+    if (write.kind == WriteKind::cas && needs_record(write.expect)) return refuse_expired(write, *held, epoch, first);
+    held.reset();
+  }
+  switch (write.kind) {
+    case WriteKind::append: return judge_append(write, *key, epoch, first);
+    case WriteKind::incr: return judge_incr(write, *key, epoch, first);
+    case WriteKind::cas:
+    case WriteKind::expire:
+    case WriteKind::write: break;
+  }
+  return judge_cas(write, *key, epoch, first);
+}
+
+base::Result<Judge::Key> Judge::look(std::string_view key) const {
+  Key out;
+  if (const auto it = newest_.find(key); it != newest_.end()) {
+    const auto& p = at(it->second);
+    out.after = p.lsn;
+    if (p.record.op == model::Op::put) out.held = HeldValue{p.record.version, p.record.value, p.record.expires_ms};
+    return out;
+  }
+  TRY_ASSIGN(out.held, state_.value(key));
+  return out;
+}
+
+// Nothing: it is new.
+std::optional<Verdict> Judge::judge_series(const Write& write) {
+  if (write.client == 0) return std::nullopt;
+  bool whole = true;
+  model::SeriesWindow asked;
+  auto* window = windows_.find(write.client);
+  if (window == nullptr) {
+    auto known = state_.series(write.client);
+    if (!known) return Refusal{known.error(), {}};
+    whole = known->whole;
+    if (whole)
+      window = windows_.keep(write.client, std::move(known->window));
+    else
+      window = &(asked = std::move(known->window));
+  }
+  window->expire(state_.log_time());
+  const auto old = [&] {
+    return base::Error(Code::series_old, "sequence number " + std::to_string(write.series) + " is more than " +
+                                             std::to_string(model::kSeriesWindow - 1) +
+                                             " below the client's highest; its result is no longer kept");
+  };
+  if (model::below_window(write.series, window->high())) return Refusal{old(), {}};
+  if (const auto client = series_.find(write.client); client != series_.end()) {
+    const auto& numbers = client->second;
+    const auto high = numbers.rbegin();
+    if (model::below_window(write.series, high->first)) return Refusal{old(), at(high->second).lsn};
+    if (const auto it = numbers.find(write.series); it != numbers.end()) {
+      const auto& p = at(it->second);
+      if (p.outcome.kind == model::ResultKind::refused) return Refusal{refused_before(p.outcome), p.lsn};
+      return Repeat{p.outcome, p.lsn, expiry_written(write, p.outcome)};
+    }
+  }
+  if (const auto* entry = window->find(write.series)) {
+    if (entry->outcome.kind == model::ResultKind::refused) return Refusal{refused_before(entry->outcome), {}};
+    return Repeat{entry->outcome, {}, expiry_written(write, entry->outcome)};
+  }
+  if (write.age_ms > model::kSeriesAgeMaxMs)
+    return Refusal{base::Error(Code::series_expired,
+                               "the write was first sent " + std::to_string(write.age_ms) +
+                                   " ms ago and can no longer be deduplicated; read the key before retrying"),
+                   {}};
+  if (!whole && write.age_ms > 0)
+    return Refusal{base::Error(Code::series_expired,
+                               "cannot deduplicate the write: the leader was bootstrapped without earlier results; "
+                               "read the key before retrying"),
+                   {}};
+  return std::nullopt;
+}
+
+// A client's window does not store expiry times, so a repeat reads the time from the record.
+std::optional<base::WallMs> Judge::expiry_written(const Write& write, const model::WriteOutcome& outcome) const {
+  if (write.kind == WriteKind::write) return std::nullopt;
+  const auto key = look(write.ops[0].key);
+  if (!key || !key->held || key->held->version != model::quorum_version(outcome.epoch, outcome.lsn))
+    return std::nullopt;
+  return key->held->expires_ms;
+}
+
+Verdict Judge::judge_cas(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
+  const auto& e = write.expect;
+  const auto after = key.after;
+  const auto failed = [&](const char* text) -> Verdict {
+    auto error = condition_failed(text, key.held);
+    if (write.client != 0 && write.age_ms > 0) return refuse(write, std::move(error), epoch, first);
+    return Refusal{std::move(error), after};
+  };
+  if (e.absent && key.held) return failed("the key already exists");
+  if (needs_record(e) && !key.held) return failed("the key does not exist");
+  if (e.version && key.held->version != *e.version) return failed("the key has a different version");
+  if (e.value && key.held->value != *e.value) return failed("the key has a different value");
+  auto op = write.ops[0];
+  std::string value;  // the view of the held value ends with the next call to the store
+  if (write.keep_value) op.value = value = key.held->value;
+  if (write.keep_ttl) op.expires_ms = kept_expiry(key.held);
+  return add(write, {&op, 1}, model::ResultKind::place, epoch, first);
+}
+
+Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
+  const auto& op = write.ops[0];
+  std::string value(key.held ? key.held->value : std::string_view());
+  if (value.size() + op.value.size() > model::kValueMax)
+    return Refusal{base::Error(Code::too_large, "appending would grow the value from " + std::to_string(value.size()) +
+                                                    " to " + std::to_string(value.size() + op.value.size()) +
+                                                    " bytes; the limit is " + std::to_string(model::kValueMax)),
+                   key.after};
+  value += op.value;
+  const model::WriteOp put{model::Op::put, op.key, value, kept_expiry(key.held)};
+  return add(write, {&put, 1}, model::ResultKind::length, epoch, first);
+}
+
+Verdict Judge::judge_incr(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
+  const auto now = key.held ? model::parse_number(key.held->value) : base::Result<int64_t>(0);
+  const auto invalid = [&](const char* text) { return Refusal{base::Error(Code::invalid, text), key.after}; };
+  if (!now) return invalid("the value is not a signed 64-bit decimal integer");
+  int64_t sum = 0;
+  if (__builtin_add_overflow(*now, write.by, &sum)) return invalid("the sum does not fit in a signed 64-bit integer");
+  const auto value = std::to_string(sum);
+  const model::WriteOp put{model::Op::put, write.ops[0].key, value, kept_expiry(key.held)};
+  return add(write, {&put, 1}, model::ResultKind::number, epoch, first);
+}
+
+Verdict Judge::judge_expire(const Write& write, model::Epoch epoch, Lsn first) {
+  std::vector<model::WriteOp> current;
+  std::optional<base::Error> overwritten;
+  Lsn after;
+  for (const auto& op : write.ops) {
+    const auto key = look(op.key);
+    // Without the detail, which would have the caller repair the first key instead of this one.
+    if (!key) return Refusal{{key.error().code, key.error().text}, {}};
+    after = std::max(after, key->after);
+    if (!key->held) continue;
+    if (key->held->version == op.version)
+      current.push_back(op);
+    else
+      overwritten = base::Error(Code::conflict, "an expired record was overwritten");
+  }
+  if (current.empty()) return overwritten ? Verdict(Refusal{*overwritten, after}) : Verdict(Repeat{{}, after});
+  auto verdict = add(write, current, model::ResultKind::place, epoch, first);
+  if (auto* deleted = std::get_if<NewWrite>(&verdict)) deleted->refused = std::move(overwritten);
+  return verdict;
+}
+
+// Deletes the record, or the condition could hold again on a leader with a slower clock.
+Verdict Judge::refuse_expired(const Write& write, const HeldValue& held, model::Epoch epoch, Lsn first) {
+  const auto error = condition_failed("the key does not exist", std::nullopt);
+  const model::WriteOp op{model::Op::del, write.ops[0].key, {}, held.expires_ms, held.version};
+  Write expire;
+  expire.kind = WriteKind::expire;
+  auto verdict = add(expire, {&op, 1}, model::ResultKind::place, epoch, first);
+  auto* deleted = std::get_if<NewWrite>(&verdict);
+  if (deleted == nullptr) return verdict;
+  deleted->refused = error;
+  if (write.client == 0 || write.age_ms == 0) return verdict;
+
+  auto remembered = refuse(write, error, epoch, first.next());
+  if (auto* both = std::get_if<NewWrite>(&remembered))
+    both->records.insert(both->records.begin(), deleted->records.front());
+  else
+    cut(first);
+  return remembered;
+}
+
+base::WallMs Judge::expiry_of(const Write& write, const model::WriteOp& op) const {
+  if (op.op != model::Op::put && write.kind != WriteKind::expire) return 0;
+  if (op.expires_ms) return *op.expires_ms;
+  return write.ttl_ms == 0 ? 0 : state_.wall_time() + write.ttl_ms;
+}
+
+Verdict Judge::add(const Write& write, std::span<const model::WriteOp> ops, model::ResultKind kind, model::Epoch epoch,
+                   Lsn first) {
+  size_t bytes = 0;
+  for (const auto& op : ops) bytes += cost(op.key, op.value.size());
+  if (auto refusal = full(bytes)) return std::move(*refusal);
+  NewWrite out;
+  Lsn lsn = first;
+  for (const auto& op : ops) {
+    model::Record r;
+    r.op = op.op;
+    r.key = op.key;
+    r.value = op.value;
+    r.expires_ms = expiry_of(write, op);
+    r.version = model::quorum_version(epoch, lsn);
+    if (&op == &ops.back()) {  // of a batch, the last one has it (lib/model/series.h)
+      r.client = write.client;
+      r.series = write.series;
+      r.flags = model::result_flags(kind);
+    }
+    note(std::move(r), lsn);
+    lsn = lsn.next();
+  }
+  bytes_ += bytes;
+  out.records.reserve(ops.size());
+  for (size_t i = pending_.size() - ops.size(); i < pending_.size(); i++) {
+    const auto& r = pending_[i].record;
+    out.records.push_back({r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms});
+  }
+  out.outcome = pending_.back().outcome;
+  return out;
+}
+
+// Its condition may come to hold, and what was sent before may still come.
+Verdict Judge::refuse(const Write& write, base::Error error, model::Epoch epoch, Lsn first) {
+  const auto bytes = cost(write.ops[0].key, 0);
+  if (auto refusal = full(bytes)) return std::move(*refusal);
+  model::Record r;
+  r.op = model::Op::none;
+  r.key = write.ops[0].key;
+  r.version = model::quorum_version(epoch, first);
+  r.client = write.client;
+  r.series = write.series;
+  r.flags = model::result_flags(model::ResultKind::refused);
+  note(std::move(r), first);
+  bytes_ += bytes;
+  const auto& p = pending_.back();
+  NewWrite out;
+  out.records.push_back(
+      {p.record.op, p.record.key, {}, p.record.version, p.record.client, p.record.series, p.record.flags});
+  out.outcome = p.outcome;
+  out.refused = std::move(error);
+  return out;
+}
+
+std::optional<Refusal> Judge::full(size_t bytes) const {
+  if (pending_.empty() || bytes_ + bytes <= kPendingMax) return std::nullopt;
+  base::Error full(Code::overloaded, "too many uncommitted writes; retry later");
+  full.retry_after_ms = kPendingRetryMs;
+  return Refusal{std::move(full), {}};
+}
+
+void Judge::note(model::Record record, Lsn lsn) {
+  const uint64_t number = front_ + pending_.size();
+  Pending p;
+  p.lsn = lsn;
+  const auto outcome = model::outcome_of(
+      {record.op, record.key, record.value, record.version, record.client, record.series, record.flags});
+  CHECK(outcome);
+  p.outcome = *outcome;
+  if (model::changes_record(record.op)) {
+    const auto [newest, fresh] = newest_.try_emplace(record.key, number);
+    if (!fresh) p.older = std::exchange(newest->second, number);
+  }
+  if (record.client != 0) series_[record.client][record.series] = number;
+  p.record = std::move(record);
+  pending_.push_back(std::move(p));
+}
+
+void Judge::forget_series(const Pending& p, uint64_t number) {
+  const auto client = p.record.client == 0 ? series_.end() : series_.find(p.record.client);
+  if (client == series_.end()) return;
+  const auto it = client->second.find(p.record.series);
+  if (it != client->second.end() && it->second == number) client->second.erase(it);
+  if (client->second.empty()) series_.erase(client);
+}
+
+// The store shows it from now on. When its block came is known by the log time before and after it.
+void Judge::follow(const Pending& p, uint64_t before_ms) {
+  if (p.record.client == 0) return;
+  if (shown_ms_ - before_ms > kWindowSlackMs)
+    windows_.forget(p.record.client);
+  else
+    windows_.add(p.record.client, {p.record.series, p.outcome, shown_ms_});
+}
+
+void Judge::cut(Lsn first) {
+  txns_.cut(first);
+  fences_.erase(fences_.lower_bound(first), fences_.end());
+  while (!pending_.empty() && pending_.back().lsn >= first) {
+    const auto& p = pending_.back();
+    const uint64_t number = front_ + pending_.size() - 1;
+    if (model::changes_record(p.record.op)) {
+      const auto newest = newest_.find(p.record.key);
+      CHECK(newest != newest_.end() && newest->second == number);
+      if (p.older && *p.older >= front_)
+        newest->second = *p.older;
+      else
+        newest_.erase(newest);
+    }
+    forget_series(p, number);
+    bytes_ -= cost(p.record.key, p.record.value.size());
+    pending_.pop_back();
+  }
+}
+
+void Judge::committed(Lsn lsn) {
+  shown_ = std::max(shown_, lsn);
+  txns_.committed(lsn);
+  fences_.erase(fences_.begin(), fences_.upper_bound(lsn));
+  const uint64_t before_ms = std::exchange(shown_ms_, state_.log_time());
+  while (!pending_.empty() && pending_.front().lsn <= lsn) {
+    const auto& p = pending_.front();
+    if (const auto newest = newest_.find(p.record.key); newest != newest_.end() && newest->second == front_)
+      newest_.erase(newest);
+    if (p.record.op == model::Op::del) last_deletes_[delete_bucket(p.record.key)] = p.lsn;
+    forget_series(p, front_);
+    follow(p, before_ms);
+    bytes_ -= cost(p.record.key, p.record.value.size());
+    pending_.pop_front();
+    front_++;
+  }
+}
+
+void Judge::reset() {
+  epoch_ = {};
+  front_ += pending_.size();
+  pending_.clear();
+  newest_.clear();
+  series_.clear();
+  windows_.clear();
+  txns_.cut({});
+  fences_.clear();
+  bytes_ = 0;
+}
+
+}  // namespace cantle::proto::quorum

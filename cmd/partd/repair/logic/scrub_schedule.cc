@@ -1,0 +1,32 @@
+#include "cmd/partd/repair/logic/scrub_schedule.h"
+
+#include <algorithm>
+
+namespace cantle::proto::repair {
+
+void ScrubSchedule::begin_pass(std::set<model::PartitionId> partitions) {
+  remaining_ = std::move(partitions);
+  if (const auto from = remaining_.lower_bound(position_.partition); from != remaining_.end())
+    remaining_.erase(remaining_.begin(), from);
+  if (in_pass() && *remaining_.begin() != position_.partition) position_ = {*remaining_.begin(), ""};
+}
+
+base::Duration ScrubSchedule::checked(std::string resume, uint64_t bytes) {
+  const base::Duration cost = std::chrono::microseconds(bytes * 1'000'000 / (uint64_t{options_.rate_kib} << 10));
+  failures_ = 0;
+  position_.key = std::move(resume);
+  if (position_.key.empty()) {
+    remaining_.erase(position_.partition);
+    position_.partition = in_pass() ? *remaining_.begin() : model::PartitionId{};
+  }
+  if (!in_pass()) passes_++;
+  return std::max(cost, in_pass() ? kPagePause * 1024 / options_.rate_kib : interval());
+}
+
+base::Duration ScrubSchedule::failed(const base::Error& error) {
+  constexpr int kRetriesMax = 3;
+  if (error.code == base::Code::unavailable && ++failures_ <= kRetriesMax) return std::chrono::seconds(1);
+  return checked("", 0);
+}
+
+}  // namespace cantle::proto::repair

@@ -1,0 +1,83 @@
+// Coordinator: the state machine of one attempt of a transaction, at the leader of its home partition.
+//
+//   with writes   [look_up]  prepare the other parts  decide at the home  (then resolve the locks)
+//   read-only     read all parts  read them again, and compare the stamps
+//   read-only, after kOptimisticReads conflicts
+//                 prepare the other parts, with shared locks  read the home  (then release the locks)
+//
+// The caller performs each Send and passes its result to replied(). Steps at the home (`at_home`) must run in the epoch
+// in which the attempt began, and are never forwarded.
+//
+// Invariants
+//   * The locks are released only if no decision can exist. After an unknown outcome they are left alone, and their
+//     holders ask the home for the attempt's status.
+//   * An attempt that ends in a retry has applied nothing.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "lib/model/messages/txn_peer_messages.h"
+
+namespace cantle::proto::txn {
+
+constexpr uint32_t kOptimisticReads = 3;
+
+enum class Step : uint8_t { look_up, prepare, commit, refuse, read, read_again, read_locked };
+constexpr bool at_home(Step step) {
+  return step == Step::look_up || step == Step::commit || step == Step::refuse || step == Step::read_locked;
+}
+
+struct Send {
+  Step step = Step::read;
+  size_t part = 0;
+  bool holds_locks = false;
+  int64_t cause = 0;  // refuse: the encoded operation error, or 0 for a failed check
+};
+
+struct Next {
+  std::vector<Send> sends{};
+  std::vector<model::TxnKey> release{};  // abort these locks
+  std::vector<model::TxnKey> resolve{};  // the decision that lists them is committed
+  std::optional<base::Result<model::TxnReply>> answer{};
+  bool retry = false;  // `answer` is the reason
+};
+
+class Coordinator {
+ public:
+  struct Options {
+    bool resent = false;     // the client may have sent it before
+    uint32_t conflicts = 0;  // of earlier attempts
+  };
+  // `parts`: the indexes in `ops` for each partition, ascending. The first part is the home.
+  Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::vector<uint32_t>> parts, Options options);
+
+  Next start();
+  Next replied(size_t part, base::Result<model::TxnPartReply> reply);
+
+  const std::vector<uint32_t>& part(size_t index) const { return parts_[index]; }
+  const std::vector<model::TxnKey>& locks() const { return locks_; }
+
+ private:
+  Next send(Step step, size_t first, size_t end, bool holds_locks);
+  Next prepare_or_commit();
+  void note_failure(size_t part, const base::Result<model::TxnPartReply>& reply);
+  Next round_ended();
+  Next home_replied(const base::Result<model::TxnPartReply>& reply);
+  Next end(base::Result<model::TxnReply> answer);
+  base::Result<model::TxnReply> values();
+
+  std::vector<model::TxnOpKind> kinds_;
+  std::vector<std::vector<uint32_t>> parts_;
+  Options options_;
+  bool writes_ = false;
+  Step step_ = Step::read;
+  size_t awaited_ = 0;
+  std::vector<model::TxnPartReply> replies_;  // by part
+  std::vector<model::TxnKey> locks_;
+  std::optional<base::Result<model::TxnReply>> failure_;  // caused by the data: a check, an increment, an append
+  std::optional<base::Error> error_;                      // any other
+};
+
+}  // namespace cantle::proto::txn

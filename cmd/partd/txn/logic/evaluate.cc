@@ -1,0 +1,354 @@
+#include "cmd/partd/txn/logic/evaluate.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "lib/model/expiry.h"
+
+namespace cantle::proto::txn {
+
+using base::Code;
+using model::Op;
+using model::TxnEntryKind;
+using model::TxnOpKind;
+using quorum::HeldValue;
+
+namespace {
+
+// A batch is closed at 1 MiB, so it has room for this.
+constexpr size_t kResolveBytesMax = size_t{3} << 19;
+constexpr size_t kResolveOverhead = 160;
+
+using Held = std::optional<HeldValue>;
+using Lookup = std::function<base::Result<Held>(const std::string& key)>;
+using Writes = std::map<std::string_view, model::Record>;  // the result for each written key
+
+model::TxnValue value_of(const Held& held) {
+  if (!held) return {};
+  return {true, std::string(held->value), held->version, model::expiry_field(held->expires_ms)};
+}
+
+bool check_holds(const model::Expect& e, const Held& held) {
+  if (!held) return e.absent;
+  return !e.absent && (!e.version || *e.version == held->version) && (!e.value || *e.value == held->value);
+}
+
+// The first failed check, or else the values of the gets.
+base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& request, const Lookup& lookup) {
+  model::TxnReply reply;
+  size_t bytes = 0;
+  for (uint32_t i = 0; i < request.ops.size(); i++) {
+    const auto& op = request.ops[i];
+    if (model::is_write(op.op) || (op.op == TxnOpKind::get && request.stamps_only)) continue;
+    TRY_ASSIGN(const auto held, lookup(op.key));
+    if (op.op == TxnOpKind::check) {
+      if (!check_holds(op.expect.value_or(model::Expect{}), held)) return model::TxnReply{false, i, value_of(held)};
+      continue;
+    }
+    reply.values.push_back(value_of(held));
+    bytes += reply.values.back().value.size();
+    if (bytes > model::kTxnReadBytesMax) return base::fail(model::txn_reply_too_large());
+  }
+  reply.committed = true;
+  return reply;
+}
+
+// `record` has the key's state before the operation, if that is needed, and gets the state after it.
+base::Status apply_op(const model::TxnOp& op, model::Record& record, base::WallMs now) {
+  const bool exists = record.op == Op::put;
+  if (op.op == TxnOpKind::del) {
+    record.op = Op::del;
+    record.value.clear();
+    record.expires_ms = 0;
+    return base::ok();
+  }
+  record.op = Op::put;
+  if (!exists || (op.op == TxnOpKind::put && !op.keep_ttl))
+    record.expires_ms = op.expires_ms.value_or(model::expiry_after(op.ttl_ms.value_or(0), now));
+  if (op.op == TxnOpKind::put) {
+    record.value = op.value;
+  } else if (op.op == TxnOpKind::append) {
+    if (record.value.size() + op.value.size() > model::kValueMax)
+      return base::fail(Code::too_large, "appending would grow the value past the limit of " +
+                                             std::to_string(model::kValueMax) + " bytes");
+    record.value += op.value;
+  } else {
+    const auto number = exists ? model::parse_number(record.value) : base::Result<int64_t>(0);
+    if (!number) return base::fail(Code::invalid, "the value is not a signed 64-bit decimal integer");
+    int64_t sum = 0;
+    if (__builtin_add_overflow(*number, op.by, &sum))
+      return base::fail(Code::invalid, "the sum does not fit in a signed 64-bit integer");
+    record.value = std::to_string(sum);
+  }
+  return base::ok();
+}
+
+// Notes a conflicting lock in `out`. False if the request has to give way.
+bool may_wait(const model::TxnPartRequest& request, std::string_view key, const model::TxnEntry& lock,
+              Evaluation& out) {
+  out.after = {};
+  out.reply = base::fail(Code::conflict, "a key is locked by another transaction");
+  if (request.holds_locks && std::tie(lock.started_ms, lock.attempt) <= std::tie(request.started_ms, request.attempt)) {
+    out.blocker.reset();
+    return false;
+  }
+  if (!out.blocker) out.blocker = {std::string(key), lock.attempt};
+  return true;
+}
+
+// One partition's operations against the end of its log.
+class PartEvaluator {
+ public:
+  PartEvaluator(const Slot& slot, const model::TxnPartRequest& request) : slot_(slot), request_(request) {
+    for (const auto& op : request.ops) exclusive_[op.key] |= model::is_write(op.op);
+  }
+
+  // False if it must wait or cannot go on; out() says which. Otherwise `out().reply` is the outcome.
+  bool run(bool with_writes) {
+    if (with_writes && is_fenced()) return false;
+    if (meets_lock()) return false;
+    auto result = checks_and_gets(request_, std::bind_front(&PartEvaluator::look, this));
+    if (result && result->committed && with_writes)
+      if (const auto applied = apply_writes(); !applied) result = base::fail(applied.error());
+    out_.reply = result ? base::Result<model::TxnPartReply>(model::TxnPartReply{std::move(*result)})
+                        : base::fail(result.error());
+    // Deleting an expired record is a write, even if the key is only checked.
+    return out_.damaged.empty() && (expired_.empty() || !meets_lock());
+  }
+  bool passed() const { return out_.reply && out_.reply->result.committed; }
+  Evaluation& out() { return out_; }
+  Writes& writes() { return writes_; }
+  const std::map<std::string_view, bool>& keys() const { return exclusive_; }
+
+  // Appends `records`, after the deletes of the expired records that counted as absent: a leader with a slower clock
+  // must not find them again.
+  Evaluation finish(std::vector<model::Record> records) {
+    std::vector<model::Record> all;
+    all.reserve(expired_.size() + records.size());
+    for (const auto& [key, expires_ms] : expired_)
+      all.push_back({Op::del, std::string(key), {}, {}, 0, 0, 0, expires_ms});
+    std::ranges::move(records, std::back_inserter(all));
+    if (all.empty()) return std::move(out_);
+    auto appended = slot_.judge.append(std::move(all), slot_.epoch, slot_.first);
+    if (!appended) return {base::fail(appended.error())};
+    out_.records = std::move(*appended);
+    return std::move(out_);
+  }
+
+ private:
+  bool is_fenced() {
+    const auto refusal = slot_.judge.check_fence(0);
+    if (!refusal || std::ranges::none_of(exclusive_, [](const auto& key) { return key.second; })) return false;
+    out_.reply = base::fail(refusal->error);
+    out_.after = refusal->after;
+    return true;
+  }
+
+  bool meets_lock() {
+    for (const auto& [key, exclusive] : exclusive_) {
+      const auto locks = slot_.judge.locks(key);
+      out_.after = std::max(out_.after, locks.after);
+      for (const auto* lock : locks.held)
+        if (exclusive || expired_.contains(key) || lock->kind == TxnEntryKind::write_lock)
+          if (!may_wait(request_, key, *lock, out_)) return true;
+    }
+    return out_.blocker.has_value();
+  }
+
+  base::Result<Held> look(const std::string& key) {
+    auto found = slot_.judge.look(key);
+    if (!found) {
+      out_.damaged = key;
+      return base::fail(found.error());
+    }
+    out_.after = std::max(out_.after, found->after);
+    if (!found->held || !model::has_expired(found->held->expires_ms, now_)) return found->held;
+    expired_[key] = found->held->expires_ms;
+    return Held();
+  }
+
+  base::Status apply_writes() {
+    size_t bytes = 0;
+    for (const auto& op : request_.ops) {
+      if (!model::is_write(op.op)) continue;
+      const auto [it, first] = writes_.try_emplace(op.key, model::Record{Op::del, op.key, {}, {}});
+      auto& record = it->second;
+      bytes -= record.value.size();
+      if (first && (op.op == TxnOpKind::incr || op.op == TxnOpKind::append || op.keep_ttl)) {
+        TRY_ASSIGN(const auto held, look(op.key));
+        if (held) record = {Op::put, op.key, std::string(held->value), {}, 0, 0, 0, held->expires_ms};
+      }
+      auto applied = apply_op(op, record, now_);
+      bytes += record.value.size();
+      if (applied && bytes > model::kTxnBytesMax)
+        applied = base::fail(Code::too_large, "the resulting values exceed " + std::to_string(model::kTxnBytesMax) +
+                                                  " bytes; divide the transaction");
+      if (applied) continue;
+      applied.error().detail = std::to_string(&op - request_.ops.data());
+      return applied;
+    }
+    return base::ok();
+  }
+
+  const Slot& slot_;
+  const model::TxnPartRequest& request_;
+  const base::WallMs now_ = slot_.judge.wall_time();
+  std::map<std::string_view, bool> exclusive_;
+  std::map<std::string_view, base::WallMs> expired_;
+  Writes writes_;
+  Evaluation out_;
+};
+
+// The answer if the sequence number has been used, or if the judge cannot evaluate anything now.
+std::optional<Evaluation> settled(const Slot& slot, const Sequence& sequence) {
+  quorum::Write write;
+  write.client = sequence.client;
+  write.series = sequence.series;
+  write.age_ms = sequence.age_ms;
+  const auto known = slot.judge.begin(write, slot.epoch, slot.first);
+  if (!known) return std::nullopt;
+  if (const auto* repeat = std::get_if<quorum::Repeat>(&*known))
+    return Evaluation{model::TxnPartReply{{.committed = true, .repeat = true}}, {}, repeat->after, true};
+  const auto& refusal = std::get<quorum::Refusal>(*known);
+  return Evaluation{base::fail(refusal.error), {}, refusal.after};
+}
+
+Evaluation append_only(const Slot& slot, std::vector<model::Record> records, Evaluation out) {
+  if (records.empty()) return out;
+  auto appended = slot.judge.append(std::move(records), slot.epoch, slot.first);
+  if (!appended) return {base::fail(appended.error())};
+  out.records = std::move(*appended);
+  return out;
+}
+
+}  // namespace
+
+Evaluation look_up(const Slot& slot, const Sequence& sequence) {
+  return settled(slot, sequence).value_or(Evaluation{});
+}
+
+Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
+                   const std::function<bool(std::string_view key, bool exclusive)>& is_wanted) {
+  if (auto refused = settled(slot, {})) return std::move(*refused);
+  PartEvaluator part(slot, request);
+  if (!part.run(true)) return std::move(part.out());
+  if (!part.passed()) return part.finish({});
+  for (const auto& [key, exclusive] : part.keys())
+    if (is_wanted(key, exclusive)) return {base::fail(Code::conflict, "an earlier request is waiting for a key")};
+  std::vector<model::Record> records;
+  for (const auto& [key, exclusive] : part.keys()) {
+    model::TxnEntry lock{TxnEntryKind::shared_lock, request.attempt, {}, request.started_ms, request.home};
+    if (exclusive) {
+      auto& write = part.writes().at(key);
+      lock.kind = TxnEntryKind::write_lock;
+      lock.op = write.op;
+      lock.value = std::move(write.value);
+      lock.expires_ms = write.expires_ms;
+    }
+    records.push_back(model::txn_put_record(key, lock));
+  }
+  auto out = part.finish(std::move(records));
+  for (const auto& record : out.records)
+    if (record.op == Op::txn_put)
+      out.reply->locks.push_back({request.table, request.table_uuid, std::string(record.key), record.version});
+  return out;
+}
+
+Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence, int64_t cause) {
+  if (auto known = settled(slot, sequence)) return std::move(*known);
+  PartEvaluator part(slot, request);
+  if (!part.run(request.commit)) return std::move(part.out());
+  const auto& home = request.ops.front().key;
+  std::vector<model::Record> records;
+  if (request.commit && part.passed()) {
+    for (auto& [key, write] : part.writes()) records.push_back(std::move(write));
+    if (!request.locks.empty()) {
+      model::TxnEntry decision{TxnEntryKind::decision, request.attempt};
+      decision.locks = request.locks;
+      records.push_back(model::txn_put_record(home, decision));
+    }
+  } else if (sequence.client != 0 && sequence.age_ms > 0 && part.out().reply) {
+    // An earlier copy of the request may still arrive, and must not commit after this one has failed.
+    const auto value = part.passed() && cause != 0 ? std::to_string(cause) : "";
+    records.push_back({Op::none, home, value, {}, 0, 0, model::result_flags(model::ResultKind::refused)});
+  }
+  if (!records.empty()) {
+    records.back().client = sequence.client;
+    records.back().series = sequence.series;
+  }
+  return part.finish(std::move(records));
+}
+
+Evaluation resolve(const Slot& slot, const model::TxnPartRequest& request) {
+  if (auto refused = settled(slot, {})) return std::move(*refused);
+  Evaluation out;
+  std::vector<model::Record> records;
+  size_t bytes = 0;
+  for (const auto& wanted : request.locks) {
+    const auto locks = slot.judge.locks(wanted.key);
+    out.after = std::max(out.after, locks.after);
+    for (const auto* lock : locks.held) {
+      if (lock->attempt != request.attempt || lock->version != wanted.version) continue;
+      if (bytes > kResolveBytesMax) {
+        out.reply = base::fail(Code::overloaded, "more locks are left than fit in one block; retry");
+        break;
+      }
+      records.push_back(model::txn_del_record(wanted.key, lock->kind, lock->attempt));
+      if (request.commit && lock->kind == TxnEntryKind::write_lock)
+        records.push_back({lock->op, wanted.key, lock->value, {}, 0, 0, 0, lock->expires_ms});
+      bytes += 2 * wanted.key.size() + records.back().value.size() + kResolveOverhead;
+    }
+  }
+  return append_only(slot, std::move(records), std::move(out));
+}
+
+Evaluation forget(const Slot& slot, const std::vector<DecisionId>& decisions) {
+  if (auto refused = settled(slot, {})) return std::move(*refused);
+  std::vector<model::Record> records;
+  records.reserve(decisions.size());
+  for (const auto& id : decisions) records.push_back(model::txn_del_record(id.key, TxnEntryKind::decision, id.attempt));
+  return append_only(slot, std::move(records), {});
+}
+
+Evaluation read(const quorum::Judge& judge, model::Epoch epoch, const model::TxnPartRequest& request,
+                base::WallMs now) {
+  Evaluation out;
+  for (const auto& op : request.ops)
+    for (const auto& lock : judge.store().locks(op.key))
+      if (lock.kind == TxnEntryKind::write_lock && !may_wait(request, op.key, lock, out)) return out;
+  if (out.blocker) return out;
+  const Lookup lookup = [&](const std::string& key) -> base::Result<Held> {
+    auto held = judge.store().value(key);
+    if (!held) out.damaged = key;
+    if (!held || !*held || !model::has_expired((*held)->expires_ms, now)) return held;
+    if (std::ranges::count(out.expired, key, &model::RowVersion::key) == 0)
+      out.expired.push_back({key, (*held)->version, false, (*held)->expires_ms});
+    return Held();
+  };
+  out.reply = [&]() -> base::Result<model::TxnPartReply> {
+    model::TxnPartReply reply;
+    TRY_ASSIGN(reply.result, checks_and_gets(request, lookup));
+    for (const auto& op : request.ops) {
+      TRY_ASSIGN(const auto held, lookup(op.key));
+      // A tombstone can be collected, so it cannot show that a key was created and deleted again.
+      reply.stamps.push_back(held ? held->version : model::quorum_version(epoch, judge.last_delete(op.key)));
+    }
+    return reply;
+  }();
+  return out;
+}
+
+model::TxnPartReply status(const quorum::Judge& judge, const model::TxnPartRequest& request, bool running,
+                           const model::TxnEntry* decision) {
+  model::TxnPartReply reply;
+  if (decision != nullptr) {
+    for (const auto& lock : request.locks)
+      if (std::ranges::count(decision->locks, lock) != 0) reply.locks.push_back(lock);
+    return reply;
+  }
+  reply.pending = running || judge.uncommitted_txns().has_decision(request.attempt);
+  return reply;
+}
+
+}  // namespace cantle::proto::txn

@@ -1,0 +1,228 @@
+#include "lib/model/map/operation.h"
+
+#include <algorithm>
+#include <set>
+
+#include "lib/base/bytes.h"
+#include "lib/model/map/apply_parts.h"
+#include "lib/model/key_mapping.h"
+#include "lib/model/restore_marker.h"
+#include "lib/model/map/table_config.h"
+#include "lib/model/map/validate.h"
+
+namespace cantle::model {
+namespace detail {
+
+base::Result<Partition> Draft::partition(const PartitionId& id) const {
+  const auto* p = file.find(id);
+  if (p == nullptr)
+    return conflict("partition", "no partition " + to_string(id) + " in txnseq " + to_string(file.txnseq));
+  return *p;
+}
+
+void Draft::changed(Partition partition) {
+  partition.min_txnseq = file.txnseq;
+  if (goal_reached(partition)) partition.goal.clear();
+  file.partitions.put(std::move(partition));
+}
+
+void Draft::ended(EndedPartition ended) {
+  file.partitions.erase(ended.region);
+  const auto order = [](const EndedPartition& a, const EndedPartition& b) {
+    return std::pair(a.at, a.region) < std::pair(b.at, b.region);
+  };
+  file.ended.insert(std::upper_bound(file.ended.begin(), file.ended.end(), ended, order), std::move(ended));
+}
+
+// Checked when the option is set rather than in validate(), so that a table that already has it still loads.
+static base::Status check_option_applies(Replication replication, std::string_view name, std::string_view value) {
+  if (replication == Replication::quorum && name == "write_level" && value == "all")
+    return refused("options", "write_level=all needs a push table: a quorum table always commits on a majority");
+  return base::ok();
+}
+
+base::Status apply(Draft& draft, const ops::CreateTable& op) {
+  auto& file = draft.file;
+  if (op.keyspace < Keyspace::range || op.keyspace > Keyspace::space8) return refused("supported", "unknown keyspace");
+  if ((op.keyspace == Keyspace::hash) != op.options.contains(std::string(kHashOption)))
+    return refused("supported", "option hash is required for a hash table and not allowed for other tables");
+  if (op.partitions.empty() || op.partitions.size() > kPartitionsAtCreation)
+    return refused("limits", "a new table must have 1 to " + std::to_string(kPartitionsAtCreation) + " partitions");
+  file.table = op.table;
+  file.name = op.name;
+  file.keyspace = op.keyspace;
+  file.replication = op.replication;
+  file.replicas = op.replicas;
+  for (const auto& [name, value] : op.options) TRY(check_option_applies(op.replication, name, value));
+  file.options = op.options;
+  file.next_region = {1};
+  std::vector<Partition> all;
+  for (const auto& spec : op.partitions) {
+    Partition p{.id = spec.id,
+                .region = file.next_region,
+                .interval = spec.interval,
+                .state = PartitionState::active,
+                .min_txnseq = file.txnseq,
+                .parent = {},
+                .parent_region = {},
+                .assignments = {},
+                .split = std::nullopt,
+                .moves = {}};
+    for (uint32_t slot = 0; slot < spec.assignments.size(); slot++)
+      p.assignments.push_back({.server = spec.assignments[slot].server,
+                               .id = spec.assignments[slot].id,
+                               .slot = slot,
+                               .state = AssignmentState::available,
+                               .source = {},
+                               .since = file.txnseq});
+    file.next_region = file.next_region.next();
+    all.push_back(std::move(p));
+  }
+  file.partitions = Partitions(std::move(all));
+  return base::ok();
+}
+
+base::Status apply(Draft& draft, const ops::DropTable& op) {
+  if (!op.accept_loss) return refused("accept-loss", "dropping a table deletes its data; set accept_loss to confirm");
+  draft.file.dropped = true;
+  return base::ok();
+}
+
+base::Status apply(Draft& draft, const ops::SetOption& op) {
+  if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
+  const bool has_no_default = op.name == "group" || op.name == kRestoringOption;
+  if (op.value || !has_no_default) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
+  TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
+  if (op.value)
+    draft.file.options[op.name] = *op.value;
+  else
+    draft.file.options.erase(op.name);
+  return base::ok();
+}
+
+namespace {
+
+base::Result<Metadata> begin_draft(const Metadata* before, std::span<const Operation> operations,
+                                   const ApplyContext& context) {
+  if (operations.empty() || operations.size() > kOperationsMax)
+    return refused("limits", "a transaction must have 1 to " + std::to_string(kOperationsMax) + " operations");
+  if (context.txnid.none() || context.change.none())
+    return refused("ids", "a transaction needs a transaction ID and a change ID");
+  const bool creates = std::holds_alternative<ops::CreateTable>(operations.front());
+  for (const auto& op : operations.subspan(1))
+    if (std::holds_alternative<ops::CreateTable>(op))
+      return refused("create", "CREATE_TABLE is allowed only as the first operation");
+  if (before == nullptr && !creates) return base::fail(base::Code::no_such_table, "no such table");
+  if (before != nullptr && creates) return base::fail(base::Code::exists, "table " + before->name + " already exists");
+  if (before == nullptr) {
+    Metadata first;
+    first.txnseq = {1};
+    return first;
+  }
+  if (before->dropped) return base::fail(base::Code::no_such_table, "table " + before->name + " was dropped");
+  Metadata next = *before;
+  next.prev_txnid = before->txnid;
+  next.prev_hash = context.base_hash;
+  next.txnseq = before->txnseq.next();
+  return next;
+}
+
+}  // namespace
+
+base::Result<Draft> begin(const Metadata* before, std::span<const Operation> operations, const ApplyContext& context) {
+  TRY_ASSIGN(auto file, begin_draft(before, operations, context));
+  return Draft{std::move(file)};
+}
+
+}  // namespace detail
+
+uint32_t format_needed(const Operation& operation) {
+  if (const auto* set = std::get_if<ops::SetOption>(&operation)) return option_format(set->name);
+  if (const auto* create = std::get_if<ops::CreateTable>(&operation)) {
+    uint32_t format = create->keyspace == Keyspace::range ? 1 : 2;
+    if (dimensions(create->keyspace) != 0) format = 4;
+    for (const auto& entry : create->options) format = std::max(format, option_format(entry.first));
+    return format;
+  }
+  return std::holds_alternative<ops::SetGoals>(operation) || std::holds_alternative<ops::StartMove>(operation) ? 2 : 1;
+}
+
+base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> operations, const ApplyContext& context) {
+  TRY_ASSIGN(auto draft, detail::begin(base, operations, context));
+  draft.file.txnid = context.txnid;
+  draft.file.changes.push_back(context.change);
+  if (draft.file.changes.size() > kChangeIdsMax) draft.file.changes.erase(draft.file.changes.begin());
+  for (const auto& op : operations) {
+    // Old clients can use a restored table once its marker is gone.
+    if (const auto* set = std::get_if<ops::SetOption>(&op); set == nullptr || set->name != kRestoringOption)
+      draft.file.format = std::max(draft.file.format, format_needed(op));
+    auto done = std::visit([&](const auto& x) { return detail::apply(draft, x); }, op);
+    if (!done) return base::fail(std::move(done).error().wrap(operation_name(op)));
+  }
+  TRY(base != nullptr ? validate_change(*base, draft.file) : validate(draft.file));
+  return std::move(draft.file);
+}
+
+ops::SplitPartition draw_split(const Partition& parent, std::string point, const std::vector<ServerId>& low,
+                               const std::vector<ServerId>& high, base::Random& random) {
+  std::vector<ServerId> own;
+  for (const auto& a : parent.assignments) own.push_back(a.server);
+  const auto child = [&](const std::vector<ServerId>& servers) {
+    ops::NewChild c{.id = PartitionId::draw(random), .assignments = {}};
+    for (const auto& s : servers.empty() ? own : servers) c.assignments.push_back({s, AssignmentId::draw(random)});
+    return c;
+  };
+  ops::SplitPartition op{
+      .partition = parent.id, .attempt = AttemptId::draw(random), .point = std::move(point), .low = {}, .high = {}};
+  op.low = child(low);
+  op.high = child(high);
+  return op;
+}
+
+ops::MergePartitions draw_merge(const Partition& low, const Partition& high, base::Random& random) {
+  ops::MergePartitions op{
+      .attempt = AttemptId::draw(random), .low = low.id, .high = high.id, .target = {PartitionId::draw(random), {}}};
+  for (const auto& a : low.assignments) op.target.assignments.push_back({a.server, AssignmentId::draw(random)});
+  return op;
+}
+
+ops::Replace draw_replace(const Partition& partition, const Assignment& from, const ServerId& to, bool from_dead,
+                          base::Random& random) {
+  const auto attempt = AttemptId::draw(random);
+  return {.partition = partition.id,
+          .attempt = attempt,
+          .from = from.id,
+          .to = {to, AssignmentId::draw(random)},
+          .from_dead = from_dead};
+}
+
+ops::Replace draw_replace(const Partition& partition, const Move& cancelled, base::Random& random) {
+  return {.partition = partition.id,
+          .attempt = AttemptId::draw(random),
+          .from = cancelled.from,
+          .to = {find_assignment(partition, cancelled.to)->server, cancelled.to},
+          .from_dead = true};
+}
+
+std::vector<ServerId> servers_of_change(const Metadata* before, const Metadata& after) {
+  std::set<ServerId> out;
+  const auto add_all = [&](const std::vector<Assignment>& list) {
+    for (const auto& a : list) out.insert(a.server);
+  };
+  const auto add = [&](const Partition* p) {
+    if (p == nullptr) return;
+    add_all(p->assignments);
+    if (p->split) add_all(p->split->low.assignments), add_all(p->split->high.assignments);
+  };
+  static const Partitions kNone;
+  const auto& old = before != nullptr ? before->partitions : kNone;
+  if (before == nullptr || before->dropped != after.dropped)
+    for (const auto& p : after.partitions) add(&p);
+  for (const auto region : Partitions::changed(old, after.partitions)) {
+    add(old.get(region));
+    add(after.partitions.get(region));
+  }
+  return {out.begin(), out.end()};
+}
+
+}  // namespace cantle::model

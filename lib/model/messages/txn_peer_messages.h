@@ -1,0 +1,63 @@
+// Requests between the coordinator of a transaction and its participants, and zkctl's txn.drain. See
+// cantle-protocol(7).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/base/time.h"
+#include "lib/model/messages/txn_messages.h"
+#include "lib/model/txn_state.h"
+
+namespace cantle::model {
+
+// Addresses the leader of one partition, which must hold all the keys.
+struct TxnPartRequest {
+  std::string table{};
+  TableUuid table_uuid{};
+  TxnSeq txnseq{};
+  bool hop = true;
+  uint32_t deadline_ms = 0;
+  AttemptId attempt{};
+  // txn.prepare and txn.read
+  std::vector<TxnOp> ops{};  // with routing keys, and with the table's default TTL filled in
+  uint64_t started_ms = 0;
+  bool holds_locks = false;  // elsewhere, so it must not wait for an older transaction
+  bool stamps_only = false;  // txn.read: return no values
+  // txn.prepare and txn.status
+  TxnKey home{};
+  // txn.resolve and txn.status
+  std::vector<TxnKey> locks{};
+  bool commit = false;  // txn.resolve: apply the writes
+  CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,
+                locks, commit)
+};
+
+struct TxnPartReply {
+  TxnReply result{};              // `failed` indexes the request's `ops`
+  std::vector<TxnKey> locks{};    // txn.prepare: those taken. txn.status: those that the decision lists
+  std::vector<Version> stamps{};  // txn.read: one for each operation; it changes whenever the key does
+  bool pending = false;           // txn.status: ask again later
+  CANTLE_FIELDS(result, locks, stamps, pending)
+};
+
+inline base::Error txn_reply_too_large() {
+  return {base::Code::too_large,
+          "the values exceed " + std::to_string(kTxnReadBytesMax) + " bytes; read fewer keys in one transaction"};
+}
+
+// For kTxnDrainTime, a server adds no lock or decision to the table, so that the table can be dropped.
+constexpr base::Duration kTxnDrainTime = std::chrono::seconds(15);
+struct TxnDrainRequest {
+  std::string table{};
+  CANTLE_FIELDS(table)
+};
+struct TxnDrainReply {
+  uint64_t unfinished = 0;         // committed locks and decisions
+  std::vector<PartitionId> led{};  // the server has their lease, and no uncommitted locks or decisions
+  CANTLE_FIELDS(unfinished, led)
+};
+
+}  // namespace cantle::model

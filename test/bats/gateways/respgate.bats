@@ -1,0 +1,105 @@
+#!/usr/bin/env bats
+# respgate as Redis clients use it.
+# bats file_tags=san
+load ../../lib/cluster
+load ../../lib/clock
+load ../../lib/resp
+
+setup_file() {
+  cluster_up --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s
+  cli -e dbsize
+}
+teardown_file() { cluster_down; }
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() {
+  if [ -n "${REDIS_PID:-}" ]; then kill "$REDIS_PID" && wait "$REDIS_PID"; fi
+  resp_down
+  cluster_diagnose
+}
+
+absent() { [ "$(cli exists "$1")" = 0 ]; }
+
+@test "random commands get the same replies as from redis-server" {
+  # Redis returns a hash in one HSCAN page only while it is a listpack.
+  spawn redis.log redis-server --port 0 --unixsocket "$PWD/redis.sock" --save '' --databases 1 \
+    --hash-max-listpack-value 1000
+  REDIS_PID=$SPAWN_PID
+  wait_for 60 redis-cli -e -s redis.sock ping
+  resp_python resp_differential.py "$CANTLE_RESP" "unix://$PWD/redis.sock" "${SEED:-1}" "${SEEDS:-4}" 3000
+}
+
+@test "the manual lists exactly the commands that exist" {
+  diff <(cli command list | sort) \
+    <(sed -n '/^\.Sh COMMANDS/,/^\.Sh DIFFERENCES/s/^\.Ic //p' "$BATS_TEST_DIRNAME/../../../man/respgate.8" |
+      grep -oE '[A-Z_]+' | tr '[:upper:]' '[:lower:]' | sort -u)
+}
+
+@test "strings are ordinary records" {
+  cli mset a 1 b 2
+  assert_equal "$(cli incr a)" 2
+  assert_equal "$(partc get resp a)" 2
+  partc put resp c text --ttl 10h
+  assert_equal "$(cli -3 mget b c | paste -sd' ')" '2 text'
+  (($(cli ttl c) > 30000))
+  cli set short lived px 1
+  wait_for 60 absent short
+}
+
+@test "redis-cli scans, pipes and reports unsupported commands" {
+  seq 50 | sed 's/.*/set pipe:& x/' | cli --pipe --pipe-timeout 0
+  assert_equal "$(cli --scan --pattern 'pipe:*' | sort -u | wc -l)" 50
+  run -1 cli -e blpop list 0
+  assert_output --partial "ERR unknown command 'blpop'"
+}
+
+@test "redis-benchmark runs its default tests" {
+  run -0 redis-benchmark -u "$CANTLE_RESP" -q -n 32 -c 4 -P 2 -r 100
+  refute_output --regexp 'WARNING|ERR'
+  assert_output --regexp 'MSET.*requests per second'
+}
+
+@test "python3-redis and python3-django-redis work" {
+  resp_python resp_clients.py
+}
+
+@test "the README's Python example runs" {
+  awk '/^```/ { code = /python/; next } code' "$BATS_TEST_DIRNAME/../../../README.md" >example.py
+  run -0 /usr/bin/python3 example.py
+  assert_output '[7, 3]'
+}
+
+@test "bad input and exceeded limits get an error and affect nothing else" {
+  resp_up --timeout 120s --max-connections 8 --max-buffer-mib 16
+  resp_python resp_limits.py
+}
+
+@test "a gateway whose clock is wrong stores the right TTL" {
+  need_faketime
+  with_clock -2d resp_up --timeout 120s
+  URL=$RESP_URL cli set lease x nx ex 36000
+  (($(cli ttl lease) > 30000))
+  (($(URL=$RESP_URL cli ttl lease) > 86400))
+}
+
+@test "a missing or unsuitable table is reported, and served once it exists" {
+  resp_up --table later --timeout 120s
+  URL=$RESP_URL run -1 cli -e ping
+  assert_output --partial 'table later does not exist'
+  zkctl table create later --keyspace hash --buckets 1 --replication quorum --replicas 1
+  URL=$RESP_URL wait_for 60 cli -e set k v
+  resp_down
+  zkctl table create pushed --keyspace hash --buckets 1 --replicas 1
+  resp_up --table pushed --timeout 120s
+  URL=$RESP_URL run -1 cli -e set k v
+  assert_output --partial 'table pushed is not a quorum hash table'
+}
+
+@test "metrics count commands and errors, and a client's text never becomes a label" {
+  resp_up --timeout 120s --metrics-listen 127.0.0.1:0
+  printf '%s\n' 'set m 1' 'lpush m 1' made-up "eval \"return {err='MINE x'}\" 0" | URL=$RESP_URL cli
+  run -0 curl -sf --noproxy '*' "http://$(grep -oP 'metrics.*\K127\.0\.0\.1:\d+' "$RESP_LOG")/metrics"
+  assert_line 'cantle_request_duration_seconds_count{method="set"} 1'
+  assert_line 'cantle_request_errors_total{method="lpush",code="WRONGTYPE"} 1'
+  assert_line 'cantle_request_errors_total{method="other",code="ERR"} 1'
+  assert_line 'cantle_request_errors_total{method="eval",code="ERR"} 1'
+}

@@ -1,0 +1,37 @@
+#!/usr/bin/env bats
+# A Redis client has the rights of its own token, whatever credentials the gateway has.
+load ../../lib/cluster
+load ../../lib/resp
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+}
+teardown() { own_cluster_down; }
+
+tls_cli() { cli --cacert "$CANTLE_TLS_CA" --no-auth-warning "$@"; }
+# as TOKEN_FILE COMMAND...: sends the commands on one connection.
+as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
+
+@test "TLS, tokens and roles" {
+  cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s
+  zkctl token create reader --reader resp >reader.token
+  zkctl token create writer --writer resp >writer.token
+  zkctl token create stranger --writer other >stranger.token
+  printf '[servers]\ncertificate = respgate\nuser = %s\n' "$(id -u)" >>"$CANTLE_ROLES_FILE"
+  server reload
+
+  URL=${CANTLE_RESP/rediss/redis} run ! cli -e ping
+  run -1 tls_cli -e eval 'return 1' 0
+  assert_output --partial NOAUTH
+  run -0 as <(echo wrong) 'get a'
+  assert_output --regexp '^WRONGPASS.*NOAUTH'
+  run -0 as stranger.token 'get a'
+  assert_output --regexp '^NOPERM.*NOAUTH'
+
+  assert_equal "$(tls_cli -3 --user anyone --pass "$(<writer.token)" mset a 1 b 2)" OK
+  run -0 as reader.token 'mget a b' 'set a 3' 'incr b' "eval \"return redis.call('del', 'a')\" 0" flushdb 'mget a b'
+  assert_equal "$(cut -d' ' -f1 <<<"$output" | paste -sd' ')" 'OK 1 2 NOPERM NOPERM NOPERM NOPERM 1 2'
+  run -0 as writer.token "hello 2 auth default $(<reader.token)" 'del a' reset 'get a'
+  assert_output --regexp 'standalone.*NOPERM.*RESET.*NOAUTH'
+}

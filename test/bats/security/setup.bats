@@ -1,0 +1,159 @@
+#!/usr/bin/env bats
+# zkctl cert and zkctl setup.
+load ../../lib/cluster
+load ../../lib/clock
+
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  unset CANTLE_COORD CANTLE_CLUSTER
+  STARTED=()
+}
+teardown() {
+  local pid
+  for pid in "${STARTED[@]}"; do
+    kill -KILL "$pid" || true
+    wait "$pid" || true
+  done 2>/dev/null
+  [ "${BATS_TEST_COMPLETED:-}" = 1 ] || tail -n 15 ./*.log || true
+  rm -rf data
+  own_cluster_down
+}
+
+verify() { openssl verify -x509_strict -CAfile "$1" "${@:2}"; }
+valid_for_days() { openssl x509 -noout -in "$1" -checkend $(($2 * 86400)); }
+setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting == $name) | .value'; }
+
+@test "cert creates a CA and certificates that OpenSSL accepts, and never replaces a key" {
+  zkctl cert ca --dir pki
+  zkctl cert issue db1 --host db1.example.com,192.0.2.1 --host 2001:db8::1 --dir pki
+  zkctl cert issue shop --dir pki --valid 10d
+  verify pki/ca.pem -purpose sslserver -verify_hostname db1.example.com pki/db1.pem
+  verify pki/ca.pem -purpose sslclient -verify_ip 2001:db8::1 pki/db1.pem
+  verify pki/ca.pem -purpose sslclient pki/shop.pem
+  run ! verify pki/ca.pem -purpose sslserver pki/shop.pem
+  assert_equal "$(stat -c %a pki pki/*.key | xargs)" "700 600 600 600"
+  assert_equal "$(zkctl cert list --dir pki --json | jq -r '.name, .kind, .hosts' | xargs)" \
+    "ca ca null db1 server db1.example.com,192.0.2.1,2001:db8::1 shop client null"
+
+  sha256sum pki/* >before
+  run -4 zkctl cert ca --dir pki
+  run -4 zkctl cert issue db1 --dir pki
+  run -4 zkctl cert issue ca --dir pki
+  run -3 zkctl cert issue db2
+  run -3 zkctl cert renew
+  run -3 zkctl cert renew db2 --dir pki
+  run -64 zkctl cert issue ../db2 --dir pki
+  run -64 zkctl cert issue db2 --dir pki --host db2:7410
+  run -64 zkctl cert issue db2 --dir pki --valid 365
+  sha256sum pki/* | diff before -
+}
+
+@test "renew extends the certificates that are due, also expired ones and the CA" {
+  with_clock -20d zkctl cert ca --valid 40d
+  with_clock -20d zkctl cert issue expired --host db1 --valid 1d
+  run -0 zkctl cert issue capped
+  assert_output --partial 'expires together with the CA'
+  run ! valid_for_days capped.pem 21
+  cp capped.pem old.crt
+  sha256sum ./*.key >keys
+  # The expired certificate in the settings does not get in the way.
+  run -0 zkctl cert renew -o name --tls-ca ca.pem --tls-cert expired.pem --tls-key expired.key
+  assert_output $'ca\ncapped\nexpired'
+  valid_for_days ca.pem 3600
+  valid_for_days expired.pem 360
+  verify ca.pem -purpose sslserver -verify_hostname db1 expired.pem
+  verify ca.pem old.crt
+  sha256sum -c keys
+  assert_equal "$(zkctl cert renew)" ""
+
+  zkctl cert ca --dir other
+  zkctl cert issue stranger --dir other
+  cp other/stranger.pem .
+  run -1 zkctl cert renew stranger
+  assert_output --partial 'another CA'
+  cat other/ca.pem >>ca.pem
+  run -1 zkctl cert renew ca
+  assert_output --partial 'more than one'
+}
+
+@test "setup can be repeated to add hosts, and keeps secrets, edits and server IDs" {
+  zkctl setup site db1=r1 DB2 2001:db8::3 --coord zk://db1,db2 --user "$UID"
+  assert_equal "$(setting partd site/hosts/db1/cantle.conf rack)" r1
+  assert_equal "$(setting mdserver site/hosts/db2/cantle.conf advertise)" db2:7400
+  assert_equal "$(setting partd site/hosts/ip6-2001-db8--3/cantle.conf advertise)" '[2001:db8::3]:7410'
+  assert_equal "$(setting partd site/hosts/db1/cantle.conf tls-key)" /etc/cantle/host.key
+  assert_equal "$(find site/hosts -perm /077)" ""
+  run -1 grep -rqFf <(sed -n 2p site/certs/ca.key) site/hosts
+
+  echo 'weight = 50' >>site/hosts/db1/cantle.conf
+  zkctl -c site/admin.conf token create shop --writer orders
+  sha256sum site/certs/* site/zk.auth >secrets
+  run -0 zkctl setup site db4 db2 -o tsv
+  assert_line $'db4\tsite/hosts/db4\tpartd@p4 replpush@p4'
+  assert_line --regexp '^db2.*mdserver@m2 partd@p2 '
+  sha256sum -c secrets
+  assert_equal "$(setting partd site/hosts/db1/cantle.conf weight)" 50
+  assert_equal "$(zkctl roles check --roles-file site/hosts/db1/roles.conf --json | jq -c '[.tokens, .certificates]')" '[1,5]'
+
+  run -4 zkctl setup site db5 --coord zk://elsewhere
+  run -64 zkctl setup site db5:7410
+  run -64 zkctl setup site admin
+  run -64 zkctl setup new db1 db2 --coord file:///var/lib/cantle/coord
+  run -64 zkctl setup new db1
+  [ ! -e new ]
+  sed -i /^host2/d site/plan
+  run -64 zkctl setup site db5
+}
+
+start() { # NAME COMMAND...
+  spawn "$1.log" "${@:2}"
+  STARTED+=("$SPAWN_PID")
+}
+
+# start_host NUMBER ADDRESS: runs the servers from the host's files, with other paths and ports than the units use.
+start_host() {
+  local files=$PWD/site/hosts/$2 program id address
+  sed -i "s|/etc/cantle|$files|" "$files/cantle.conf"
+  for program in mdserver partd; do
+    id=${program:0:1}$1 address=$2:$(free_port)
+    start "$id" "$program" run -c "$files/cantle.conf" --id "$id" --data-dir "$PWD/data/$id" --tcp-only \
+      --socket "$PWD/$id.sock" --listen "$address" --advertise "$address"
+    wait_for 120 zkctl wait "node:$id:active" --timeout 1s
+  done
+}
+
+# serves COORD ADDRESS...
+serves() {
+  local address n=0
+  zkctl setup site "${@:2}" --coord "$1" --user "$UID"
+  export CANTLE_CONFIG=$PWD/site/admin.conf
+  mkdir data
+  zkctl init
+  for address in "${@:2}"; do start_host $((++n)) "$address"; done
+  zkctl table create orders --replication quorum --replicas "$n" --timeout 2m
+  partc put orders k v --timeout 2m
+  zkctl roles status --timeout 1m
+  zkctl cert issue stranger --dir site/certs
+  run -77 partc get orders k --tls-cert site/certs/stranger.pem --tls-key site/certs/stranger.key
+
+  zkctl cert renew --dir site/certs --within 3650d
+  zkctl setup site
+  cmp "site/certs/$2.pem" "site/hosts/$2/host.pem"
+  assert_equal "$(partc get orders k --timeout 2m)" v
+}
+
+@test "a host serves with the files from setup, and only to the principals in them" {
+  serves "file://$PWD/coord" 127.0.0.1
+}
+
+# bats test_tags=slow
+@test "three hosts from setup form a cluster in a secured ZooKeeper tree" {
+  command -v java || skip "needs java and libzookeeper-java"
+  CLUSTER_DIR=$PWD/c COORD=zk cluster_up --servers 1 --mdservers 1
+  export CLUSTER_DIR=$PWD/c
+  local coord=$CANTLE_COORD
+  unset CANTLE_COORD
+  export CANTLE_CLUSTER=secured
+  serves "$coord" 127.0.0.1 127.0.0.2 127.0.0.3
+  zkctl acl check
+}

@@ -1,0 +1,161 @@
+#include "lib/model/expiry.h"
+
+#include <gtest/gtest.h>
+
+#include "cmd/partd/expiry/logic/clock.h"
+#include "cmd/partd/expiry/logic/pass.h"
+#include "cmd/partd/quorum/logic/quorum_judge.h"
+#include "cmd/partd/quorum/logic/quorum_read.h"
+#include "cmd/partd/repair/logic/page.h"
+#include "cmd/partd/tombstones/logic/fence.h"
+
+namespace cantle::proto::expiry {
+namespace {
+
+constexpr int64_t kNoon = 1'700'000'000'000, kHour = 3'600'000;
+base::Instant at_ms(int64_t ms) { return {std::chrono::milliseconds(ms)}; }
+const model::Version kWritten = model::Version::make(kNoon, 3, {2}, {9});
+
+TEST(Ttl, parses_units_and_refuses_what_would_round_to_never) {
+  for (const auto& [text, ms] : std::map<std::string, uint64_t>{{"1ms", 1},
+                                                                {"30", 30000},
+                                                                {"1.5m", 90000},
+                                                                {"2h", 2 * kHour},
+                                                                {"1h30m0s", 5400000},
+                                                                {"3650d", model::kTtlMaxMs},
+                                                                {"0", 0},
+                                                                {"never", 0}})
+    EXPECT_EQ(model::parse_ttl(text).value(), ms) << text;
+  for (const auto* text : {"", "s", "-1s", "0.4ms", "3651d", "nan", "inf", "1e3", "5M", "1 s", "30m1h"})
+    EXPECT_FALSE(model::parse_ttl(text)) << text;
+}
+
+TEST(Ttl, the_tombstone_sorts_between_its_record_and_any_later_write) {
+  const auto tombstone = model::expiry_version(kWritten);
+  EXPECT_GT(tombstone, kWritten);
+  EXPECT_LT(tombstone, model::Version::make(kNoon, 3, {3}, {1}));
+  EXPECT_LT(tombstone, model::Version::make(kNoon, 4, {1}, {1}));
+  EXPECT_EQ(model::expiry_version(tombstone), tombstone);
+}
+
+TEST(Ttl, the_tombstone_is_accepted_below_the_horizon_until_it_is_collected) {
+  model::TombstoneState state;
+  state.floor = model::Version::make(kNoon + kHour, 0, {}, {});
+  EXPECT_TRUE(tombstones::drops(state, {}, false, "k", kWritten));
+  EXPECT_FALSE(tombstones::drops(state, {}, false, "k", model::expiry_version(kWritten), true));
+  state.horizon.ranges.push_back({{}, state.floor});
+  EXPECT_FALSE(tombstones::drops(state, {}, false, "k", model::expiry_version(kWritten), false));
+  EXPECT_TRUE(tombstones::drops(state, {}, false, "k", model::expiry_version(kWritten), true));
+}
+
+TEST(Ttl, repair_notices_a_missing_expiry_time) {
+  repair::Page page;
+  page.rows.push_back({"k", "v", kWritten, false, 0});
+  const auto without = page.hashes(1);
+  page.rows[0].expires_ms = kNoon;
+  EXPECT_NE(page.hashes(1), without);
+}
+
+TEST(Ttl, a_majority_read_reports_a_tombstone_that_only_some_replicas_have) {
+  const auto tombstone = model::expiry_version(kWritten);
+  for (const bool both : {false, true}) {
+    QuorumGet get(2);
+    QuorumScan scan(2, false, 10, 1000);
+    for (const uint32_t slot : {0U, 1U}) {
+      const bool deleted = both || slot == 1;
+      get.answered(slot, {true, deleted, deleted ? tombstone : kWritten, "", kNoon});
+      model::PushScanReply page;
+      page.entries.push_back({"k", "", deleted ? tombstone : kWritten, deleted, kNoon});
+      scan.answered(slot, page);
+    }
+    EXPECT_EQ(get.partial_expiry().has_value(), !both);
+    EXPECT_EQ(scan.result().partial_expiries.empty(), both);
+  }
+}
+
+TEST(ExpiryClock, yields_only_to_a_majority_that_is_far_away) {
+  const auto correction = [](std::vector<int64_t> offsets) {
+    Clock clock;
+    clock.update(at_ms(0), kNoon, std::move(offsets));
+    return static_cast<int64_t>(clock.read(at_ms(0))) - kNoon;
+  };
+  EXPECT_EQ(correction({}), 0);
+  EXPECT_EQ(correction({kHour}), 0);
+  EXPECT_EQ(correction({kHour, 3}), 0);
+  EXPECT_EQ(correction({900, 900}), 0);
+  EXPECT_EQ(correction({-kHour, -kHour - 5}), -kHour);
+}
+
+TEST(ExpiryClock, follows_a_step_only_if_the_peers_made_it_too) {
+  for (const int64_t offset : {-kHour, int64_t{0}}) {
+    Clock clock;
+    clock.update(at_ms(0), kNoon, {0, 0});
+    clock.update(at_ms(10), kNoon + kHour + 10, {0, 0});
+    EXPECT_EQ(clock.read(at_ms(10)), uint64_t{kNoon + 10});
+    clock.update(at_ms(4000), kNoon + kHour + 4000, {offset, offset});
+    EXPECT_EQ(static_cast<int64_t>(clock.read(at_ms(4000))), kNoon + kHour + offset + 4000);
+  }
+}
+
+TEST(ExpiryPass, runs_only_when_a_record_can_have_expired) {
+  Pass pass;
+  EXPECT_FALSE(pass.start(at_ms(0), 99, 1, 100));
+  ASSERT_TRUE(pass.start(at_ms(0), 100, 1, 100));
+  EXPECT_FALSE(pass.start(at_ms(0), 100, 1, 100));
+  EXPECT_EQ(pass.page(100, {{"a", {}, false, 100}, {"b", {}, false, 500}}).size(), 1U);
+  pass.finish(at_ms(0), true);
+  EXPECT_FALSE(Pass(pass).start(at_ms(1), 500, 1, 100));
+  EXPECT_FALSE(Pass(pass).start(at_ms(1000), 499, 1, 100));
+  EXPECT_TRUE(Pass(pass).start(at_ms(1000), 500, 1, 100));
+  ASSERT_TRUE(pass.start(at_ms(1000), 200, 2, 100));
+  pass.finish(at_ms(1000), false);
+  EXPECT_TRUE(pass.start(at_ms(2000), 200, 2, 100));
+}
+
+// The store has one record, which expires at time 100.
+class ExpiryJudge : public testing::Test {
+ protected:
+  quorum::Verdict submit(model::WriteKind kind, const model::WriteOp& op) {
+    write.kind = kind;
+    write.ops = {&op, 1};
+    return judge.judge(write, {1}, {judge.pending() + 1});
+  }
+  base::WallMs now = 100;
+  quorum::Write write;
+  const model::WriteOp put{model::Op::put, "k", "1"}, expire{model::Op::del, "k", "", 100, kWritten};
+  quorum::Judge judge{{[](std::string_view) {
+                         return std::optional(quorum::HeldValue{kWritten, "7", 100});
+                       },
+                       [](uint64_t) { return model::ClientSeries{}; }, [] { return uint64_t{0}; },
+                       [this] { return now; }}};
+};
+
+TEST_F(ExpiryJudge, a_failed_condition_deletes_the_record_and_remembers_a_retry) {
+  write.expect.value = "7";
+  write.client = write.series = write.age_ms = 1;
+  const auto verdict = std::get<quorum::NewWrite>(submit(model::WriteKind::cas, put));
+  EXPECT_TRUE(verdict.refused);
+  ASSERT_EQ(verdict.records.size(), 2U);
+  EXPECT_EQ(verdict.records[0].op, model::Op::del);
+  EXPECT_EQ(verdict.records[0].expires_ms, 100U);
+  EXPECT_EQ(verdict.records[1].series, 1U);
+  now = 50;
+  write.client = write.series = 0;
+  EXPECT_EQ(std::get<quorum::Refusal>(submit(model::WriteKind::cas, put)).after.value, 1U);
+}
+
+TEST_F(ExpiryJudge, an_uncommitted_renewal_is_not_deleted) {
+  write.ttl_ms = 30;
+  EXPECT_EQ(std::get<quorum::NewWrite>(submit(model::WriteKind::write, put)).records[0].expires_ms, 130U);
+  const auto refusal = std::get<quorum::Refusal>(submit(model::WriteKind::expire, expire));
+  EXPECT_EQ(refusal.error.code, base::Code::conflict);
+  EXPECT_EQ(refusal.after.value, 1U);
+}
+
+TEST_F(ExpiryJudge, a_second_expiry_writes_nothing_and_waits_for_the_first) {
+  EXPECT_EQ(std::get<quorum::NewWrite>(submit(model::WriteKind::expire, expire)).records.size(), 1U);
+  EXPECT_EQ(std::get<quorum::Repeat>(submit(model::WriteKind::expire, expire)).after.value, 1U);
+}
+
+}  // namespace
+}  // namespace cantle::proto::expiry
