@@ -60,6 +60,16 @@ Code code_from_name(std::string_view name) {
   return Code::faulted;
 }
 
+Error::Error(Code c, std::string t) : code(c), text(std::move(t)) {}
+Error::Error(const Error&) = default;
+Error::Error(Error&&) noexcept = default;
+Error& Error::operator=(const Error&) = default;
+Error& Error::operator=(Error&&) noexcept = default;
+Error::~Error() = default;
+
+tl::unexpected<Error> fail(Code code, std::string text) { return fail(Error(code, std::move(text))); }
+tl::unexpected<Error> fail(Error error) { return tl::unexpected<Error>(std::move(error)); }
+
 Error Error::wrap(std::string_view context) && {
   text = std::string(context) + ": " + text;
   return std::move(*this);

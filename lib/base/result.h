@@ -76,7 +76,13 @@ struct Error {
   std::string detail;           // machine-readable extra: leader, reason, version in hex
 
   Error() = default;
-  Error(Code c, std::string t) : code(c), text(std::move(t)) {}
+  // Not inline: every TRY would compile a copy of these.
+  Error(Code c, std::string t);
+  Error(const Error&);
+  Error(Error&&) noexcept;
+  Error& operator=(const Error&);
+  Error& operator=(Error&&) noexcept;
+  ~Error();
 
   // Adds context in front of the text: "context: text".
   Error wrap(std::string_view context) &&;
@@ -94,10 +100,8 @@ struct Nothing {
 using Status = Result<Nothing>;
 
 inline Status ok() { return Nothing{}; }
-inline tl::unexpected<Error> fail(Code code, std::string text) {
-  return tl::unexpected<Error>(Error(code, std::move(text)));
-}
-inline tl::unexpected<Error> fail(Error error) { return tl::unexpected<Error>(std::move(error)); }
+tl::unexpected<Error> fail(Code code, std::string text);
+tl::unexpected<Error> fail(Error error);
 // io_error (no_space for ENOSPC and EDQUOT) with strerror(err) appended: "what: No such file".
 Error errno_error(std::string_view what, int err);
 

@@ -35,6 +35,12 @@ bool Decoder::inside(std::string_view name) {
   return false;
 }
 
+bool Decoder::inside(char open, uint32_t index, char close) { return inside(open + std::to_string(index) + close); }
+bool Decoder::out_of_range(uint64_t number) { return bad("number out of range: " + std::to_string(number)); }
+bool Decoder::too_long(uint32_t count, size_t limit) {
+  return bad("list has " + std::to_string(count) + " elements; the limit is " + std::to_string(limit));
+}
+
 base::Error Decoder::error() const {
   return {base::Code::malformed, path_.empty() ? text_ : "field " + path_ + ": " + text_};
 }

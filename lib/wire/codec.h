@@ -94,6 +94,10 @@ class Decoder {
   bool wrong(std::string_view expected);
   bool bad(std::string text);
   bool inside(std::string_view name);  // puts "name." in front of the path of what was wrong
+  // These keep the formatting of messages out of the templates below.
+  bool inside(char open, uint32_t index, char close);
+  bool out_of_range(uint64_t number);
+  bool too_long(uint32_t count, size_t limit);
   base::Error error() const;
 
  private:
@@ -212,7 +216,7 @@ template <class Int>
 bool get_number(codec::Decoder& d, Int& v) {
   uint64_t wide = 0;
   if (!d.in.uint(&wide)) return d.wrong("unsigned integer");
-  if (wide > std::numeric_limits<Int>::max()) return d.bad("number out of range: " + std::to_string(wide));
+  if (wide > std::numeric_limits<Int>::max()) return d.out_of_range(wide);
   v = static_cast<Int>(wide);
   return true;
 }
@@ -282,13 +286,12 @@ bool get(codec::Decoder& d, std::vector<T>& v) {
   uint32_t count = 0;
   if (!d.in.array(&count)) return d.wrong("array");
   if constexpr (codec::Limited<T>)
-    if (count > T::kListMax)
-      return d.bad("list has " + std::to_string(count) + " elements; the limit is " + std::to_string(T::kListMax));
+    if (count > T::kListMax) return d.too_long(count, T::kListMax);
   v.clear();
   v.reserve(count < kReserveMax ? count : kReserveMax);
   for (uint32_t i = 0; i < count; ++i) {
     T item{};
-    if (!get(d, item)) return d.inside("[" + std::to_string(i) + "]");
+    if (!get(d, item)) return d.inside('[', i, ']');
     v.push_back(std::move(item));
   }
   return true;
@@ -301,9 +304,18 @@ bool get(codec::Decoder& d, std::map<K, T>& v) {
   for (uint32_t i = 0; i < count; ++i) {
     K key{};
     T value{};
-    if (!get(d, key) || !get(d, value)) return d.inside("{" + std::to_string(i) + "}");
+    if (!get(d, key) || !get(d, value)) return d.inside('{', i, '}');
     if (!v.emplace(std::move(key), std::move(value)).second) return d.bad("a key appears twice");
   }
+  return true;
+}
+// Compiled once per field type, not once per field.
+template <class T>
+[[gnu::noinline]] bool get_field(codec::Decoder& d, codec::FieldFinder& finder, std::string_view name, T& field) {
+  Reader after({});
+  if (!finder.find(d, name, &after)) return !finder.broken();
+  if (!get(d, field)) return d.inside(name);
+  finder.close_value(d, after);
   return true;
 }
 template <codec::Fields T>
@@ -311,19 +323,7 @@ bool get(codec::Decoder& d, T& v) {
   codec::FieldFinder finder;
   if (!finder.open(d)) return false;
   bool good = true;
-  v.each_field([&](const char* name, auto& field) {
-    if (!good) return;
-    Reader after({});
-    if (!finder.find(d, name, &after)) {
-      good = !finder.broken();
-      return;
-    }
-    if (!get(d, field)) {
-      good = d.inside(name);
-      return;
-    }
-    finder.close_value(d, after);
-  });
+  v.each_field([&](const char* name, auto& field) { good = good && get_field(d, finder, name, field); });
   return good && finder.finish(d);
 }
 
