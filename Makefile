@@ -26,7 +26,7 @@ ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-14-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
+  libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
   redis-server redis-tools python3-redis python3-django-redis util-linux-extra
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
@@ -76,9 +76,9 @@ archive = $(patsubst %,$(B)/obj/%.a,$(1))
 ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
-# The sources of a directory are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
+# The sources of a module are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header.
-UNITY ?= 16
+UNITY ?= 32
 ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
@@ -86,7 +86,7 @@ $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Mak
 	@mkdir -p $(@D)
 	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
 include $(UNITY_DIR)/units.mk
-objects = $(call obj,$(foreach v,$(sort $(filter UNITS_$(1) UNITS_$(1)/%,$(.VARIABLES))),$($(v))))
+objects = $(call obj,$(UNITS_$(1)))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
@@ -101,7 +101,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-mutants test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-full lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-mutants test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -152,8 +152,8 @@ $(1): $(sort $(filter-out %/main.o,$(foreach d,$(2),$(call objects,$(d)))))
 	@rm -f $$@.$$$$$$$$ && ar qcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
 endef
 $(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support,$(eval $(call archive_rules,$(call archive,$(d)),$(d))))
-# The released archives, $(B)/libMODULE.a, also hold the code of the module's headers that have moved to a program.
-moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/.*)/.*,\1,p' .build/moved-headers))
+# The released archives, $(B)/libMODULE.a, also hold the programs that some of the module's headers have moved to.
+moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/moved-headers))
 $(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(d) $(call moved_from,$(d)))))
 programs: $(MODULES:lib/%=$(B)/lib%.a)
 
@@ -225,11 +225,15 @@ $(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archi
 	$(call link)
 
 test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
-# Seeds of each simulation in `make test`.
+# Seeds of each simulation in `make test` and in `make test-full`.
+QUICK_SEEDS := 4
 TEST_SEEDS := 100
-test: deps ## everything but the long tests; ends with N passed, N failed, N skipped
+test: deps ## unit tests, a few seeds of each simulation, and process tests of every program and feature
 	+@$(BUILD) test-build
-	@test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) unit conformance processes:'!slow,!timed' timed
+	@test/run.sh $(B) beside=models beside=sim:$(QUICK_SEEDS) unit conformance processes:'!slow,!timed,!full' timed:'!full'
+test-full: deps ## the same with more seeds and all process tests but the slow ones
+	+@$(BUILD) test-build
+	@SUITE_TIMEOUT=7200 test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) unit conformance processes:'!slow,!timed' timed
 test-unit: deps ## unit tests alone
 	+@$(BUILD) $(UNIT_TESTS)
 	@test/run.sh $(B) unit
@@ -242,7 +246,7 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats:'!timed' faults:'!slow,!timed' timed
-test-compat: deps ## rolling upgrades from both releases (COMPAT_BIN=dir, COMPAT_040_BIN=dir: use programs already built)
+test-compat: deps ## rolling upgrades from every release
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 # The patched copy of the tree, and the programs that test/sim/mutants.cc names.
@@ -300,8 +304,9 @@ fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 
 # --- quality ---------------------------------------------------------------------------------------
 # Files that were in the first release, moved or not, are exempt.
-ifneq ($(filter lint tidy typecheck fmt,$(MAKECMDGOALS)),)
+ifneq ($(filter lint lint-base tidy typecheck fmt,$(MAKECMDGOALS)),)
 NEW_FILES := $(sort $(shell git ls-files -co --exclude-standard | grep -vxFf .build/unlinted))
+$(if $(NEW_FILES),,$(error linting needs a git clone))
 endif
 # $(call on,COMMAND,PATTERNS): runs the command on the new files that match, if there are any.
 on = $(if $(filter $(2),$(NEW_FILES)),$(1) $(filter $(2),$(NEW_FILES)))
@@ -313,15 +318,21 @@ lint: deps ## check new files with clang-format, clang-tidy, shellcheck, flake8,
 	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
 	@test/mutants/tree.sh check
-	+@$(BUILD) -k typecheck tidy
+	+@$(MAKE) --no-print-directory -j1 -k tidy typecheck
 	@echo "lint: ok"
+# The slow checks skip what is unchanged since this commit, which passed them. LINT_BASE= checks everything.
+LINT_BASE ?= $(file <.ci/lint-base)
+lint-base: lint ## lint, then record HEAD as the commit that later runs compare with
+	@[ -z "$$(git status --porcelain)" ] || { echo "commit your changes first: the base must be what was linted"; exit 1; }
+	@git rev-parse HEAD >.ci/lint-base
+lint_cxx = .build/lint_cxx.py --base '$(LINT_BASE)' --jobs $(JOBS) --files '$(filter $(1),$(NEW_FILES))'
 # One file at a time: a unity group can hide a missing #include.
 typecheck:
-	@$(call on,echo,lib/%.cc cmd/%.cc) | xargs -r -P $(JOBS) -n 1 $(CXX) $(CPPFLAGS) $(CXXFLAGS) -fsyntax-only
+	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(CXXFLAGS) -fsyntax-only {}
 # The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
 tidy:
-	@$(call on,awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk,%.cc) | cut -d' ' -f3 | \
-	  xargs -r -P $(JOBS) -I{} clang-tidy --quiet --checks=-bugprone-suspicious-include \
+	@$(call lint_cxx,%.cc) --group "awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk" -- \
+	  clang-tidy --quiet --checks=-bugprone-suspicious-include \
 	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow
 fmt: deps ## format new files in place

@@ -1,18 +1,19 @@
-# Groups the C++ sources of each directory into unity translation units, so that headers are parsed and templates are
-# instantiated once per group instead of once per file.
+# Groups the C++ sources of each module or program into unity translation units, so that headers are parsed and
+# templates are instantiated once per group instead of once per file.
 #
 #   awk -v out=DIR -v limit=FILES -v alone='FILE...' -f unity.awk SOURCE...
 #
-# Writes DIR/<first file of the group>, only if its contents change, and prints `UNITS_<directory> += ...` for make.
+# Writes DIR/<first file of the group>, only if its contents change, and prints `UNITS_<module> += ...` for make.
 #
 # Grouping must not change what a name means. Two files share a group only if they have the same using-directives and
-# neither mentions a name that is private to the other. Private names are found by layout: clang-format puts
-# namespace-scope declarations in column 0. Headers are not read: a file whose private name collides with a name in a
-# header fails to compile, and needs another name or a place in `alone`.
+# the same namespace below cantle, and neither mentions a name that is private to the other. Private names are found by
+# layout: clang-format puts namespace-scope declarations in column 0. Headers are not read: a file whose private name
+# collides with a name in a header fails to compile, and needs another name or a place in `alone`.
 
 FNR == 1 { files[++count] = FILENAME; anonymous = 0 }
 /^namespace \{/ { anonymous = 1; next }
 /^\}  \/\/ namespace$/ { anonymous = 0 }
+/^namespace cantle::/ && !(FILENAME in space) { split($2, parts, "::"); space[FILENAME] = parts[2] }
 /^using namespace / { if ($0 !~ /literals/) directives[FILENAME] = directives[FILENAME] $3; next }
 /^int main\(/ || /^#include <CLI\// || /^#define / { single[FILENAME] = 1 }
 {
@@ -49,15 +50,15 @@ function mentions_private(file, other, names, n) {
 }
 
 function directory(file) {
-  sub(/\/[^\/]*$/, "", file)
-  return file
+  match(file, /^(test\/unit|[^\/]+)\/[^\/]+/)
+  return substr(file, 1, RLENGTH)
 }
 
 # A file is appended to its group, so it sees only the private names of the files before it.
 function fits(file, group, members, n) {
   n = split(group, members, " ")
   if (n >= limit || directory(file) != directory(members[1]) || directives[file] != directives[members[1]]) return 0
-  if (file in single || members[1] in single) return 0
+  if (space[file] != space[members[1]] || file in single || members[1] in single) return 0
   for (; n > 0; n--)
     if (mentions_private(file, members[n])) return 0
   return 1
@@ -72,7 +73,7 @@ function emit(group, members, n, i, path, text, old, row) {
   while ((getline row <path) > 0) old = old row "\n"
   close(path)
   if (old == text) return
-  system("mkdir -p " directory(path))
+  system("mkdir -p $(dirname " path ")")
   printf "%s", text >path
   close(path)
 }

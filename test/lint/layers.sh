@@ -36,8 +36,8 @@ for room in lib/*/; do
     continue
   fi
   while IFS=: read -r file line text; do
-    other=$(sed -E 's/.*"lib\/([a-z]+)\/.*/\1/' <<<"$text")
-    if ! grep -qw "$other" <<<"$ok"; then
+    other=${text#*/} other=${other%%/*}
+    if [[ " $ok " != *" $other "* ]]; then
       echo "$file:$line: lib/$room must not lean on lib/$other"
       bad=1
     fi
@@ -112,8 +112,8 @@ fi
 
 # Programs share through lib, not through each other.
 while IFS=: read -r file line text; do
-  mine=$(cut -d/ -f2 <<<"$file")
-  other=$(sed -E 's/.*"cmd\/([a-z-]+)\/.*/\1/' <<<"$text")
+  mine=${file#*/} mine=${mine%%/*}
+  other=${text#*/} other=${other%%/*}
   if [ "$mine" != "$other" ]; then
     echo "$file:$line: cmd/$mine must not lean on cmd/$other"
     bad=1

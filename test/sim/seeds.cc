@@ -69,7 +69,7 @@ Tally run_range(const Range& range, const RunSeed& run) {
     tally.events += verdict.events;
     ++tally.done;
     if (!verdict.violation.empty()) tally.failures.push_back({seed, verdict.violation});
-    if (!range.always_twice && seed % kTwiceEvery != 0) continue;
+    if (!range.always_twice && seed % kTwiceEvery != 1) continue;
     ++tally.twice;
     if (run(seed).trace_hash != verdict.trace_hash)
       tally.failures.push_back({seed, "gave another trace the second time"});
