@@ -1,11 +1,11 @@
 #!/bin/bash
-# Tests upgrades from both releases to the programs in CANTLE_BIN. Arguments go to Bats.
-# The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0) or COMPAT_040_BIN (0.4.0) names a
-# directory with their programs. With --print-040, only prints that directory.
+# Tests upgrades from every release to the programs in CANTLE_BIN. Arguments go to Bats.
+# The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0), COMPAT_040_BIN or COMPAT_050_BIN names
+# the bin directory of a build. With --print-040, only prints the directory of 0.4.0.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-readonly RELEASE=a00a156 RELEASE_040=54c9351
+readonly RELEASE=a00a156 RELEASE_040=54c9351 RELEASE_050=c9be29a
 
 # use_release VARIABLE COMMIT: sets the variable to the directory with that release's programs.
 use_release() {
@@ -39,6 +39,7 @@ if [ "${1:-}" = --print-040 ]; then
   exit
 fi
 use_release COMPAT_BIN "$RELEASE"
+use_release COMPAT_050_BIN "$RELEASE_050"
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
-export COMPAT_BIN COMPAT_040_BIN CANTLE_BIN RELEASE RELEASE_040
+export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN CANTLE_BIN RELEASE RELEASE_040 RELEASE_050
 exec bats --timing "$@" test/compat
