@@ -49,10 +49,6 @@ Session::Session(io::Loop& loop, std::vector<io::Address> addresses, const Clien
       endpoints_(loop, std::move(addresses), identity_),
       client_(loop, endpoints_, endpoints_, {.identity = identity_, .retry = {}}) {}
 
-bool Session::should_retry(const base::Error& error, base::Instant deadline) {
-  return error.code == base::Code::unavailable && loop_.now() + kRetryPause < deadline;
-}
-
 void Session::connect(Callback<std::monostate> done) {
   endpoints_.discover(converting(std::move(done), [](base::Nothing) { return std::monostate(); }));
 }
@@ -64,7 +60,8 @@ void Session::with_map(const std::string& table, std::optional<Duration> timeout
 
 void Session::find_map(const std::shared_ptr<Pending>& pending) {
   client_.with_map(pending->table, {}, [this, pending](const base::Result<client::MapPtr>& map) {
-    if (!map && should_retry(map.error(), pending->deadline))
+    // Narrower than base::is_retryable(): the endpoints report as unavailable every failure that is not a refusal.
+    if (!map && map.error().code == base::Code::unavailable && loop_.now() + kRetryPause < pending->deadline)
       return timers_.after(kRetryPause, [this, pending] { find_map(pending); });
     if (!map) return pending->failed(to_public(map.error()));
     const auto sent = pending->try_send(**map, loop_.now());

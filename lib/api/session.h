@@ -69,7 +69,6 @@ class Session {
   using SendUpdate = std::function<base::Status(std::string key, client::UpdateOptions)>;
   void update(const std::string& table, Key key, const UpdateOptions& options, Failed failed, SendUpdate send);
   void find_map(const std::shared_ptr<Pending>& pending);
-  bool should_retry(const base::Error& error, base::Instant deadline);
 
   io::Loop& loop_;
   Duration timeout_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/retryable.h"
 #include "lib/client/await.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/unknown_method.h"
@@ -15,12 +16,7 @@ model::MarkRequest mark_request(const std::vector<MapPtr>& tables) {
   return request;
 }
 
-bool is_transient(const base::Error& error) {
-  using enum base::Code;
-  const auto code = error.code;
-  return code == unavailable || code == overloaded || code == outcome_unknown || code == no_quorum ||
-         code == not_leader || code == catching_up || code == stale_route;
-}
+bool is_transient(const base::Error& error) { return base::is_retryable(error.code); }
 
 base::Status retry_transient(io::Loop& loop, base::Duration timeout, const std::function<base::Status()>& attempt) {
   const auto deadline = loop.refresh_now() + timeout;

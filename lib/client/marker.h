@@ -10,7 +10,7 @@
 namespace cantle::client {
 
 model::MarkRequest mark_request(const std::vector<MapPtr>& tables);
-// True for errors that a later attempt may not meet.
+// base::is_retryable() of the error's code.
 bool is_transient(const base::Error& error);
 // Repeats `attempt`, with growing pauses, until it succeeds, fails for good or `timeout` has passed.
 base::Status retry_transient(io::Loop& loop, base::Duration timeout, const std::function<base::Status()>& attempt);

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <set>
 
+#include "lib/base/retryable.h"
 #include "lib/client/groups.h"
 #include "lib/io/loop.h"
 
@@ -172,9 +173,8 @@ base::Status Rebalancer::wait_until(const std::function<base::Result<std::string
   for (base::Instant next_report;;) {
     auto left = remaining();
     if (!left) {
-      const auto code = left.error().code;
-      if (code != Code::unavailable && code != Code::no_quorum && code != Code::outcome_unknown &&
-          code != Code::catching_up)
+      // The wait outlasts an outage, but not a routing error or an overload.
+      if (!base::is_retryable_except(left.error().code, {Code::stale_route, Code::not_leader, Code::overloaded}))
         return base::fail(left.error());
       left = std::string(left.error().text);
     }

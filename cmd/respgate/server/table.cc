@@ -1,5 +1,6 @@
 #include "cmd/respgate/server/table.h"
 
+#include "lib/base/retryable.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {
@@ -10,7 +11,8 @@ namespace {
 
 constexpr base::Duration kMapRetryDelay = std::chrono::milliseconds(100);
 
-bool is_temporary(Code code) { return code >= Code::stale_route && code <= Code::outcome_unknown; }
+// A Redis client can also repeat a command after a conflict, or once the table is writable again.
+bool is_try_again(Code code) { return base::is_retryable(code) || code == Code::conflict || code == Code::read_only; }
 
 }  // namespace
 
@@ -20,7 +22,7 @@ base::Error resp_error(const base::Error& error, bool wrote) {
   if (error.code == Code::denied) return {error.code, "NOPERM " + error.text};
   if (error.code == Code::outcome_unknown && wrote)
     return {error.code, "OUTCOMEUNKNOWN the command may or may not have been applied: " + error.text};
-  return {error.code, (is_temporary(error.code) ? "TRYAGAIN " : "ERR ") + error.text};
+  return {error.code, (is_try_again(error.code) ? "TRYAGAIN " : "ERR ") + error.text};
 }
 
 void Table::verify(client::Done<base::Nothing> done) const {
@@ -29,7 +31,7 @@ void Table::verify(client::Done<base::Nothing> done) const {
 
 void Table::verify_until(base::Instant deadline, client::Done<base::Nothing> done) const {
   client().with_map(name_, {}, [self = *this, deadline, done = std::move(done)](base::Result<client::MapPtr> map) {
-    if (!map && is_temporary(map.error().code) && self.client().loop().now() + kMapRetryDelay < deadline)
+    if (!map && is_try_again(map.error().code) && self.client().loop().now() + kMapRetryDelay < deadline)
       return self.client().after(kMapRetryDelay, [self, deadline, done] { self.verify_until(deadline, done); });
     if (!map && map.error().detail == rpc::kUnauthenticated) self.session_.rejected = true;
     if (!map && map.error().code != Code::no_such_table) return done(base::fail(map.error()));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/retryable.h"
 #include "lib/client/metadata/md_client_core.h"
 
 namespace cantle::client {
@@ -9,16 +10,9 @@ namespace cantle::client {
 using base::Code;
 
 bool worth_asking_another(Code code) {
-  switch (code) {
-    case Code::unavailable:
-    case Code::outcome_unknown:  // of a question: the answer was lost
-    case Code::overloaded:
-    case Code::catching_up:
-    case Code::regressed:
-    case Code::faulted:
-    case Code::stale_route: return true;
-    default: return false;
-  }
+  // A fault or a rollback affects only one mdserver. A missing majority affects all, and they have no leader.
+  return base::is_retryable_except(code, {Code::no_quorum, Code::not_leader}) || code == Code::faulted ||
+         code == Code::regressed;
 }
 
 // --- the core -------------------------------------------------------------------------------------------------

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/retryable.h"
 #include "lib/model/txn_failure.h"
 
 namespace cantle::proto::txn {
@@ -12,9 +13,9 @@ using model::is_operation_error;
 
 namespace {
 
-bool is_transient(Code code) {
-  return code == Code::conflict || code == Code::stale_route || code == Code::not_leader || code == Code::unavailable ||
-         code == Code::no_quorum || code == Code::catching_up || code == Code::overloaded;
+// A conflict ends with the other transaction. After an unknown outcome, a new attempt could commit a second time.
+bool allows_new_attempt(Code code) {
+  return base::is_retryable_except(code, {Code::outcome_unknown}) || code == Code::conflict;
 }
 
 base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
@@ -63,7 +64,7 @@ void Coordinator::note_failure(size_t part, const base::Result<model::TxnPartRep
   auto error = reply.error();
   if (!is_operation_error(error)) {
     if (error.code == Code::outcome_unknown) error.code = Code::unavailable;  // no decision exists
-    if (!error_ || is_transient(error_->code)) error_ = std::move(error);
+    if (!error_ || allows_new_attempt(error_->code)) error_ = std::move(error);
     return;
   }
   if (const auto at = model::parse_number(error.detail); at && static_cast<size_t>(*at) < indexes.size()) {
@@ -124,7 +125,7 @@ Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
 Next Coordinator::end(base::Result<model::TxnReply> answer) {
   Next next;
   next.release = std::exchange(locks_, {});
-  next.retry = !answer && is_transient(answer.error().code);
+  next.retry = !answer && allows_new_attempt(answer.error().code);
   next.answer = std::move(answer);
   return next;
 }
