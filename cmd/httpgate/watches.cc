@@ -1,6 +1,7 @@
 #include "cmd/httpgate/watches.h"
 
 #include "cmd/httpgate/json_lines.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/watch/watch.h"
 #include "lib/model/space/box.h"
 
@@ -32,6 +33,8 @@ class Watches::Stream {
         }) {
     heartbeat_.start(kHeartbeat, kHeartbeat);
   }
+
+  const base::Lifetime& lifetime() const { return lifetime_; }
 
   void schedule() {
     call_->exchange().when_writable([this] { pump(); });
@@ -74,6 +77,7 @@ class Watches::Stream {
   client::Watch watch_;
   io::Timer heartbeat_;
   bool progress_due_ = false;
+  base::Lifetime lifetime_;
 };
 
 base::Status Watches::start(const CallPtr& call) {
@@ -82,9 +86,7 @@ base::Status Watches::start(const CallPtr& call) {
     TRY_ASSIGN(box, model::Box::parse(call->dimensions(), call->command.box));
   }
   const auto stream = streams_.insert(streams_.end(), std::make_shared<Stream>(call, std::move(box)));
-  call->exchange().on_closed([this, stream, alive = std::weak_ptr(*stream)] {
-    if (!alive.expired()) streams_.erase(stream);
-  });
+  call->exchange().on_closed((*stream)->lifetime().guard([this, stream] { streams_.erase(stream); }));
   (*stream)->schedule();
   return base::ok();
 }

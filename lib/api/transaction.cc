@@ -9,6 +9,7 @@
 
 #include "lib/api/cantle/client.h"
 #include "lib/api/convert.h"
+#include "lib/base/backoff.h"
 #include "lib/base/random.h"
 #include "lib/model/series.h"
 #include "lib/model/space/point.h"
@@ -23,7 +24,7 @@ constexpr uint64_t kConflictDoublingsMax = 6;
 // Competing transactions succeed only if their runs do not overlap, so the pause is measured in run times. The limit
 // leaves time for several more runs.
 base::Duration pause_after_conflict(base::Duration run_time, uint64_t runs, base::Duration timeout) {
-  const auto limit = std::min(run_time * (int64_t{1} << std::min(runs - 1, kConflictDoublingsMax)), timeout / 4);
+  const auto limit = base::Backoff(run_time, timeout / 4).after(std::min(runs - 1, kConflictDoublingsMax));
   return base::Duration(base::SystemRandom().below(static_cast<uint64_t>(limit.count())));
 }
 

@@ -30,13 +30,12 @@ void CloneCheck::run(coord::Active own, std::function<void(base::Status)> done) 
 }
 
 void CloneCheck::read() {
-  session_.get(path_, nullptr, [this, alive = std::weak_ptr(alive_)](const base::Result<coord::Node>& node) {
-    if (alive.expired()) return;
+  session_.get(path_, nullptr, lifetime_.guard([this](const base::Result<coord::Node>& node) {
     if (!node) return node.error().code == base::Code::not_found ? finish(base::ok()) : retry_.start(kCloneCheckRetry);
     const auto registered = coord::parse_active(node->value);
     if (!registered || registered->instance != own_.instance) return finish(base::ok());
     probe(*registered);
-  });
+  }));
 }
 
 void CloneCheck::probe(const coord::Active& registered) {

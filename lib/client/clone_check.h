@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/io/timer.h"
@@ -36,7 +37,7 @@ class CloneCheck {
   std::unique_ptr<rpc::Peer> peer_;
   io::Timer retry_{loop_, [this] { read(); }};
   bool logged_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::client

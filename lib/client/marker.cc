@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/backoff.h"
 #include "lib/base/retryable.h"
 #include "lib/client/await.h"
 #include "lib/model/fence.h"
@@ -20,9 +21,10 @@ bool is_transient(const base::Error& error) { return base::is_retryable(error.co
 
 base::Status retry_transient(io::Loop& loop, base::Duration timeout, const std::function<base::Status()>& attempt) {
   const auto deadline = loop.refresh_now() + timeout;
-  for (uint64_t pause_ms = 10;; pause_ms = std::min<uint64_t>(pause_ms * 2, 400)) {
+  for (base::Backoff backoff(std::chrono::milliseconds(10), std::chrono::milliseconds(400));;) {
     auto status = attempt();
     if (status || !is_transient(status.error()) || loop.refresh_now() >= deadline) return status;
+    const auto pause_ms = static_cast<uint64_t>(base::to_ms(backoff.next()));
     loop.run_for(std::chrono::milliseconds(pause_ms + loop.random().below(pause_ms)), [] { return false; });
   }
 }

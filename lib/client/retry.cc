@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/backoff.h"
 #include "lib/base/bytes.h"
 #include "lib/model/fence.h"
 #include "lib/model/txn_failure.h"
@@ -66,7 +67,7 @@ Next Attempts::again(base::Instant now, Duration delay, bool refresh, bool elsew
 
 // Doubles, and is spread over its upper half, so that those who failed together do not come back together.
 Duration Attempts::backoff(base::Random& random) {
-  const Duration whole = std::min(kBackoffMax, kBackoffMin * (1 << std::min(waits_++, 10u)));
+  const Duration whole = base::Backoff(kBackoffMin, kBackoffMax).after(waits_++);
   return whole / 2 + Duration(random.below(static_cast<uint64_t>(whole.count() / 2)));
 }
 

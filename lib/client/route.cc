@@ -6,8 +6,7 @@ namespace cantle::client {
 
 void Health::failed(const model::ServerId& server, base::Instant now) {
   auto& bad = bad_[server];
-  bad.span = std::clamp(bad.span * 2, kAvoidMin, kAvoidMax);
-  bad.until = now + bad.span;
+  bad.until = now + bad.backoff.next();
 }
 
 void Health::answered(const model::ServerId& server) { bad_.erase(server); }

@@ -13,6 +13,7 @@
 #include <map>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
 #include "lib/model/map/partition.h"
@@ -32,7 +33,7 @@ class Health {
 
  private:
   struct Bad {
-    base::Duration span{0};
+    base::Backoff backoff{kAvoidMin, kAvoidMax};
     base::Instant until;
   };
   std::map<model::ServerId, Bad> bad_;

@@ -22,7 +22,7 @@ base::Result<io::Address> ServerEntry::address() const {
 
 CoordServers::CoordServers(io::Loop& loop, coord::Session& session, coord::Layout layout)
     : loop_(loop), session_(session), layout_(std::move(layout)) {}
-CoordServers::~CoordServers() { *alive_ = false; }
+CoordServers::~CoordServers() = default;
 
 const ServerEntry* CoordServers::find(const model::ServerId& id) const {
   const auto it = known_.find(id);
@@ -46,8 +46,7 @@ void CoordServers::begin() {
   stale_ = failed_ = false;
   next_.clear();
   // The watch only says that the next refresh is worth its while (a hint, S33).
-  watch_.children(session_, layout_.active(), [this, alive = alive_](base::Result<coord::Children> children) {
-    if (!*alive) return;
+  auto listed = lifetime_.guard([this](base::Result<coord::Children> children) {
     if (!children) {
       failed_ = true;
       return finish();
@@ -56,11 +55,11 @@ void CoordServers::begin() {
     for (const auto& name : children->names) read(name);
     if (children->names.empty()) finish();
   });
+  watch_.children(session_, layout_.active(), std::move(listed));
 }
 
 void CoordServers::read(const std::string& name) {
-  session_.get(layout_.active({name}), nullptr, [this, name, alive = alive_](base::Result<coord::Node> node) {
-    if (!*alive) return;
+  auto received = lifetime_.guard([this, name](base::Result<coord::Node> node) {
     if (node) {
       if (auto active = coord::parse_active(node->value)) next_[{name}] = {.id = {name}, .active = *active};
     } else if (node.error().code != base::Code::not_found) {
@@ -68,6 +67,7 @@ void CoordServers::read(const std::string& name) {
     }
     if (--reads_left_ == 0) finish();
   });
+  session_.get(layout_.active({name}), nullptr, std::move(received));
 }
 
 void CoordServers::finish() {

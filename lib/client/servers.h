@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
@@ -70,7 +71,7 @@ class CoordServers final : public Servers {
   bool running_ = false, stale_ = true, failed_ = false;
   base::Instant last_;
   coord::WatchSet watch_{[this] { stale_ = true; }};
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::client

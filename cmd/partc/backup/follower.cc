@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/backoff.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -149,13 +150,14 @@ base::Status Follower::tick() {
 
 base::Status Follower::run() {
   auto& loop = source_.loop();
-  for (base::Duration pause = kDiscoverEvery;;) {
+  for (base::Backoff backoff(2 * kDiscoverEvery, 10 * kRestartPauseMax);;) {
     const auto copied = copy_tables();
     TRY(failure_);
     if (!copied && (copied.error().code == Code::denied || copied.error().code == Code::invalid) && tables().empty())
       return copied;
     note("tables", copied);
-    pause = copied ? kDiscoverEvery : std::min(2 * pause, 10 * kRestartPauseMax);
+    if (copied) backoff.reset();
+    const auto pause = copied ? kDiscoverEvery : backoff.next();
     if (tables().size() != stored_.size()) cut_at_ = {};
     for (const auto until = loop.refresh_now() + pause; loop.refresh_now() < until;) {
       TRY(tick());
@@ -190,17 +192,18 @@ base::Status check_tables(partc::Tool& tool, const std::vector<std::string>& tab
 }
 
 base::Status keep_running(partc::Tool& tool, const std::function<base::Status()>& session) {
-  for (auto pause = kRestartPauseMin;; pause = std::min(2 * pause, kRestartPauseMax)) {
+  constexpr base::Backoff kPauses(kRestartPauseMin / 2, kRestartPauseMax);
+  for (uint64_t doublings = 1;; doublings++) {
     const auto began = tool.loop().refresh_now();
     auto status = session();
-    if (tool.loop().refresh_now() - began > 2 * kRestartPauseMax || status) pause = kRestartPauseMin / 2;
+    if (tool.loop().refresh_now() - began > 2 * kRestartPauseMax || status) doublings = 0;
     if (status) continue;
     const auto code = status.error().code;
     if (code == Code::usage || code == Code::denied || code == Code::identity || code == Code::invalid ||
         code == Code::conflict)
       return status;
     tool.report(code, "warning: " + status.error().text + "; retrying");
-    tool.loop().run_for(pause, [] { return false; });
+    tool.loop().run_for(kPauses.after(doublings), [] { return false; });
   }
 }
 

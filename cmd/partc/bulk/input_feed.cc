@@ -10,6 +10,7 @@
 #include <mutex>
 #include <thread>
 
+#include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
 
 namespace cantle::client {
@@ -50,7 +51,7 @@ struct InputFeed::Core {
   std::deque<Portion> ready;
   size_t wanted = 0;
   bool stopping = false;
-  std::shared_ptr<bool> alive = std::make_shared<bool>(true);
+  base::Lifetime lifetime;
   std::thread thread;
 };
 
@@ -79,7 +80,7 @@ base::Result<std::unique_ptr<InputFeed>> InputFeed::open(io::Loop& loop, const s
 }
 
 InputFeed::InputFeed(std::unique_ptr<Core> core) : core_(std::move(core)) {}
-InputFeed::~InputFeed() { *core_->alive = false; }
+InputFeed::~InputFeed() { core_->lifetime.end(); }
 
 uint64_t InputFeed::size() const { return core_->input->size(); }
 
@@ -88,9 +89,7 @@ void InputFeed::more() {
     const std::lock_guard lock(core_->mutex);
     ++core_->wanted;
   }
-  core_->loop.defer([core = core_.get(), alive = core_->alive] {
-    if (*alive) core->deliver();
-  });
+  core_->loop.defer(core_->lifetime.guard([core = core_.get()] { core->deliver(); }));
 }
 
 void InputFeed::Core::deliver() {
@@ -117,9 +116,7 @@ bool InputFeed::Core::hand_over() {
     if (stopping) return false;
     ready.push_back(std::move(portion));
   }
-  loop.post([this, a = alive] {
-    if (*a) deliver();
-  });
+  loop.post(lifetime.guard([this] { deliver(); }));
   return true;
 }
 

@@ -42,7 +42,7 @@ Loader::Loader(Client& client, LoadOptions options, LoadHooks hooks)
       pacer_(options_.rate, client.loop().now()),
       gaps_(hooks_.gap),
       wake_(client.loop(), [this] { pump(); }) {}
-Loader::~Loader() { *alive_ = false; }
+Loader::~Loader() = default;
 
 uint64_t Loader::partition_of(std::string_view key) const {
   const auto* partition = map_ ? model::find_by_key(*map_, key) : nullptr;
@@ -51,14 +51,13 @@ uint64_t Loader::partition_of(std::string_view key) const {
 
 void Loader::start() {
   figures_.begun = client_.loop().now();
-  client_.with_map(options_.table, {}, [this, alive = alive_](base::Result<MapPtr> map) {
-    if (!*alive) return;
+  client_.with_map(options_.table, {}, lifetime_.guard([this](base::Result<MapPtr> map) {
     if (!map) return stop(map.error());
     map_ = *map;
     pacer_ = Pacer(options_.rate, client_.loop().now());
     figures_.begun = client_.loop().now();
     feed();
-  });
+  }));
 }
 
 void Loader::add(InputFeed::Portion&& portion) {
@@ -138,12 +137,11 @@ void Loader::send(WriteQueue::Group&& group) {
   ++figures_.requests;
   client_.batch(options_.table, std::move(ops),
                 {.level = options_.level, .timeout = options_.timeout, .may_divide = true, .ttl_ms = options_.ttl_ms},
-                [this, alive = alive_, request, group = std::make_shared<WriteQueue::Group>(std::move(group))](
-                    base::Result<model::WriteReply> result) {
-                  if (!*alive) return;
+                lifetime_.guard([this, request, group = std::make_shared<WriteQueue::Group>(std::move(group))](
+                                    const base::Result<model::WriteReply>& result) {
                   byte_window_.ended(request, client_.loop().now());
                   ended(std::move(*group), request.sent, result);
-                });
+                }));
 }
 
 void Loader::ended(WriteQueue::Group&& group, base::Instant sent, const base::Result<model::WriteReply>& result) {

@@ -23,6 +23,7 @@
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/bulk/stats.h"
 #include "cmd/partc/bulk/write_queue.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/client.h"
 
 namespace cantle::client {
@@ -100,7 +101,7 @@ class Loader {
   bool hopeless_ = false, read_any_ = false;  // an entry that could be read
   std::vector<Rejected> held_back_;           // until one could, or there is no hope
   std::optional<base::Error> failed_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::client

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/backoff.h"
 #include "lib/client/await.h"
 #include "lib/model/expiry.h"
 #include "lib/wire/codec.h"
@@ -139,17 +140,16 @@ base::Result<std::vector<PartitionReplicas>> wait_for_replicas(Client& client, c
                                                                const ReplicaWait& wait) {
   auto& loop = client.loop();
   const auto deadline = loop.refresh_now() + wait.limit;
-  base::Duration pause = kRoundMin;
+  base::Backoff backoff(kRoundMin, kRoundMax);
   while (true) {
     const auto left = std::max(deadline - loop.refresh_now(), base::Duration(std::chrono::seconds(1)));
     TRY_ASSIGN(auto round,
                compare_replicas(client, table, std::min(left, base::Duration(std::chrono::seconds(30))), wait.silent));
     const bool done = std::all_of(round.begin(), round.end(), [](const PartitionReplicas& p) { return p.agree(); });
-    if (done || loop.refresh_now() + pause >= deadline) return round;
+    if (done || loop.refresh_now() + backoff.peek() >= deadline) return round;
     if (wait.waiting) wait.waiting(round);
     client.servers().refresh([] {});
-    loop.run_for(pause, [] { return false; });
-    pause = std::min(pause * 2, kRoundMax);
+    loop.run_for(backoff.next(), [] { return false; });
   }
 }
 

@@ -54,9 +54,7 @@ void Executor::run_next(const std::shared_ptr<Queue>& queue) {
            waiting.front().deadline - deadline < table.timeout() / kDeadlineLossDivisor);
   run_transaction(table, std::move(units), deadline, [this, queue, &loop = table.client().loop()] {
     for (auto& job : queue->running) std::exchange(job.done, nullptr)();
-    loop.defer([this, queue, alive = std::weak_ptr(alive_)] {
-      if (!alive.expired()) run_next(queue);
-    });
+    loop.defer(lifetime_.guard([this, queue] { run_next(queue); }));
   });
 }
 

@@ -10,6 +10,7 @@
 
 #include "cmd/respgate/server/table.h"
 #include "cmd/respgate/server/unit.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::respgate {
 
@@ -39,7 +40,7 @@ class Executor {
   void run_next(const std::shared_ptr<Queue>& queue);
 
   std::map<Key, std::shared_ptr<Queue>> holders_;  // the keys of running jobs
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::respgate

@@ -91,8 +91,7 @@ void AutoSplit::on(const auto_split::Failed& in, auto_split::Effects& out) {
   const auto it = partitions_.find(in.partition);
   if (it == partitions_.end()) return;
   auto& state = it->second;
-  state.backoff = std::clamp(state.backoff * 2, auto_split::kRetryFirst, auto_split::kRetryMax);
-  state.retry_at = in.now + state.backoff;
+  state.retry_at = in.now + state.backoff.next();
   warn(in.partition, in.reason, out);
 }
 

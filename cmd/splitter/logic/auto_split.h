@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/base/time.h"
 #include "lib/model/map/metadata.h"
 
@@ -76,7 +77,7 @@ class AutoSplit {
   struct Policy;
   struct State {
     base::Instant first_seen, retry_at;
-    base::Duration backoff{0};
+    base::Backoff backoff{auto_split::kRetryFirst, auto_split::kRetryMax};
     std::string warned;
     bool measured = false;
     uint64_t bytes = 0, records = 0, writes = 0;

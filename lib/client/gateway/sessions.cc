@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "lib/base/lifetime.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/route_maps.h"
 #include "lib/io/loop.h"
@@ -26,11 +27,7 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
     if (!all.empty()) std::rotate(all.begin(), all.begin() + static_cast<ptrdiff_t>(fetches_ % all.size()), all.end());
     return all;
   }
-  void refresh(std::function<void()> done) override {
-    servers_.refresh([alive = std::weak_ptr(alive_), done = std::move(done)] {
-      if (!alive.expired()) done();
-    });
-  }
+  void refresh(std::function<void()> done) override { servers_.refresh(lifetime_.guard(std::move(done))); }
   // The cached map is withheld: it would win over that of a recreated table, which counts from 1 again.
   void fetch(const std::string& table, client::MapPtr, model::TxnSeq at_least, base::Duration timeout,
              client::Done<client::MapPtr> done) override {
@@ -42,7 +39,7 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
   client::Servers& servers_;
   client::RouteMaps maps_;
   size_t fetches_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace

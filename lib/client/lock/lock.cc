@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/backoff.h"
 #include "lib/base/printable.h"
 #include "lib/io/loop.h"
 
@@ -102,8 +103,8 @@ void Lock::keep_waiting(const base::Error& why) {
   const bool busy = why.code == Code::condition_failed;
   const bool over = busy ? options_.wait && now() - begun_ >= *options_.wait : now() - answered_ >= options_.timeout;
   if (over || ends_lock(why.code)) return end(why);
-  pause_ = std::clamp(pause_ * 2, kLockPollMin, kLockPollMax);
-  auto delay = pause_ / 2 + base::Duration(client_.loop().random().below(pause_.count() / 2));
+  const auto pause = base::Backoff(kLockPollMin, kLockPollMax).after(pauses_++);
+  auto delay = pause / 2 + base::Duration(client_.loop().random().below(pause.count() / 2));
   if (busy && options_.wait) delay = std::clamp(begun_ + *options_.wait - now(), base::Duration::zero(), delay);
   next_.start(delay);
 }

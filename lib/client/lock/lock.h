@@ -67,7 +67,7 @@ class Lock : public std::enable_shared_from_this<Lock> {
   State state_ = State::waiting;
   bool maybe_written_ = false;
   base::Instant begun_{}, answered_{};
-  base::Duration pause_{};
+  uint64_t pauses_ = 0;
   std::optional<base::Error> loss_;
   Done<model::Version> acquired_;
   Lost lost_;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/base/random.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/coord/timers.h"
@@ -78,12 +79,12 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
 class MdBackoff {
  public:
   base::Duration next(base::Random& random) {
-    wait_ = wait_.count() == 0 ? kMdRetryFirst : std::min<base::Duration>(wait_ * 2, kMdRetryMost);
-    return wait_ / 2 + base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(wait_.count() / 2 + 1))));
+    const auto wait = backoff_.next();
+    return wait / 2 + base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(wait.count() / 2 + 1))));
   }
 
  private:
-  base::Duration wait_{0};
+  base::Backoff backoff_{kMdRetryFirst, kMdRetryMost};
 };
 
 // Whether another server may answer better.
