@@ -14,7 +14,7 @@ base::Result<ChainReader> ChainReader::open(std::vector<DataReader> files, bool 
 }
 
 base::Status ChainReader::next() {
-  TRY(pass_key());
+  TRY(client::skip_key(files_, files_[current_]));
   return find_live();
 }
 
@@ -26,27 +26,13 @@ base::Status ChainReader::for_each(const RecordSink& sink) {
   return base::ok();
 }
 
-base::Status ChainReader::pass_key() {
-  for (size_t i = 0; i < files_.size(); i++)
-    if (const auto* other = files_[i].record(); i != current_ && other != nullptr && other->key == record()->key)
-      TRY(files_[i].next());
-  return files_[current_].next();
-}
-
 base::Status ChainReader::find_live() {
-  for (;;) {
-    const Record* first = nullptr;
-    for (size_t i = 0; i < files_.size(); i++) {
-      const auto* candidate = files_[i].record();
-      if (candidate == nullptr) continue;
-      const int order = first == nullptr ? -1 : candidate->key.compare(first->key);
-      if (order > 0 || (order == 0 && !outranks(*candidate, *first))) continue;
-      first = candidate;
-      current_ = i;
-    }
-    if (first == nullptr || first->value || with_deletes_) return base::ok();
-    TRY(pass_key());
+  while (auto* file = client::winning_cursor(files_, outranks)) {
+    current_ = static_cast<size_t>(file - files_.data());
+    if (file->record()->value || with_deletes_) break;
+    TRY(client::skip_key(files_, *file));
   }
+  return base::ok();
 }
 
 base::Status ChainWriter::add(const Record& record) {
@@ -56,18 +42,11 @@ base::Status ChainWriter::add(const Record& record) {
   last_key_ = record.key;
   records_++;
   has_ttl_ = has_ttl_ || record.expires_ms != 0;
-  while (previous_.record() != nullptr && previous_.record()->key < record.key) TRY(delete_previous());
-  if (const auto* old = previous_.record(); old != nullptr && old->key == record.key) {
-    const bool unchanged = *old == record;
-    TRY(previous_.next());
-    if (unchanged) return base::ok();
-  }
-  puts_++;
-  return out_.add(record);
+  return write_changes(&record);
 }
 
 base::Status ChainWriter::finish(Manifest& manifest) {
-  while (previous_.record() != nullptr) TRY(delete_previous());
+  TRY(write_changes(nullptr));
   TRY(out_.flush());
   manifest.records = records_;
   manifest.has_ttl = has_ttl_;
@@ -77,10 +56,16 @@ base::Status ChainWriter::finish(Manifest& manifest) {
   return base::ok();
 }
 
-base::Status ChainWriter::delete_previous() {
-  deletes_++;
-  TRY(out_.add({previous_.record()->key, std::nullopt}));
-  return previous_.next();
+base::Status ChainWriter::write_changes(const Record* record) {
+  const auto write = [this](const Record& change) {
+    (change.value ? puts_ : deletes_)++;
+    return out_.add(change);
+  };
+  for (;;) {
+    TRY_ASSIGN(const auto consumed, client::write_difference(record, previous_.record(), write));
+    if (consumed.found) TRY(previous_.next());
+    if (consumed.wanted || !consumed.found) return base::ok();
+  }
 }
 
 }  // namespace cantle::backup

@@ -22,7 +22,6 @@ class ChainReader {
   size_t length() const { return files_.size(); }
 
  private:
-  base::Status pass_key();
   base::Status find_live();
 
   std::vector<DataReader> files_;
@@ -43,7 +42,8 @@ class ChainWriter {
   uint64_t records() const { return records_; }
 
  private:
-  base::Status delete_previous();
+  // Writes the changes up to and including `record`, or all remaining deletes if it is null.
+  base::Status write_changes(const Record* record);
 
   ChainReader previous_;
   DataWriter out_;

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "cmd/partc/backup/manifest.h"
+#include "lib/client/copy/record_stream.h"
 #include "lib/model/record.h"
 
 namespace cantle::backup {
@@ -18,17 +19,12 @@ namespace cantle::backup {
 constexpr size_t kBlockTarget = size_t{256} << 10;
 constexpr size_t kBlockBytesMax = kBlockTarget + model::kValueMax + (size_t{64} << 10);
 
-// An incremental backup stores each record that compares unequal to its previous state.
-struct Record {
-  std::string_view key;                   // routing key
-  std::optional<std::string_view> value;  // empty: deleted
-  base::WallMs expires_ms = 0;            // 0: never
-  model::Version version{};               // only in archives of push tables, whose changes arrive in any order
-  friend bool operator==(const Record&, const Record&) = default;
-};
+// An incremental backup stores each record that compares unequal to its previous state. Only archives of push tables
+// store versions, because their changes arrive in any order.
+using Record = client::RecordView;
 // True if both have a version, and `a` replaces `b` even if it was stored earlier.
 bool outranks(const Record& a, const Record& b);
-using RecordSink = std::function<base::Status(const Record&)>;
+using RecordSink = client::RecordSink;
 
 // Compresses encoded records into the block that follows `file`, and advances `file`.
 std::string pack_block(std::string_view records, DataSummary& file);

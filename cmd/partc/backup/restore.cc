@@ -3,12 +3,12 @@
 #include <list>
 #include <utility>
 
-#include "cmd/partc/backup/batch_writer.h"
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/restore_source.h"
 #include "cmd/partc/backup/target.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/bulk/pages.h"
+#include "lib/client/copy/batch_writer.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -154,7 +154,7 @@ class TableRestore {
 
   base::Status write_records() {
     TRY_ASSIGN(auto* client, tool_.client());
-    BatchWriter writer(*client, table_, model::key_mapping(source_.manifest.table), timeout_);
+    client::BatchWriter writer(*client, table_, model::key_mapping(source_.manifest.table), timeout_);
     Meter meter(flags_.progress, "restored", records_);
     uint64_t position = 0;
     auto save_at = tool_.loop().refresh_now() + kSaveProgressEvery;

@@ -34,7 +34,11 @@ base::Status SnapshotScan::next() {
     TRY(receive_page());
     if (cursor_.kept != 0) request_page();
   }
-  if (mapped_ && !done()) routing_key_ = mapping_.routing_key(record().key);
+  if (done()) return base::ok();
+  const auto& row = page_[position_];
+  if (mapped_) routing_key_ = mapping_.routing_key(row.key);
+  record_ = {mapped_ ? routing_key_ : row.key, row.value, row.expires_ms.value_or(0), row.version};
+  if (row.deleted.value_or(false)) record_.value.reset();
   return base::ok();
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "lib/client/client.h"
+#include "lib/client/copy/record_stream.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::backup {
@@ -23,8 +24,7 @@ class SnapshotScan {
   // Moves to the first or next record.
   base::Status next();
   bool done() const { return position_ >= page_.size(); }
-  const model::ScanRecord& record() const { return page_[position_]; }
-  const std::string& routing_key() const { return mapped_ ? routing_key_ : record().key; }
+  const client::RecordView* record() const { return done() ? nullptr : &record_; }
   // Once done: where the next partition begins, or empty after the last.
   const std::string& end() const { return cursor_.bound; }
   const model::ServerId& server() const { return server_; }
@@ -44,6 +44,7 @@ class SnapshotScan {
   size_t position_ = 0;
   model::ScanCursor cursor_;
   std::string routing_key_;
+  client::RecordView record_;
 };
 
 }  // namespace cantle::backup

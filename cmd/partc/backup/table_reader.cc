@@ -1,5 +1,7 @@
 #include "cmd/partc/backup/table_reader.h"
 
+#include <list>
+
 #include "lib/io/loop.h"
 
 namespace cantle::backup {
@@ -43,7 +45,7 @@ base::Status TableReader::attempt(const RecordSink& sink) {
   request.hop = false;
   request.backup = request.consistent = consistent_;
   if (!position_.empty()) request.cursor = model::encode_cursor({false, position_, {}});
-  Scans scans;
+  std::list<SnapshotScan> scans;
   if (quorum || !consistent_) {
     request.level = quorum ? model::Level::linearizable : level_;
     scans.emplace_back(client_, model::key_mapping(*map_), model::ServerId{}, request, timeout_);
@@ -53,7 +55,9 @@ base::Status TableReader::attempt(const RecordSink& sink) {
     for (const auto& server : servers)
       scans.emplace_back(client_, model::key_mapping(*map_), server, request, kReplicaTimeout);
   }
-  TRY(merge(scans, sink));
+  for (auto& scan : scans) TRY(advance(scan));
+  const auto newer = [](const Record& a, const Record& b) { return a.version > b.version; };
+  TRY(client::merge_live(scans, newer, sink, [this](SnapshotScan& scan) { return advance(scan); }));
   for (const auto& scan : scans) {
     if (scan.end() != scans.front().end())
       return base::fail(base::Code::stale_route, "the partition was split or merged while it was being read");
@@ -92,25 +96,6 @@ base::Result<std::vector<model::ServerId>> TableReader::choose_servers() {
     healthy.push_back(server);
   }
   return healthy;
-}
-
-base::Status TableReader::merge(Scans& scans, const RecordSink& sink) {
-  for (auto& scan : scans) TRY(advance(scan));
-  for (;;) {
-    SnapshotScan* first = nullptr;
-    for (auto& scan : scans) {
-      if (scan.done()) continue;
-      const int order = first == nullptr ? -1 : scan.routing_key().compare(first->routing_key());
-      if (order < 0 || (order == 0 && scan.record().version > first->record().version)) first = &scan;
-    }
-    if (first == nullptr) return base::ok();
-    if (!first->record().deleted.value_or(false))
-      TRY(sink({first->routing_key(), first->record().value, first->record().expires_ms.value_or(0),
-                first->record().version}));
-    for (auto& scan : scans)
-      if (&scan != first && !scan.done() && scan.routing_key() == first->routing_key()) TRY(advance(scan));
-    TRY(advance(*first));
-  }
 }
 
 base::Status TableReader::advance(SnapshotScan& scan) {

@@ -5,7 +5,6 @@
 // gaps or duplicates.
 #pragma once
 
-#include <list>
 #include <map>
 #include <set>
 
@@ -31,10 +30,8 @@ class TableReader {
   const std::set<model::ServerId>& skipped_servers() const { return skipped_; }
 
  private:
-  using Scans = std::list<SnapshotScan>;
   base::Status attempt(const RecordSink& sink);
   base::Result<std::vector<model::ServerId>> choose_servers();
-  base::Status merge(Scans& scans, const RecordSink& sink);
   base::Status advance(SnapshotScan& scan);
   base::Status refresh_map();
 

@@ -84,7 +84,7 @@ base::Result<client::MapPtr> Standby::adopt(const model::Metadata& source) {
 base::Result<backup::SegmentTable> Standby::copy(const client::MapPtr& map, const backup::Tick& tick) {
   TRY_ASSIGN(const auto target, adopt(*map));
   TRY_ASSIGN(const auto fence, site_.fence({target}, true, timeout_));
-  backup::BatchWriter writer(site_.client(), map->name, model::key_mapping(*map), timeout_, fence);
+  client::BatchWriter writer(site_.client(), map->name, model::key_mapping(*map), timeout_, fence);
   TRY(sync_table(*primary_, site_.client(), *map, writer, timeout_, tick));
   targets_[map->name] = {target, fence};
   return backup::SegmentTable{.base_id = std::string(target->table.view())};
@@ -100,8 +100,8 @@ base::Status Standby::store(backup::Cut& cut) {
 base::Status Standby::apply(const std::string& table,
                             const std::function<base::Status(const backup::RecordSink&)>& changes) {
   const auto& target = targets_.at(table);
-  backup::BatchWriter writer(site_.client(), table, model::key_mapping(*target.map), timeout_, target.fence);
-  TRY(changes(std::bind_front(&backup::BatchWriter::add, &writer)));
+  client::BatchWriter writer(site_.client(), table, model::key_mapping(*target.map), timeout_, target.fence);
+  TRY(changes(std::bind_front(&client::BatchWriter::add, &writer)));
   return writer.finish();
 }
 

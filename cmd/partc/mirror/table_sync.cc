@@ -28,12 +28,15 @@ class TableRows {
       request_.cursor = std::move(page.cursor);
       more_ = !request_.cursor.empty();
     }
-    if (!done()) key_ = mapping_.routing_key(row().key);
+    if (done()) return base::ok();
+    key_ = mapping_.routing_key(row().key);
+    record_ = {key_, row().value, row().expires_ms.value_or(0)};
     return base::ok();
   }
   bool done() const { return position_ >= rows_.size(); }
   const model::ScanRecord& row() const { return rows_[position_]; }
-  backup::Record record() const { return {key_, row().value, row().expires_ms.value_or(0)}; }
+  // Has no version, because versions differ between clusters.
+  const client::RecordView* record() const { return done() ? nullptr : &record_; }
 
  private:
   io::Loop& loop_;
@@ -44,23 +47,21 @@ class TableRows {
   size_t position_ = 0;
   bool more_ = true;
   std::string key_;
+  client::RecordView record_;
 };
 
 }  // namespace
 
 base::Status sync_table(client::Client& source, client::Client& target, const model::Metadata& map,
-                        backup::BatchWriter& writer, base::Duration timeout, const backup::Tick& tick) {
+                        client::BatchWriter& writer, base::Duration timeout, const backup::Tick& tick) {
   TableRows wanted(source, map, timeout), found(target, map, timeout);
   TRY(wanted.next());
   TRY(found.next());
+  const auto write = [&](const client::RecordView& change) { return writer.add(change); };
   while (!wanted.done() || !found.done()) {
-    const int order = wanted.done() ? 1 : found.done() ? -1 : wanted.record().key.compare(found.record().key);
-    if (order > 0)
-      TRY(writer.add({found.record().key, std::nullopt}));
-    else if (order < 0 || wanted.record() != found.record())
-      TRY(writer.add(wanted.record()));
-    if (order <= 0) TRY(wanted.next());
-    if (order >= 0) TRY(found.next());
+    TRY_ASSIGN(const auto consumed, client::write_difference(wanted.record(), found.record(), write));
+    if (consumed.wanted) TRY(wanted.next());
+    if (consumed.found) TRY(found.next());
     TRY(tick());
   }
   return writer.finish();
@@ -78,7 +79,7 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
     TRY(rows.next());
     if (rows.done()) break;
     const auto& row = rows.row();
-    if (known && proto::marks::includes(*mark, rows.record().key, row.version)) continue;
+    if (known && proto::marks::includes(*mark, rows.record()->key, row.version)) continue;
     std::string line;
     client::write_entry(client::Format::jsonl, row.key, row.value, &line, model::dimensions(map.keyspace),
                         row.expires_ms.value_or(0));

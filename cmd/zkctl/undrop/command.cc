@@ -116,7 +116,7 @@ base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags) {
                                          " is incomplete: drop it, then run zkctl table undrop " +
                                          to_string(trashed.uuid) + " --as " + create.name);
   daemon::print_object(tool.format(),
-                       {{"table", create.name}, {"from", to_string(trashed.uuid)}, {"records", target.records()}});
+                       {{"table", create.name}, {"from", to_string(trashed.uuid)}, {"records", copier.records()}});
   return daemon::kExitDone;
 }
 

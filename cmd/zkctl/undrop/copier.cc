@@ -1,17 +1,42 @@
 #include "cmd/zkctl/undrop/copier.h"
 
 #include <cstdio>
+#include <span>
 #include <utility>
 
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
-#include "lib/model/expiry.h"
+#include "lib/client/copy/record_stream.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl::undrop {
 
-constexpr size_t kCopyBatchBytes = size_t{512} << 10, kCopyBatchRecords = 4096;
 constexpr base::Duration kCopySlack = std::chrono::seconds(5);  // each request ends at its own deadline
+
+namespace {
+
+class TrashCursor {
+ public:
+  explicit TrashCursor(const model::TrashReadReply& reply) : rest_(reply.records) {}
+
+  const client::RecordView* record() const { return record_ ? &*record_ : nullptr; }
+  // Moves to the first or next record.
+  base::Status next() {
+    record_.reset();
+    if (rest_.empty()) return base::ok();
+    const auto& row = rest_.front();
+    record_ = client::RecordView{row.key, row.value, row.expires_ms, row.version};
+    if (row.deleted) record_->value.reset();
+    rest_ = rest_.subspan(1);
+    return base::ok();
+  }
+
+ private:
+  std::span<const model::TrashedRecord> rest_;
+  std::optional<client::RecordView> record_;
+};
+
+}  // namespace
 
 base::Result<model::TrashReadReply> Copier::read(const Source& source, const model::Interval& interval) {
   const model::TrashReadRequest request{dropped_.name, dropped_.table, source.replica.partition,
@@ -39,32 +64,30 @@ base::Result<Copier::Page> Copier::read_page(Range& range) {
       continue;
     }
     if (!reply->next.empty() && (page.next.empty() || reply->next < page.next)) page.next = reply->next;
-    for (auto& record : reply->records)
-      if (auto& newest = page.newest[record.key]; record.version >= newest.version) newest = std::move(record);
+    page.replies.push_back(std::move(*reply));
     ++source;
   }
   // Past the end of the shortest reply, a newer version may not have been read yet.
-  if (!page.next.empty()) page.newest.erase(page.newest.lower_bound(page.next), page.newest.end());
+  if (!page.next.empty())
+    for (auto& reply : page.replies)
+      std::erase_if(reply.records, [&](const auto& row) { return row.key >= page.next; });
   return page;
 }
 
 base::Status Copier::copy(Range range, Target& target) {
-  const auto& mapping = model::key_mapping(dropped_);
+  auto writer = target.writer(model::key_mapping(dropped_));
+  const auto not_older = [](const auto& a, const auto& b) { return a.version >= b.version; };
+  const auto write = [&](const client::RecordView& record) {
+    records_++;
+    return writer.add(record);
+  };
   do {
     if (tool_.interrupted()) return base::fail(base::Code::cancelled, "interrupted");
     TRY_ASSIGN(auto page, read_page(range));
-    std::vector<model::BatchOp> ops;
-    size_t bytes = 0;
-    for (auto& [key, record] : page.newest) {
-      if (record.deleted) continue;
-      bytes += key.size() + record.value.size();
-      ops.push_back({model::Op::put, std::string(mapping.user_key(key)), std::move(record.value),
-                     model::expiry_field(record.expires_ms)});
-      if (bytes < kCopyBatchBytes && ops.size() < kCopyBatchRecords) continue;
-      TRY(target.write(std::exchange(ops, {})));
-      bytes = 0;
-    }
-    TRY(target.write(std::move(ops)));
+    std::vector<TrashCursor> cursors(page.replies.begin(), page.replies.end());
+    for (auto& cursor : cursors) TRY(cursor.next());
+    TRY(client::merge_live(cursors, not_older, write));
+    TRY(writer.finish());
     range.interval.begin = std::move(page.next);
   } while (!range.interval.begin.empty());
   return base::ok();

@@ -1,8 +1,8 @@
 // Copier: copies key ranges from the trash into a table, one page at a time.
 #pragma once
 
-#include <map>
 #include <string>
+#include <vector>
 
 #include "cmd/zkctl/tool.h"
 #include "cmd/zkctl/undrop/sources.h"
@@ -20,10 +20,11 @@ class Copier {
 
   base::Result<model::TrashReadReply> read(const Source& source, const model::Interval& interval);
   base::Status copy(Range range, Target& target);
+  uint64_t records() const { return records_; }
 
  private:
   struct Page {
-    std::map<std::string, model::TrashedRecord> newest{};
+    std::vector<model::TrashReadReply> replies{};
     std::string next{};  // empty: the range is complete
   };
   // Removes the sources that cannot be read from `range`, as long as enough remain.
@@ -33,6 +34,7 @@ class Copier {
   client::Client& client_;
   const model::Metadata& dropped_;
   const base::Duration timeout_;
+  uint64_t records_ = 0;
 };
 
 }  // namespace cantle::zkctl::undrop

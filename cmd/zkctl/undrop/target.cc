@@ -1,6 +1,5 @@
 #include "cmd/zkctl/undrop/target.h"
 
-#include "lib/client/await.h"
 #include "lib/client/marker.h"
 #include "lib/model/fence.h"
 #include "lib/model/restore_marker.h"
@@ -16,15 +15,8 @@ base::Status Target::begin() {
   return marked_ ? set_marker(to_string(model::RestoreMarker{})) : base::ok();
 }
 
-base::Status Target::write(std::vector<model::BatchOp> ops) {
-  if (ops.empty()) return base::ok();
-  const size_t count = ops.size();
-  TRY(client::await<model::WriteReply>(tool_.loop(), timeout_ + std::chrono::seconds(5), [&](const auto& done) {
-    client::fenced_batch(client_, table_, fence_, std::move(ops),
-                         {.level = model::Level::majority, .timeout = timeout_, .may_divide = true, .ttl_ms = 0}, done);
-  }));
-  records_ += count;
-  return base::ok();
+client::BatchWriter Target::writer(const model::KeyMapping& mapping) {
+  return {client_, table_, mapping, timeout_, fence_, {.bytes = size_t{512} << 10, .records = 4096, .in_flight = 1}};
 }
 
 base::Status Target::complete() {

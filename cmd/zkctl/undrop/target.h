@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "cmd/zkctl/tool.h"
 #include "lib/client/client.h"
+#include "lib/client/copy/batch_writer.h"
 
 namespace cantle::zkctl::undrop {
 
@@ -19,9 +19,9 @@ class Target {
       : tool_(tool), client_(client), table_(std::move(table)), timeout_(timeout) {}
 
   base::Status begin();
-  base::Status write(std::vector<model::BatchOp> ops);
+  // Valid between begin() and complete(). `mapping` is that of the dropped table.
+  client::BatchWriter writer(const model::KeyMapping& mapping);
   base::Status complete();
-  uint64_t records() const { return records_; }
 
  private:
   base::Status set_marker(std::optional<std::string> value);
@@ -32,7 +32,7 @@ class Target {
   const std::string table_;
   const base::Duration timeout_;
   bool marked_ = false;
-  uint64_t fence_ = 0, records_ = 0;
+  uint64_t fence_ = 0;
 };
 
 }  // namespace cantle::zkctl::undrop
