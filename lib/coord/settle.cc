@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "lib/base/backoff.h"
 #include "lib/base/check.h"
 #include "lib/coord/path.h"
 
@@ -44,7 +45,7 @@ template <class T>
 struct Settler::Attempt : std::enable_shared_from_this<Attempt<T>> {
   std::weak_ptr<Parts> parts;
   Instant deadline;
-  Duration pause = kPause;
+  base::Backoff backoff{kPause, kPauseMax};
   bool open = false;             // an earlier try may have been applied
   std::optional<Error> refusal;  // of the last try
   std::string where;             // the znode to sync
@@ -59,10 +60,9 @@ struct Settler::Attempt : std::enable_shared_from_this<Attempt<T>> {
     const auto p = parts.lock();
     if (!p) return;
     if (p->timers.now() >= deadline) return finish(fail(open ? Code::outcome_unknown : Code::unavailable, why.text));
-    p->timers.after(pause, [self = this->shared_from_this(), next] {
+    p->timers.after(backoff.next(), [self = this->shared_from_this(), next] {
       if (self->parts.lock()) ((*self).*next)();
     });
-    pause = std::min(pause * 2, kPauseMax);
   }
 
   void attempt() {
@@ -108,7 +108,7 @@ struct Settler::Attempt : std::enable_shared_from_this<Attempt<T>> {
     if (!verdict) return later(verdict.error(), &Attempt::investigate);
     if (*verdict) return finish(std::move(**verdict));
     if (refusal) return finish(fail(*refusal));  // not ours, and refused behind whatever was under way
-    pause = kPause;
+    backoff.reset();
     attempt();
   }
 };

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/base/log.h"
 #include "lib/base/random.h"
 #include "lib/io/conn.h"
@@ -91,7 +92,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   Notify on_notify;
   std::function<void(bool)> on_state;
   bool told_connected = false;
-  base::Duration backoff{};
+  base::Backoff backoff;
   std::string last_failure;
   std::optional<base::Error> token_refusal;  // why the last connection failed, if it carried a gateway caller's token
   io::Timer connect_timer, backoff_timer, expiry, trimmer;
@@ -104,7 +105,7 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
     : loop(l),
       address(std::move(a)),
       options(std::move(o)),
-      backoff(options.backoff_min),
+      backoff(options.backoff_min, options.backoff_max),
       connect_timer(l, [this] { lost(not_sent("timed out connecting to " + to_string(address))); }),
       backoff_timer(l, [this] { rested(); }),
       expiry(l, [this] { expire(); }),
@@ -234,7 +235,7 @@ void Peer::Core::greeted(base::Result<std::string_view> reply) {
 void Peer::Core::set_ready() {
   state = State::ready;
   connect_timer.stop();
-  backoff = options.backoff_min;
+  backoff.reset();
   send_queue();
   set_connected(true);
 }
@@ -345,10 +346,9 @@ void Peer::Core::lost(const base::Error& why) {
   token_refusal.reset();
   if (options.identity.token_only && why.detail == kUnauthenticated) token_refusal = why;
   // Half of the wait is drawn, so that clients of one server do not come back all at once.
-  const auto half = backoff / 2;
+  const auto half = backoff.next() / 2;
   backoff_timer.start(half +
                       base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(half.count()) + 1))));
-  backoff = std::min(backoff * 2, options.backoff_max);
   set_connected(false);
   fail_all(why, handed_over);
 }
@@ -460,7 +460,7 @@ void Peer::move_to(io::Address address) {
   const auto core = core_;
   if (core->conn) core->lost(not_sent("the server moved to " + to_string(address)));
   core->address = std::move(address);
-  core->backoff = core->options.backoff_min;
+  core->backoff.reset();
   if (core->closed || core->conn) return;
   core->backoff_timer.stop();
   core->rested();

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "lib/base/backoff.h"
 #include "lib/base/log.h"
 
 namespace cantle::coord::file {
@@ -96,14 +97,15 @@ void Writer::drop_withdrawn() {
 // False: nothing is left to do, or the time to stop has come.
 bool Writer::lock_or_give_up() {
   const auto since = Clock::now();
-  for (auto pause = kFirstPause; !try_lock(); pause = std::min(pause * 2, kLongestPause)) {
+  base::Backoff backoff{kFirstPause, kLongestPause};
+  while (!try_lock()) {
     complain(since);
     drop_withdrawn();
     std::unique_lock lock(mutex_);
     if (queue_.empty() || (stopping_ && Clock::now() > stop_by_)) return false;
     // Not woken by submit(): the pause is what keeps the lock's file from being asked all the time.
     lock.unlock();
-    std::this_thread::sleep_for(pause);
+    std::this_thread::sleep_for(backoff.next());
   }
   return true;
 }

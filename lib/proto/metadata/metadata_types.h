@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "lib/base/backoff.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
@@ -69,11 +70,10 @@ class Backoff {
  public:
   // Plans the next attempt.
   void failed(base::Instant now) {
-    wait_ = wait_.count() == 0 ? kMetadataRetryFirst : std::min(wait_ * 2, kMetadataRetryMost);
-    due_ = now + wait_;
+    due_ = now + wait_.next();
     planned_ = true;
   }
-  void reset() { wait_ = {}, planned_ = false; }
+  void reset() { wait_.reset(), planned_ = false; }
   void cancel() { planned_ = false; }
   // True once, when the planned attempt is due.
   bool take(base::Instant now) {
@@ -84,7 +84,7 @@ class Backoff {
   bool planned() const { return planned_; }
 
  private:
-  base::Duration wait_{0};
+  base::Backoff wait_{kMetadataRetryFirst, kMetadataRetryMost};
   base::Instant due_;
   bool planned_ = false;
 };

@@ -56,7 +56,7 @@ void DriverBase::on(const Tick& in, Effects& out) {
 void DriverBase::on(const Hint& in, Effects& out) {
   if (phase_ != Phase::idle) {
     hinted_ = true;
-  } else if (backoff_.count() == 0) {  // not while something refuses us: a bell must not make a storm
+  } else if (backoff_.failures() == 0) {  // not while something refuses us: a bell must not make a storm
     look(in.now, out);
   }
 }
@@ -93,7 +93,7 @@ void DriverBase::on(const Changed& in, Effects& out) {
       return retry_later(in.now);
     }
     made_ = submitted_;
-    backoff_ = {};
+    backoff_.reset();
     refusal_.clear();
     return look(in.now, out);
   }
@@ -102,7 +102,7 @@ void DriverBase::on(const Changed& in, Effects& out) {
     case base::Code::denied:
     case base::Code::no_such_table: return act(in.now, end(Outcome::failed, base::to_string(in.status.error())), out);
     case base::Code::outcome_unknown:  // S27: it may have happened: look at once
-      if (backoff_.count() == 0) {
+      if (backoff_.failures() == 0) {
         retry_later(in.now);
         return look(in.now, out);
       }
@@ -139,7 +139,7 @@ void DriverBase::act(base::Instant now, Decision decision, Effects& out) {
     out.emplace_back(std::move(decision.submit));
     return;
   }
-  backoff_ = {};
+  backoff_.reset();
   refusal_.clear();
   next_look_ = now + decision.look_in;
   say(std::move(decision.waiting), out);
@@ -152,9 +152,6 @@ void DriverBase::say(Waiting waiting, Effects& out) {
   out.emplace_back(std::move(waiting));
 }
 
-void DriverBase::retry_later(base::Instant now) {
-  backoff_ = backoff_.count() == 0 ? kDriverRetryFirst : std::min(backoff_ * 2, kDriverRetryMost);
-  next_look_ = now + backoff_;
-}
+void DriverBase::retry_later(base::Instant now) { next_look_ = now + backoff_.next(); }
 
 }  // namespace cantle::proto

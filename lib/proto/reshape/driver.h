@@ -29,6 +29,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
@@ -152,7 +153,7 @@ class DriverBase {
   Phase phase_ = Phase::idle;
   uint64_t number_ = 0;  // of the last Look or Submit
   base::Instant next_look_, asked_at_;
-  base::Duration backoff_{0};
+  base::Backoff backoff_{kDriverRetryFirst, kDriverRetryMost};
   bool hinted_ = false;  // while a question was out
   bool abort_asked_ = false;
   std::string abort_reason_, refusal_;
