@@ -38,7 +38,6 @@ Daemon::Daemon(Config config)
 
 // What uses the loop goes before it, what is used after its users.
 Daemon::~Daemon() {
-  *alive_ = false;
   timer_.stop();
   registration_.reset();
   monitor_.reset();
@@ -121,22 +120,19 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
 
 // Retried until it is there.
 void Daemon::read_format() {
-  session_->get(layout_.format(), nullptr, [this, alive = std::weak_ptr<bool>(alive_)](base::Result<coord::Node> node) {
-    if (!alive.lock()) return;
+  session_->get(layout_.format(), nullptr, lifetime_.guard([this](base::Result<coord::Node> node) {
     if (!node && node.error().code == Code::not_found)
       return fail(base::Error(
           Code::identity, "no cluster " + config_.cluster + " at " + config_.coord +
                               "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"));
     if (!node) {
-      timers_.after(kFormatRetry, [this, alive] {
-        if (alive.lock()) read_format();
-      });
+      timers_.after(kFormatRetry, lifetime_.guard([this] { read_format(); }));
       return;
     }
     auto format = coord::parse_format(node->value);
     if (!format) return fail(std::move(format).error());
     format_read(*format);
-  });
+  }));
 }
 
 void Daemon::format_read(const coord::Format& format) {
@@ -227,12 +223,10 @@ void Daemon::set_rack(std::string rack) {
 // Publishes rack and host in nodes/info, keeping any flags that an operator has set there. Retries until it succeeds.
 void Daemon::write_info() {
   const auto path = layout_.info(dir_->identity().server);
-  const auto retry_on_error = [this, alive = std::weak_ptr<bool>(alive_)](const auto& result) {
+  const auto retry_on_error = [this](const auto& result) {
     if (result) return;
     base::log(Level::info, "info-not-written", {{"error", to_string(result.error())}});
-    timers_.after(kFormatRetry, [this, alive] {
-      if (alive.lock()) write_info();
-    });
+    timers_.after(kFormatRetry, lifetime_.guard([this] { write_info(); }));
   };
   session_->get(path, nullptr, [this, path, retry_on_error](const base::Result<coord::Node>& node) {
     if (!node && node.error().code != Code::not_found) return retry_on_error(node);

@@ -9,14 +9,15 @@
 #include <string>
 
 #include "cmd/mdserver/config.h"
+#include "cmd/mdserver/meta/service.h"
 #include "cmd/mdserver/reserve.h"
 #include "cmd/mdserver/world.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/clone_check.h"
 #include "lib/coord/registration.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/timer.h"
-#include "cmd/mdserver/meta/service.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/rpc_monitor.h"
 #include "lib/rpc/server.h"
@@ -76,7 +77,7 @@ class Daemon {
   std::unique_ptr<daemon::Supervisor> life_;
   Reserve reserve_;
   io::Timer timer_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::mdserver

@@ -21,14 +21,7 @@ Enrollment::Enrollment(io::Loop& loop, coord::Session& session, coord::Layout la
       spec_(std::move(spec)),
       done_(std::move(done)),
       retry_(loop, [this] { begin(); }) {}
-Enrollment::~Enrollment() { *alive_ = false; }
-
-template <class F>
-auto Enrollment::guarded(F fn) {
-  return [alive = alive_, fn = std::move(fn)](auto result) mutable {
-    if (*alive) fn(std::move(result));
-  };
-}
+Enrollment::~Enrollment() { lifetime_.end(); }
 
 void Enrollment::again() {
   running_ = false;
@@ -46,43 +39,42 @@ void Enrollment::begin() {
   running_ = true;
   before_.reset();
   found_ = {};
-  session_.sync(layout_.info(spec_.server), guarded([this](base::Result<base::Nothing> synced) {
-                  if (!synced) return again();
-                  session_.get(layout_.info(spec_.server), nullptr, guarded([this](base::Result<coord::Node> node) {
-                                 if (!node && node.error().code == Code::not_found) return find_event();
-                                 if (!node) return again();
-                                 auto info = coord::parse_info(node->value);
-                                 if (!info)
-                                   return finish(base::fail(
-                                       Code::identity, "nodes/info/" + spec_.server.name + ": " + info.error().text));
-                                 before_ = *info;
-                                 before_version_ = node->stat.version;
-                                 found_.number = info->number;
-                                 if (spec_.first_start || info->number.value == 0) return find_event();
-                                 write_info();
-                               }));
-                }));
+  session_.sync(layout_.info(spec_.server), lifetime_.guard([this](base::Result<base::Nothing> synced) {
+    if (!synced) return again();
+    session_.get(layout_.info(spec_.server), nullptr, lifetime_.guard([this](base::Result<coord::Node> node) {
+      if (!node && node.error().code == Code::not_found) return find_event();
+      if (!node) return again();
+      auto info = coord::parse_info(node->value);
+      if (!info)
+        return finish(base::fail(Code::identity, "nodes/info/" + spec_.server.name + ": " + info.error().text));
+      before_ = *info;
+      before_version_ = node->stat.version;
+      found_.number = info->number;
+      if (spec_.first_start || info->number.value == 0) return find_event();
+      write_info();
+    }));
+  }));
 }
 
 // Looks through all arrivals: for the one that this data directory made in a try whose answer was lost, and for
 // those of other directories under the same name.
 void Enrollment::find_event() {
   found_.number = {};
-  session_.children(layout_.arrivals(), nullptr, guarded([this](base::Result<coord::Children> events) {
-                      if (!events && events.error().code == Code::not_found)
-                        return finish(base::fail(
-                            Code::identity,
-                            "no cluster at " + layout_.root() +
-                                "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"));
-                      if (!events) return again();
-                      look_at(events->names, 0);
-                    }));
+  session_.children(layout_.arrivals(), nullptr, lifetime_.guard([this](base::Result<coord::Children> events) {
+    if (!events && events.error().code == Code::not_found)
+      return finish(base::fail(
+          Code::identity, "no cluster at " + layout_.root() +
+                              "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"));
+    if (!events) return again();
+    look_at(events->names, 0);
+  }));
 }
 
 void Enrollment::look_at(std::vector<std::string> names, size_t i) {
   if (i == names.size()) return found_.number.value != 0 ? write_info() : ask_for_name();
   const auto path = layout_.arrivals() + "/" + names[i];
-  session_.get(path, nullptr, guarded([this, names = std::move(names), i, path](base::Result<coord::Node> node) {
+  session_.get(path, nullptr,
+               lifetime_.guard([this, names = std::move(names), i, path](base::Result<coord::Node> node) {
                  if (!node && node.error().code != Code::not_found) return again();
                  if (node)
                    if (const auto event = coord::parse_arrival(node->value);
@@ -98,13 +90,12 @@ void Enrollment::look_at(std::vector<std::string> names, size_t i) {
 
 void Enrollment::ask_for_name() {
   if (!found_.known_name || !spec_.may_take_name) return arrive();
-  spec_.may_take_name([this, alive = alive_](base::Status status) {
-    if (!*alive) return;
+  spec_.may_take_name(lifetime_.guard([this](base::Status status) {
     if (status) return arrive();
     if (status.error().code == Code::identity) return finish(base::fail(std::move(status).error()));
     base::log(base::Level::warn, "name", {{"server", spec_.server.name}, {"waits", to_string(status.error())}});
     again();
-  });
+  }));
 }
 
 void Enrollment::arrive() {
@@ -115,7 +106,7 @@ void Enrollment::arrive() {
   event.weight = spec_.weight;
   event.at_ms = loop_.wall_ms();
   session_.create(layout_.arrival_prefix(), coord::arrival_text(event), coord::CreateMode::persistent_sequential,
-                  guarded([this](base::Result<std::string> path) {
+                  lifetime_.guard([this](base::Result<std::string> path) {
                     if (!path) return again();  // looked for again: it may be there
                     const auto number = coord::sequence_of(*path);
                     if (!number) return finish(base::fail(Code::faulted, number.error().text));
@@ -128,9 +119,7 @@ void Enrollment::arrive() {
 
 void Enrollment::write_info() {
   if (const auto check = std::exchange(spec_.before_write, nullptr))
-    return check(found_.number, [this, alive = alive_] {
-      if (*alive) write_info();
-    });
+    return check(found_.number, lifetime_.guard([this] { write_info(); }));
   auto info = before_.value_or(coord::NodeInfo{});  // flags that an operator set stay
   info.role = coord::Role::partd;
   info.number = found_.number;
@@ -142,9 +131,9 @@ void Enrollment::write_info() {
   const auto written = [this](bool ok) { ok ? finish(found_) : again(); };
   if (!before_)
     return session_.create(path, coord::info_text(info), coord::CreateMode::persistent,
-                           guarded([written](base::Result<std::string> made) { written(made.has_value()); }));
+                           lifetime_.guard([written](base::Result<std::string> made) { written(made.has_value()); }));
   session_.set(path, coord::info_text(info), before_version_,
-               guarded([written](base::Result<coord::Stat> set) { written(set.has_value()); }));
+               lifetime_.guard([written](base::Result<coord::Stat> set) { written(set.has_value()); }));
 }
 
 }  // namespace cantle::partd

@@ -12,10 +12,10 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
@@ -54,8 +54,6 @@ class Enrollment {
   void write_info();
   void again();
   void finish(base::Result<Answer> answer);
-  template <class F>
-  auto guarded(F fn);
 
   io::Loop& loop_;
   coord::Session& session_;
@@ -67,7 +65,7 @@ class Enrollment {
   Answer found_;
   io::Timer retry_;
   bool running_ = false, over_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

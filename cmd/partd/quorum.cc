@@ -115,12 +115,11 @@ void Quorum::hand_over(base::Instant deadline, std::function<void()> done) {
 // When thousands of copies come or go at once, once.
 void Quorum::look_around_soon() {
   if (std::exchange(look_around_planned_, true)) return;
-  loop_.defer([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  loop_.defer(lifetime_.guard([this] {
     look_around_planned_ = false;
     elections_.beacons().set_peers(tables_.partners());
     plan_turn();
-  });
+  }));
 }
 
 void Quorum::turn() {

@@ -30,11 +30,12 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/partd/quorum/catch_up.h"
 #include "cmd/partd/election/handover.h"
+#include "cmd/partd/quorum/catch_up.h"
 #include "cmd/partd/quorum/lifecycle.h"
 #include "cmd/partd/quorum/pipes.h"
 #include "cmd/partd/quorum/reads.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -157,7 +158,7 @@ class Quorum {
   io::Timer timer_{loop_, [this] { turn(); }};
   base::Instant planned_{};
   bool look_around_planned_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -153,13 +153,13 @@ void Serving::add_counts(model::StatusReply& r) const {
 
 void Serving::follow_cluster_format() {
   if (storage_.identity().format >= model::kFormatMax) return;
-  session_.get(layout_.format(), nullptr, [this, alive = alive_.flag()](const base::Result<coord::Node>& node) {
-    if (!*alive || !node) return;
+  session_.get(layout_.format(), nullptr, lifetime_.guard([this](const base::Result<coord::Node>& node) {
+    if (!node) return;
     const auto cluster = coord::parse_format(node->value);
     if (!cluster || cluster->cluster != storage_.identity().cluster) return;
     if (const auto raised = storage_.raise_format(std::min(cluster->format, model::kFormatMax)); !raised)
       base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
-  });
+  }));
 }
 
 void Serving::finish_restore() {
@@ -252,9 +252,8 @@ void Serving::drain(std::function<void()> done) {
 
 void Serving::wait_for_writes(base::Instant deadline, std::function<void()> done) {
   if (push_.unanswered() == 0 || loop_.now() >= deadline) return done();
-  timers_.after(std::chrono::milliseconds(10), [this, alive = alive_.flag(), deadline, done = std::move(done)] {
-    if (*alive) wait_for_writes(deadline, done);
-  });
+  timers_.after(std::chrono::milliseconds(10),
+                lifetime_.guard([this, deadline, done = std::move(done)] { wait_for_writes(deadline, done); }));
 }
 
 }  // namespace cantle::partd

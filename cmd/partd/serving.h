@@ -2,7 +2,6 @@
 // Each part refers only to those declared before it; events travel the other way through callbacks.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/log_ends.h"
 #include "cmd/partd/expiry/expiry_sweeper.h"
 #include "cmd/partd/health/health.h"
@@ -18,6 +17,7 @@
 #include "cmd/partd/tombstones/tombstone_collector.h"
 #include "cmd/partd/txn/transactions.h"
 #include "cmd/partd/watch/watches.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -125,7 +125,7 @@ class Serving {
   StorageRequests storage_requests_{engine_, storage_.identity()};
   TrashRequests trash_requests_{storage_, session_, layout_};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

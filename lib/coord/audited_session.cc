@@ -1,5 +1,6 @@
 #include "lib/coord/audited_session.h"
 
+#include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
 
 namespace cantle::coord {
@@ -41,9 +42,7 @@ class AuditedSession final : public Session {
   bool record(const std::vector<Op>& ops, Done<T>& done) {
     const auto outcome = audit_(ops);
     if (!outcome) {
-      loop_.defer([alive = std::weak_ptr(inner_), done, error = outcome.error()] {
-        if (!alive.expired()) done(base::fail(error));
-      });
+      loop_.defer(lifetime_.guard([done, error = outcome.error()] { done(base::fail(error)); }));
       return false;
     }
     done = [report = *outcome, then = done](base::Result<T> result) {
@@ -54,8 +53,9 @@ class AuditedSession final : public Session {
   }
 
   io::Loop& loop_;
-  std::shared_ptr<Session> inner_;
+  std::unique_ptr<Session> inner_;
   decltype(Options::audit) audit_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace

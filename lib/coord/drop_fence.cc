@@ -9,16 +9,14 @@ void DropFence::check(const model::TableUuid& table, Done<base::Nothing> done) {
   if (session_.connected() && state.confirmed_session == session_.session_id()) return done(base::ok());
   state.waiting.push_back(std::move(done));
   if (state.waiting.size() > 1) return;
-  session_.sync(layout_.dropped(), [this, table, alive = std::weak_ptr(alive_)](const base::Status& synced) {
-    if (alive.expired()) return;
+  session_.sync(layout_.dropped(), lifetime_.guard([this, table](const base::Status& synced) {
     if (!synced) return finish(table, false);
     session_.exists(layout_.dropped(table), nullptr,
-                    [this, table, alive, session = session_.session_id()](const base::Result<Stat>& marker) {
-                      if (alive.expired()) return;
+                    lifetime_.guard([this, table, session = session_.session_id()](const base::Result<Stat>& marker) {
                       const bool same_session = session_.connected() && session_.session_id() == session;
                       finish(table, same_session && !marker && marker.error().code == base::Code::not_found);
-                    });
-  });
+                    }));
+  }));
 }
 
 void DropFence::finish(const model::TableUuid& table, bool confirmed) {

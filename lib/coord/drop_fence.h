@@ -8,9 +8,9 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 
@@ -33,7 +33,7 @@ class DropFence {
   Session& session_;
   Layout layout_;
   std::map<model::TableUuid, Table> tables_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::coord

@@ -55,18 +55,18 @@ base::Error asked_again() { return {Code::cancelled, "superseded by a later requ
 
 template <class Answer>
 void Governments::ask(Line<Answer>& line, const std::string& path, typename Line<Answer>::Question question) {
-  const auto alive = alive_;
+  const auto alive = lifetime_.token();
   auto& at = line.waiting[path];
   const auto older = std::exchange(at, std::move(question)).done;
   if (!older) line.order.push_back(path);
   ask_more(line);
-  if (older && *alive) older(base::fail(asked_again()));
+  if (older && alive) older(base::fail(asked_again()));
 }
 
 template <class Answer>
 void Governments::ask_more(Line<Answer>& line) {
-  const auto alive = alive_;
-  while (*alive && line.out < line.most && !line.order.empty()) {
+  const auto alive = lifetime_.token();
+  while (alive && line.out < line.most && !line.order.empty()) {
     auto next = line.waiting.extract(line.order.front());
     line.order.pop_front();
     auto& [wanted, done] = next.mapped();
@@ -76,10 +76,10 @@ void Governments::ask_more(Line<Answer>& line) {
     }
     ++line.out;
     start(next.key(), [this, alive, &line, done = std::move(done)](Result<Answer> answer) {
-      if (!*alive) return;
+      if (!alive) return;
       --line.out;
       done(std::move(answer));
-      if (*alive) ask_more(line);
+      if (alive) ask_more(line);
     });
   }
 }
@@ -99,8 +99,8 @@ void Governments::read(const std::string& d, model::Region region, Done<std::opt
 void Governments::sync_reads() {
   auto reads = std::make_shared<decltype(reads_)>(std::exchange(reads_, {}));
   const auto path = reads->begin()->first;
-  session_.sync(path, [this, alive = alive_, reads](const Result<base::Nothing>& synced) {
-    if (!*alive) return;
+  session_.sync(path, [this, alive = lifetime_.token(), reads](const Result<base::Nothing>& synced) {
+    if (!alive) return;
     syncing_ = !reads_.empty();
     if (syncing_) sync_reads();
     for (auto& [of, done] : *reads) {
@@ -108,7 +108,7 @@ void Governments::sync_reads() {
         ask(reading_, of, {nullptr, std::move(done)});
       else
         done(base::fail(synced.error()));
-      if (!*alive) return;
+      if (!alive) return;
     }
   });
 }
@@ -188,10 +188,10 @@ void Governments::refuse_vote(Done<base::Nothing> done) {
   refused_.push_back(std::move(done));
   if (refused_.size() > 1) return;
   // One read for all refusals, so that their callbacks come from the loop and retries do not flood ZooKeeper.
-  session_.exists(layout_.root(), nullptr, [this, alive = alive_](const Result<Stat>&) {
-    if (!*alive) return;
+  session_.exists(layout_.root(), nullptr, [this, alive = lifetime_.token()](const Result<Stat>&) {
+    if (!alive) return;
     for (const auto& each : std::exchange(refused_, {}))
-      if (*alive) each(base::fail(Code::overloaded, "too many votes in one ZooKeeper session; retry later"));
+      if (alive) each(base::fail(Code::overloaded, "too many votes in one ZooKeeper session; retry later"));
   });
 }
 
@@ -241,9 +241,9 @@ void Governments::forget_vote(const std::string& d, model::Region region, const 
 
 // At once, and by itself: it is before whatever vote is cast there later.
 void Governments::forget(const std::string& path) {
-  session_.remove(path, kAnyVersion, [this, alive = alive_, path](const Result<base::Nothing>& gone) {
-    if (*alive && (gone || gone.error().code == Code::not_found) && forgotten_.erase(path) != 0) budget_.remove(path);
-  });
+  session_.remove(path, kAnyVersion, lifetime_.guard([this, path](const Result<base::Nothing>& gone) {
+    if ((gone || gone.error().code == Code::not_found) && forgotten_.erase(path) != 0) budget_.remove(path);
+  }));
 }
 
 namespace {
@@ -276,23 +276,21 @@ void Governments::read_votes(const std::string& d, model::Region region, std::fu
 void Governments::start(const std::string& path, Done<std::vector<model::Vote>> done) {
   const auto all = std::make_shared<Gathered>();
   all->done = std::move(done);
-  session_.children(path, nullptr, [this, alive = alive_, all, path](Result<Children> names) {
-    if (!*alive) return;
+  session_.children(path, nullptr, lifetime_.guard([this, all, path](Result<Children> names) {
     if (!names) all->failed(names.error());
     for (const auto& name : names ? names->names : std::vector<std::string>{}) {
       ++all->left;
-      session_.get(path + "/" + name, nullptr, [alive, all](Result<Node> node) {
-        if (!*alive) return;
+      session_.get(path + "/" + name, nullptr, lifetime_.guard([all](Result<Node> node) {
         auto vote = node ? parse_vote(node->value) : base::fail(std::move(node).error());
         if (vote)
           all->votes.push_back(std::move(*vote));
         else
           all->failed(vote.error());
         all->one_less();
-      });
+      }));
     }
     all->one_less();
-  });
+  }));
 }
 
 // --- the bell --------------------------------------------------------------------------------------
@@ -312,19 +310,16 @@ void Governments::connected() {
 
 void Governments::arm(const std::string& d) {
   const auto number = ++bells_[d].watch;
-  session_.children(
-      layout_.bell(d),
-      [this, alive = alive_, d, number] {
-        if (*alive && bells_[d].watch == number) arm(d);
-      },
-      [this, alive = alive_, d](Result<Children> rings) {
-        if (!*alive) return;
-        if (rings) return hear(d, rings->names);
-        // Told or not, it may have been rung; what cannot be read now is armed again at the next connection.
-        auto& bell = bells_[d];
-        bell.next.reset();
-        bell.rung({});
-      });
+  auto watch = lifetime_.guard([this, d, number] {
+    if (bells_[d].watch == number) arm(d);
+  });
+  session_.children(layout_.bell(d), std::move(watch), lifetime_.guard([this, d](Result<Children> rings) {
+    if (rings) return hear(d, rings->names);
+    // Told or not, it may have been rung; what cannot be read now is armed again at the next connection.
+    auto& bell = bells_[d];
+    bell.next.reset();
+    bell.rung({});
+  }));
 }
 
 namespace {
@@ -364,8 +359,7 @@ void Governments::read_rings(const std::string& d, const std::vector<std::string
   const auto heard = std::make_shared<Heard>();
   heard->left = paths.size();
   for (const auto& path : paths)
-    session_.get(path, nullptr, [this, alive = alive_, d, heard](const Result<Node>& node) {
-      if (!*alive) return;
+    session_.get(path, nullptr, lifetime_.guard([this, d, heard](const Result<Node>& node) {
       auto ring = node ? parse_ring(node->value) : base::fail(node.error());
       heard->any |= !ring || ring->any();
       if (ring) {
@@ -374,7 +368,7 @@ void Governments::read_rings(const std::string& d, const std::vector<std::string
         all.governments.insert(all.governments.end(), ring->governments.begin(), ring->governments.end());
       }
       if (--heard->left == 0) bells_[d].rung(heard->any ? Ring{} : heard->ring);
-    });
+    }));
 }
 
 }  // namespace cantle::coord

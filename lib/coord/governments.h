@@ -28,6 +28,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/multis.h"
@@ -46,7 +47,7 @@ class Governments {
   };
 
   Governments(Session& session, Layout layout) : session_(session), layout_(std::move(layout)) {}
-  ~Governments() { *alive_ = false; }
+  ~Governments() { lifetime_.end(); }
   Governments(const Governments&) = delete;
   Governments& operator=(const Governments&) = delete;
 
@@ -141,7 +142,7 @@ class Governments {
   VoteBudget budget_;
   std::vector<Done<base::Nothing>> refused_;
   io::LogGate budget_gate_{std::chrono::seconds(10)};
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 // As the service shows it now, without a sync of its own. Nothing: there is no such node.

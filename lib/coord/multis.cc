@@ -76,15 +76,15 @@ void Multis::send(std::shared_ptr<Piece> piece) {
     ring += change.line;
   }
   if (!ring_.empty()) ops.emplace_back(OpCreate{ring_, std::move(ring), CreateMode::persistent_sequential});
-  session_.multi(std::move(ops), [this, alive = alive_, piece](Result<std::vector<OpResult>> r) {
-    if (!*alive) return;
+  session_.multi(std::move(ops), [this, alive = lifetime_.token(), piece](Result<std::vector<OpResult>> r) {
+    if (!alive) return;
     if (r && !ring_.empty() && on_rung) on_rung(r->back().path);
     if (r || nobody_did_anything(r.error().code)) {
       send_next();  // what comes of the answers is gathered meanwhile
       if (r) return made(*piece, *r);
       for (auto& change : *piece) {
         change.done(base::fail(r.error()));
-        if (!*alive) return;
+        if (!alive) return;
       }
       return;
     }
@@ -97,9 +97,9 @@ void Multis::made(Piece& piece, const std::vector<OpResult>& results) {
   for (auto& change : piece) {
     const auto from = results.begin() + static_cast<std::ptrdiff_t>(at);
     at += change.ops.size();
-    const auto alive = alive_;
+    const auto alive = lifetime_.token();
     change.done(std::vector<OpResult>(from, from + static_cast<std::ptrdiff_t>(change.ops.size())));
-    if (!*alive) return;
+    if (!alive) return;
   }
 }
 
@@ -132,8 +132,8 @@ void Multis::look_all(std::shared_ptr<Piece> piece) {
   const auto left = std::make_shared<size_t>(piece->size());
   for (size_t i = 0; i < piece->size(); ++i) {
     ++(*piece)[i].looks;
-    (*piece)[i].look([this, alive = alive_, piece, left, i](Result<Ops> seen) {
-      if (!*alive) return;
+    (*piece)[i].look([this, alive = lifetime_.token(), piece, left, i](Result<Ops> seen) {
+      if (!alive) return;
       auto& change = (*piece)[i];
       change.ops.clear();
       if (seen && *seen) {
@@ -141,7 +141,7 @@ void Multis::look_all(std::shared_ptr<Piece> piece) {
       } else {
         auto done = std::exchange(change.done, nullptr);
         done(seen ? Result<std::vector<OpResult>>(std::vector<OpResult>()) : base::fail(std::move(seen).error()));
-        if (!*alive) return;
+        if (!alive) return;
       }
       if (--*left == 0) looked(piece);
     });

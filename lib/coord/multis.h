@@ -27,6 +27,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 
 namespace cantle::coord {
@@ -51,7 +52,7 @@ class Multis {
   };
 
   Multis(Session& session, std::string ring) : session_(session), ring_(std::move(ring)) {}
-  ~Multis() { *alive_ = false; }
+  ~Multis() { lifetime_.end(); }
   Multis(const Multis&) = delete;
   Multis& operator=(const Multis&) = delete;
 
@@ -75,7 +76,7 @@ class Multis {
   std::deque<Change> waiting_;
   std::deque<Piece> pieces_;  // of a multi that was refused: sent first, as they are
   bool out_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::coord

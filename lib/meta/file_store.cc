@@ -48,7 +48,7 @@ base::Result<std::unique_ptr<FileStore>> FileStore::open(store::Index& index, st
   return files;
 }
 
-FileStore::~FileStore() { *alive_ = false; }
+FileStore::~FileStore() = default;
 
 base::Status FileStore::read_all() {
   TRY(reader_->renew());
@@ -169,9 +169,7 @@ void FileStore::drop_ref(const NodeHash& hash, int depth, std::vector<NodeHash>*
 void FileStore::put(const model::TableUuid& uuid, const std::string& name, const FileInfo& file,
                     std::vector<wire::Node> nodes, Done done) {
   const auto fail_later = [&](base::Error error) {
-    executor_.defer([alive = std::weak_ptr<bool>(alive_), done = std::move(done), error = std::move(error)] {
-      if (alive.lock()) done(base::fail(error));
-    });
+    executor_.defer(lifetime_.guard([done = std::move(done), error = std::move(error)] { done(base::fail(error)); }));
   };
   const auto root = wire::node_hash(file.hash);
   if (!root) return fail_later(root.error());
@@ -272,16 +270,13 @@ void FileStore::begin() {
   auto status = std::make_shared<base::Status>(base::ok());
   executor_.run(
       store::Lane::apply, [&index = index_, writes, status] { *status = perform(index, *writes); },
-      [this, alive = std::weak_ptr<bool>(alive_), writes, status] {
-        if (!alive.lock()) return;
+      lifetime_.guard([this, writes, status] {
         const bool full = !*status && status->error().code == base::Code::no_space;
         if (!full || !make_room_ || !make_room_()) return finished(*writes, *status);
         executor_.run(
             store::Lane::apply, [&index = index_, writes, status] { *status = perform(index, *writes); },
-            [this, alive, writes, status] {
-              if (alive.lock()) finished(*writes, *status);
-            });
-      });
+            lifetime_.guard([this, writes, status] { finished(*writes, *status); }));
+      }));
 }
 
 base::Status FileStore::perform(store::Index& index, const std::vector<Write>& writes) {

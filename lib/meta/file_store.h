@@ -25,6 +25,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/model/ids.h"
 #include "lib/proto/metadata/metadata_types.h"
@@ -111,7 +112,7 @@ class FileStore {
   std::deque<Write> queue_;
   bool busy_ = false, urgent_ = false;
   size_t largest_put_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

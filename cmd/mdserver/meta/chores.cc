@@ -100,36 +100,35 @@ void Chores::drive(TableAgent& agent, Table& table, const model::Metadata& map) 
 
 void Chores::look_for_task(TableAgent& agent, Table& table, const model::AttemptId& attempt) {
   table.operations[attempt].asking = true;
-  host_.session().exists(
-      host_.layout().op_task(attempt), nullptr,
-      [this, alive = std::weak_ptr<bool>(alive_), name = agent.name(), attempt](base::Result<coord::Stat> there) {
-        if (!alive.lock()) return;
-        auto* t = find(name);
-        if (t == nullptr) return;
-        const auto it = t->operations.find(attempt);
-        if (it == t->operations.end()) return;
-        auto& op = it->second;
-        op.asking = false;
-        // Our own, though nothing drives under it: an answer was lost. Give it back, and take it properly.
-        if (there && there->ephemeral_owner == host_.session().session_id() && !op.runner) {
-          maybe_ours(op);
-          host_.session().remove(host_.layout().op_task(attempt), coord::kAnyVersion,
-                                 [](base::Result<base::Nothing>) {});
-          return;
-        }
-        if (there || there.error().code != base::Code::not_found || !op.in_metadata || t->agent->current() == nullptr ||
-            !t->agent->first_live_member()) {
-          op.alone = false;
-          return;
-        }
-        if (!op.alone) {
-          op.alone = true;
-          op.alone_since = now();
-        }
-        if (!t->group && now() - op.alone_since < kUndrivenFor) return;
-        op.runner = std::make_unique<OpRunner>(host_, *t->agent, attempt, op.kind);
-        op.runner->start();
-      });
+  host_.session().exists(host_.layout().op_task(attempt), nullptr,
+                         lifetime_.guard([this, name = agent.name(), attempt](base::Result<coord::Stat> there) {
+                           auto* t = find(name);
+                           if (t == nullptr) return;
+                           const auto it = t->operations.find(attempt);
+                           if (it == t->operations.end()) return;
+                           auto& op = it->second;
+                           op.asking = false;
+                           // Our own, though nothing drives under it: an answer was lost. Give it back, and take it
+                           // properly.
+                           if (there && there->ephemeral_owner == host_.session().session_id() && !op.runner) {
+                             maybe_ours(op);
+                             host_.session().remove(host_.layout().op_task(attempt), coord::kAnyVersion,
+                                                    [](base::Result<base::Nothing>) {});
+                             return;
+                           }
+                           if (there || there.error().code != base::Code::not_found || !op.in_metadata ||
+                               t->agent->current() == nullptr || !t->agent->first_live_member()) {
+                             op.alone = false;
+                             return;
+                           }
+                           if (!op.alone) {
+                             op.alone = true;
+                             op.alone_since = now();
+                           }
+                           if (!t->group && now() - op.alone_since < kUndrivenFor) return;
+                           op.runner = std::make_unique<OpRunner>(host_, *t->agent, attempt, op.kind);
+                           op.runner->start();
+                         }));
 }
 
 // --- ended partitions ---------------------------------------------------------------------------------------
@@ -137,37 +136,35 @@ void Chores::look_for_task(TableAgent& agent, Table& table, const model::Attempt
 void Chores::sweep_ended(TableAgent& agent, Table& table, const model::Metadata&) {
   if (table.sweeping) return;
   table.sweeping = true;
-  read_observed(host_, agent.distribution(),
-                [this, alive = std::weak_ptr<bool>(alive_),
-                 name = agent.name()](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
-                  if (!alive.lock()) return;
-                  auto* t = find(name);
-                  if (t == nullptr) return;
-                  t->sweeping = false;
-                  auto& its = *t->agent;
-                  const auto* file = its.current();
-                  if (!observed || file == nullptr) return;
-                  std::vector<model::Operation> ops;
-                  for (const auto& e : file->map->ended) {
-                    const bool all = std::all_of(e.parent_assignments.begin(), e.parent_assignments.end(),
-                                                 [&](const model::Assignment& a) {
-                                                   const auto it = observed->find(a.server);
-                                                   return it != observed->end() && it->second >= e.at;
-                                                 });
-                    if (all && !model::being_filled(*file->map, e.interval) && ops.size() < model::kOperationsMax)
-                      ops.push_back(model::ops::SweepEnded{e.id, e.attempt});
-                  }
-                  if (ops.empty()) return;
-                  model::MdChange request;
-                  request.table = name;
-                  request.change = model::ChangeId::draw(host_.random());
-                  request.ops = wire::encode_operations(ops);
-                  t->sweeping = true;
-                  its.change(request, [this, alive, name](base::Result<model::MdChangeReply>) {
-                    if (!alive.lock()) return;
-                    if (auto* again = find(name)) again->sweeping = false;
-                  });
-                });
+  read_observed(
+      host_, agent.distribution(),
+      lifetime_.guard([this, name = agent.name()](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
+        auto* t = find(name);
+        if (t == nullptr) return;
+        t->sweeping = false;
+        auto& its = *t->agent;
+        const auto* file = its.current();
+        if (!observed || file == nullptr) return;
+        std::vector<model::Operation> ops;
+        for (const auto& e : file->map->ended) {
+          const bool all =
+              std::all_of(e.parent_assignments.begin(), e.parent_assignments.end(), [&](const model::Assignment& a) {
+                const auto it = observed->find(a.server);
+                return it != observed->end() && it->second >= e.at;
+              });
+          if (all && !model::being_filled(*file->map, e.interval) && ops.size() < model::kOperationsMax)
+            ops.push_back(model::ops::SweepEnded{e.id, e.attempt});
+        }
+        if (ops.empty()) return;
+        model::MdChange request;
+        request.table = name;
+        request.change = model::ChangeId::draw(host_.random());
+        request.ops = wire::encode_operations(ops);
+        t->sweeping = true;
+        its.change(request, lifetime_.guard([this, name](base::Result<model::MdChangeReply>) {
+          if (auto* again = find(name)) again->sweeping = false;
+        }));
+      }));
 }
 
 // --- region nodes -------------------------------------------------------------------------------------------
@@ -178,28 +175,25 @@ void Chores::reconcile(TableAgent& agent, Table& table, std::shared_ptr<const mo
   const auto finish = [this, name = agent.name()] {
     if (auto* t = find(name)) t->reconciling = false;
   };
-  host_.session().children(host_.layout().regions(agent.distribution()), nullptr,
-                           [this, alive = std::weak_ptr<bool>(alive_), name = agent.name(), map,
-                            finish](base::Result<coord::Children> names) {
-                             if (!alive.lock()) return;
-                             if (!names || find(name) == nullptr) return finish();
-                             const auto writing = std::make_shared<Writing>();
-                             writing->map = map;
-                             for (auto& [region, node] : region_nodes(*map)) writing->nodes.emplace_back(region, node);
-                             writing->there = {names->names.begin(), names->names.end()};
-                             writing->writer = find(name)->agent->writer_token();
-                             write_regions(name, writing, 0, kRegionsAtOnce,
-                                           [this, alive, name, map, finish](bool done) {
-                                             if (!alive.lock() || find(name) == nullptr) return;
-                                             auto& its = *find(name)->agent;
-                                             const auto* file = its.current();
-                                             // Only if it is still this map that they follow.
-                                             if (!done || file == nullptr || file->map->txnid != map->txnid)
-                                               return finish();
-                                             its.edit_config([](model::TableConfig& c) { c.regions_behind = false; },
-                                                             [finish](base::Status) { finish(); });
-                                           });
-                           });
+  host_.session().children(
+      host_.layout().regions(agent.distribution()), nullptr,
+      lifetime_.guard([this, name = agent.name(), map, finish](base::Result<coord::Children> names) {
+        if (!names || find(name) == nullptr) return finish();
+        const auto writing = std::make_shared<Writing>();
+        writing->map = map;
+        for (auto& [region, node] : region_nodes(*map)) writing->nodes.emplace_back(region, node);
+        writing->there = {names->names.begin(), names->names.end()};
+        writing->writer = find(name)->agent->writer_token();
+        write_regions(name, writing, 0, kRegionsAtOnce, lifetime_.guard([this, name, map, finish](bool done) {
+          if (find(name) == nullptr) return;
+          auto& its = *find(name)->agent;
+          const auto* file = its.current();
+          // Only if it is still this map that they follow.
+          if (!done || file == nullptr || file->map->txnid != map->txnid) return finish();
+          its.edit_config([](model::TableConfig& c) { c.regions_behind = false; },
+                          [finish](base::Status) { finish(); });
+        }));
+      }));
 }
 
 // In several multis; one that fails is halved, so that one conflict costs one region.
@@ -214,9 +208,9 @@ void Chores::write_regions(const std::string& name, std::shared_ptr<Writing> wri
     append_region(ops, host_.layout(), d, *writing->map, region, node, writing->there.contains(to_string(region)),
                   writing->writer);
   }
-  host_.session().multi(std::move(ops), [this, alive = std::weak_ptr<bool>(alive_), name, writing, at, batch, end,
-                                         done = std::move(done)](base::Result<std::vector<coord::OpResult>> result) {
-    if (!alive.lock() || find(name) == nullptr) return;
+  host_.session().multi(std::move(ops), lifetime_.guard([this, name, writing, at, batch, end, done = std::move(done)](
+                                                            base::Result<std::vector<coord::OpResult>> result) {
+    if (find(name) == nullptr) return;
     if (result) return write_regions(name, writing, end, batch, done);
     const bool ours = result.error().code == base::Code::exists || result.error().code == base::Code::not_found;
     if (!ours) return done(false);
@@ -224,7 +218,7 @@ void Chores::write_regions(const std::string& name, std::shared_ptr<Writing> wri
     const auto region = to_string(writing->nodes[at].first);
     if (!writing->there.erase(region)) writing->there.insert(region);
     write_regions(name, writing, at, batch, done);
-  });
+  }));
 }
 
 void Chores::sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
@@ -232,8 +226,7 @@ void Chores::sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<cons
   table.listing = true;
   host_.session().children(
       host_.layout().regions(agent.distribution()), nullptr,
-      [this, alive = std::weak_ptr<bool>(alive_), name = agent.name(), map](base::Result<coord::Children> names) {
-        if (!alive.lock()) return;
+      lifetime_.guard([this, name = agent.name(), map](base::Result<coord::Children> names) {
         auto* t = find(name);
         if (t == nullptr) return;
         t->listing = false;
@@ -255,23 +248,20 @@ void Chores::sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<cons
           }
         }
         t->unused_since = std::move(unused);
-      });
+      }));
 }
 
 void Chores::remove_tree(const std::string& path, std::function<void(base::Status)> done) {
-  const std::weak_ptr<bool> alive = alive_;
   host_.session().children(
-      path, nullptr, [this, alive, path, done = std::move(done)](base::Result<coord::Children> names) {
-        if (!alive.lock()) return;
+      path, nullptr, lifetime_.guard([this, path, done = std::move(done)](base::Result<coord::Children> names) {
         if (!names && names.error().code == base::Code::not_found) return done(base::ok());
         if (!names) return done(base::fail(std::move(names).error()));
-        const auto remove_self = [this, alive, path, done] {
-          host_.session().remove(path, coord::kAnyVersion, [alive, done](base::Result<base::Nothing> removed) {
-            if (!alive.lock()) return;
+        const auto remove_self = [this, path, done] {
+          host_.session().remove(path, coord::kAnyVersion, lifetime_.guard([done](base::Result<base::Nothing> removed) {
             if (!removed && removed.error().code != base::Code::not_found)
               return done(base::fail(std::move(removed).error()));
             done(base::ok());
-          });
+          }));
         };
         if (names->names.empty()) return remove_self();
         auto left = std::make_shared<size_t>(names->names.size());
@@ -285,7 +275,7 @@ void Chores::remove_tree(const std::string& path, std::function<void(base::Statu
             else
               done(*status);
           });
-      });
+      }));
 }
 
 // --- the bell -------------------------------------------------------------------------------------
@@ -296,30 +286,29 @@ void Chores::sweep_rings(TableAgent& agent, Table& table) {
   if (table.hearing) return;
   table.hearing = true;
   const auto bell = host_.layout().bell(agent.distribution());
-  host_.session().children(
-      bell, nullptr,
-      [this, alive = std::weak_ptr<bool>(alive_), name = agent.name(), bell](base::Result<coord::Children> rings) {
-        if (!alive.lock()) return;
-        auto* t = find(name);
-        if (t == nullptr) return;
-        t->hearing = false;
-        if (!rings) return;
-        if (auto reset = coord::queue_reset(bell, rings->names); !reset.empty()) {
-          t->heard.clear();
-          t->next_rings = now() + std::chrono::seconds(1);  // a new entry makes the multi fail
-          return host_.session().multi(std::move(reset), [](const auto&) {});
-        }
-        std::vector<coord::Op> old;
-        for (const auto& ring : rings->names)
-          if (ring <= t->heard && old.size() < kRingsRemovedAtOnce)
-            old.emplace_back(coord::OpRemove{bell + "/" + ring});
-        if (old.size() == kRingsRemovedAtOnce)
-          t->next_rings = now();  // there may be more that are as old
-        else
-          t->heard = rings->names.empty() ? std::string() : rings->names.back();
-        // Another one that sweeps, too: the next look finds what is left.
-        if (!old.empty()) host_.session().multi(std::move(old), [](base::Result<std::vector<coord::OpResult>>) {});
-      });
+  host_.session().children(bell, nullptr,
+                           lifetime_.guard([this, name = agent.name(), bell](base::Result<coord::Children> rings) {
+                             auto* t = find(name);
+                             if (t == nullptr) return;
+                             t->hearing = false;
+                             if (!rings) return;
+                             if (auto reset = coord::queue_reset(bell, rings->names); !reset.empty()) {
+                               t->heard.clear();
+                               t->next_rings = now() + std::chrono::seconds(1);  // a new entry makes the multi fail
+                               return host_.session().multi(std::move(reset), [](const auto&) {});
+                             }
+                             std::vector<coord::Op> old;
+                             for (const auto& ring : rings->names)
+                               if (ring <= t->heard && old.size() < kRingsRemovedAtOnce)
+                                 old.emplace_back(coord::OpRemove{bell + "/" + ring});
+                             if (old.size() == kRingsRemovedAtOnce)
+                               t->next_rings = now();  // there may be more that are as old
+                             else
+                               t->heard = rings->names.empty() ? std::string() : rings->names.back();
+                             // Another one that sweeps, too: the next look finds what is left.
+                             if (!old.empty())
+                               host_.session().multi(std::move(old), [](base::Result<std::vector<coord::OpResult>>) {});
+                           }));
 }
 
 // --- dropped tables -----------------------------------------------------------------------------------------
@@ -330,22 +319,21 @@ void Chores::remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<con
   table.removing = true;
   // Both reads must be fresh: a server counts as down only if it had no session after the drop, and another metadata
   // server may already have released the name for a new table.
-  host_.refresh_nodes([this, alive = std::weak_ptr<bool>(alive_), name = agent.name(), map](bool nodes_read) {
-    if (!alive.lock() || find(name) == nullptr) return;
-    find(name)->agent->read_config([this, alive, name, map, nodes_read](const proto::ConfigAnswer& answer) {
-      auto* t = alive.lock() ? find(name) : nullptr;
+  host_.refresh_nodes(lifetime_.guard([this, name = agent.name(), map](bool nodes_read) {
+    if (find(name) == nullptr) return;
+    find(name)->agent->read_config(lifetime_.guard([this, name, map, nodes_read](const proto::ConfigAnswer& answer) {
+      auto* t = find(name);
       if (t == nullptr) return;
       t->removing = nodes_read && answer && *answer && (*answer)->config.table_uuid == map->table;
       if (t->removing) remove_if_released(*t->agent, map);
-    });
-  });
+    }));
+  }));
 }
 
 void Chores::remove_if_released(TableAgent& agent, const std::shared_ptr<const model::Metadata>& map) {
   read_observed(host_, agent.distribution(),
-                [this, alive = std::weak_ptr<bool>(alive_), name = agent.name(),
-                 map](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
-                  if (!alive.lock()) return;
+                lifetime_.guard([this, name = agent.name(),
+                                 map](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
                   auto* t = find(name);
                   if (t == nullptr) return;
                   t->removing = false;
@@ -365,58 +353,54 @@ void Chores::remove_if_released(TableAgent& agent, const std::shared_ptr<const m
                   t->removing = true;
                   base::log(base::Level::notice, "table-removed", {{"table", name}, {"uuid", to_string(map->table)}});
                   remove_table(*t->agent);
-                });
+                }));
 }
 
 // TableConfig goes when all else is gone: as long as it stands nobody makes a table of this name, so that nothing of
 // the next one is removed for this one's, and nothing of this one, an old government say, is taken for the next one's.
 // Until then `observed` stays, too: whoever goes on with a removal that was cut short asks it again.
 void Chores::remove_table(TableAgent& agent) {
-  const auto finish = [this, alive = std::weak_ptr<bool>(alive_), name = agent.name()] {
-    if (!alive.lock()) return;
+  const auto finish = lifetime_.guard([this, name = agent.name()] {
     if (auto* t = find(name)) t->removing = false;
-  };
+  });
   const auto& d = agent.distribution();
   const auto path = host_.layout().table(d);
   const std::set<std::string> last{host_.layout().config(d), host_.layout().observed(d)};
-  host_.session().children(
-      path, nullptr,
-      [this, alive = std::weak_ptr<bool>(alive_), d, path, last, finish](base::Result<coord::Children> names) {
-        if (!alive.lock()) return;
-        if (!names) return finish();
-        auto left = std::make_shared<size_t>(1);
-        auto status = std::make_shared<base::Status>(base::ok());
-        const auto one_less = [this, left, status, d, finish](base::Status one) {
-          if (!one) *status = std::move(one);
-          if (--*left != 0) return;
-          // What is still there, another vote say, goes in the next round.
-          *status ? remove_last(d, finish) : finish();
-        };
-        for (const auto& name : names->names) {
-          if (last.contains(path + "/" + name)) continue;
-          ++*left;
-          remove_tree(path + "/" + name, one_less);
-        }
-        one_less(base::ok());
-      });
+  host_.session().children(path, nullptr,
+                           lifetime_.guard([this, d, path, last, finish](base::Result<coord::Children> names) {
+                             if (!names) return finish();
+                             auto left = std::make_shared<size_t>(1);
+                             auto status = std::make_shared<base::Status>(base::ok());
+                             const auto one_less = [this, left, status, d, finish](base::Status one) {
+                               if (!one) *status = std::move(one);
+                               if (--*left != 0) return;
+                               // What is still there, another vote say, goes in the next round.
+                               *status ? remove_last(d, finish) : finish();
+                             };
+                             for (const auto& name : names->names) {
+                               if (last.contains(path + "/" + name)) continue;
+                               ++*left;
+                               remove_tree(path + "/" + name, one_less);
+                             }
+                             one_less(base::ok());
+                           }));
 }
 
 // All at once. /dropped/<uuid> came with the transaction, and stays.
 void Chores::remove_last(const std::string& d, std::function<void()> done) {
   const auto& at = host_.layout();
-  host_.session().children(
-      at.observed(d), nullptr,
-      [this, alive = std::weak_ptr<bool>(alive_), d, done = std::move(done)](base::Result<coord::Children> servers) {
-        if (!alive.lock()) return;
-        if (!servers) return done();
-        std::vector<coord::Op> ops;
-        const auto& layout = host_.layout();
-        for (const auto& server : servers->names)
-          ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
-        for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)})
-          ops.emplace_back(coord::OpRemove{last});
-        host_.session().multi(std::move(ops), [done](base::Result<std::vector<coord::OpResult>>) { done(); });
-      });
+  host_.session().children(at.observed(d), nullptr,
+                           lifetime_.guard([this, d, done = std::move(done)](base::Result<coord::Children> servers) {
+                             if (!servers) return done();
+                             std::vector<coord::Op> ops;
+                             const auto& layout = host_.layout();
+                             for (const auto& server : servers->names)
+                               ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
+                             for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)})
+                               ops.emplace_back(coord::OpRemove{last});
+                             host_.session().multi(std::move(ops),
+                                                   [done](base::Result<std::vector<coord::OpResult>>) { done(); });
+                           }));
 }
 
 }  // namespace cantle::meta

@@ -23,6 +23,7 @@
 #include "cmd/mdserver/meta/move_runner.h"
 #include "cmd/mdserver/meta/op_runner.h"
 #include "cmd/mdserver/meta/table_agent.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::meta {
 
@@ -41,7 +42,6 @@ constexpr size_t kRingsRemovedAtOnce = 500;
 class Chores {
  public:
   explicit Chores(Host& host) : host_(host) {}
-  ~Chores() { *alive_ = false; }
   Chores(const Chores&) = delete;
   Chores& operator=(const Chores&) = delete;
 
@@ -102,7 +102,7 @@ class Chores {
 
   Host& host_;
   std::map<std::string, Table> tables_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -5,7 +5,7 @@
 namespace cantle::meta {
 
 ConfigReader::ConfigReader(Host& host, std::string path) : host_(host), path_(std::move(path)) {}
-ConfigReader::~ConfigReader() { *alive_ = false; }
+ConfigReader::~ConfigReader() = default;
 
 void ConfigReader::read(Done done) {
   next_.push_back(std::move(done));
@@ -19,21 +19,19 @@ void ConfigReader::begin() {
   asked_.reset();
   if (running_.empty()) return get();
   asked_ = host_.timers().now();
-  host_.session().sync(path_, [this, alive = std::weak_ptr(alive_)](base::Result<base::Nothing> synced) {
-    if (!alive.lock()) return;
+  host_.session().sync(path_, lifetime_.guard([this](base::Result<base::Nothing> synced) {
     if (!synced) return finish(base::fail(std::move(synced).error()));
     get();
-  });
+  }));
 }
 
 void ConfigReader::get() {
-  auto watch = hint_watch(armed_, alive_, [this] {
+  auto watch = hint_watch(armed_, lifetime_, [this] {
     hinted_ = true;
     if (!busy_) begin();
   });
-  host_.session().get(path_, std::move(watch), [this, alive = std::weak_ptr(alive_)](base::Result<coord::Node> node) {
-    if (alive.lock()) got(std::move(node));
-  });
+  host_.session().get(path_, std::move(watch),
+                      lifetime_.guard([this](base::Result<coord::Node> node) { got(std::move(node)); }));
 }
 
 void ConfigReader::got(base::Result<coord::Node> node) {
@@ -48,15 +46,15 @@ void ConfigReader::got(base::Result<coord::Node> node) {
 }
 
 void ConfigReader::finish(const proto::ConfigAnswer& answer) {
-  const std::weak_ptr<bool> alive = alive_;
+  const auto alive = lifetime_.token();
   auto waiting = std::move(running_);
   running_.clear();
   if (on_read_) on_read_(answer, asked_);
   for (auto& done : waiting) {
-    if (!alive.lock()) return;
+    if (!alive) return;
     done(answer);
   }
-  if (!alive.lock()) return;
+  if (!alive) return;
   busy_ = false;
   if (!next_.empty() || hinted_) begin();
 }

@@ -11,12 +11,12 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "cmd/mdserver/meta/host.h"
+#include "lib/base/lifetime.h"
 #include "lib/proto/metadata/metadata_types.h"
 
 namespace cantle::meta {
@@ -48,7 +48,7 @@ class ConfigReader {
   Asked asked_;  // of the read that is under way
   std::vector<Done> running_, next_;
   bool busy_ = false, armed_ = false, hinted_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -14,7 +14,7 @@ FetchJob::FetchJob(Host& host, std::string table, model::TableUuid uuid, wire::N
   if (base != nullptr && base->map) base_ = *base;
 }
 
-FetchJob::~FetchJob() { *alive_ = false; }
+FetchJob::~FetchJob() = default;
 
 const std::string* FetchJob::lookup(const wire::NodeHash& hash) {
   if (const auto it = fetched_.find(hash); it != fetched_.end()) return it->second.get();
@@ -36,9 +36,8 @@ void FetchJob::ask(std::vector<wire::NodeHash> missing) {
   model::MdFetch request{table_, uuid_, {}};
   for (const auto& h : missing) request.hashes.emplace_back(wire::view(h));
   host_.fetch(from_[at_], request, kFetchTimeout,
-              [this, alive = std::weak_ptr<bool>(alive_), missing](base::Result<model::MdFetchReply> reply) {
-                if (alive.lock()) answered(missing, std::move(reply));
-              });
+              lifetime_.guard(
+                  [this, missing](base::Result<model::MdFetchReply> reply) { answered(missing, std::move(reply)); }));
 }
 
 void FetchJob::answered(const std::vector<wire::NodeHash>& asked, base::Result<model::MdFetchReply> reply) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cmd/mdserver/meta/host.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::meta {
 
@@ -48,7 +49,7 @@ class FetchJob {
   std::map<wire::NodeHash, std::shared_ptr<const std::string>> here_, fetched_;
   base::Error last_;
   Done done_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

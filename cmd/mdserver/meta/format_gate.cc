@@ -17,39 +17,34 @@ void FormatGate::start(std::function<void(const coord::Format&)> on_format) {
 }
 
 void FormatGate::require(uint32_t format, Done done) {
-  auto surveyed = [this, alive = std::weak_ptr(alive_), format,
-                   done = std::move(done)](const base::Result<coord::FormatSurvey>& survey) {
-    if (alive.expired()) return;
-    if (!survey) return done(base::fail(survey.error()));
-    auto supported = coord::check_format(*survey, format);
-    if (!supported || survey->cluster.format >= format) return done(std::move(supported));
-    record(*survey, format, done);
-  };
+  auto surveyed =
+      lifetime_.guard([this, format, done = std::move(done)](const base::Result<coord::FormatSurvey>& survey) {
+        if (!survey) return done(base::fail(survey.error()));
+        auto supported = coord::check_format(*survey, format);
+        if (!supported || survey->cluster.format >= format) return done(std::move(supported));
+        record(*survey, format, done);
+      });
   coord::read_format_survey(session_, layout_, std::move(surveyed));
 }
 
 void FormatGate::poll() {
   refresh();
-  timers_.after(kFormatPoll, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) poll();
-  });
+  timers_.after(kFormatPoll, lifetime_.guard([this] { poll(); }));
 }
 
 void FormatGate::refresh() {
   read_again_ = std::exchange(reading_, true);
   if (read_again_) return;
-  const std::weak_ptr alive(alive_);
-  const auto disarm_on_error = [alive](bool& armed) {
-    return [alive, flag = &armed](const auto& result) {
-      if (!alive.expired() && !result) *flag = false;
-    };
+  const auto disarm_on_error = [this](bool& armed) {
+    return lifetime_.guard([flag = &armed](const auto& result) {
+      if (!result) *flag = false;
+    });
   };
-  if (auto watch = hint_watch(versions_armed_, alive_, [this] { refresh(); }))
+  if (auto watch = hint_watch(versions_armed_, lifetime_, [this] { refresh(); }))
     session_.children(layout_.versions(), std::move(watch), disarm_on_error(versions_armed_));
-  if (auto watch = hint_watch(format_armed_, alive_, [this] { refresh(); }))
+  if (auto watch = hint_watch(format_armed_, lifetime_, [this] { refresh(); }))
     session_.get(layout_.format(), std::move(watch), disarm_on_error(format_armed_));
-  coord::read_format_survey(session_, layout_, [this, alive](const base::Result<coord::FormatSurvey>& survey) {
-    if (alive.expired()) return;
+  coord::read_format_survey(session_, layout_, lifetime_.guard([this](const base::Result<coord::FormatSurvey>& survey) {
     reading_ = false;
     if (survey) {
       on_format_(survey->cluster);
@@ -57,7 +52,7 @@ void FormatGate::refresh() {
       fence_outdated(*survey);
     }
     if (read_again_) refresh();
-  });
+  }));
 }
 
 void FormatGate::record(const coord::FormatSurvey& survey, uint32_t format, Done done) {

@@ -10,9 +10,9 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <set>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/format_survey.h"
 #include "lib/coord/timers.h"
 
@@ -43,7 +43,7 @@ class FormatGate {
   std::function<void(const coord::Format&)> on_format_;
   std::set<model::ServerId> outdated_;  // already logged
   bool versions_armed_ = false, format_armed_ = false, reading_ = false, read_again_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -5,11 +5,21 @@
 #include <memory>
 #include <utility>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 
 namespace cantle::meta {
 
-// None if one is armed. `armed` belongs to whoever lives as long as `alive` does; it is false again when `fired` runs.
+// Returns null if a watch is already armed. `armed` must last as long as `lifetime`; it is cleared before `fired` runs.
+inline coord::Watch hint_watch(bool& armed, const base::Lifetime& lifetime, std::function<void()> fired) {
+  if (std::exchange(armed, true)) return nullptr;
+  return lifetime.guard([&armed, fired = std::move(fired)] {
+    armed = false;
+    fired();
+  });
+}
+
+// The same for an owner that holds `alive`. Part of the released interface.
 inline coord::Watch hint_watch(bool& armed, const std::shared_ptr<bool>& alive, std::function<void()> fired) {
   if (std::exchange(armed, true)) return nullptr;
   return [&armed, weak = std::weak_ptr(alive), fired = std::move(fired)] {

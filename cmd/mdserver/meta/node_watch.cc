@@ -6,15 +6,13 @@ namespace cantle::meta {
 
 NodeWatch::NodeWatch(coord::Session& session, coord::Layout layout, coord::Timers& timers)
     : session_(session), layout_(std::move(layout)), timers_(timers) {}
-NodeWatch::~NodeWatch() { *alive_ = false; }
+NodeWatch::~NodeWatch() = default;
 
 void NodeWatch::start() { poll(); }
 
 void NodeWatch::poll() {
   refresh([](bool) {});
-  timers_.after(kNodesPoll, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.lock()) poll();
-  });
+  timers_.after(kNodesPoll, lifetime_.guard([this] { poll(); }));
 }
 
 void NodeWatch::refresh(std::function<void(bool)> done) {
@@ -25,47 +23,42 @@ void NodeWatch::refresh(std::function<void(bool)> done) {
 void NodeWatch::begin() {
   busy_ = true;
   running_.swap(next_);
-  const std::weak_ptr<bool> alive = alive_;
   auto round = std::make_shared<Round>();
-  session_.sync(layout_.active(), [this, alive, round](base::Result<base::Nothing> synced) {
-    if (!alive.lock()) return;
+  session_.sync(layout_.active(), lifetime_.guard([this, round](base::Result<base::Nothing> synced) {
     if (!synced) {
       round->failed = true;
       return finish(*round);
     }
-    auto watch = hint_watch(armed_, alive_, [this] { refresh([](bool) {}); });
-    session_.children(layout_.active(), std::move(watch), [this, alive, round](base::Result<coord::Children> active) {
-      if (!alive.lock()) return;
-      if (!active) {
-        armed_ = false;
-        round->failed = true;
-        return finish(*round);
-      }
-      session_.children(layout_.infos(), nullptr,
-                        [this, alive, round, names = active->names](base::Result<coord::Children> infos) {
-                          if (!alive.lock()) return;
-                          if (!infos) {
-                            round->failed = true;
-                            return finish(*round);
-                          }
-                          read_each(round, names, infos->names);
-                        });
-    });
-  });
+    auto watch = hint_watch(armed_, lifetime_, [this] { refresh([](bool) {}); });
+    session_.children(
+        layout_.active(), std::move(watch), lifetime_.guard([this, round](base::Result<coord::Children> active) {
+          if (!active) {
+            armed_ = false;
+            round->failed = true;
+            return finish(*round);
+          }
+          session_.children(layout_.infos(), nullptr,
+                            lifetime_.guard([this, round, names = active->names](base::Result<coord::Children> infos) {
+                              if (!infos) {
+                                round->failed = true;
+                                return finish(*round);
+                              }
+                              read_each(round, names, infos->names);
+                            }));
+        }));
+  }));
 }
 
 void NodeWatch::read_each(std::shared_ptr<Round> round, const std::vector<std::string>& active,
                           const std::vector<std::string>& infos) {
   round->left = active.size() + infos.size();
   if (round->left == 0) return finish(*round);
-  const std::weak_ptr<bool> alive = alive_;
-  const auto one_done = [this, alive, round] {
+  const auto one_done = [this, round] {
     if (--round->left == 0) finish(*round);
   };
   for (const auto& name : active)
     session_.get(layout_.active(model::ServerId{name}), nullptr,
-                 [alive, round, name, one_done](base::Result<coord::Node> node) {
-                   if (!alive.lock()) return;
+                 lifetime_.guard([round, name, one_done](base::Result<coord::Node> node) {
                    if (node) {
                      if (auto parsed = coord::parse_active(node->value))
                        round->actives[model::ServerId{name}] = std::move(*parsed);
@@ -73,11 +66,10 @@ void NodeWatch::read_each(std::shared_ptr<Round> round, const std::vector<std::s
                      round->failed = true;
                    }
                    one_done();
-                 });
+                 }));
   for (const auto& name : infos)
     session_.get(layout_.info(model::ServerId{name}), nullptr,
-                 [alive, round, name, one_done](base::Result<coord::Node> node) {
-                   if (!alive.lock()) return;
+                 lifetime_.guard([round, name, one_done](base::Result<coord::Node> node) {
                    if (node) {
                      if (auto parsed = coord::parse_info(node->value))
                        round->infos[model::ServerId{name}] = std::move(*parsed);
@@ -85,7 +77,7 @@ void NodeWatch::read_each(std::shared_ptr<Round> round, const std::vector<std::s
                      round->failed = true;
                    }
                    one_done();
-                 });
+                 }));
 }
 
 void NodeWatch::finish(Round& round) {
@@ -98,12 +90,12 @@ void NodeWatch::finish(Round& round) {
     view.infos = std::move(round.infos);
     view_ = std::move(view);
   }
-  const std::weak_ptr<bool> alive = alive_;
+  const auto alive = lifetime_.token();
   const auto waiting = std::move(running_);
   running_.clear();
   for (const auto& done : waiting) {
     done(!round.failed);
-    if (!alive.lock()) return;
+    if (!alive) return;
   }
   busy_ = false;
   if (!next_.empty()) begin();

@@ -14,10 +14,11 @@
 #include <memory>
 #include <vector>
 
+#include "cmd/mdserver/meta/host.h"
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/timers.h"
-#include "cmd/mdserver/meta/host.h"
 
 namespace cantle::meta {
 
@@ -58,7 +59,7 @@ class NodeWatch {
   std::map<model::ServerId, coord::Active> actives_;
   std::vector<std::function<void(bool)>> running_, next_;
   bool busy_ = false, armed_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -46,7 +46,7 @@ void read_observed(Host& host, const std::string& d,
 OpRunner::OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind)
     : host_(host), agent_(agent), attempt_(attempt), kind_(kind), driver_(proto::make_driver(kind, attempt)) {}
 
-OpRunner::~OpRunner() { *alive_ = false; }
+OpRunner::~OpRunner() = default;
 
 void OpRunner::start() {
   phase_ = Phase::taking;
@@ -54,8 +54,7 @@ void OpRunner::start() {
   const coord::Task task{host_.self().name, agent_.name(), std::string(proto::op_name(kind_))};
   host_.session().create(
       host_.layout().op_task(attempt_), task_text(task), coord::CreateMode::ephemeral,
-      [this, alive = std::weak_ptr<bool>(alive_)](base::Result<std::string> made) {
-        if (!alive.lock()) return;
+      lifetime_.guard([this](base::Result<std::string> made) {
         if (!made) {
           // Somebody else has it, or it is not known whether it is ours: then a later look tells, and an
           // ephemeral of this session that nobody drives is taken over with its name (Chores).
@@ -65,7 +64,7 @@ void OpRunner::start() {
         phase_ = Phase::driving;
         base::log(base::Level::notice, "driving", {{"table", agent_.name()}, {"attempt", to_string(attempt_)}});
         feed(Begin{now()});
-      });
+      }));
 }
 
 void OpRunner::tick() {
@@ -98,28 +97,23 @@ void OpRunner::feed(Input input) {
 
 // Everything after a sync: who lives, TableConfig, what the servers observed.
 void OpRunner::perform(const Look& e) {
-  const std::weak_ptr<bool> alive = alive_;
   const auto failed = [this, number = e.number](base::Error error) {
     feed(Looked{now(), number, base::fail(std::move(error))});
   };
-  host_.refresh_nodes([this, alive, number = e.number, failed](bool read) {
-    if (!alive.lock()) return;
+  host_.refresh_nodes(lifetime_.guard([this, number = e.number, failed](bool read) {
     if (!read) return failed(base::Error(base::Code::unavailable, "nodes/active could not be read"));
-    agent_.read_config([this, alive, number, failed](const proto::ConfigAnswer& answer) {
-      if (!alive.lock()) return;
+    agent_.read_config(lifetime_.guard([this, number, failed](const proto::ConfigAnswer& answer) {
       if (!answer) return failed(answer.error());
       if (!*answer) return failed(base::Error(base::Code::no_such_table, "the table no longer exists"));
       look_further(number);
-    });
-  });
+    }));
+  }));
 }
 
 void OpRunner::look_further(uint64_t number) {
-  const std::weak_ptr<bool> alive = alive_;
   read_observed(
       host_, agent_.distribution(),
-      [this, alive, number](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
-        if (!alive.lock()) return;
+      lifetime_.guard([this, number](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
         const auto* file = agent_.current();
         if (!observed) return feed(Looked{now(), number, base::fail(std::move(observed).error())});
         if (file == nullptr)
@@ -127,20 +121,19 @@ void OpRunner::look_further(uint64_t number) {
               Looked{now(), number,
                      base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet")});
         look_at_governments(number, proto::World{file->map, std::move(*observed), host_.nodes().partds});
-      });
+      }));
 }
 
 // Where the attempt is about partitions of a quorum table.
 void OpRunner::look_at_governments(uint64_t number, proto::World world) {
   auto wanted = proto::governed_by(*world.map, attempt_);
-  coord::read_governments(host_.session(), host_.layout(), agent_.distribution(), wanted,
-                          [this, alive = std::weak_ptr<bool>(alive_), number,
-                           world = std::move(world)](base::Result<coord::GovernmentsRead> read) mutable {
-                            if (!alive.lock()) return;
-                            if (!read) return feed(Looked{now(), number, base::fail(std::move(read).error())});
-                            for (auto& [id, r] : *read) world.governments[id] = {std::move(r.government), r.version};
-                            feed(Looked{now(), number, std::move(world)});
-                          });
+  coord::read_governments(
+      host_.session(), host_.layout(), agent_.distribution(), wanted,
+      lifetime_.guard([this, number, world = std::move(world)](base::Result<coord::GovernmentsRead> read) mutable {
+        if (!read) return feed(Looked{now(), number, base::fail(std::move(read).error())});
+        for (auto& [id, r] : *read) world.governments[id] = {std::move(r.government), r.version};
+        feed(Looked{now(), number, std::move(world)});
+      }));
 }
 
 void OpRunner::perform(const Submit& e) {
@@ -150,11 +143,9 @@ void OpRunner::perform(const Submit& e) {
   const std::vector<model::Operation> list{e.operation};
   request.ops = wire::encode_operations(list);
   request.deadline_ms = kSubmitMs;
-  agent_.change(request, [this, alive = std::weak_ptr<bool>(alive_),
-                          number = e.number](base::Result<model::MdChangeReply> reply) {
-    if (!alive.lock()) return;
+  agent_.change(request, lifetime_.guard([this, number = e.number](base::Result<model::MdChangeReply> reply) {
     feed(Changed{now(), number, reply ? base::ok() : base::Status(base::fail(std::move(reply).error()))});
-  });
+  }));
 }
 
 void OpRunner::perform(const Waiting&) {}

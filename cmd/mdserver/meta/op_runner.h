@@ -16,6 +16,7 @@
 #include <string>
 
 #include "cmd/mdserver/meta/table_agent.h"
+#include "lib/base/lifetime.h"
 #include "lib/proto/reshape/drivers.h"
 
 namespace cantle::meta {
@@ -61,7 +62,7 @@ class OpRunner {
   std::deque<proto::driver::Input> inputs_;
   bool stepping_ = false;
   std::string waiting_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -8,7 +8,7 @@ namespace cantle::meta {
 using base::Code;
 
 Service::Service(Host& host) : host_(host), chores_(std::make_unique<Chores>(host)) {}
-Service::~Service() { *alive_ = false; }
+Service::~Service() = default;
 
 void Service::start() {
   for (const auto& [uuid, table] : host_.files().tables())
@@ -54,9 +54,7 @@ base::Result<TableAgent*> Service::open(const std::string& name) {
 }
 
 void Service::tick() {
-  host_.timers().after(kAgentTick, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.lock()) tick();
-  });
+  host_.timers().after(kAgentTick, lifetime_.guard([this] { tick(); }));
   const auto now = host_.timers().now();
   if (now >= next_list_) list_tables();
   if (now >= next_flush_) {
@@ -82,17 +80,14 @@ void Service::list_tables() {
   if (listing_) return;
   listing_ = true;
   next_list_ = host_.timers().now() + kTablesPoll;
-  const std::weak_ptr<bool> alive = alive_;
   const auto path = host_.layout().distributions();
-  host_.session().sync(path, [this, alive, path](base::Result<base::Nothing> synced) {
-    if (!alive.lock()) return;
+  host_.session().sync(path, lifetime_.guard([this, path](base::Result<base::Nothing> synced) {
     if (!synced) {
       listing_ = false;
       return;
     }
-    auto watch = hint_watch(armed_, alive_, [this] { list_tables(); });
-    host_.session().children(path, std::move(watch), [this, alive](base::Result<coord::Children> names) {
-      if (!alive.lock()) return;
+    auto watch = hint_watch(armed_, lifetime_, [this] { list_tables(); });
+    host_.session().children(path, std::move(watch), lifetime_.guard([this](base::Result<coord::Children> names) {
       listing_ = false;
       if (!names) {
         armed_ = false;
@@ -102,8 +97,8 @@ void Service::list_tables() {
       for (const auto& name : names->names)
         if (const auto d = coord::parse_distribution(name); d && d->keyspace == model::Keyspace::range)
           (void)open(d->table);
-    });
-  });
+    }));
+  }));
 }
 
 // --- methods ------------------------------------------------------------------------------------------------

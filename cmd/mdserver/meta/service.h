@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "cmd/mdserver/meta/table_agent.h"
+#include "lib/base/lifetime.h"
 #include "lib/model/messages/md_restore.h"
 
 namespace cantle::meta {
@@ -75,7 +76,7 @@ class Service {
   std::unique_ptr<Chores> chores_;
   bool listed_ = false, listing_ = false, armed_ = false;
   base::Instant next_list_, next_flush_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -16,19 +16,19 @@ TableAgent::TableAgent(Host& host, std::string name)
     if (table.name == name_) replica(uuid);
 }
 
-TableAgent::~TableAgent() { *alive_ = false; }
+TableAgent::~TableAgent() = default;
 
 // Machines are not stepped from inside their own effects: what an effect brings back at once waits here.
 void TableAgent::act(std::function<void()> fn) {
   todo_.push_back(std::move(fn));
   if (acting_) return;
   acting_ = true;
-  const auto alive = weak();
+  const auto alive = lifetime_.token();
   while (!todo_.empty()) {
     const auto next = std::move(todo_.front());
     todo_.pop_front();
     next();
-    if (!alive.lock()) return;
+    if (!alive) return;
   }
   acting_ = false;
 }
@@ -81,9 +81,9 @@ bool TableAgent::drop_confirmed(const model::TableUuid& uuid) {
   if (check.confirmed || now() < check.next) return check.confirmed;
   check.next = now() + kForgetUnborn;
   host_.session().exists(host_.layout().dropped(uuid), nullptr,
-                         [this, alive = weak(), uuid](const base::Result<coord::Stat>& marker) {
-                           if (alive.lock() && marker) dropped_[uuid].confirmed = true;
-                         });
+                         lifetime_.guard([this, uuid](const base::Result<coord::Stat>& marker) {
+                           if (marker) dropped_[uuid].confirmed = true;
+                         }));
   return false;
 }
 
@@ -137,11 +137,10 @@ void TableAgent::edit_config(const std::function<void(model::TableConfig&)>& edi
   edit(to);
   to.writer = writer_token();
   host_.session().set(host_.layout().config(distribution_), to_text(to), live_->machine().config()->version,
-                      [this, alive = weak(), done = std::move(done)](base::Result<coord::Stat> result) {
-                        if (!alive.lock()) return;
+                      lifetime_.guard([this, done = std::move(done)](base::Result<coord::Stat> result) {
                         hint();
                         done(result ? base::ok() : base::Status(base::fail(std::move(result).error())));
-                      });
+                      }));
 }
 
 model::MdTableStatus TableAgent::status() const {

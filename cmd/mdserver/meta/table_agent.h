@@ -24,9 +24,10 @@
 #include <vector>
 
 #include "cmd/mdserver/meta/config_reader.h"
-#include "cmd/mdserver/meta/table_replica.h"
 #include "cmd/mdserver/meta/logic/metadata_commit.h"
 #include "cmd/mdserver/meta/logic/metadata_member.h"
+#include "cmd/mdserver/meta/table_replica.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::meta {
 
@@ -112,7 +113,6 @@ class TableAgent {
   TableReplica& replica(const model::TableUuid& uuid);
   base::Instant now() const { return host_.timers().now(); }
   bool drop_confirmed(const model::TableUuid& uuid);
-  std::weak_ptr<bool> weak() const { return alive_; }
 
   // table_changes.cc
   void enqueue(ChangePtr change);
@@ -177,7 +177,7 @@ class TableAgent {
 
   std::deque<std::function<void()>> todo_;
   bool acting_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

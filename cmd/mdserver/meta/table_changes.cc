@@ -126,11 +126,10 @@ void TableAgent::perform(const ChangePtr& change, const Read& e) {
 void TableAgent::perform(const ChangePtr& change, const Load& e) {
   if (live_ == nullptr)
     return feed(change, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig no longer exists")});
-  live_->load(e.txnid, kLoadWithin, [this, alive = weak(), change](base::Result<wire::MetadataFile> file) {
-    if (!alive.lock()) return;
+  live_->load(e.txnid, kLoadWithin, lifetime_.guard([this, change](base::Result<wire::MetadataFile> file) {
     if (!file) return feed(change, Loaded{now(), base::fail(std::move(file).error())});
     feed(change, Loaded{now(), file->map});
-  });
+  }));
 }
 
 base::Result<BuiltFile> TableAgent::build(const Change& change, const model::TxnId& txnid, const proto::MapPtr& base) {
@@ -162,20 +161,18 @@ void TableAgent::perform(const ChangePtr& change, const Build& e) {
   auto built = build(*change, e.txnid, e.base);
   if (built || built.error().detail != model::kRacksRule) return finish_build(change, e.base, std::move(built));
   // What is known of racks may be as old as kNodesPoll: nobody is refused by a rack that was changed since.
-  host_.refresh_nodes([this, alive = weak(), change, e](bool) {
-    if (alive.lock()) finish_build(change, e.base, build(*change, e.txnid, e.base));
-  });
+  host_.refresh_nodes(
+      lifetime_.guard([this, change, e](bool) { finish_build(change, e.base, build(*change, e.txnid, e.base)); }));
 }
 
 // The format gate comes after validation, so that an invalid change never raises the cluster format.
 void TableAgent::finish_build(const ChangePtr& change, const proto::MapPtr& base, base::Result<BuiltFile> built) {
   if (!built || built->map->format <= (base != nullptr ? base->format : model::kFormatMin))
     return feed(change, Built{now(), std::move(built)});
-  host_.require_format(built->map->format, [this, alive = weak(), change, built](base::Status allowed) {
-    if (!alive.lock()) return;
+  host_.require_format(built->map->format, lifetime_.guard([this, change, built](base::Status allowed) {
     if (!allowed) return feed(change, Built{now(), base::fail(std::move(allowed).error())});
     feed(change, Built{now(), built});
-  });
+  }));
 }
 
 void TableAgent::store_at(const model::ServerId& at, const model::MdStore& request,
@@ -201,9 +198,9 @@ void TableAgent::perform(const ChangePtr& change, const Store& e) {
   request.hash = built->hash;
   request.proposer = host_.self();
   request.incarnation = host_.incarnation();
-  store_at(e.at, request, [this, alive = weak(), change, at = e.at, txnid = e.txnid](base::Status status) {
-    if (alive.lock()) feed(change, Stored{now(), at, txnid, std::move(status)});
-  });
+  store_at(e.at, request, lifetime_.guard([this, change, at = e.at, txnid = e.txnid](base::Status status) {
+    feed(change, Stored{now(), at, txnid, std::move(status)});
+  }));
 }
 
 std::string TableAgent::writer_token() {
@@ -226,11 +223,10 @@ void TableAgent::make_skeleton(size_t next, std::function<void(base::Status)> do
   const bool replication = next == dirs.size();
   if (next > dirs.size()) return done(base::ok());
   auto path = replication ? host_.layout().replication(distribution_) : dirs[next];
-  auto then = [this, alive = weak(), next, done = std::move(done)](base::Result<std::string> made) {
-    if (!alive.lock()) return;
+  auto then = lifetime_.guard([this, next, done = std::move(done)](base::Result<std::string> made) {
     if (!made && made.error().code != base::Code::exists) return done(base::fail(std::move(made).error()));
     make_skeleton(next + 1, done);
-  };
+  });
   std::string value;
   if (replication && !changes_.empty())
     if (const auto* op = std::get_if<model::ops::CreateTable>(&changes_.front()->operations.front()))
@@ -248,31 +244,30 @@ void TableAgent::swap_multi(const ChangePtr& change, model::TableConfig to, int3
   if (base != nullptr)
     for (auto& check : government_checks(host_.layout(), distribution_, *base, change->operations))
       swap.ops.push_back(std::move(check));
-  host_.session().multi(std::move(swap.ops), [this, alive = weak(), asked = now(), change, to, version, tries,
-                                              checks_from](base::Result<std::vector<coord::OpResult>> done) {
-    if (!alive.lock()) return;
-    if (done) {
-      swapped(to, version == proto::kCreateVersion ? 0 : done->front().stat.version, asked);
-      return feed(change, Swapped{now(), proto::SwapResult::done});
-    }
-    const auto& error = done.error();
-    // Not TableConfig, but a region node that is there, or is not, against expectation: nothing happened.
-    const bool region = (error.code == base::Code::exists || error.code == base::Code::not_found) &&
-                        error.detail != "0" && !error.detail.empty();
-    size_t failed = 0;
-    std::from_chars(error.detail.data(), error.detail.data() + error.detail.size(), failed);
-    if (failed >= checks_from && (error.code == base::Code::conflict || error.code == base::Code::not_found))
-      return feed(change, Swapped{now(), proto::SwapResult::refused});
-    if (region && tries > 0) return regions_refused(change, to, version, tries - 1);
-    feed(change, Swapped{now(), proto::swap_result(error)});
-  });
+  host_.session().multi(
+      std::move(swap.ops), lifetime_.guard([this, asked = now(), change, to, version, tries,
+                                            checks_from](base::Result<std::vector<coord::OpResult>> done) {
+        if (done) {
+          swapped(to, version == proto::kCreateVersion ? 0 : done->front().stat.version, asked);
+          return feed(change, Swapped{now(), proto::SwapResult::done});
+        }
+        const auto& error = done.error();
+        // Not TableConfig, but a region node that is there, or is not, against expectation: nothing happened.
+        const bool region = (error.code == base::Code::exists || error.code == base::Code::not_found) &&
+                            error.detail != "0" && !error.detail.empty();
+        size_t failed = 0;
+        std::from_chars(error.detail.data(), error.detail.data() + error.detail.size(), failed);
+        if (failed >= checks_from && (error.code == base::Code::conflict || error.code == base::Code::not_found))
+          return feed(change, Swapped{now(), proto::SwapResult::refused});
+        if (region && tries > 0) return regions_refused(change, to, version, tries - 1);
+        feed(change, Swapped{now(), proto::swap_result(error)});
+      }));
 }
 
 void TableAgent::regions_refused(const ChangePtr& change, model::TableConfig to, int32_t version, int tries) {
   host_.session().children(
       host_.layout().regions(distribution_), nullptr,
-      [this, alive = weak(), change, to = std::move(to), version, tries](base::Result<coord::Children> there) {
-        if (!alive.lock()) return;
+      lifetime_.guard([this, change, to = std::move(to), version, tries](base::Result<coord::Children> there) {
         if (!there) return feed(change, Swapped{now(), proto::SwapResult::unsent});
         const auto* built = change->machine->built();
         if (built == nullptr) return;
@@ -280,7 +275,7 @@ void TableAgent::regions_refused(const ChangePtr& change, model::TableConfig to,
           change->regions_present[region] =
               std::binary_search(there->names.begin(), there->names.end(), to_string(region));
         swap_multi(change, to, version, tries);
-      });
+      }));
 }
 
 // An own write need not be read again.
@@ -292,9 +287,9 @@ void TableAgent::perform(const ChangePtr& change, const Fence& e) {
   auto config = e.config;
   config.writer = writer_token();
   host_.session().set(host_.layout().config(distribution_), to_text(config), e.version,
-                      [this, alive = weak(), change](base::Result<coord::Stat> done) {
-                        if (alive.lock()) feed(change, Fenced{now(), proto::swap_result(done)});
-                      });
+                      lifetime_.guard([this, change](base::Result<coord::Stat> done) {
+                        feed(change, Fenced{now(), proto::swap_result(done)});
+                      }));
 }
 
 void TableAgent::perform(const ChangePtr& change, const Discard& e) {

@@ -62,11 +62,10 @@ void TableAgent::perform(const std::shared_ptr<Member>& member, const Read&) {
 void TableAgent::perform(const std::shared_ptr<Member>& member, const Load& e) {
   if (live_ == nullptr)
     return feed_member(member, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig no longer exists")});
-  live_->load(e.txnid, kLoadWithin, [this, alive = weak(), member](base::Result<wire::MetadataFile> file) {
-    if (!alive.lock()) return;
+  live_->load(e.txnid, kLoadWithin, lifetime_.guard([this, member](base::Result<wire::MetadataFile> file) {
     if (!file) return feed_member(member, Loaded{now(), base::fail(std::move(file).error())});
     feed_member(member, Loaded{now(), file->map});
-  });
+  }));
 }
 
 // The current file, to a server that shall have it: without operations it fetches what it lacks from here.
@@ -84,17 +83,16 @@ void TableAgent::perform(const std::shared_ptr<Member>& member, const Store& e) 
   request.hash = file->hash();
   request.proposer = host_.self();
   request.incarnation = host_.incarnation();
-  store_at(e.at, request, [this, alive = weak(), member, at = e.at, txnid = e.txnid](base::Status status) {
-    if (alive.lock()) feed_member(member, Stored{now(), at, txnid, std::move(status)});
-  });
+  store_at(e.at, request, lifetime_.guard([this, member, at = e.at, txnid = e.txnid](base::Status status) {
+    feed_member(member, Stored{now(), at, txnid, std::move(status)});
+  }));
 }
 
 void TableAgent::perform(const std::shared_ptr<Member>& member, const Swap& e) {
   auto to = e.to;
   to.writer = writer_token();
   host_.session().set(host_.layout().config(distribution_), to_text(to), e.version,
-                      [this, alive = weak(), asked = now(), member, to](base::Result<coord::Stat> done) {
-                        if (!alive.lock()) return;
+                      lifetime_.guard([this, asked = now(), member, to](base::Result<coord::Stat> done) {
                         auto result = proto::SwapResult::conflict;
                         if (done) {
                           result = proto::SwapResult::done;
@@ -105,7 +103,7 @@ void TableAgent::perform(const std::shared_ptr<Member>& member, const Swap& e) {
                           result = proto::SwapResult::unsent;
                         }
                         feed_member(member, Swapped{now(), result});
-                      });
+                      }));
 }
 
 void TableAgent::perform(const std::shared_ptr<Member>& member, const Reply& e) {

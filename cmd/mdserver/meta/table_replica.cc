@@ -31,7 +31,7 @@ TableReplica::TableReplica(Host& host, model::TableUuid uuid, std::string name)
   feed(std::move(opened));
 }
 
-TableReplica::~TableReplica() { *alive_ = false; }
+TableReplica::~TableReplica() = default;
 
 void TableReplica::feed(Input input) {
   inputs_.push_back(std::move(input));
@@ -170,12 +170,10 @@ void TableReplica::perform(const Persist& e) {
   }
   auto info = info_of(it->second.file);
   info.stored_ms = host_.wall_ms();
-  host_.files().put(uuid_, name_, info, it->second.nodes,
-                    [this, alive = std::weak_ptr<bool>(alive_), info](base::Status status) {
-                      if (!alive.lock()) return;
-                      feed(Persisted{now(), host_.wall_ms(), info, std::move(status)});
-                      if (last_.map) let_go();
-                    });
+  host_.files().put(uuid_, name_, info, it->second.nodes, lifetime_.guard([this, info](base::Status status) {
+    feed(Persisted{now(), host_.wall_ms(), info, std::move(status)});
+    if (last_.map) let_go();
+  }));
 }
 
 void TableReplica::perform(const Answer& e) {

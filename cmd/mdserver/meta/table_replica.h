@@ -19,6 +19,7 @@
 #include "cmd/mdserver/meta/fetch_job.h"
 #include "cmd/mdserver/meta/host.h"
 #include "cmd/mdserver/meta/logic/metadata_replica.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::meta {
 
@@ -105,7 +106,7 @@ class TableReplica {
   std::vector<LoadWait> loads_;
   std::function<void(const wire::MetadataFile&)> on_current_;
   base::Instant last_used_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -49,19 +49,19 @@ void LogEnds::next_system() {
 
 // Requests of one session run in order, so the two creations need only one round trip.
 void LogEnds::write_system(const Write& write, bool missing) {
-  const auto done = [this, alive = alive_.flag(), write](const auto& result) {
-    if (*alive) finish(write, result ? base::ok() : base::Status(base::fail(result.error())));
-  };
+  const auto done = lifetime_.guard([this, write](const auto& result) {
+    finish(write, result ? base::ok() : base::Status(base::fail(result.error())));
+  });
   if (!write.text) return session_.remove(path(write), coord::kAnyVersion, done);
   if (missing) {
     session_.create(write.parent, "", coord::CreateMode::persistent, [](const auto&) {});
     return session_.create(path(write), *write.text, coord::CreateMode::persistent, done);
   }
   session_.set(path(write), *write.text, coord::kAnyVersion,
-               [this, alive = alive_.flag(), write, done](const base::Result<coord::Stat>& set) {
-                 if (*alive && !set && set.error().code == Code::not_found) return write_system(write, true);
+               lifetime_.guard([this, write, done](const base::Result<coord::Stat>& set) {
+                 if (!set && set.error().code == Code::not_found) return write_system(write, true);
                  done(set);
-               });
+               }));
 }
 
 void LogEnds::finish(const Write& write, const base::Status& status) {

@@ -9,8 +9,8 @@
 #include <optional>
 #include <string>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/tables.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -48,7 +48,7 @@ class LogEnds {
   bool warned_ = false;
   base::Instant next_at_;  // not published again before this
 
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

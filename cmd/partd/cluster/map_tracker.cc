@@ -131,9 +131,7 @@ void MapTracker::publish_observed(const std::string& table) {
 
 void MapTracker::observed_failed(const std::string& table, const std::string& why) {
   base::log(Level::info, "observed", {{"table", table}, {"error", why}});
-  timers_.after(kRetryEvery, [this, table, alive = alive_.flag()] {
-    if (*alive) publish_observed(table);
-  });
+  timers_.after(kRetryEvery, lifetime_.guard([this, table] { publish_observed(table); }));
 }
 
 void MapTracker::submit_reports(const std::string& table, std::vector<model::Operation> operations,

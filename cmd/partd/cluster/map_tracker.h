@@ -6,9 +6,9 @@
 #include <memory>
 #include <set>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/change_batcher.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/coord/timers.h"
 #include "lib/coord/watch_set.h"
@@ -85,7 +85,7 @@ class MapTracker {
   std::map<std::string, Followed> tables_;
   bool tables_known_ = false, tables_reading_ = false, tables_again_ = false;
   ChangeBatcher reports_{loop_, std::bind_front(&MapTracker::submit_reports, this)};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

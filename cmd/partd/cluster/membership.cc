@@ -81,9 +81,9 @@ void Membership::register_active() {
                                                         storage_.identity().incarnation, storage_.state().instance);
   registration_->on_displaced([](const std::string& text) { base::log(Level::error, "displaced", {{"by", text}}); });
   publish_version(replpush_format_);
-  timers_.after(kReplpushAttachWait, [this, alive = alive_.flag()] {
-    if (*alive && replpush_format_ == 0U) publish_version(std::nullopt);
-  });
+  timers_.after(kReplpushAttachWait, lifetime_.guard([this] {
+    if (replpush_format_ == 0U) publish_version(std::nullopt);
+  }));
   update_active();
   registration_->start();
 }

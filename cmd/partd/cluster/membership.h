@@ -4,9 +4,9 @@
 #include <memory>
 #include <optional>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/enroll.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/coord/registration.h"
 #include "lib/daemon/sockets.h"
@@ -56,7 +56,7 @@ class Membership {
   std::unique_ptr<coord::Registration> registration_;
   std::optional<uint32_t> replpush_format_ = 0;  // as in coord::NodeVersion
 
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -34,9 +34,7 @@ void Peers::live_came() {
   links_.refresh();
   read_numbers();
   if (std::exchange(live_again_, false))
-    timers_.after(client::kServersRefreshMin, [this, alive = alive_.flag()] {
-      if (*alive) read_live();
-    });
+    timers_.after(client::kServersRefreshMin, lifetime_.guard([this] { read_live(); }));
 }
 
 bool Peers::live(const model::ServerId& server) {

@@ -4,8 +4,8 @@
 #include <map>
 #include <set>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/links.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/coord/timers.h"
 #include "lib/coord/watch_set.h"
@@ -63,7 +63,7 @@ class Peers {
   std::map<model::ServerId, Numbered> numbers_;  // of nodes/info
   std::set<model::ServerId> asking_number_;
   uint64_t forwarded_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

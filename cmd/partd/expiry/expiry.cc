@@ -15,13 +15,10 @@ void Expiry::remove(const std::string& table, model::Level level, const Rows& ro
       static_cast<uint64_t>(std::count_if(rows.begin(), rows.end(), [](const auto& row) { return !row.deleted; }));
   // The write path answers while it performs effects, and cannot be entered again from there.
   auto responder =
-      rpc::Responder::local([this, alive = alive_.flag(), count, done = std::move(done)](const base::Status& status) {
-        if (!*alive) return;
+      rpc::Responder::local(lifetime_.guard([this, count, done = std::move(done)](const base::Status& status) {
         if (status) removed_ += count;
-        loop_.defer([alive, done, status] {
-          if (*alive) done(status);
-        });
-      });
+        loop_.defer(lifetime_.guard([done, status] { done(status); }));
+      }));
   const auto map = tables_.installed(table);
   if (!map) return responder.fail({Code::no_such_table, "no table '" + table + "'"});
   const bool quorum = map->replication == model::Replication::quorum;

@@ -4,8 +4,8 @@
 // own consistency level, and no restart, failover or clock step can bring them back.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/tables.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -34,7 +34,7 @@ class Expiry {
   PushHost& push_;
   Quorum& quorum_;
   uint64_t removed_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

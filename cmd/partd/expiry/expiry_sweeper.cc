@@ -78,14 +78,13 @@ void ExpirySweeper::read_next() {
   while (!queue_.empty() && queue_.front().expired()) queue_.pop_front();
   if (queue_.empty()) return;
   const auto has_ttl = [](std::string_view, const store::Found& f) { return !f.deleted && f.expires_ms != 0; };
-  const auto swept = [this, alive = alive_.flag()](base::Result<store::Engine::SweepPage> page) {
-    if (!*alive) return;
+  const auto swept = lifetime_.guard([this](base::Result<store::Engine::SweepPage> page) {
     const auto job = queue_.front().lock();
     queue_.pop_front();
     if (!queue_.empty()) read_timer_.start(kExpiryPagePause);
     if (!page) return page_done(job, base::fail(page.error()));
     if (job) remove_expired(job, std::move(*page));
-  };
+  });
   const auto next = queue_.front().lock();
   engine_.sweep(next->partition, {next->from, has_ttl, false}, swept);
 }

@@ -10,6 +10,7 @@
 
 #include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/expiry/logic/pass.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -52,7 +53,7 @@ class ExpirySweeper {
   std::deque<JobRef> queue_;  // each job at most once; the first is being read
   io::Timer tick_timer_{loop_, [this] { tick(); }};
   io::Timer read_timer_{loop_, [this] { read_next(); }};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

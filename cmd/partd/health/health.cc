@@ -49,16 +49,14 @@ void Health::tick() {
 void Health::follow_published_versions() {
   if (!read_versions_at_ || parts_.loop.now() < *read_versions_at_ || !parts_.session.connected()) return;
   read_versions_at_.reset();
-  read_published_version(parts_.session, parts_.layout, [this, alive = alive_.flag()](base::WallMs version_ms) {
-    if (!*alive) return;
+  read_published_version(parts_.session, parts_.layout, lifetime_.guard([this](base::WallMs version_ms) {
     monitor_.saw_published_version(now().at, version_ms);
     read_versions_at_ = parts_.loop.now() + kVersionsReadEvery;
-  });
+  }));
 }
 
 void Health::probe(const model::ServerId& peer) {
-  const auto done = [this, peer, alive = alive_.flag()](const base::Result<std::string_view>& answer) {
-    if (!*alive) return;
+  const auto done = lifetime_.guard([this, peer](const base::Result<std::string_view>& answer) {
     const auto reply = answer.and_then(wire::decode<model::HealthReply>);
     // With roles, a release that lacks the method denies it.
     if (!answer && (model::is_unknown_method(answer.error()) || answer.error().code == base::Code::denied))
@@ -68,7 +66,7 @@ void Health::probe(const model::ServerId& peer) {
     else
       monitor_.failed(peer);
     if (monitor_.verdict(now()) != parts_.run.verdict()) tick();
-  };
+  });
   parts_.peers.links().call(peer, "health", wire::encode(model::HealthProbe{parts_.peers.self()}),
                             proto::health::kProbeTimeout, done);
 }

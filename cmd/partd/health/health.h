@@ -6,6 +6,7 @@
 #include "cmd/partd/health/members.h"
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/quorum.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -52,7 +53,7 @@ class Health {
   std::set<model::ServerId> told_unfit_;
   base::Instant clock_changed_at_ = parts_.loop.now();
   std::optional<base::Instant> read_versions_at_ = parts_.loop.now() + kVersionsReadEvery;  // empty during a read
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

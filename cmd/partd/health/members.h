@@ -4,8 +4,8 @@
 #include <functional>
 #include <set>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/peers.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -34,7 +34,7 @@ class Members {
   Servers running_, found_, found_written_off_, written_off_;
   size_t reads_left_ = 0;
   bool failed_ = false, again_ = false;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

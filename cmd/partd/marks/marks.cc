@@ -96,15 +96,13 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
   for (const auto& each : sends) {
     model::MarkStepRequest request{taking->id, each.step};
     if (each.step == model::MarkStep::quiet) request.mark = taking->request;
-    const auto done = [this, alive = alive_.flag(), taking, each](base::Result<model::Mark> reply) {
-      if (!*alive || taking->taker.result()) return;
+    const auto done = lifetime_.guard([this, taking, each](base::Result<model::Mark> reply) {
+      if (taking->taker.result()) return;
       send(taking, taking->taker.on_reply(each, std::move(reply)));
       if (const auto& result = taking->taker.result()) answer(taking->responder, *result);
-    };
+    });
     if (each.to == peers_.self())
-      loop_.defer([this, alive = alive_.flag(), request, done] {
-        if (*alive) holder_.step(request, done);
-      });
+      loop_.defer(lifetime_.guard([this, request, done] { holder_.step(request, done); }));
     else
       peers_.links().call(each.to, "mark.step", wire::encode(request),
                           std::chrono::milliseconds(taking->request.lapse_ms + kStepGraceMs),

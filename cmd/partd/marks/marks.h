@@ -4,12 +4,12 @@
 // cannot prolong the pause.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/peers.h"
 #include "cmd/partd/health/logic/cluster_clock.h"
 #include "cmd/partd/marks/holder.h"
 #include "cmd/partd/marks/logic/taker.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd::marks {
 
@@ -47,7 +47,7 @@ class Marks {
   const Tables& tables_;
   KeptScans& scans_;
   Holder holder_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::marks

@@ -29,8 +29,7 @@ base::Status JobReports::serve(const rpc::Call& call, const rpc::Responder& resp
     return base::fail(base::Code::invalid, "a job needs a name, and the kind backup, archive or mirror");
   job.problem = base::printable(job.problem.substr(0, model::kJobProblemMax));
   const auto path = directory_ + "/" + job.name;
-  session_.get(path, nullptr, [this, alive = alive_.flag(), job, path, responder](const auto& node) mutable {
-    if (!*alive) return;
+  session_.get(path, nullptr, lifetime_.guard([this, job, path, responder](const auto& node) mutable {
     if (!node) return node.error().code == base::Code::not_found ? add(job, responder) : responder.fail(node.error());
     const auto stored = coord::parse_job(job.name, node->value);
     if (job.instant_ms == 0) job.lag_ms = stored.lag_ms;
@@ -38,34 +37,34 @@ base::Status JobReports::serve(const rpc::Call& call, const rpc::Responder& resp
     if (job.gap_ms == 0) job.gap_ms = stored.gap_ms;
     session_.set(path, coord::job_text(job), node->stat.version,
                  [responder](const auto& set) { set ? responder.ok() : responder.fail(set.error()); });
-  });
+  }));
   return base::ok();
 }
 
 void JobReports::add(const model::Job& job, const rpc::Responder& responder) {
   session_.create(directory_, "", coord::CreateMode::persistent, [](const auto&) {});  // it may exist
-  session_.children(directory_, nullptr, [this, alive = alive_.flag(), job, responder](const auto& children) {
-    if (!*alive) return;
+  session_.children(directory_, nullptr, lifetime_.guard([this, job, responder](const auto& children) {
     if (!children) return responder.fail(children.error());
     if (children->names.size() >= model::kJobsMax)
       return responder.fail({base::Code::too_large, "too many jobs (limit " + std::to_string(model::kJobsMax) +
                                                         "); remove old ones with zkctl jobs --remove NAME"});
     session_.create(directory_ + "/" + job.name, coord::job_text(job), coord::CreateMode::persistent,
                     [responder](const auto& made) { made ? responder.ok() : responder.fail(made.error()); });
-  });
+  }));
 }
 
 void JobReports::refresh() {
   if (!session_.connected()) return;
-  session_.children(directory_, nullptr, [this, alive = alive_.flag()](const base::Result<coord::Children>& children) {
-    if (!*alive || (!children && children.error().code != base::Code::not_found)) return;
+  session_.children(directory_, nullptr, lifetime_.guard([this](const base::Result<coord::Children>& children) {
+    if (!children && children.error().code != base::Code::not_found) return;
     const auto names = children ? children->names : std::vector<std::string>();
     std::erase_if(jobs_, [&](const auto& job) { return !std::binary_search(names.begin(), names.end(), job.first); });
     for (const auto& name : names)
-      session_.get(directory_ + "/" + name, nullptr, [this, alive, name](const base::Result<coord::Node>& node) {
-        if (*alive && node) jobs_[name] = coord::parse_job(name, node->value);
-      });
-  });
+      session_.get(directory_ + "/" + name, nullptr,
+                   lifetime_.guard([this, name](const base::Result<coord::Node>& node) {
+                     if (node) jobs_[name] = coord::parse_job(name, node->value);
+                   }));
+  }));
 }
 
 void JobReports::collect(metrics::Scrape& scrape) const {

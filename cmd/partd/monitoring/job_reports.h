@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "cmd/partd/alive.h"
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/job_node.h"
 #include "lib/io/timer.h"
@@ -30,7 +30,7 @@ class JobReports {
   std::string directory_;
   std::map<std::string, model::Job> jobs_;
   io::Timer timer_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

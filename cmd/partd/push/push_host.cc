@@ -93,11 +93,10 @@ void PushHost::step_queued() {
 
 void PushHost::flush_soon() {
   if (std::exchange(flush_planned_, true)) return;
-  loop_.defer([this, alive = alive_.flag()] {
-    if (!*alive) return;
+  loop_.defer(lifetime_.guard([this] {
     flush_planned_ = false;
     input(push::Flush{});
-  });
+  }));
 }
 
 void PushHost::perform(push::FetchMap& e) { maps_.hint(e.table, e.at_least); }

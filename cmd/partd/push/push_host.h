@@ -7,11 +7,11 @@
 
 #include <deque>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/map_tracker.h"
 #include "cmd/partd/push/push_inbox.h"
 #include "cmd/partd/push/push_replicas.h"
 #include "cmd/partd/push/push_writes.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -80,7 +80,7 @@ class PushHost {
   push::Effects effects_;
   bool stepping_ = false, flush_planned_ = false;
 
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -79,9 +79,9 @@ void PushReplicas::perform(push::Drop& e) {
 }
 
 void PushReplicas::perform(push::Index& e) {
-  storage_.engine().drain([this, alive = alive_.flag(), table = e.table, txnseq = e.txnseq](const base::Status& s) {
-    if (*alive && s) input_(push::Indexed{table, txnseq});
-  });
+  storage_.engine().drain(lifetime_.guard([this, table = e.table, txnseq = e.txnseq](const base::Status& s) {
+    if (s) input_(push::Indexed{table, txnseq});
+  }));
 }
 
 void PushReplicas::perform(push::SetLive& e) { storage_.page().set_confirmed({e.own, e.target}, e.point); }

@@ -1,9 +1,9 @@
 // PushReplicas: creates, splits, merges and drops the push replicas in the store.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/push/feed.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -27,7 +27,7 @@ class PushReplicas {
   RunState& run_;
   Storage& storage_;
   PushFeed input_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

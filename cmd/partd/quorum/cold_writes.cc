@@ -21,11 +21,10 @@ base::Status ColdWrites::add(const model::PartitionId& partition, std::span<cons
   count_++;
   bytes_ += bytes;
   auto& write = queues_[partition].emplace_back(Write{false, bytes, std::move(go)});
-  engine_.load(partition, reads, [this, alive = std::weak_ptr(alive_), partition, &write] {
-    if (alive.expired()) return;
+  engine_.load(partition, reads, lifetime_.guard([this, partition, &write] {
     write.loaded = true;
     release(partition);
-  });
+  }));
   return base::ok();
 }
 

@@ -8,6 +8,7 @@
 #include <unordered_map>
 
 #include "cmd/partd/engine/engine.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd::quorum {
 
@@ -36,7 +37,7 @@ class ColdWrites {
   store::Engine& engine_;
   std::unordered_map<model::PartitionId, std::deque<Write>> queues_;
   size_t count_ = 0, bytes_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::quorum

@@ -88,12 +88,11 @@ void Lifecycle::perform(ShowReshape& e) {
 
 void Lifecycle::perform(Divide& e) {
   const auto partition = e.parent;
-  const auto done = [this, alive = std::weak_ptr(alive_), partition](const base::Status& status) {
-    if (alive.expired()) return;
+  const auto done = lifetime_.guard([this, partition](const base::Status& status) {
     CRASH_POINT("partd.quorum_divided");
     perform(tables_.divided(loop_.now(), partition, status));
     changed_();
-  };
+  });
   const auto child = [](const Child& c) { return store::ChildSpec{c.partition, c.region, c.assignment}; };
   CRASH_POINT("partd.before_divide");
   const auto at_point = engine_.divide_at(partition, e.cut, e.attempt, e.point, child(e.low), child(e.high), done);
@@ -106,12 +105,11 @@ void Lifecycle::perform(Divide& e) {
 }
 
 void Lifecycle::perform(Merge& e) {
-  const auto done = [this, alive = std::weak_ptr(alive_), low = e.low](const base::Status& status) {
-    if (alive.expired()) return;
+  const auto done = lifetime_.guard([this, low = e.low](const base::Status& status) {
     CRASH_POINT("partd.quorum_merged");
     perform(tables_.merged(loop_.now(), low, status));
     changed_();
-  };
+  });
   CRASH_POINT("partd.before_merge");
   const auto start = engine_.merge_at(
       {e.low, e.low_cut, e.high, e.high_cut, e.attempt, {e.target.partition, e.target.region, e.target.assignment}},
@@ -168,10 +166,10 @@ void Lifecycle::perform(Drop& e) {
 }
 
 void Lifecycle::perform(Settle& e) {
-  engine_.drain([this, alive = std::weak_ptr(alive_), table = e.table, txnseq = e.txnseq](const base::Status& s) {
-    if (alive.expired() || !s) return;
+  engine_.drain(lifetime_.guard([this, table = e.table, txnseq = e.txnseq](const base::Status& s) {
+    if (!s) return;
     perform(tables_.settled(table, txnseq));
-  });
+  }));
 }
 
 void Lifecycle::perform(PublishObserved& e) { hooks_.observed(e.table, e.txnseq); }
@@ -183,9 +181,8 @@ void Lifecycle::perform(Say& e) { base::log(e.level, e.what, {{"text", e.text}})
 void Lifecycle::perform(Exit& e) { hooks_.fail({Code::identity, e.text}); }
 
 void Lifecycle::perform(Replica& r, proto::quorum::ReadReshape& e) {
-  hooks_.read_map(r.name, [this, alive = std::weak_ptr(alive_), id = r.assignment,
-                           number = e.number](const base::Result<std::shared_ptr<const model::Metadata>>& map) {
-    if (alive.expired()) return;
+  hooks_.read_map(r.name, lifetime_.guard([this, id = r.assignment, number = e.number](
+                                              const base::Result<std::shared_ptr<const model::Metadata>>& map) {
     replicas_.run(id, [&](Replica& to, Out& out) {
       base::Result<proto::quorum::ReshapeSeen> seen = base::fail(Code::unavailable, "");
       if (!map)
@@ -196,7 +193,7 @@ void Lifecycle::perform(Replica& r, proto::quorum::ReadReshape& e) {
         seen = proto::quorum::reshape_of(**map, to.partition);
       to.machine->reshape_read(loop_.now(), number, seen, out);
     });
-  });
+  }));
 }
 
 void Lifecycle::perform(Replica& r, proto::quorum::AskAbort& e) {

@@ -5,6 +5,7 @@
 
 #include "cmd/partd/election/elections.h"
 #include "cmd/partd/quorum/writes.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd::quorum {
 
@@ -65,7 +66,7 @@ class Lifecycle {
   proto::quorum::KeptRoom& kept_room_;
   std::function<void()> changed_;
   StepDone stopped_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::quorum

@@ -28,9 +28,8 @@ base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, c
 // is on its way.
 void LogWriter::durable(const model::AssignmentId& id, const model::LogPoint& point) {
   replicas_.run(id, [&](Replica& r, Out& out) { r.machine->synced(loop_.now(), point, out); });
-  loop_.defer([this, alive = std::weak_ptr(alive_), id] {
-    if (!alive.expired()) replicas_.run(id, [&](Replica& r, Out& out) { r.machine->durable(loop_.now(), out); });
-  });
+  loop_.defer(lifetime_.guard(
+      [this, id] { replicas_.run(id, [&](Replica& r, Out& out) { r.machine->durable(loop_.now(), out); }); }));
 }
 
 void LogWriter::commit(const Replica& r, model::Lsn lsn) {

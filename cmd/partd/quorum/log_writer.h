@@ -9,6 +9,7 @@
 
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/replica_set.h"
+#include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
 
 namespace cantle::partd::quorum {
@@ -55,7 +56,7 @@ class LogWriter {
   std::unordered_map<proto::quorum::CallId, Block> blocks_;
   proto::quorum::CallId last_id_ = 0;
   std::function<void(const Replica&, const Built&)> on_built_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::quorum

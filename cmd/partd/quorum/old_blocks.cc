@@ -123,20 +123,19 @@ void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what
       part->add(h, {wire::encode_pipe_block_head(part->message, h),
                     {file, file->prepare_send(offset, h.length), offset, h.length}});
     };
-  const auto send_all = [this, alive = alive_.flag(), id, to = what.to.server, part,
-                         done = std::move(done)](const base::Status& status) {
-    if (!*alive) return;
-    reading_--;
-    if (!status) return done(base::fail(status.error()));
-    if (replicas_.find(id) == nullptr) return done(base::fail(Code::unavailable, "the replica was removed"));
-    for (auto& block : part->blocks) {
-      if (block.payload.size == 0)
-        transport_.send_block(to, block.bytes);
-      else
-        transport_.send_block(to, block.bytes, std::move(block.payload));
-    }
-    done(std::move(part->reply));
-  };
+  const auto send_all =
+      lifetime_.guard([this, id, to = what.to.server, part, done = std::move(done)](const base::Status& status) {
+        reading_--;
+        if (!status) return done(base::fail(status.error()));
+        if (replicas_.find(id) == nullptr) return done(base::fail(Code::unavailable, "the replica was removed"));
+        for (auto& block : part->blocks) {
+          if (block.payload.size == 0)
+            transport_.send_block(to, block.bytes);
+          else
+            transport_.send_block(to, block.bytes, std::move(block.payload));
+        }
+        done(std::move(part->reply));
+      });
   reading_++;
   engine_.stream_log(what.envelope.partition, what.from, what.bytes, see, std::move(locate), send_all);
 }

@@ -8,13 +8,12 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 #include <utility>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "cmd/partd/quorum/transport.h"
+#include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 
@@ -68,7 +67,7 @@ class OldBlocks {
   size_t reading_ = 0;
   std::map<model::ServerId, size_t> asked_;  // unanswered relay requests
   io::Timer timer_{loop_, [this] { dispatch(); }};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::quorum

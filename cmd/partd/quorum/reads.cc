@@ -147,10 +147,10 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
   if (engine_.needs_disk(r->partition, request.key) || !hooks_.get_on_loop())
     return engine_.get_async(r->partition, request.key,
-                             [this, alive = std::weak_ptr(alive_), a, key = std::string(request.key),
-                              kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {
-                               if (!alive.expired()) answer_get(a, key, kept, found);
-                             });
+                             lifetime_.guard([this, a = a, key = std::string(request.key), kept = std::string(params)](
+                                                 base::Result<std::optional<store::Engine::Fetched>> found) {
+                               answer_get(a, key, kept, found);
+                             }));
   answer_get(a, request.key, params, engine_.get(r->partition, request.key));
 }
 
@@ -181,8 +181,8 @@ void Reads::scan(const model::ScanRequest& request, const model::ScanStart& star
   }
   ScanPlace place{r->partition, where.partition->interval, where.txnseq, nullptr, *may};
   if (model::is_linearizable(request.level))
-    place.may_answer = [this, alive = std::weak_ptr(alive_), id = r->assignment]() -> base::Status {
-      auto* replica = !alive.expired() ? replicas_.find(id) : nullptr;
+    place.may_answer = [this, alive = lifetime_.token(), id = r->assignment]() -> base::Status {
+      auto* replica = alive ? replicas_.find(id) : nullptr;
       if (replica == nullptr) return base::fail(Code::unavailable, "the replica was removed");
       return replica->machine->may_read(loop_.refresh_now());
     };

@@ -10,6 +10,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/router.h"
+#include "lib/base/lifetime.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd::quorum {
@@ -81,7 +82,7 @@ class Reads {
   Router& router_;
   LockWaits& waits_;
   std::string answer_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::quorum

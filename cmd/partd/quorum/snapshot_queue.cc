@@ -34,9 +34,7 @@ void SnapshotQueue::dispatch() {
 
 void SnapshotQueue::read(const Request& request, const proto::CopyThrottle::Grant& grant) {
   reading_++;
-  const auto done = [this, alive = std::weak_ptr(alive_), request,
-                     grant](const base::Result<model::QuorumSnapshotPart>& part) {
-    if (alive.expired()) return;
+  const auto done = lifetime_.guard([this, request, grant](const base::Result<model::QuorumSnapshotPart>& part) {
     reading_--;
     throttle_.settle(grant, part ? part->records.size() : 0);
     if (!part && part.error().code == base::Code::overloaded) {
@@ -48,7 +46,7 @@ void SnapshotQueue::read(const Request& request, const proto::CopyThrottle::Gran
     else
       request.responder.fail(part.error());
     dispatch();
-  };
+  });
   engine_.read_snapshot(request.message.envelope.partition, request.message.place, static_cast<uint32_t>(grant.bytes),
                         done);
 }

@@ -7,10 +7,10 @@
 #pragma once
 
 #include <list>
-#include <memory>
 
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
+#include "lib/base/lifetime.h"
 #include "lib/io/timer.h"
 #include "lib/model/messages/quorum_snapshot.h"
 #include "lib/rpc/server.h"
@@ -45,7 +45,7 @@ class SnapshotQueue {
   io::Timer timer_;
   std::list<Request> waiting_;
   size_t reading_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -255,15 +255,14 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
 
 void Writes::flush_soon(Replica& r) {
   if (std::exchange(batching(r).flush_planned, true)) return;
-  loop_.defer([this, alive = std::weak_ptr(alive_), id = r.assignment, partition = r.partition] {
-    if (alive.expired()) return;
+  loop_.defer(lifetime_.guard([this, id = r.assignment, partition = r.partition] {
     waits_.wake(partition, loop_.now());
     replicas_.run(id, [&](Replica& to, Out& out) {
       batching(to).flush_planned = false;
       admit_waiting(to, out);
       to.machine->flush(loop_.now(), out);
     });
-  });
+  }));
 }
 
 void Writes::perform(Replica& r, proto::quorum::Build& e) {

@@ -19,6 +19,7 @@
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "cmd/partd/quorum/router.h"
+#include "lib/base/lifetime.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd::quorum {
@@ -119,7 +120,7 @@ class Writes {
   std::unordered_map<model::AssignmentId, Batching> batching_;
   proto::quorum::RequestId last_id_ = 0;
   std::string answer_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::quorum

@@ -92,13 +92,12 @@ void ReplicaAccess::read(const model::PartitionId& partition, const model::Inter
   scan.records_max = size.records;
   scan.bytes_max = size.bytes;
   parts_.engine.scan_async(partition, scan,
-                           [this, alive = alive_, partition, intact, size,
-                            done = std::move(done)](base::Result<store::Engine::ScanRows> scanned) {
-                             if (!*alive) return;
+                           lifetime_.guard([this, partition, intact, size,
+                                            done = std::move(done)](base::Result<store::Engine::ScanRows> scanned) {
                              if (scanned) return done(page_of(intact, std::move(*scanned)));
                              if (first_gap(partition, intact)) return read(partition, intact, size, done);
                              done(base::fail(Code::unavailable, scanned.error().text));
-                           });
+                           }));
 }
 
 void ReplicaAccess::write(const repair::Replica& replica, const std::optional<model::Interval>& gap,
@@ -117,15 +116,12 @@ void ReplicaAccess::write(const repair::Replica& replica, const std::optional<mo
   }
   // Draining first keeps the index from holding a record past its applied LSN.
   const model::Interval no_keys{"-", "-"};
-  parts_.engine.drain([this, alive = alive_, partition = replica.partition, range = gap.value_or(no_keys),
-                       records = std::move(records), done = std::move(done)](base::Status status) mutable {
-    if (!*alive) return;
-    if (status)
-      status = parts_.engine.replace(partition, range, std::move(records), [alive, done](const base::Status& stored) {
-        if (*alive) done(stored);
-      });
-    if (!status) done(status);
-  });
+  parts_.engine.drain(
+      lifetime_.guard([this, partition = replica.partition, range = gap.value_or(no_keys), records = std::move(records),
+                       done = std::move(done)](base::Status status) mutable {
+        if (status) status = parts_.engine.replace(partition, range, std::move(records), lifetime_.guard(done));
+        if (!status) done(status);
+      }));
 }
 
 void ReplicaAccess::run(std::shared_ptr<repair::Exchange> exchange, std::function<void(uint64_t)> done) {
@@ -156,12 +152,11 @@ void ReplicaAccess::step(const std::shared_ptr<Running>& running, repair::Input 
     const auto request = wire::encode(ask.request);
     running->bytes += request.size();
     parts_.links.call(replica.peers[ask.peer].server, "repair.read", request, kPeerTimeout,
-                      [this, alive = alive_, running, peer = ask.peer](const base::Result<std::string_view>& reply) {
-                        if (!*alive) return;
+                      lifetime_.guard([this, running, peer = ask.peer](const base::Result<std::string_view>& reply) {
                         if (!reply) return step(running, repair::Answered{peer, base::fail(reply.error())});
                         running->bytes += reply->size();
                         step(running, repair::Answered{peer, wire::decode<model::RepairReadReply>(*reply)});
-                      });
+                      }));
   }
 }
 

@@ -12,6 +12,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/links.h"
 #include "cmd/partd/repair/logic/exchange.h"
+#include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/model/map/metadata.h"
@@ -42,7 +43,7 @@ class ReplicaAccess {
   using PageRead = std::function<void(base::Result<repair::Page>)>;
 
   explicit ReplicaAccess(RepairParts parts);
-  ~ReplicaAccess() { *alive_ = false; }
+  ~ReplicaAccess() { lifetime_.end(); }
 
   // stale_route: the map assigns no such replica to this server.
   base::Result<repair::Replica> find(const model::PartitionId& partition) const;
@@ -75,7 +76,7 @@ class ReplicaAccess {
   std::vector<std::function<void()>> waiting_;
   io::Timer timer_;
   uint64_t bytes_sent_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -129,30 +129,28 @@ void Admin::serve_hash(const rpc::Call& call, rpc::Responder responder) {
     return state->responder.ok(wire::encode(state->reply));
   }
   for (const auto& c : copies)
-    storage_.engine().hash(
-        c.copy.partition, [this, alive = alive_.flag(), state, c](base::Result<store::Engine::HashAt> at) {
-          if (!*alive) return;
-          state->left--;
-          if (state->failed) return;
-          if (!at) {
-            state->failed = true;
-            return state->responder.fail(at.error());
-          }
-          auto sum = at->hash.records;
-          // Replicas collect tombstones at different times. Older servers, which include them, never run at that
-          // format.
-          if (storage_.identity().format < model::kHorizonFormat) sum += at->hash.tombstones;
-          std::string raw;
-          base::put_u64_be(raw, sum.high);
-          base::put_u64_be(raw, sum.low);
-          state->reply.partitions.push_back({c.copy.partition, c.copy.region, c.copy.assignment, c.copy.interval,
-                                             at->hash.record_count, at->hash.tombstone_count, at->hash.bytes, raw,
-                                             at->at.lsn, c.state == "serving", quorum_.leads(c.copy.partition)});
-          if (state->left > 0) return;
-          std::sort(state->reply.partitions.begin(), state->reply.partitions.end(),
-                    [](const auto& a, const auto& b) { return a.interval.begin < b.interval.begin; });
-          state->responder.ok(wire::encode(state->reply));
-        });
+    storage_.engine().hash(c.copy.partition, lifetime_.guard([this, state, c](base::Result<store::Engine::HashAt> at) {
+      state->left--;
+      if (state->failed) return;
+      if (!at) {
+        state->failed = true;
+        return state->responder.fail(at.error());
+      }
+      auto sum = at->hash.records;
+      // Replicas collect tombstones at different times. Older servers, which include them, never run at that
+      // format.
+      if (storage_.identity().format < model::kHorizonFormat) sum += at->hash.tombstones;
+      std::string raw;
+      base::put_u64_be(raw, sum.high);
+      base::put_u64_be(raw, sum.low);
+      state->reply.partitions.push_back({c.copy.partition, c.copy.region, c.copy.assignment, c.copy.interval,
+                                         at->hash.record_count, at->hash.tombstone_count, at->hash.bytes, raw,
+                                         at->at.lsn, c.state == "serving", quorum_.leads(c.copy.partition)});
+      if (state->left > 0) return;
+      std::sort(state->reply.partitions.begin(), state->reply.partitions.end(),
+                [](const auto& a, const auto& b) { return a.interval.begin < b.interval.begin; });
+      state->responder.ok(wire::encode(state->reply));
+    }));
 }
 
 void Admin::serve_sample(const rpc::Call& call, rpc::Responder responder) {
@@ -165,18 +163,16 @@ void Admin::serve_sample(const rpc::Call& call, rpc::Responder responder) {
   if (!storage_.engine().find(partition))
     return responder.fail({Code::not_found, "this server has no replica of the partition"});
   // What is still in memory alone is sampled too.
-  storage_.engine().drain([this, alive = alive_.flag(), partition, points = request->points,
-                           responder](base::Status drained) {
-    if (!*alive) return;
+  storage_.engine().drain(lifetime_.guard([this, partition, points = request->points, responder](base::Status drained) {
     if (!drained) return responder.fail(drained.error());
-    storage_.engine().sample(partition, points + 1,
-                             [this, alive, partition, points, responder](base::Result<std::vector<std::string>> keys) {
-                               if (!*alive) return;
-                               if (!keys) return responder.fail(keys.error());
-                               auto reply = sampled(partition, points, *keys);
-                               reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
-                             });
-  });
+    storage_.engine().sample(
+        partition, points + 1,
+        lifetime_.guard([this, partition, points, responder](base::Result<std::vector<std::string>> keys) {
+          if (!keys) return responder.fail(keys.error());
+          auto reply = sampled(partition, points, *keys);
+          reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+        }));
+  }));
 }
 
 base::Result<model::SampleReply> Admin::sampled(const model::PartitionId& partition, uint32_t points,

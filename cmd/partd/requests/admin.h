@@ -1,9 +1,9 @@
 // Admin: answers routing and administrative requests.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/membership.h"
 #include "cmd/partd/requests/parked_requests.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -49,7 +49,7 @@ class Admin {
   ParkedRequests& parked_;
   PushHost& push_;
   Quorum& quorum_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

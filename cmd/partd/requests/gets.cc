@@ -114,15 +114,14 @@ void Gets::get_here(const wire::GetView& request, const push::Where& where, std:
     return answer_with(params, model::Level::one, **found, responder);
   }
   engine_.get_async(where.log, request.key,
-                    [this, alive = alive_.flag(), responder,
-                     kept = std::string(params)](base::Result<std::optional<store::Engine::Fetched>> found) {
-                      if (!*alive) return;
+                    lifetime_.guard([this, responder, kept = std::string(params)](
+                                        base::Result<std::optional<store::Engine::Fetched>> found) {
                       if (!found && store::is_record_damage(found.error())) return get(kept, responder, true, true);
                       if (!found) return responder.fail(found.error());
                       if (!*found || (*found)->deleted) return responder.fail(not_found());
                       answer_with(kept, model::Level::one,
                                   {false, (*found)->version, (*found)->value, 0, (*found)->expires_ms}, responder);
-                    });
+                    }));
 }
 
 void Gets::get_many(const wire::GetView& request, const push::Where& where, std::string_view params,
@@ -155,16 +154,15 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
         ask.to, ask.envelope, request.key, timeout,
         [take, slot = ask.slot](base::Result<model::PushReadReply> reply) { take(slot, std::move(reply)); });
   if (!plan->here) return;
-  const auto take_own = [this, alive = alive_.flag(), take, state, log = plan->log, key = std::string(request.key),
-                         slot = plan->own_slot](const auto& found) {
-    if (!*alive) return;
+  const auto take_own = lifetime_.guard([this, take = take, state, log = plan->log, key = std::string(request.key),
+                                         slot = plan->own_slot](const auto& found) {
     if (!found && store::is_record_damage(found.error()))
       state->repair = [this, log, key, kept = state->params, to = state->responder] {
         repair_.retry_key(log, key, to, [this, kept, to] { get(kept, to, true); });
       };
     if (!found) return take(slot, base::fail(found.error()));
     take(slot, read_reply(*found));
-  };
+  });
   if (!engine_.needs_disk(plan->log, request.key) && budget_.get_on_loop())
     return take_own(engine_.get(plan->log, request.key));
   engine_.get_async(plan->log, request.key, take_own);

@@ -1,12 +1,12 @@
 // Gets: answers clients' get requests from this replica, from several replicas, or by forwarding.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/requests/peer_reads.h"
 #include "cmd/partd/requests/read_budget.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -56,7 +56,7 @@ class Gets {
   PeerReads peer_reads_{loop_, peers_.links()};
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

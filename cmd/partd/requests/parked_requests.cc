@@ -61,9 +61,7 @@ void ParkedRequests::unpark(const std::string& table) {
     }
     parked_count_--;
     parked_bytes_ -= p.bytes;
-    loop_.defer([alive = alive_.flag(), again = std::move(p.again)] {
-      if (*alive) again();
-    });
+    loop_.defer(lifetime_.guard(std::move(p.again)));
   }
   if (keep.empty())
     parked_.erase(it);

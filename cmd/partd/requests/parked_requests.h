@@ -4,8 +4,8 @@
 #include <deque>
 #include <map>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/tables.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -46,7 +46,7 @@ class ParkedRequests {
   std::map<std::string, std::deque<Parked>> parked_;
   size_t parked_count_ = 0, parked_bytes_ = 0;
 
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

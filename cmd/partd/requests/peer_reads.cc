@@ -14,10 +14,7 @@ void PeerReads::read(const model::ServerId& to, const model::Envelope& envelope,
                      base::Duration timeout, Done done) {
   if (const auto it = unbatched_until_.find(to); it != unbatched_until_.end() && loop_.now() < it->second)
     return read_one(to, {envelope, std::string(key)}, timeout, std::move(done));
-  if (open_.empty())
-    loop_.defer([this, alive = alive_.flag()] {
-      if (*alive) flush();
-    });
+  if (open_.empty()) loop_.defer(lifetime_.guard([this] { flush(); }));
   auto& batch = open_[{to, timeout}];
   auto& groups = batch.message.groups;
   const auto same = [&](const model::PushReadGroup& group) {
@@ -47,11 +44,10 @@ void PeerReads::send(const model::ServerId& to, base::Duration timeout, Batch ba
                     std::move(batch.done.front().front()));
   }
   const auto sent = std::make_shared<Batch>(std::move(batch));
-  links_.call(to, "push.reads", wire::encode(sent->message), timeout,
-              [this, alive = alive_.flag(), to, deadline = loop_.now() + timeout,
-               sent](const base::Result<std::string_view>& answer) {
-                if (*alive) answered(to, deadline, *sent, answer);
-              });
+  links_.call(
+      to, "push.reads", wire::encode(sent->message), timeout,
+      lifetime_.guard([this, to = to, deadline = loop_.now() + timeout,
+                       sent](const base::Result<std::string_view>& answer) { answered(to, deadline, *sent, answer); }));
 }
 
 void PeerReads::answered(const model::ServerId& to, base::Instant deadline, Batch& batch,

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/links.h"
+#include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/push_read_batch.h"
 
@@ -45,7 +45,7 @@ class PeerReads {
   Links& links_;
   std::map<std::pair<model::ServerId, base::Duration>, Batch> open_;
   std::map<model::ServerId, base::Instant> unbatched_until_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -180,11 +180,10 @@ void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc
     if (proto::too_far_ahead(seen->newest, push_.version_limit()))
       return responder.fail({Code::invalid, "a version is ahead of this server's clock"});
     push_.input(push::VersionSeen{seen->newest});
-    const auto done = [this, alive = alive_.flag(), responder, log, from = message->envelope.from](base::Status s) {
-      if (!*alive) return;
+    const auto done = lifetime_.guard([this, responder, log, from = message->envelope.from](base::Status s) {
       push_.input(push::FillSeen{log, from});
       s ? responder.ok(wire::encode(model::BulkBlockReply{})) : responder.fail(s.error());
-    };
+    });
     guard_.filter(message->envelope, true, message->records, message->count);
     store::Engine::Chunk chunk{message->snapshot, std::move(message->records), std::move(message->through_key),
                                message->last};
@@ -269,9 +268,8 @@ void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, co
                              bool loaded) {
   admitted(message, push::Purpose::read, responder, [this, message, responder, loaded](const model::PartitionId& log) {
     if (const std::string_view key = message->key; !loaded && engine_.needs_disk(log, key))
-      return engine_.load(log, {&key, 1}, [this, alive = alive_.flag(), message, responder] {
-        if (*alive) push_read(message, responder, true);
-      });
+      return engine_.load(log, {&key, 1},
+                          lifetime_.guard([this, message, responder] { push_read(message, responder, true); }));
     const auto found = engine_.get(log, message->key);
     if (!found && store::is_record_damage(found.error()))
       return repair_.retry_key(log, message->key, responder,
@@ -301,9 +299,9 @@ void PeerRequests::push_reads(const std::shared_ptr<model::PushReadBatch>& messa
     for (const auto& key : group.keys)
       if (admission.kind == push::Admission::Kind::ok && engine_.needs_disk(admission.log, key)) cold.emplace_back(key);
     if (!cold.empty())
-      return engine_.load(admission.log, cold, [this, alive = alive_.flag(), message, responder, next] {
-        if (*alive) push_reads(message, responder, next + 1);
-      });
+      return engine_.load(admission.log, cold, lifetime_.guard([this, message, responder, next] {
+        push_reads(message, responder, next + 1);
+      }));
   }
   model::PushReadBatchReply reply;
   size_t bytes = 0;

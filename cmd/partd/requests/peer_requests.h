@@ -1,9 +1,9 @@
 // PeerRequests: answers the requests that other servers and replpush send to push replicas.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/requests/scans.h"
 #include "cmd/partd/tombstones/horizon_guard.h"
+#include "lib/base/lifetime.h"
 #include "lib/model/messages/push_read_batch.h"
 
 namespace cantle::partd {
@@ -60,7 +60,7 @@ class PeerRequests {
   Repair& repair_;
   std::function<void()> maybe_ready_;
   uint64_t received_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

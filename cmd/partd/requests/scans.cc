@@ -286,26 +286,26 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
 // must have held until it was taken.
 void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
   const auto log = plan.log;
-  engine_.pin(log, [this, alive = alive_.flag(), plan = std::move(plan),
-                    responder](base::Result<store::Engine::Pin> pin) mutable {
-    if (!*alive) return;
-    if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
-      return responder.fail({Code::unavailable, "this server no longer serves the partition; retry"});
-    if (!pin) return responder.fail(pin.error());
-    if (plan.backup() && !pin->interval().contains(plan.serve))
-      return responder.fail({Code::unavailable, "the partition is being split or merged; retry"});
-    if (plan.may_answer)
-      if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-    plan.may_answer = nullptr;
-    const auto now = loop_.now();
-    plan.kept = kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes,
-                                  plan.backup() ? store::kSnapshotMost : model::kScanKeptMost, plan.as_of});
-    plan.pin = std::move(*pin);
-    plan.server = peers_.self();
-    // A division between the question and the state: what is not in this state any more is another partition's.
-    fit(plan, plan.serve.intersect(plan.pin->interval()));
-    scan_page(plan, responder);
-  });
+  engine_.pin(
+      log, lifetime_.guard([this, plan = std::move(plan), responder](base::Result<store::Engine::Pin> pin) mutable {
+        if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
+          return responder.fail({Code::unavailable, "this server no longer serves the partition; retry"});
+        if (!pin) return responder.fail(pin.error());
+        if (plan.backup() && !pin->interval().contains(plan.serve))
+          return responder.fail({Code::unavailable, "the partition is being split or merged; retry"});
+        if (plan.may_answer)
+          if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+        plan.may_answer = nullptr;
+        const auto now = loop_.now();
+        plan.kept =
+            kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes,
+                              plan.backup() ? store::kSnapshotMost : model::kScanKeptMost, plan.as_of});
+        plan.pin = std::move(*pin);
+        plan.server = peers_.self();
+        // A division between the question and the state: what is not in this state any more is another partition's.
+        fit(plan, plan.serve.intersect(plan.pin->interval()));
+        scan_page(plan, responder);
+      }));
 }
 
 // The pages behind it: by whoever has the state, leader or not. What stands in it was committed when it was taken.
@@ -338,8 +338,7 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
 void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
   engine_.scan_async(
       *plan.pin, plan.range,
-      [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
-        if (!*alive) return;
+      lifetime_.guard([this, plan = plan, responder](base::Result<store::Engine::ScanRows> rows) {
         if (!rows) return read_failed(plan, rows.error(), responder);
         ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
         for (const auto& row : rows->rows)
@@ -350,7 +349,7 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
                   answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
                                 rows->end.at, plan.txnseq, plan.lag_ms),
                   responder);
-      });
+      }));
 }
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
@@ -370,8 +369,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
         responder);
   }
   engine_.scan_async(
-      plan.log, plan.range, [this, alive = alive_.flag(), plan, responder](base::Result<store::Engine::ScanRows> rows) {
-        if (!*alive) return;
+      plan.log, plan.range, lifetime_.guard([this, plan = plan, responder](base::Result<store::Engine::ScanRows> rows) {
         if (!rows) return read_failed(plan, rows.error(), responder);
         if (plan.may_answer)
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
@@ -383,7 +381,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
                   answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
                                 rows->end.at, plan.txnseq, plan.lag_ms),
                   responder);
-      });
+      }));
 }
 
 void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page,
@@ -483,9 +481,8 @@ void Scans::read_page(const model::PartitionId& log, store::ScanRange range,
                       std::function<void(base::Result<model::PushScanReply>)> done) {
   range.tombstones = true;
   engine_.scan_async(log, range,
-                     [alive = alive_.flag(), boxed = range.box != nullptr,
-                      done = std::move(done)](base::Result<store::Engine::ScanRows> rows) {
-                       if (!*alive) return;
+                     lifetime_.guard([boxed = range.box != nullptr,
+                                      done = std::move(done)](base::Result<store::Engine::ScanRows> rows) {
                        if (!rows) return done(base::fail(rows.error()));
                        model::PushScanReply page;
                        page.more = rows->end.more;
@@ -496,7 +493,7 @@ void Scans::read_page(const model::PartitionId& log, store::ScanRange range,
                          page.entries.push_back({std::move(row.key), std::move(row.record.value), row.record.version,
                                                  row.record.deleted, model::expiry_field(row.record.expires_ms)});
                        done(std::move(page));
-                     });
+                     }));
 }
 
 }  // namespace cantle::partd

@@ -1,12 +1,12 @@
 // Scans: answers clients' scan requests and keeps the snapshots of consistent scans.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/kept_scans.h"
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/requests/read_budget.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -65,7 +65,7 @@ class Scans {
   Expiry& expiry_;
   KeptScans kept_scans_{loop_.random()};
   uint64_t count_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

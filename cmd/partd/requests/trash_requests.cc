@@ -28,8 +28,7 @@ void TrashRequests::serve_list(const rpc::Call& call, const rpc::Responder& resp
 void TrashRequests::serve_read(const rpc::Call& call, const rpc::Responder& responder) {
   const auto request = wire::decode<model::TrashReadRequest>(call.params);
   if (!request) return responder.fail(request.error());
-  const auto checked = [this, alive = alive_.flag(), page = *request, responder](base::Result<coord::Node> node) {
-    if (!*alive) return;
+  const auto checked = lifetime_.guard([this, page = *request, responder](base::Result<coord::Node> node) {
     if (!node && node.error().code != base::Code::not_found)
       return responder.fail({base::Code::unavailable, "cannot reach the coordination service: " + node.error().text});
     if (!node || coord::parse_dropped(node->value).value_or(coord::Dropped{}).table != page.table)
@@ -38,7 +37,7 @@ void TrashRequests::serve_read(const rpc::Call& call, const rpc::Responder& resp
       TRY_ASSIGN(const auto reply, store::read_trash(index, page));
       return wire::encode(reply);
     });
-  };
+  });
   session_.get(layout_.dropped(request->table_uuid), nullptr, checked);
 }
 
@@ -57,11 +56,10 @@ void TrashRequests::respond_with(const rpc::Responder& responder,
         *reply = read(*reader);
         reader->reset();
       },
-      [this, alive = alive_.flag(), reply, responder] {
-        if (!*alive) return;
+      lifetime_.guard([this, reply, responder] {
         --reading_;
         *reply ? responder.ok(**reply) : responder.fail(reply->error());
-      });
+      }));
 }
 
 }  // namespace cantle::partd

@@ -4,8 +4,8 @@
 #include <functional>
 #include <string>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/rpc/server.h"
@@ -29,7 +29,7 @@ class TrashRequests {
   coord::Session& session_;
   const coord::Layout& layout_;
   size_t reading_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -74,8 +74,8 @@ void DirectoryGuard::check() {
 // An outdated read is harmless: the write that follows is conditional on the version.
 void DirectoryGuard::read() {
   session_.sync(layout_.arrivals(), [](const auto&) {});
-  session_.get(path(), nullptr, [this, alive = alive_.flag()](const base::Result<coord::Node>& node) {
-    if (!*alive || run_.failed()) return;
+  session_.get(path(), nullptr, lifetime_.guard([this](const base::Result<coord::Node>& node) {
+    if (run_.failed()) return;
     if (!node && node.error().code != Code::not_found) return end_round(false);
     const auto marker = node ? coord::parse_marker(node->value) : coord::DirMarker{};
     if (!marker)
@@ -83,7 +83,7 @@ void DirectoryGuard::read() {
     marker_ = *marker;
     version_ = node ? std::optional(node->stat.version) : std::nullopt;
     compare();
-  });
+  }));
 }
 
 void DirectoryGuard::compare() {
@@ -125,8 +125,7 @@ void DirectoryGuard::report(const Rebuilder::Outcome& outcome) {
 void DirectoryGuard::advance(coord::Generation next) {
   const auto saved = std::make_shared<base::Status>();
   const auto covers = next == local_ ? std::nullopt : std::optional(journal_end());
-  const auto then = [this, alive = alive_.flag(), next, saved, covers] {
-    if (!*alive) return;
+  const auto then = lifetime_.guard([this, next, saved, covers] {
     if (!std::exchange(save_failed_, !*saved) && !*saved)
       base::log(Level::warn, "generation-not-saved", {{"error", to_string(saved->error())}});
     if (!*saved) {
@@ -139,7 +138,7 @@ void DirectoryGuard::advance(coord::Generation next) {
       if (ok) covered_ = covers;
       end_round(ok);
     });
-  };
+  });
   storage_.executor().run(
       store::Lane::background,
       [disk = &host_.disk(), next, saved] {
@@ -161,9 +160,8 @@ coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const 
 
 void DirectoryGuard::publish(const coord::DirMarker& marker, std::function<void(bool)> done) {
   // not_found: the arrival event is gone, so there is nothing to compare with. zkctl fsck reports that.
-  const auto written = [alive = alive_.flag(), done = std::move(done)](const auto& result) {
-    if (*alive) done(result || result.error().code == Code::not_found);
-  };
+  const auto written = lifetime_.guard(
+      [done = std::move(done)](const auto& result) { done(result || result.error().code == Code::not_found); });
   if (version_) return session_.set(path(), coord::marker_text(marker), *version_, written);
   session_.create(path(), coord::marker_text(marker), coord::CreateMode::persistent, written);
 }

@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "cmd/partd/stale/rebuilder.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/clone_check.h"
 #include "lib/coord/dir_marker.h"
 
@@ -76,7 +77,7 @@ class DirectoryGuard {
   bool claimed_ = false, busy_ = false, closing_ = false, save_failed_ = false;
   unsigned idle_ticks_ = 0;
   io::Timer timer_{host_.loop(), [this] { tick(); }};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -31,11 +31,10 @@ void Rebuilder::enter(size_t phase) {
 
 store::Engine::Done Rebuilder::begin() {
   pending_++;
-  return [this, alive = alive_.flag()](const base::Status& status) {
-    if (!*alive) return;
+  return lifetime_.guard([this](const base::Status& status) {
     if (!status) outcome_.waiting = base::printable(status.error().text);
     if (--pending_ == 0) enter(phase_);
-  };
+  });
 }
 
 void Rebuilder::list() {

@@ -6,10 +6,10 @@
 
 #include <functional>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/cluster/peers.h"
 #include "cmd/partd/stale/rebuild_plan.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -55,7 +55,7 @@ class Rebuilder {
   RebuildPlan plan_;
   std::vector<model::TableUuid> rolled_back_;  // push tables
   Outcome outcome_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -136,24 +136,21 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Eng
     stored.raise(horizon, keys);
     stored.unverified = outdated;
   };
-  engine_.change_tombstone_state(partition, change, [=, this, alive = alive_.flag()](const base::Status& s) {
-    if (!*alive) return;
+  engine_.change_tombstone_state(partition, change, lifetime_.guard([=, this](const base::Status& s) {
     if (s && outdated) return discard(partition, horizon, "");
     finish(partition, s);
-  });
+  }));
 }
 
 void HorizonGuard::discard(const model::PartitionId& partition, const model::Horizon& horizon, std::string from) {
   const auto select = [horizon](std::string_view key, const store::Found& f) { return f.version <= horizon.at(key); };
-  const auto swept = [=, this, alive = alive_.flag()](base::Result<store::Engine::SweepPage> page) {
-    if (!*alive) return;
+  const auto swept = lifetime_.guard([=, this](base::Result<store::Engine::SweepPage> page) {
     if (!page) return finish(partition, base::fail(page.error()));
     if (!page->next.empty()) return discard(partition, horizon, std::move(page->next));
     const auto verified = [](model::TombstoneState& state) { state.unverified = false; };
-    engine_.change_tombstone_state(partition, verified, [this, alive, partition](const base::Status& s) {
-      if (*alive) finish(partition, s);
-    });
-  };
+    engine_.change_tombstone_state(partition, verified,
+                                   lifetime_.guard([this, partition](const base::Status& s) { finish(partition, s); }));
+  });
   engine_.sweep(partition, {std::move(from), select, true}, swept);
 }
 

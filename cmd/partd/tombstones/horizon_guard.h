@@ -9,6 +9,7 @@
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/tombstones/logic/fence.h"
 #include "cmd/partd/tombstones/logic/opening.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -41,7 +42,7 @@ class HorizonGuard {
   std::map<model::AssignmentId, proto::tombstones::Announcements> heard_;
   uint64_t dropped_ = 0;
   model::AssignmentId warned_;  // the last removed replica that was logged
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

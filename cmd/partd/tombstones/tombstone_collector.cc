@@ -117,11 +117,10 @@ void TombstoneCollector::perform(const JobPtr& job, const tombstones::StoreMark&
 }
 
 void TombstoneCollector::save(const JobPtr& job, store::Engine::TombstoneChange change) {
-  const auto saved = [this, alive = alive_.flag(), job](const base::Status& s) {
-    if (!*alive) return;
+  const auto saved = lifetime_.guard([this, job](const base::Status& s) {
     push_.replica_changed(job->replica.partition);
     s ? answer(job, tombstones::Stored{}) : answer(job, tombstones::Failed{});
-  };
+  });
   engine_.change_tombstone_state(job->replica.partition, std::move(change), saved);
 }
 
@@ -144,14 +143,13 @@ void TombstoneCollector::scan_next() {
       return false;
     return scan.selects(f.version, f.deleted);
   };
-  const auto scanned = [this, alive = alive_.flag(), job, erase](base::Result<store::Engine::SweepPage> page) {
-    if (!*alive) return;
+  const auto scanned = lifetime_.guard([this, job, erase](base::Result<store::Engine::SweepPage> page) {
     scans_.pop_front();
     if (!scans_.empty()) scan_timer_.start(kPagePause);
     if (!page) return answer(job, tombstones::Failed{});
     if (erase) collected_ += page->rows.size();
     answer(job, tombstones::Scanned{std::move(page->rows), std::move(page->next)});
-  };
+  });
   engine_.sweep(job->replica.partition, {scan.from, select, erase}, scanned);
 }
 
@@ -159,12 +157,11 @@ void TombstoneCollector::perform(const JobPtr& job, const tombstones::Sync& e) {
   const auto& replica = job->replica;
   const model::HorizonSync request{replica.partition, replica.txnseq, e.target, e.rows};
   links_.call(replica.peers[e.peer], "horizon.sync", wire::encode(request), kSyncTimeout,
-              [this, alive = alive_.flag(), job, peer = e.peer](const base::Result<std::string_view>& bytes) {
-                if (!*alive) return;
+              lifetime_.guard([this, job, peer = e.peer](const base::Result<std::string_view>& bytes) {
                 if (!bytes) return answer(job, tombstones::Failed{});
                 const auto reply = wire::decode<model::HorizonSyncReply>(*bytes);
                 reply ? answer(job, tombstones::Synced{peer, *reply}) : answer(job, tombstones::Failed{});
-              });
+              }));
 }
 
 base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string_view params) {

@@ -10,6 +10,7 @@
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/tables.h"
 #include "cmd/partd/tombstones/logic/collection.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd {
 
@@ -69,7 +70,7 @@ class TombstoneCollector {
   bool stopped_ = false;
   io::Timer tick_timer_{loop_, [this] { tick(); }};
   io::Timer scan_timer_{loop_, [this] { scan_next(); }};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "cmd/partd/requests/format_check.h"
+#include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
 #include "lib/wire/codec.h"
@@ -244,12 +245,10 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
   job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
   job.cause = send.cause;
   job.deadline = request.deadline;
-  job.done = [this, alive = alive_.flag(), replied](base::Result<model::TxnPartReply> reply) {
-    if (!*alive) return;
-    parts_.loop.defer([alive, replied, kept = std::move(reply)]() mutable {
-      if (*alive) replied(std::move(kept));
-    });
-  };
+  job.done = lifetime_.guard([this, replied = replied](base::Result<model::TxnPartReply> reply) {
+    parts_.loop.defer(
+        lifetime_.guard([replied = replied, kept = std::move(reply)]() mutable { replied(std::move(kept)); }));
+  });
   parts_.participant.run(std::move(job));
 }
 
@@ -258,7 +257,8 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
   uint64_t most_ms = std::max(reason.retry_after_ms, kTxnRetryMs);
   if (reason.code == Code::conflict) {
     conflicts_++;
-    most_ms = uint64_t{1} << std::min(request->conflicts++, 5U);
+    constexpr base::Backoff kBackoff{std::chrono::milliseconds(1), std::chrono::milliseconds(32)};
+    most_ms = static_cast<uint64_t>(kBackoff.after(request->conflicts++) / std::chrono::milliseconds(1));
     // A slow read must turn to locks while it has time for them: the client's retry would start without locks again.
     if (request->deadline - parts_.loop.now() < timeout_of(request->txn) * 3 / 4)
       request->conflicts = std::max(request->conflicts, proto::txn::kOptimisticReads);

@@ -6,6 +6,7 @@
 
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/resolver.h"
+#include "lib/base/lifetime.h"
 #include "lib/coord/timers.h"
 
 namespace cantle::partd::txn {
@@ -55,7 +56,7 @@ class Coordinators {
   };
   std::shared_ptr<Load> load_ = std::make_shared<Load>();  // a request can outlive this object
   uint64_t committed_ = 0, failed_checks_ = 0, conflicts_ = 0;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::txn

@@ -88,9 +88,7 @@ void Participant::run(Job job) {
     if (r != nullptr && !blind && engine_.needs_disk(r->partition, op.key)) cold.emplace_back(op.key);
   }
   if (cold.empty()) return step(running);
-  engine_.load(r->partition, cold, [this, alive = alive_.flag(), running] {
-    if (*alive) step(running);
-  });
+  engine_.load(r->partition, cold, lifetime_.guard([this, running] { step(running); }));
 }
 
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {
@@ -203,11 +201,10 @@ void Participant::evaluated(const RunningPtr& running) {
                                                   log_bytes(job), running->wait_until, again});
   }
   if (e.reply || !store::is_record_damage(e.reply.error())) return job.done(std::move(e.reply));
-  loop_.defer([this, alive = alive_.flag(), running, again] {
-    if (*alive)
-      quorum_.hooks.repair(running->partition, running->evaluation.damaged, rpc::Responder::local(again),
-                           [again] { again(base::ok()); });
-  });
+  loop_.defer(lifetime_.guard([this, running, again] {
+    quorum_.hooks.repair(running->partition, running->evaluation.damaged, rpc::Responder::local(again),
+                         [again] { again(base::ok()); });
+  }));
 }
 
 }  // namespace cantle::partd::txn

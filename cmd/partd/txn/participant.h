@@ -9,9 +9,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/quorum.h"
 #include "cmd/partd/txn/logic/evaluate.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd::txn {
 
@@ -67,7 +67,7 @@ class Participant {
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;
   std::map<model::TableUuid, base::Instant> drained_until_;
   std::unordered_map<model::PartitionId, std::vector<std::weak_ptr<Running>>> reservers_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::txn

@@ -42,18 +42,16 @@ void PeerCalls::call(std::string_view method, model::TxnPartRequest request, bas
   if (!map || map->dropped || map->table != request.table_uuid) return check_dropped(request, std::move(done));
   request.txnseq = map->txnseq;
   request.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(std::min(timeout, kPeerCallMost))));
-  const auto replied = [this, alive = alive_.flag(), table = request.table,
-                        done = std::move(done)](const base::Result<std::string_view>& bytes) {
-    if (!*alive) return;
-    auto reply = bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error());
-    // Only check_dropped() can tell that a table is gone.
-    if (!reply && reply.error().code == Code::no_such_table) reply.error().code = Code::unavailable;
-    loop_.defer([this, alive, table, done, reply = std::move(reply)]() mutable {
-      if (!*alive) return;
-      if (!reply && reply.error().code == Code::stale_route) maps_.hint(table, {reply.error().txnseq});
-      done(std::move(reply));
-    });
-  };
+  const auto replied = lifetime_.guard(
+      [this, table = request.table, done = std::move(done)](const base::Result<std::string_view>& bytes) {
+        auto reply = bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error());
+        // Only check_dropped() can tell that a table is gone.
+        if (!reply && reply.error().code == Code::no_such_table) reply.error().code = Code::unavailable;
+        loop_.defer(lifetime_.guard([this, table = table, done = done, reply = std::move(reply)]() mutable {
+          if (!reply && reply.error().code == Code::stale_route) maps_.hint(table, {reply.error().txnseq});
+          done(std::move(reply));
+        }));
+      });
   const auto params = wire::encode(request);
   const auto responder = rpc::Responder::local_with_result(replied);
   const auto* partition = map->find(keys_of(method, request).front());
@@ -62,16 +60,14 @@ void PeerCalls::call(std::string_view method, model::TxnPartRequest request, bas
 }
 
 void PeerCalls::check_dropped(const model::TxnPartRequest& request, PartDone done) {
-  quorum_.hooks.read_map(request.table, [this, alive = alive_.flag(), table = request.table, uuid = request.table_uuid,
-                                         done = std::move(done)](const auto& map) {
-    if (!*alive) return;
+  quorum_.hooks.read_map(request.table, lifetime_.guard([this, table = request.table, uuid = request.table_uuid,
+                                                         done = std::move(done)](const auto& map) {
     const bool dropped = map ? (*map)->dropped || (*map)->table != uuid : map.error().code == Code::no_such_table;
-    loop_.defer([alive, table, done, dropped] {
-      if (!*alive) return;
+    loop_.defer(lifetime_.guard([table, done, dropped] {
       done(dropped ? base::fail(Code::no_such_table, "table " + table + " was dropped")
                    : base::fail(Code::unavailable, "the server has no partition map of table " + table + " yet"));
-    });
-  });
+    }));
+  }));
 }
 
 void PeerCalls::resolve(const model::AttemptId& attempt, const std::vector<model::TxnKey>& locks, bool commit,

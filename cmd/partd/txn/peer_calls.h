@@ -10,6 +10,7 @@
 
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/txn/participant.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::partd::txn {
 
@@ -50,7 +51,7 @@ class PeerCalls {
   ParkedRequests& parked_;
   Participant& participant_;
   const Attempts& attempts_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::txn

@@ -260,9 +260,8 @@ RangeReader::DiskRead RangeReader::read_log(Page& page, WatchResult& result, con
   }
   return [this, &page, &result, span](const std::function<void()>& done) {
     changes_.read(span, page.room,
-                  [this, alive = alive_.flag(), &page, &result, id = span.log, end = span.end, live = span.live,
-                   done](const auto& blocks) {
-                    if (!*alive) return;
+                  lifetime_.guard([this, &page, &result, id = span.log, end = span.end, live = span.live,
+                                   done](const auto& blocks) {
                     if (!blocks) journal_failed(page, result, id, blocks.error());
                     for (size_t i = 0; blocks && i < blocks->size(); i++)
                       if (!add_block(page, result, (*blocks)[i])) break;
@@ -270,7 +269,7 @@ RangeReader::DiskRead RangeReader::read_log(Page& page, WatchResult& result, con
                       if (const auto log = serves_(*page.map, result.position.keys.begin); !log)
                         refuse(result, log.error());
                     done();
-                  });
+                  }));
   };
 }
 
@@ -297,8 +296,7 @@ RangeReader::DiskRead RangeReader::read_index(Page& page, WatchResult& result, c
                                  .tombstones = is_push(page),
                                  .records_max = static_cast<uint32_t>(page.room / (2 * kChangeOverhead) + 1),
                                  .bytes_max = page.room};
-    engine_.scan_async(log, range, [this, alive = alive_.flag(), &page, &result, log, done](const auto& rows) {
-      if (!*alive) return;
+    engine_.scan_async(log, range, lifetime_.guard([this, &page, &result, log, done](const auto& rows) {
       const auto& source = result.position.source;
       const auto complete = source && source->rescan ? check_tombstones(page, result.position, log) : base::ok();
       if (rows && complete)
@@ -306,7 +304,7 @@ RangeReader::DiskRead RangeReader::read_index(Page& page, WatchResult& result, c
       else
         refuse(result, rows ? complete.error() : base::Error(Code::unavailable, rows.error().text));
       done();
-    });
+    }));
   };
 }
 

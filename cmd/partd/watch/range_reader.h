@@ -5,12 +5,12 @@
 // with such a scan, including tombstones.
 #pragma once
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/engine/log/change_log.h"
 #include "cmd/partd/push/logic/push_server.h"
 #include "cmd/partd/storage.h"
 #include "cmd/partd/watch/feeds.h"
 #include "cmd/partd/watch/rollback_check.h"
+#include "lib/base/lifetime.h"
 #include "lib/model/messages/watch_messages.h"
 
 namespace cantle::partd::watch {
@@ -74,7 +74,7 @@ class RangeReader {
   Feeds& feeds_;
   const RollbackCheck& rollbacks_;
   Serves serves_;
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::watch

@@ -64,9 +64,9 @@ void RollbackCheck::read(const std::vector<model::WatchResult>& results, Waiter 
 void RollbackCheck::begin() {
   busy_ = true;
   running_ = std::exchange(next_, {});
-  const auto then = [this, alive = alive_.flag(), servers = std::exchange(next_servers_, {})](const auto& tables) {
-    if (*alive) tables ? read_markers(std::make_shared<History>(History{*tables, {}}), servers) : finish(nullptr);
-  };
+  const auto then = lifetime_.guard([this, servers = std::exchange(next_servers_, {})](const auto& tables) {
+    tables ? read_markers(std::make_shared<History>(History{*tables, {}}), servers) : finish(nullptr);
+  });
   coord::update_watch_history(
       session_, layout_, [](coord::WatchHistory&) {}, then);
 }
@@ -75,12 +75,11 @@ void RollbackCheck::read_markers(const std::shared_ptr<History>& history, std::s
   if (servers.empty() || running_.empty()) return finish(history);
   const auto server = servers.extract(servers.begin()).value();
   session_.get(coord::marker_path(layout_, server), nullptr,
-               [this, alive = alive_.flag(), history, servers, server](const base::Result<coord::Node>& node) {
-                 if (!*alive) return;
+               lifetime_.guard([this, history, servers, server](const base::Result<coord::Node>& node) {
                  if (!node && node.error().code != base::Code::not_found) return finish(nullptr);
                  if (node) history->runs[server] = coord::parse_marker(node->value).value_or(coord::DirMarker{}).runs;
                  read_markers(history, servers);
-               });
+               }));
 }
 
 void RollbackCheck::finish(const std::shared_ptr<const History>& history) {

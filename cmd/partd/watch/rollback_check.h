@@ -14,8 +14,8 @@
 #include <set>
 #include <vector>
 
-#include "cmd/partd/alive.h"
 #include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
 #include "lib/coord/dir_marker.h"
 #include "lib/coord/watch_history.h"
 #include "lib/model/messages/watch_messages.h"
@@ -67,7 +67,7 @@ class RollbackCheck {
   std::set<model::ServerNumber> next_servers_;
   bool busy_ = false;
   base::Instant deadline_{};
-  Alive alive_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd::watch

@@ -1,6 +1,7 @@
 #include "cmd/partd/watch/watches.h"
 
 #include "cmd/partd/watch/range_reader.h"
+#include "lib/base/lifetime.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -71,7 +72,7 @@ struct Watches::Impl : Parts {
   uint64_t poll_count = 0, event_count = 0, checked_generation = 0;
   base::Instant check_at{};
   bool upgraded = false, stopped = false;
-  Alive alive;
+  base::Lifetime lifetime;
 };
 
 void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responder) {
@@ -81,8 +82,7 @@ void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responde
     return;
   }
   // The data directory follows the cluster's format with a delay.
-  session.get(layout.format(), nullptr, [this, flag = alive.flag(), responder](const base::Result<coord::Node>& node) {
-    if (!*flag) return;
+  session.get(layout.format(), nullptr, lifetime.guard([this, responder](const base::Result<coord::Node>& node) {
     const auto cluster = node ? coord::parse_format(node->value) : base::fail(node.error());
     if (cluster && cluster->format < model::kWatchFormat)
       return responder.fail({Code::invalid, "watches need cluster format " + std::to_string(model::kWatchFormat) +
@@ -90,7 +90,7 @@ void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responde
                                                 "; upgrade all servers, then run zkctl upgrade"});
     upgraded = upgraded || cluster.has_value();
     responder.fail({Code::unavailable, "the server is checking the cluster format; retry"});
-  });
+  }));
 }
 
 base::Status Watches::Impl::accept(uint64_t connection, std::string_view params, const rpc::Responder& responder) {
@@ -195,9 +195,7 @@ void Watches::Impl::wake(uint64_t number) {
   poll.next = 0;
   poll.may_wait = false;
   poll.page.room = watch::Page::kBytesMax;
-  loop.defer([this, flag = alive.flag(), &poll] {
-    if (*flag) run(poll);
-  });
+  loop.defer(lifetime.guard([this, &poll] { run(poll); }));
 }
 
 void Watches::Impl::answer(Poll& poll) {

@@ -108,11 +108,10 @@ bool Link::connected() const { return handle_ && zoo_state(handle_) == ZOO_CONNE
 
 void Link::kick() {
   if (std::exchange(kicked_, true)) return;
-  loop_.defer([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  loop_.defer(lifetime_.guard([this] {
     kicked_ = false;
     pump();
-  });
+  }));
 }
 
 void Link::pump() {
@@ -201,7 +200,7 @@ void Link::on_watch(zhandle_t* handle, int type, int, const char*, void* context
 }
 
 void Link::tell_owner() {
-  const std::weak_ptr alive(alive_);
+  const auto alive = lifetime_.token();
   for (const auto change : std::exchange(changes_, {})) {
     if (change == Change::connected)
       owner_.link_connected();
@@ -209,7 +208,7 @@ void Link::tell_owner() {
       owner_.link_lost();
     else
       return owner_.link_expired();  // the rest is of the past
-    if (alive.expired()) return;
+    if (!alive) return;
   }
 }
 

@@ -12,10 +12,10 @@
 
 #include <zookeeper/zookeeper.h>
 
-#include <memory>
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/time.h"
 #include "lib/io/timer.h"
 
@@ -84,7 +84,7 @@ class Link {
   bool kicked_ = false;
   std::vector<Change> changes_;  // seen inside the library, not yet told
   io::Timer timer_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::coord::zk

@@ -114,7 +114,7 @@ ZkSession::ZkSession(io::Loop& loop, Target target, Duration timeout, Duration o
       link_(loop, *this) {}
 
 ZkSession::~ZkSession() {
-  alive_.reset();
+  lifetime_.end();
   for (auto& [number, request] : sent_) request.answered = true;  // dropped uncalled
   internal_.clear();
   link_.stop();
@@ -330,11 +330,7 @@ void ZkSession::fire_all_watches() {
 // --- Requests ----------------------------------------------------------------------------------
 
 // Callbacks come from the loop, never from inside the library, and find nothing once the session is gone.
-void ZkSession::deliver(std::function<void()> fn) {
-  loop_.defer([alive = std::weak_ptr(alive_), fn = std::move(fn)] {
-    if (!alive.expired()) fn();
-  });
-}
+void ZkSession::deliver(std::function<void()> fn) { loop_.defer(lifetime_.guard(std::move(fn))); }
 
 void ZkSession::emit(Event event) {
   deliver([this, event] {

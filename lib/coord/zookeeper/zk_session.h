@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/zookeeper/zk_acl.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
@@ -170,7 +171,7 @@ class ZkSession final : public Session, private LinkOwner {
   size_t watch_bytes_ = 0;
   uint64_t next_watch_ = 1;
   std::shared_ptr<void> resolving_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
   io::Timer tick_timer_, deadline_timer_, retry_timer_, acl_timer_;
   Link link_;  // last: its end answers what is outstanding
 };
