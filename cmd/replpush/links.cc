@@ -24,7 +24,7 @@ PartdLink::PartdLink(host::Host& host, Config config, std::function<void()> noti
     : host_(host), loop_(host.loop()), config_(std::move(config)), notified_(std::move(notified)) {
   if (!config_.address.empty()) connect(config_.address);
 }
-PartdLink::~PartdLink() { *here_ = false; }
+PartdLink::~PartdLink() = default;
 
 void PartdLink::connect(const std::string& text) {
   auto address = io::parse_address(text);
@@ -66,9 +66,7 @@ void PartdLink::look_up() {
   }
   looking_ = true;
   session_->get(coord::Layout(config_.cluster).active(config_.id), nullptr,
-                [this, here = here_](base::Result<coord::Node> node) {
-                  if (*here) looked_up(std::move(node));
-                });
+                lifetime_.guard([this](base::Result<coord::Node> node) { looked_up(std::move(node)); }));
 }
 
 void PartdLink::looked_up(base::Result<coord::Node> node) {
@@ -89,9 +87,9 @@ void PartdLink::looked_up(base::Result<coord::Node> node) {
   else if (peer_)
     peer_->connect();
   // Not inside its own callback: pushing does without the coordination service until the next time.
-  loop_.defer([this, here = here_] {
-    if (*here && !looking_) session_.reset();
-  });
+  loop_.defer(lifetime_.guard([this] {
+    if (!looking_) session_.reset();
+  }));
 }
 
 // --- Targets -----------------------------------------------------------------------------------------

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
 #include "lib/host/host.h"
 #include "lib/model/local.h"
@@ -51,7 +52,7 @@ class PartdLink {
   std::unique_ptr<coord::Session> session_;
   base::Instant looked_at_;
   bool looking_ = false;
-  std::shared_ptr<bool> here_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 class TargetLinks {

@@ -50,7 +50,7 @@ Service::Service(host::Host& host, Config config)
       look_timer_(loop_, [this] { look_at_logs(); }),
       started_(loop_.now()) {}
 
-Service::~Service() { *here_ = false; }
+Service::~Service() = default;
 
 void Service::start(std::function<void()> ready, std::function<void(base::Error)> failed) {
   ready_ = std::move(ready);

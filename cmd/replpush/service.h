@@ -124,7 +124,6 @@ class Service {
   base::Instant looked_at_, live_at_, all_live_at_;
   std::deque<mv::Input> inputs_;
   bool stepping_ = false;
-  std::shared_ptr<bool> here_ = std::make_shared<bool>(true);
 };
 
 }  // namespace cantle::replpush

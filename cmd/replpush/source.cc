@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cmd/replpush/log_batch.h"
+#include "lib/base/lifetime.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/io/loop.h"
@@ -38,7 +39,7 @@ struct Readers {
 
 }  // namespace
 
-struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
+struct Source::Impl {
   Impl(host::Host& h, std::string data, size_t batch_bytes)
       : host(h), data_dir(std::move(data)), batch_bytes_max(batch_bytes), lanes(h.make_executor(0)) {}
 
@@ -48,9 +49,7 @@ struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
     auto result = std::make_shared<std::optional<T>>();
     lanes->run(
         lane, [task = std::move(task), result] { result->emplace(task()); },
-        [done = std::move(done), result, weak = weak_from_this()] {
-          if (const auto alive = weak.lock()) done(std::move(**result));
-        });
+        lifetime.guard([done = std::move(done), result] { done(std::move(**result)); }));
   }
 
   void write_marks();
@@ -73,12 +72,16 @@ struct Source::Impl : std::enable_shared_from_this<Source::Impl> {
   io::Timer pause{loop, [this] { write_marks(); }};
   std::vector<store::PositionKey> forgotten;
   store::LaneMonitor monitor{{kLog, "journal"}, {kIndex, "index"}, {kPositions, "positions"}};
+  base::Lifetime lifetime;
   std::unique_ptr<store::Executor> lanes;  // last: its threads end first
 };
 
 Source::Source(host::Host& host, std::string data_dir, size_t batch_bytes_max)
-    : impl_(std::make_shared<Impl>(host, std::move(data_dir), batch_bytes_max)) {}
-Source::~Source() { impl_->page_watch.reset(); }
+    : impl_(std::make_unique<Impl>(host, std::move(data_dir), batch_bytes_max)) {}
+Source::~Source() {
+  impl_->page_watch.reset();
+  impl_->lifetime.end();
+}
 
 base::Result<store::Identity> Source::identity() { return store::DataDir::read(impl_->disk); }
 
@@ -148,14 +151,14 @@ void Source::detach() {
 // --- The log -----------------------------------------------------------------------------------------
 
 void Source::logs(std::shared_ptr<const HeldLogs> held, std::set<model::PartitionId> wanted, Done<Logs> done) {
-  auto self = impl_;
+  auto self = impl_.get();
   if (!self->page)
     return self->loop.defer([done] {
       done({base::fail(Code::unavailable, "not attached to a partition server"), {}});
     });
   self->run<Logs>(
       kLog,
-      [self = self.get(), page = self->page, incarnation = self->incarnation, held = std::move(held),
+      [self, page = self->page, incarnation = self->incarnation, held = std::move(held),
        wanted = std::move(wanted)] {
         Logs out;
         const auto state = page->read();
@@ -341,14 +344,11 @@ void Source::forget_mark(mv::MarkKey key) {
   impl_->unwritten.erase(key);
   impl_->forgotten.push_back(key_of(key));
   if (impl_->forgotten.size() > 1) return;
-  impl_->loop.defer([weak = impl_->weak_from_this()] {
-    const auto self = weak.lock();
-    if (!self) return;
+  impl_->loop.defer(impl_->lifetime.guard([self = impl_.get()] {
     self->run<Status>(
-        kPositions,
-        [im = self.get(), keys = std::exchange(self->forgotten, {})] { return im->positions->remove_all(keys); },
+        kPositions, [self, keys = std::exchange(self->forgotten, {})] { return self->positions->remove_all(keys); },
         [](const Status&) {});
-  });
+  }));
 }
 
 void Source::list_marks(Done<std::vector<mv::MarkKey>> done) {

@@ -167,8 +167,7 @@ void Proof::again(Instant now, std::string why) {
   state_ = State::waiting;
   asked_.clear();
   why_ = std::move(why);
-  backoff_ = backoff_.count() == 0 ? kProofRetry : std::min(backoff_ * 2, kRetryMost);
-  retry_at_ = now + backoff_;
+  retry_at_ = now + backoff_.next();
 }
 
 std::vector<model::Incarnation> Proof::incarnations(const std::vector<Target>& targets) const {

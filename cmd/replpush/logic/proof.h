@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "cmd/replpush/logic/mover_stream.h"
+#include "lib/base/backoff.h"
 
 namespace cantle::proto::mover {
 
@@ -70,7 +71,7 @@ class Proof {
   State state_ = State::waiting;
   std::string why_ = "remaining records are still being pushed";
   base::Instant retry_at_;
-  base::Duration backoff_{0};
+  base::Backoff backoff_{kProofRetry, kRetryMost};
   std::vector<Target> targets_;
   std::vector<model::Incarnation> incarnations_;
   model::LogPoint end_;
