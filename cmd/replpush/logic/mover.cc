@@ -335,10 +335,7 @@ void Mover::turns(Instant now, Effects& out) {
 
 // --- Proof -----------------------------------------------------------------------------------------
 
-model::TxnSeq Mover::txnseq_of(const Copy& copy) const {
-  auto it = shared_.maps.find(copy.held.table);
-  return it == shared_.maps.end() ? model::TxnSeq{} : it->second->txnseq;
-}
+model::TxnSeq Mover::txnseq_of(const Copy& copy) const { return shared_.txnseq(copy.held.table); }
 
 bool Mover::through(const Copy& copy, std::string* why) const {
   if (!copy.covered) {
