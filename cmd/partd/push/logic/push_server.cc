@@ -1,172 +1,268 @@
 #include "cmd/partd/push/logic/push_server.h"
 
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
 #include "cmd/partd/push/logic/push_impl.h"
+#include "lib/base/check.h"
 
 namespace cantle::proto {
 
-using namespace push;
+struct PushServer::Impl : push::Parts {
+  using Parts::Parts;
 
-PushServer::PushServer(Self self) : impl_(std::make_unique<Impl>(std::move(self))) {}
+  void on(const push::MapRead& in) {
+    CHECK(in.map != nullptr);
+    push::Table& t = tables.open(in.table, in.map->table);
+    // If the coordination service was rolled back, former owners must not serve again (S36).
+    if (const auto applied = history.applied(t.uuid()); in.map->txnseq < applied)
+      return ctx.log(base::Level::error, "map-regressed",
+                     "table " + t.name() + " went back to transaction " + to_string(in.map->txnseq) +
+                         "; this server has already applied " + to_string(applied));
+    if (t.map() && in.map->txnseq <= t.txnseq()) return;
+    writes.flush(t);  // open batches belong to the previous map
+    const auto before = t.install(in.map);
+    if (!t.active()) {
+      drop_table(t);
+    } else if (before) {
+      reconciler.reconcile_since(t, *before);
+      writes.recount(t);
+    } else {
+      if (!reconciler.reconcile(t, true)) return;
+      monitor.begin_catch_up(t);
+    }
+    reporter.settle(t);
+  }
+  void on(const push::TableDropped& in) {
+    push::Table* t = tables.find(in.table);
+    if (t == nullptr) return ops.drop_table(in.table);
+    drop_table(*t);
+    t->mark_dropped();
+  }
+  void drop_table(push::Table& t) {
+    writes.drop_table(t);
+    reconciler.drop_table(t);
+  }
+
+  void on(const push::Tick&) {
+    for (const auto& [uuid, t] : tables.all()) {
+      if (t->active()) {
+        if (ops.take_due_retry(*t)) reconciler.reconcile(*t);
+        monitor.poll(*t);
+        reporter.tick(*t);
+      } else if (t->map() && ops.take_due_retry(*t)) {
+        drop_table(*t);
+      }
+    }
+    writes.tick();
+    peers.send_beacons();
+    replicas.publish_marks();
+    gate.log_change(peers.any_partner_reachable());
+  }
+
+  // Client writes.
+  void on(const push::WriteAsked& in) {
+    if (const auto local = router.route_write(in)) writes.write(local->table, local->partition, local->replica, in);
+  }
+  void on(const push::Flush&) {
+    writes.flush();
+    replicas.publish_marks();
+  }
+  void on(const push::Appended& in) { writes.on(in); }
+  void on(const push::SendAnswered& in) { writes.on(in); }
+  void on(const push::DrainAsked& in) { gate.on(in); }
+
+  // Messages from other servers and replpush.
+  void on(const push::WriteArrived& in) {
+    observe(in.message->envelope.from, in.message->envelope.incarnation);
+    receiver.on(in);
+  }
+  void on(const push::BulkArrived& in) {
+    observe(in.message->envelope.from, in.message->envelope.incarnation);
+    receiver.on(in);
+  }
+  void on(const push::BulkEndArrived& in) {
+    const auto& e = in.message->envelope;
+    observe(e.from, e.incarnation);
+    if (receiver.admit(e, push::Purpose::bulk_end).kind == push::Admission::Kind::ok)
+      monitor.stream_ended(*tables.find(e.table_uuid), *replicas.live(e.partition), *in.message);
+  }
+  void on(const push::DeliveryTold& in) { receiver.on(in); }
+  void on(const push::FillSeen& in) { monitor.on(in); }
+  void on(const push::EpochsAnswered& in) { monitor.on(in); }
+  void on(const push::PushedTo& in) { replicas.on(in); }
+  void on(const push::DropAsked& in) { ops.on(in); }
+
+  // The store.
+  void on(const push::ReceivedAppended& in) { receiver.on(in); }
+  void on(const push::Created& in) { reconciler.on(in); }
+  void on(const push::Divided& in) { ops.on(in); }
+  void on(const push::Merged& in) { ops.on(in); }
+  void on(const push::SetAsideDone& in) { ops.on(in); }
+  void on(const push::Dropped& in) { ops.on(in); }
+  void on(const push::StoreState& in) { gate.on(in); }
+  void on(const push::VersionSeen& in) { stamper.observe(in.newest); }
+  void on(const push::Indexed& in) {
+    if (const auto* t = tables.find(in.table)) reporter.indexed(*t, in.txnseq);
+  }
+
+  // Liveness.
+  void on(const push::LiveRead& in) {
+    push::Reachability::Servers registered;
+    for (const auto& [server, incarnation] : in.live) {
+      registered.insert(server);
+      observe(server, incarnation);
+    }
+    reach.set_registered(std::move(registered));
+    for (const auto& [uuid, t] : tables.all())
+      if (t->active()) monitor.poll(*t);
+  }
+  void on(const push::LinkChanged& in) {
+    reach.set_connected(in.server, in.up);
+    if (in.up) writes.resend_all();
+  }
+  void on(const push::HealthChanged& in) {
+    stamper.set_clock(in.clock);
+    reach.set_silent(in.unreachable);
+    reach.set_written_off(in.written_off);
+    router.on(in);
+    writes.resend_all();
+  }
+  void on(const push::BeaconArrived& in) {
+    observe(in.beacon.from, in.beacon.incarnation);
+    if (in.beacon.incarnation < peers.incarnation(in.beacon.from)) return;
+    stamper.peers().heard(in.beacon.from, in.beacon.wall_ms, ctx.now().at, ctx.now().wall);
+  }
+  void observe(const model::ServerId& server, model::Incarnation incarnation) {
+    if (peers.observe(server, incarnation)) writes.peer_restarted(server);
+  }
+};
+
+PushServer::PushServer(push::Self self) : impl_(std::make_unique<Impl>(self)) {}
 PushServer::~PushServer() = default;
 
-Effects PushServer::step(const Now& now, const Input& input) {
-  Effects out;
+push::Effects PushServer::step(const push::Now& now, const push::Input& input) {
+  push::Effects out;
   step(now, input, &out);
   return out;
 }
 
-void PushServer::step(const Now& now, const Input& input, Effects* out) {
-  impl_->now = now;
-  impl_->out = out;
+void PushServer::step(const push::Now& now, const push::Input& input, push::Effects* out) {
+  impl_->ctx.begin_step(now, out);
   impl_->stamper.peers().tick(now.at, now.wall);
   std::visit([&](const auto& in) { impl_->on(in); }, input);
-  impl_->out = nullptr;
+  impl_->ctx.end_step();
 }
 
-PushServer::Impl::Impl(Self s) : self(std::move(s)), stamper(self) {
-  for (const auto& held : self.held) {
-    Copy& c = add(held);
-    if (held.aside) c.role = Role::old;  // it was positively told so before
-    c.track.begin(held.end);
-    if (!held.whole && !held.aside) c.heal = self.incarnation.value;
-  }
+push::Where PushServer::where(std::string_view table, std::string_view key, model::TxnSeq txnseq, bool hop) const {
+  return impl_->router.where(table, key, txnseq, hop);
+}
+push::Where PushServer::where_scan(std::string_view table, const model::ScanStart& start, model::TxnSeq txnseq,
+                                   bool hop) const {
+  return impl_->router.where_scan(table, start, txnseq, hop);
+}
+base::Result<push::ReadPlan> PushServer::plan_read(const push::Where& where, std::string_view table,
+                                                   model::Level level) const {
+  return impl_->router.plan_read(where, table, level);
+}
+push::Admission PushServer::admit(const model::Envelope& envelope, push::Purpose purpose) const {
+  return impl_->receiver.admit(envelope, purpose);
+}
+void PushServer::next_view(uint64_t since, model::MoverView* view) {
+  impl_->replicas.next_view(since, impl_->ops.setting_aside(), view);
+}
+std::vector<model::HeldPartition> PushServer::held() const { return impl_->replicas.held(impl_->ops.setting_aside()); }
+std::vector<std::string> PushServer::tables() const { return impl_->tables.active_names(); }
+std::set<model::ServerId> PushServer::partners() const { return impl_->peers.partners(); }
+const model::Version& PushServer::newest_version() const { return impl_->stamper.newest(); }
+std::string PushServer::read_only_reason() const {
+  return impl_->gate.read_only_reason(impl_->peers.any_partner_reachable());
+}
+model::Incarnation PushServer::peer_incarnation(const model::ServerId& server) const {
+  return impl_->peers.incarnation(server);
+}
+std::optional<int64_t> PushServer::clock_offset(const model::ServerId& peer) const {
+  return impl_->stamper.peers().offset(peer, impl_->ctx.now().at);
+}
+base::Instant PushServer::next_tick() const {
+  return impl_->ctx.now().at + (impl_->writes.requests() > 0 ? push::kTickBusy : push::kTickIdle);
 }
 
-// --- tables and copies -------------------------------------------------------------------------------------
-
-Table* PushServer::Impl::table(std::string_view name) const {
-  auto it = by_name.find(name);
-  return it == by_name.end() ? nullptr : it->second;
-}
-Table* PushServer::Impl::table(const TableUuid& uuid) const {
-  auto it = tables.find(uuid);
-  return it == tables.end() ? nullptr : it->second.get();
-}
-Copy* PushServer::Impl::live(const PartitionId& partition) const {
-  auto it = live_by_partition.find(partition);
-  return it == live_by_partition.end() ? nullptr : copy(it->second);
-}
-Copy* PushServer::Impl::copy(const AssignmentId& own) const {
-  auto it = copies.find(own);
-  return it == copies.end() ? nullptr : it->second.get();
-}
-Copy& PushServer::Impl::add(Held held) {
-  auto c = std::make_unique<Copy>();
-  c->held = std::move(held);
-  Copy& ref = *c;
-  if (!ref.held.aside) live_by_partition[ref.held.partition] = ref.held.assignment;
-  by_partition.emplace(ref.held.partition, ref.held.assignment);
-  copies[ref.held.assignment] = std::move(c);
-  return ref;
-}
-void PushServer::Impl::remove(const AssignmentId& own) {
-  auto it = copies.find(own);
-  if (it == copies.end()) return;
-  auto l = live_by_partition.find(it->second->held.partition);
-  if (l != live_by_partition.end() && l->second == own) live_by_partition.erase(l);
-  for (auto& [uuid, t] : tables) std::erase_if(t->serves, [&](const auto& s) { return s.copy == it->second.get(); });
-  by_partition.erase({it->second->held.partition, own});
-  if (it->second->viewed_as != 0) view_gone.push_back(own);
-  copies.erase(it);
+push::ServerStatus PushServer::status() const {
+  return {.caught_up = caught_up(),
+          .read_only = read_only_reason(),
+          .clock_offset_ms = impl_->stamper.peers().median(impl_->ctx.now().at),
+          .batches = impl_->writes.batches(),
+          .requests = impl_->writes.requests(),
+          .bytes = impl_->writes.bytes()};
 }
 
-void PushServer::Impl::fetch(Table& t, TxnSeq at_least) {
-  if (at_least <= t.fetch_at_least && now.at < t.fetch_next) return;
-  t.fetch_at_least = at_least;
-  t.fetch_next = now.at + kAskEvery;
-  emit(FetchMap{t.name, at_least});
+std::shared_ptr<const model::Metadata> PushServer::installed(std::string_view table) const {
+  const auto* t = impl_->tables.find(table);
+  return t == nullptr ? nullptr : t->map();
 }
 
-std::shared_ptr<const Plan> PushServer::Impl::plan_for(const Table& t, const model::Partition& p, Copy& c, Side side) {
-  auto& plan = c.plans[static_cast<size_t>(side)];
-  if (!plan) plan = make_plan(*t.map, self.server, {{&p, side}});
-  return plan;
+std::shared_ptr<const model::Metadata> PushServer::settled(std::string_view table) const {
+  const auto* t = impl_->tables.find(table);
+  return t == nullptr || t->settled().value == 0 ? nullptr : t->oldest_map();
 }
 
-// --- who is there --------------------------------------------------------------------------------------------
-
-void PushServer::Impl::on(const LiveRead& in) {
-  Reachability::Servers registered;
-  for (const auto& [server, incarnation] : in.live) {
-    registered.insert(server);
-    hear(server, incarnation);
-  }
-  reach.set_registered(std::move(registered));
-  for (auto& [uuid, t] : tables)
-    if (t->map && !t->map->dropped) look_after(*t);
+uint64_t PushServer::heal(const model::PartitionId& log) const {
+  const auto* r = impl_->replicas.live(log);
+  return r == nullptr ? 0 : r->recovery().repair_id();
 }
 
-void PushServer::Impl::on(const LinkChanged& in) {
-  reach.set_connected(in.server, in.up);
-  if (in.up) resend_all();
+model::FillRole PushServer::fill_role(const model::BulkBegin& message, uint64_t ingested) const {
+  const auto* r = impl_->replicas.live(message.envelope.partition);
+  if (r == nullptr || !message.wants_role) return model::FillRole::none;
+  return r->answers_reads() ? model::FillRole::compare : r->recovery().fill_role(message, ingested);
 }
 
-void PushServer::Impl::on(const HealthChanged& in) {
-  stamper.set_clock(in.clock);
-  reach.set_silent(in.unreachable);
-  reach.set_written_off(in.written_off);
-  unconfirmed_maps = in.unconfirmed_maps;
-  resend_all();
+model::BulkEndReply PushServer::end_reply(const model::PartitionId& log) const {
+  const auto* r = impl_->replicas.live(log);
+  return {r != nullptr && r->role() == push::Role::serving && r->answers_reads() && r->recovery().caught_up() &&
+          !r->recovery().damaged()};
 }
 
-void PushServer::Impl::resend_all() {
-  for (auto& [id, b] : batches)
-    if (b.closed && !b.waiting.empty())
-      if (Table* t = table(b.table)) send_missing(*t, b);
+std::vector<model::Delivered> PushServer::delivered(const model::PartitionId& log) const {
+  const auto* r = impl_->replicas.live(log);
+  return r == nullptr ? std::vector<model::Delivered>{} : r->recovery().delivered();
 }
 
-bool PushServer::Impl::within_reach(const ServerId& server) const { return reach.reachable(server); }
-
-uint64_t PushServer::Impl::within_reach(const Plan& plan) const {
-  uint64_t mask = plan.own;
-  for (size_t i = 0; i < plan.targets.size(); i++)
-    if (within_reach(plan.targets[i].server)) mask |= uint64_t{1} << i;
-  return mask;
+std::optional<uint64_t> PushServer::lag(const model::AssignmentId& own) const {
+  auto* r = impl_->replicas.find(own);
+  if (r == nullptr || r->aside() || r->creating()) return std::nullopt;
+  return r->track().lag();
 }
 
-std::string PushServer::Impl::read_only() const {
-  return read_only(std::ranges::any_of(partners, [this](const auto& server) { return within_reach(server); }));
+bool PushServer::caught_up() const {
+  for (const auto& [id, r] : impl_->replicas.all())
+    if (r->role() == push::Role::serving && (!r->recovery().caught_up() || r->creating())) return false;
+  return true;
 }
 
-// With no other replica to send the write to, a doubtful clock is no reason to refuse it: Now::stamp is never ahead.
-std::string PushServer::Impl::read_only(bool with_peers, bool only_deletes) const {
-  if (!store.read_only.empty() && !only_deletes) return store.read_only;
-  if (draining) return "draining";
-  return with_peers ? stamper.fault(now) : std::string();
+std::set<model::TableUuid> PushServer::held_tables() const {
+  std::set<model::TableUuid> all;
+  for (const auto& [id, r] : impl_->replicas.all())
+    if (r->ready()) all.insert(r->held().table);
+  return all;
 }
 
-// --- time ------------------------------------------------------------------------------------------------------
-
-void PushServer::Impl::on(const Tick&) {
-  for (auto& [uuid, t] : tables) {
-    if (!t->map) continue;
-    if (t->arrange_at && now.at >= *t->arrange_at) {
-      t->arrange_at.reset();
-      if (t->map->dropped)
-        drop_table(*t);
-      else if (!arrange(*t, false))
-        return;
-    }
-    if (t->map->dropped) continue;
-    look_after(*t);
-    if (t->withheld) publish(*t);
-  }
-  tick_batches();
-  send_beacons();
-  publish_marks();
-  const bool refused = !read_only().empty() && !stamper.starting();
-  if (refused != std::exchange(was_read_only, refused))
-    say(refused ? base::Level::error : base::Level::notice, refused ? "read-only" : "writable",
-        refused ? read_only() : "accepting writes again");
+std::vector<push::CopyStatus> PushServer::copies() const {
+  std::vector<push::CopyStatus> all;
+  for (const auto& [id, r] : impl_->replicas.all()) all.push_back(r->status(impl_->tables.find(r->held().table)));
+  return all;
 }
 
-void PushServer::Impl::send_beacons() {
-  for (const auto& server : partners) {
-    Link& link = links[server];
-    if (now.at - link.said < kBeaconEvery || !within_reach(server)) continue;
-    link.said = now.at;
-    emit(SendBeacon{server});
-  }
+std::vector<std::pair<model::AssignmentId, model::Lsn>> PushServer::needed() const {
+  std::vector<std::pair<model::AssignmentId, model::Lsn>> all;
+  for (const auto& [id, r] : impl_->replicas.all())
+    if (!r->aside() && !r->creating()) all.emplace_back(id, r->track().needed());
+  return all;
 }
 
 }  // namespace cantle::proto
