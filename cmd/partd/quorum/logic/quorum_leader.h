@@ -44,6 +44,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "cmd/partd/quorum/logic/catch_up_pacer.h"
 #include "lib/proto/quorum/quorum_log.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
@@ -209,7 +210,7 @@ class Leader {
     uint64_t generation = 0;
     base::Instant again{};  // to open it, or to read for it
     base::Instant paced_until{};
-    base::Duration backoff = kReopenFirst;
+    base::Backoff backoff{kReopenFirst, kReopenMost};
     model::LogPoint end;      // as its open said
     model::LogPoint matched;  // sent from behind here
     model::LogPoint acked;    // durable there

@@ -29,7 +29,7 @@ bool Mend::fetched(Instant now, uint64_t number, const base::Result<std::optiona
     gap_ = *next;
     since_.reset();
     vain_.clear();
-    backoff_ = kMendAgain;
+    backoff_.reset();
     again_ = now;
     ask(now, others, out);  // whoever had this may have that
     return true;
@@ -39,10 +39,7 @@ bool Mend::fetched(Instant now, uint64_t number, const base::Result<std::optiona
   if (!later) vain_.insert(asked_of_.assignment);
   out.emplace_back(Say{base::Level::info, "mend", asked_of_.server.name + ": " + to_string(next.error())});
   turn_++;
-  if (turn_ % std::max<size_t>(others.size(), 1) == 0) {
-    again_ = now + backoff_;
-    backoff_ = std::min(backoff_ * 2, kMendAgainMost);
-  }
+  if (turn_ % std::max<size_t>(others.size(), 1) == 0) again_ = now + backoff_.next();
   ask(now, others, out);
   return true;
 }

@@ -19,6 +19,7 @@
 #include <set>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/model/messages/quorum_snapshot.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 
@@ -51,7 +52,7 @@ class Mend {
   model::Hop asked_of_;
   uint64_t number_ = 0;
   base::Instant again_{};
-  base::Duration backoff_ = kMendAgain;
+  base::Backoff backoff_{kMendAgain, kMendAgainMost};
 };
 
 }  // namespace cantle::proto::quorum

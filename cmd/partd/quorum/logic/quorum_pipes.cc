@@ -141,8 +141,7 @@ void Leader::reopen(Instant now, Peer& peer, std::string why) {
   peer.flight.clear();
   peer.parts.clear();
   peer.reading = false;
-  peer.again = now + peer.backoff;
-  peer.backoff = std::min(peer.backoff * 2, kReopenMost);
+  peer.again = now + peer.backoff.next();
 }
 
 // What it would have to be sent is not kept: it needs a snapshot, and is told so each time that this is found.
@@ -238,7 +237,7 @@ void Leader::point_found(Instant now, const model::Hop& hop, uint64_t generation
 void Leader::start_sending(Instant now, Peer& peer, const LogPoint& from, Effects& out) {
   peer.state = PeerState::trailing;
   peer.why.clear();
-  peer.backoff = kReopenFirst;
+  peer.backoff.reset();
   peer.matched = peer.acked = from;
   peer.source.reset();
   peer.part_records = 0;

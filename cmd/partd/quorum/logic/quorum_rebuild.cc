@@ -26,7 +26,7 @@ void Rebuild::choose_source(Instant now, Effects& out) {
   const model::Hop source = follower != followers_.end() ? *follower : leader_;
   from_ = source;
   errors_ = restarts_ = 0;
-  backoff_ = kRebuildAgain;
+  backoff_.reset();
   again_ = now;
   out.emplace_back(Say{base::Level::notice, "rebuild", "fetching a snapshot from " + source.server.name});
 }
@@ -59,10 +59,7 @@ void Rebuild::go_on(Instant now, Effects& out) {
   out.emplace_back(PullSnapshot{*from_, number_, place_, *from_ == leader_ ? std::nullopt : std::optional(leader_)});
 }
 
-void Rebuild::later(Instant now) {
-  again_ = now + backoff_;
-  backoff_ = std::min(backoff_ * 2, kRebuildAgainMost);
-}
+void Rebuild::later(Instant now) { again_ = now + backoff_.next(); }
 
 void Rebuild::pulled(Instant now, uint64_t number, const base::Result<SnapshotPlace>& place, Effects& out) {
   if (asked_ != number) return;
@@ -70,7 +67,7 @@ void Rebuild::pulled(Instant now, uint64_t number, const base::Result<SnapshotPl
   if (place) {
     place_ = *place;
     errors_ = 0;
-    backoff_ = kRebuildAgain;
+    backoff_.reset();
     return go_on(now, out);
   }
   const auto code = place.error().code;

@@ -26,6 +26,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/model/messages/quorum_snapshot.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 
@@ -70,7 +71,7 @@ class Rebuild {
   std::vector<model::Hop> followers_, skipped_;
   unsigned errors_ = 0, restarts_ = 0;  // of the current source
   base::Instant told_at_{}, again_{};
-  base::Duration backoff_ = kRebuildAgain;
+  base::Backoff backoff_{kRebuildAgain, kRebuildAgainMost};
   model::SnapshotPlace place_;
   std::optional<uint64_t> asked_;
   uint64_t number_ = 0;

@@ -268,7 +268,7 @@ void QuorumReplica::lent(Instant now, uint64_t number, const base::Result<Lent>&
 // --- who votes -------------------------------------------------------------------------------------
 
 void QuorumReplica::members(Instant now, Members members, Out& out) {
-  if (members_ && members_->preferred_leader != members.preferred_leader) transfers_ = 0;
+  if (members_ && members_->preferred_leader != members.preferred_leader) transfer_wait_.reset();
   members_ = std::move(members);
   pipeline_ = members_->pipeline;
   at_leader(now, out, [&](Leader& leader, Effects& effects) {
@@ -371,12 +371,12 @@ void QuorumReplica::reform_if_due(Instant now, Out& out) {
 void QuorumReplica::transfer_if_due(Instant now, Out& out) {
   const auto* government = election_.government();
   if (!members_ || members_->preferred_leader.none() || government == nullptr) return;
-  if (government->leader == members_->preferred_leader) transfers_ = 0;
+  if (government->leader == members_->preferred_leader) transfer_wait_.reset();
   const auto* to = model::find_voter(government->voters, members_->preferred_leader);
   if (to == nullptr || !election_.fit(to->server)) return;
   if (!serving() || parked() || !election_.may_reform() || reform_wanted()) return;
-  if (now < led_from_ + election::kRest * (1 << transfers_) || !leader_->level({to->server, to->assignment})) return;
-  transfers_ = std::min(transfers_ + 1, kTransferDoublings);
+  if (now < led_from_ + transfer_wait_.peek() || !leader_->level({to->server, to->assignment})) return;
+  transfer_wait_.next();
   resign(now, to->assignment, "transferring leadership to the preferred leader " + to->server.name, out);
 }
 

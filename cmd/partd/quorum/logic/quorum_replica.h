@@ -27,6 +27,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "cmd/partd/election/logic/election.h"
 #include "cmd/partd/quorum/logic/quorum_borrow.h"
 #include "cmd/partd/quorum/logic/quorum_cut.h"
@@ -242,7 +243,8 @@ class QuorumReplica {
   bool hole_ = false, marking_ = false;
   std::optional<base::Instant> busy_since_;  // the disk: it has something to do, and has done nothing since
   base::Instant elect_at_{}, led_from_{};
-  unsigned transfers_ = 0;   // attempts to transfer leadership to the preferred leader since it last led
+  // Grows with each attempt to transfer leadership to the preferred leader since it last led.
+  base::Backoff transfer_wait_{election::kRest, election::kRest * (1 << quorum::kTransferDoublings)};
   base::Instant word_at_{};  // of a leader, in this life
   model::Lsn told_commit_;   // the highest that one has named
 };
