@@ -60,9 +60,6 @@ base::Result<std::shared_ptr<File>> make_segment(Disk& disk, uint64_t segment, u
   return file;
 }
 
-// Guards callbacks that come after the journal is gone.
-struct Journal::Alive {};
-
 struct Journal::Group {
   std::vector<JournalBlock> blocks;
   std::shared_ptr<File> file;
@@ -104,11 +101,7 @@ Status Journal::Group::run() {
 }
 
 Journal::Journal(Disk& disk, Executor& executor, const JournalOptions& options, JournalHandlers handlers)
-    : disk_(disk),
-      executor_(executor),
-      options_(options),
-      handlers_(std::move(handlers)),
-      alive_(std::make_shared<Alive>()) {}
+    : disk_(disk), executor_(executor), options_(options), handlers_(std::move(handlers)) {}
 Journal::~Journal() = default;
 
 void Journal::start(const JournalPosition& head, std::shared_ptr<File> file, std::shared_ptr<File> ready) {
@@ -166,13 +159,12 @@ void Journal::pump() {
 // What comes after the first one that waits goes with it.
 void Journal::wait_for_more() {
   if (std::exchange(timer_, true)) return;
-  executor_.after(kSyncSoon, [this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  executor_.after(kSyncSoon, lifetime_.guard([this] {
     timer_ = false;
     if (queue_.empty()) return;
     urgent_ = true;
     pump();
-  });
+  }));
 }
 
 bool Journal::next_segment() {
@@ -191,10 +183,7 @@ bool Journal::next_segment() {
 void Journal::write(std::shared_ptr<Group> group) {
   writing_ = true;
   executor_.run(
-      Lane::journal, [group] { group->result = group->run(); },
-      [this, group, alive = std::weak_ptr(alive_)] {
-        if (!alive.expired()) written(group);
-      });
+      Lane::journal, [group] { group->result = group->run(); }, lifetime_.guard([this, group] { written(group); }));
 }
 
 void Journal::written(const std::shared_ptr<Group>& group) {
@@ -248,15 +237,14 @@ void Journal::make_ready() {
     for (const auto old : made->remove) (void)disk.remove(segment_path(old));
     made->file = made->from != 0 ? recycle() : allocate();
   };
-  executor_.run(Lane::background, std::move(task), [this, made, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  executor_.run(Lane::background, std::move(task), lifetime_.guard([this, made] {
     making_ = false;
     if (!made->file && made->file.error().code != Code::no_space) return fail(made->file.error());
     no_room_ = !made->file;
     if (made->file) ready_ = *made->file;
     handlers_.changed();
     pump();
-  });
+  }));
 }
 
 void Journal::retire(uint64_t segment) { retired_.push_back(segment); }

@@ -31,6 +31,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/block.h"
@@ -103,7 +104,6 @@ class Journal {
   uint64_t payload_max() const { return options_.segment_bytes - kFrameAndHeader - kFrameAlign; }
 
  private:
-  struct Alive;
   struct Group;
   bool next_segment();
   void write(std::shared_ptr<Group> group);
@@ -118,7 +118,7 @@ class Journal {
   Executor& executor_;
   JournalOptions options_;
   JournalHandlers handlers_;
-  std::shared_ptr<Alive> alive_;
+  base::Lifetime lifetime_;
   std::shared_ptr<File> file_, ready_;
   JournalPosition head_, durable_;
   std::deque<JournalBlock> queue_;

@@ -8,6 +8,7 @@
 #include "lib/store/index/divide.h"
 #include "lib/store/index/merge.h"
 #include "lib/store/journal/journal_format.h"
+#include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/quorum_log.h"
 #include "lib/store/journal/recovery.h"
 
@@ -20,7 +21,6 @@ using model::LogPoint;
 using model::Lsn;
 using model::PartitionId;
 
-constexpr size_t kFilesMax = 4;  // segments kept open
 // A longer gap between two blocks of a partition starts a new mark, so that reads skip other partitions' blocks.
 constexpr uint64_t kGapMax = uint64_t{8} << 10;
 constexpr size_t kGapMarksMax = size_t{1} << 20;  // 40 MiB; beyond this, marks are kMarkEvery apart
@@ -73,7 +73,6 @@ struct JournalReader::Impl {
   void take_image(std::string_view payload);
   void forget_log(const PartitionId& partition);
   void forget_below(uint64_t segment);
-  base::Result<std::shared_ptr<File>> open(uint64_t segment);
   base::Result<bool> gone(uint64_t segment);
 
   // Whose own blocks hold an LSN of this partition's log.
@@ -109,21 +108,14 @@ struct JournalReader::Impl {
   size_t mark_count = 0;  // upper bound; recounted at each new segment
   Changes changes;
   uint64_t damaged = 0;
-  std::map<uint64_t, std::shared_ptr<File>> files;
+  SegmentFiles files{disk};
   SegmentScanner::Window window;  // of whoever walks: the next mostly begins where the last stopped
 };
-
-base::Result<std::shared_ptr<File>> JournalReader::Impl::open(uint64_t segment) {
-  if (const auto it = files.find(segment); it != files.end()) return it->second;
-  TRY_ASSIGN(auto file, disk.open(segment_path(segment), OpenMode::read));
-  if (files.size() >= kFilesMax) files.erase(files.begin());
-  return files[segment] = std::move(file);
-}
 
 // Retired or recycled while we had it open?
 base::Result<bool> JournalReader::Impl::gone(uint64_t segment) {
   TRY_ASSIGN(const bool there, disk.exists(segment_path(segment)));
-  if (!there) files.erase(segment);
+  if (!there) files.close(segment);
   return !there;
 }
 
@@ -146,19 +138,15 @@ base::Status JournalReader::Impl::advance(const JournalPosition& end) {
 // From where we are to the end of that segment, or to `end`. False: there is nothing more.
 base::Result<bool> JournalReader::Impl::scan_segment(const JournalPosition& end) {
   const bool last = seen.segment >= end.segment;
-  auto file = open(seen.segment);
+  auto file = files.open(seen.segment);
   if (!file && file.error().code != Code::not_found) return base::fail(std::move(file).error());
   if (file) {
     TRY_ASSIGN(const auto size, (*file)->size());
     SegmentScanner scanner(**file, seen.segment, seen.offset, last ? std::min(size, end.offset) : size);
     scanner.headers_only();
     for (;;) {
-      TRY_ASSIGN(auto frame, scanner.look(false));
-      if (!frame || frame->at.sequence < seen.sequence) {
-        // Nothing of the sequence that is due: the end of the segment, or a damaged place in it.
-        TRY_ASSIGN(frame, scanner.search(seen.sequence == 0 ? 0 : seen.sequence - 1));
-        if (!frame) break;
-      }
+      TRY_ASSIGN(const auto frame, next_header(scanner, seen.sequence));
+      if (!frame) break;
       if (seen.sequence != 0 && frame->at.sequence > seen.sequence) damaged++;
       seen = frame->end();
       scanner.pass(*frame);
@@ -183,7 +171,7 @@ base::Status JournalReader::Impl::take(const Frame& frame, SegmentScanner&) {
   const bool image = frame.header.kind == model::BlockKind::root_image;
   const bool merge = frame.header.kind == model::BlockKind::merge;
   if (!image && !merge && frame.header.kind != model::BlockKind::divide) return ok();
-  TRY_ASSIGN(auto file, open(frame.at.segment));
+  TRY_ASSIGN(auto file, files.open(frame.at.segment));
   TRY_ASSIGN(const auto payload, file->read(frame.at.offset + kFrameAndHeader, frame.header.length));
   if (!wire::check_payload(frame.header, payload)) {
     damaged++;
@@ -314,7 +302,7 @@ void JournalReader::Impl::take_block(const Frame& frame) {
 
 void JournalReader::Impl::forget_below(uint64_t segment) {
   kept = std::max(kept, segment);
-  files.erase(files.begin(), files.lower_bound(segment));
+  files.close_below(segment);
   const auto retired = [&](const auto& entry) { return entry.second.segment < segment; };
   std::erase_if(merges, retired);
   std::erase_if(merged_at, retired);
@@ -361,7 +349,7 @@ base::Result<JournalReader::Impl::Walked> JournalReader::Impl::walk(
   const bool goes_on = log->last.at.segment != 0 && mark->first <= log->last.first && log->last.first <= from;
   for (const auto first = mark; mark != log->marks.end(); ++mark) {
     JournalPosition at = goes_on && mark == first ? log->last.at : mark->at;
-    auto file = open(at.segment);
+    auto file = files.open(at.segment);
     if (!file && file.error().code == Code::not_found) return Walked::gone;
     if (!file) return base::fail(std::move(file).error());
     SegmentScanner scanner(**file, at.segment, at.offset, mark->end);
@@ -376,16 +364,15 @@ base::Result<JournalReader::Impl::Walked> JournalReader::Impl::walk(
         return model::is_log_block(f.header.kind) && f.header.partition == partition && f.header.last() >= from &&
                log->lives(f);
       };
-      TRY_ASSIGN(auto frame, scanner.look(false));
-      if (payload && frame && frame->at.sequence >= at.sequence && wanted(*frame)) {
-        TRY_ASSIGN(frame, scanner.look(true));
-      }
-      if (!frame || frame->at.sequence < at.sequence) {
-        TRY_ASSIGN(const bool lost, gone(at.segment));
-        if (lost) return Walked::gone;
-        TRY_ASSIGN(frame, scanner.search(at.sequence == 0 ? 0 : at.sequence - 1));
-        if (!frame) break;
-      }
+      const auto wants_payload = [&](const Frame& f) { return payload && wanted(f); };
+      bool lost = false;
+      const auto still_there = [&]() -> base::Result<bool> {
+        TRY_ASSIGN(lost, gone(at.segment));
+        return !lost;
+      };
+      TRY_ASSIGN(const auto frame, next_frame(scanner, at.sequence, wants_payload, still_there));
+      if (lost) return Walked::gone;
+      if (!frame) break;
       at.sequence = frame->at.sequence + 1;
       const auto& h = frame->header;
       if (wanted(*frame)) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/store/journal/log_scan.h"
+
 namespace cantle::store {
 
 base::Status LogWalk::run(const LogIndex& index, const EpochTable& epochs, const Open& open, bool payload,
@@ -10,6 +12,9 @@ base::Status LogWalk::run(const LogIndex& index, const EpochTable& epochs, const
     const auto& h = f.header;
     return model::is_log_block(h.kind) && h.partition == partition && h.last() >= from && f.at.sequence >= begins &&
            index.lives(h.last(), f.at.sequence) && epochs.fits(h.epoch, h.first);
+  };
+  const auto wants_payload = [&](const Frame& f) {
+    return payload && !(skip_large && f.header.length >= kSparseFrame) && wanted(f);
   };
   for (auto place = at; place.segment <= end.segment; place = {place.segment + 1, 0, place.sequence}) {
     auto file = open(place.segment);
@@ -20,15 +25,8 @@ base::Status LogWalk::run(const LogIndex& index, const EpochTable& epochs, const
                            place.segment == end.segment ? std::min(size, end.offset) : size);
     if (skip_large) scanner.headers_only();
     for (;;) {
-      TRY_ASSIGN(auto frame, scanner.look(false));
-      const bool want = frame && frame->at.sequence >= place.sequence && wanted(*frame);
-      if (want && payload && !(skip_large && frame->header.length >= kSparseFrame)) {
-        TRY_ASSIGN(frame, scanner.look(true));
-      }
-      if (!frame || frame->at.sequence < place.sequence) {
-        TRY_ASSIGN(frame, scanner.search(place.sequence == 0 ? 0 : place.sequence - 1));
-        if (!frame) break;
-      }
+      TRY_ASSIGN(const auto frame, next_frame(scanner, place.sequence, wants_payload, always_skip));
+      if (!frame) break;
       place.sequence = frame->at.sequence + 1;
       if (wanted(*frame)) {
         TRY_ASSIGN(const bool more, each(*frame, scanner.payload()));

@@ -7,6 +7,7 @@
 #include "lib/store/disk/root.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
+#include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/quorum_log.h"
 #include "lib/wire/block.h"
 
@@ -44,7 +45,7 @@ base::Status scan_offline(Disk& disk, std::function<base::Status(const Frame&, s
 
 namespace {
 
-// A quorum table's log, put together as recovery does it (lib/store/engine/engine_open.cc): from its row, and from
+// A quorum table's log, put together as recovery does it (cmd/partd/engine/replay.cc): from its row, and from
 // where that says on in the journal.
 struct LyingLog {
   model::CopyReport report;
@@ -82,15 +83,12 @@ struct LyingLog {
   // A block whose header is readable, and follows, is the log's end all the same.
   void damage(const DamagedPlace& place, const std::optional<Frame>& whose) {
     if (place.to.sequence <= std::max(begins, from)) return;
-    const bool one = whose && place.to.sequence == whose->at.sequence + 1;
-    if (one && whose->header.partition != report.partition) return;
-    if (one && model::is_mended(whose->header.kind)) return;  // what it was to mend is missing still
-    const bool block = one && model::is_log_block(whose->header.kind);
-    if (block && whose->header.last() <= report.end.lsn) return;
+    const auto kind = damage_to_log(report.partition, report.end, whose, place.to);
+    if (kind == LogDamage::none) return;
     const auto text = to_string(place.from) + " to " + to_string(place.to) + ": " + place.what;
-    const bool follows = block && before_of(whose->header) == report.end;
+    const bool follows = kind == LogDamage::next_block;
     if (!follows && place.to.sequence >= healed) missing.push_back({{}, {}, text, true});
-    if (!block) return;
+    if (kind == LogDamage::unknown) return;
     const auto& h = whose->header;
     if (!follows) missing.push_back({report.end, before_of(h), "", false});
     missing.push_back({before_of(h), point_of(h), text, false});
