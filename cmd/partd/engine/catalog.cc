@@ -58,10 +58,7 @@ base::Status Catalog::load_rows() {
       others_[{row.partition, row.assignment}] = row;
       continue;
     }
-    auto log = std::make_shared<Log>();
-    log->row = row;
-    begin_log(*log);
-    live_[row.partition] = std::move(log);
+    add_log(std::make_shared<Log>(row, LogOrigin::recovered));
   }
   count_quorum_logs();
   return ok();
@@ -85,8 +82,13 @@ Log* Catalog::find_log(const model::PartitionId& partition) const {
   return it == live_.end() ? nullptr : it->second.get();
 }
 
-TenureRow* Catalog::find_row(const TenureId& id) {
-  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return &log->row;
+void Catalog::update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change) {
+  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return log->update_metadata(change);
+  if (const auto it = others_.find(id); it != others_.end()) change(it->second);
+}
+
+const TenureRow* Catalog::find_row(const TenureId& id) const {
+  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return &log->row();
   const auto it = others_.find(id);
   return it == others_.end() ? nullptr : &it->second;
 }
@@ -100,7 +102,7 @@ base::Result<const Log*> Catalog::readable(const model::PartitionId& partition) 
 base::Result<Log*> Catalog::quorum_log_of(const model::PartitionId& partition) const {
   Log* log = find_log(partition);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
-  if (!log->quorum) return base::fail(Code::invalid, "the partition does not belong to a quorum table");
+  if (!log->quorum()) return base::fail(Code::invalid, "the partition does not belong to a quorum table");
   return log;
 }
 
@@ -115,9 +117,10 @@ Done Catalog::unbusy(const model::PartitionId& partition, Done done) {
 void Catalog::put_other(TenureRow row) {
   const TenureId id{row.partition, row.assignment};
   if (const Log* log = find_log(id.partition); log != nullptr && log->id() == id) {
-    if (log->quorum && quorum_logs_ > 0) quorum_logs_--;
+    if (log->quorum() && quorum_logs_ > 0) quorum_logs_--;
     // The row lags behind the log, and ChangeLog reads the log of a partition that has ended.
-    if (log->quorum && row.quorum && !row.children.empty()) row.quorum->epochs = log->quorum->epochs.starts();
+    if (log->quorum() && row.quorum && !row.children.empty())
+      row.quorum->epochs = log->quorum()->history().epochs().starts();
     live_.erase(id.partition);
   }
   others_[id] = std::move(row);
@@ -142,32 +145,19 @@ void Catalog::reassign_pieces(const TenureId& from, const TenureRow& to) {
 
 void Catalog::count_quorum_logs() {
   quorum_logs_ = static_cast<size_t>(
-      std::count_if(live_.begin(), live_.end(), [](const auto& l) { return l.second->quorum != nullptr; }));
+      std::count_if(live_.begin(), live_.end(), [](const auto& l) { return l.second->quorum() != nullptr; }));
 }
 
 void Catalog::job_applied(const ApplyJob& done) {
   index_applied_ = std::max(index_applied_, done.pending().upto);
-  points_applied(done.pending());
+  for (const auto& [partition, point] : done.pending().points)
+    if (Log* log = find_log(partition)) log->point_applied(point.at, point.begins);
   update_extents(done.changed());
-  for (const auto& reshape : done.pending().reshapes) reshape_applied(reshape);
-  rows_applied(done.pending());
-}
-
-void Catalog::points_applied(const Pending& half) {
-  for (const auto& [partition, point] : half.points)
-    if (Log* log = find_log(partition); log != nullptr && is_of(point, log->row) && point.at.lsn > log->row.applied.lsn)
-      log->row.applied = point.at;
-}
-
-void Catalog::rows_applied(const Pending& half) {
-  for (const auto& [partition, row] : half.rows)
-    if (Log* log = find_log(partition); log != nullptr && log->quorum && log->quorum->begins == row.begins)
-      log->row.quorum = row;
-}
-
-void Catalog::reshape_applied(const Reshape& reshape) {
-  for (const auto& made : made_by(reshape))
-    if (Log* log = find_log(made)) log->indexed = true;
+  for (const auto& reshape : done.pending().reshapes)
+    for (const auto& made : made_by(reshape))
+      if (Log* log = find_log(made)) log->reshape_applied();
+  for (const auto& [partition, row] : done.pending().rows)
+    if (Log* log = find_log(partition)) log->row_applied(row);
 }
 
 }  // namespace cantle::store

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -23,7 +24,9 @@ class Catalog {
   base::Status open_index(RecoveryReport& report);
   base::Status create_meta(bool rebuilding);
   Log* find_log(const model::PartitionId& partition) const;
-  TenureRow* find_row(const TenureId& id);
+  const TenureRow* find_row(const TenureId& id) const;
+  // Like Log::update_metadata(), for a replica in any state. Does nothing if there is none.
+  void update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change);
   base::Result<const Log*> readable(const model::PartitionId& partition) const;
   base::Result<Log*> quorum_log_of(const model::PartitionId& partition) const;
   Done unbusy(const model::PartitionId& partition, Done done);
@@ -33,7 +36,7 @@ class Catalog {
   void reassign_pieces(const TenureId& from, const TenureRow& to);
   void count_quorum_logs();
   void job_applied(const ApplyJob& done);
-  void add_log(const std::shared_ptr<Log>& log) { live_[log->row.partition] = log; }
+  void add_log(const std::shared_ptr<Log>& log) { live_[log->row().partition] = log; }
   void erase_other(const TenureId& id) { others_.erase(id); }
   bool mark_busy(const model::PartitionId& partition) { return busy_.insert(partition).second; }
   void raise_highest(const model::Version& version) { highest_ = std::max(highest_, version); }
@@ -51,9 +54,6 @@ class Catalog {
 
  private:
   base::Status load_rows();
-  void points_applied(const Pending& half);
-  void rows_applied(const Pending& half);
-  void reshape_applied(const Reshape& reshape);
 
   const Environment& env_;
 

@@ -37,7 +37,7 @@ void Engine::shutdown(std::function<void(base::Status)> done) { impl_->shutdown(
 
 std::vector<Tenure> Engine::tenures() const {
   std::vector<Tenure> out;
-  for (const auto& [partition, log] : impl_->catalog.live()) out.push_back(tenure_of(log->row));
+  for (const auto& [partition, log] : impl_->catalog.live()) out.push_back(tenure_of(log->row()));
   for (const auto& [id, row] : impl_->catalog.others())
     if (row.state == RowState::aside) out.push_back(tenure_of(row));
   return out;
@@ -46,7 +46,7 @@ std::vector<Tenure> Engine::tenures() const {
 std::optional<Tenure> Engine::find(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
   if (log == nullptr) return std::nullopt;
-  return tenure_of(log->row);
+  return tenure_of(log->row());
 }
 
 std::optional<Tenure> Engine::find(const TenureId& id) const {
@@ -86,7 +86,7 @@ base::Status Engine::refill(const model::PartitionId& partition, model::QuorumSn
 }
 model::SnapshotPlace Engine::refilled(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
-  return log == nullptr || !log->row.refill ? model::SnapshotPlace{} : log->row.refill->place;
+  return log == nullptr || !log->row().refill ? model::SnapshotPlace{} : log->row().refill->place;
 }
 base::Status Engine::install(const model::PartitionId& partition, Done done) {
   return impl_->installer.install(partition, std::move(done));
@@ -152,12 +152,12 @@ model::Lsn Engine::visible(const model::PartitionId& partition) const {
 
 uint64_t Engine::fence(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
-  return log != nullptr && log->quorum ? log->quorum->fence.value_or(0) : 0;
+  return log != nullptr && log->quorum() ? log->quorum()->fence().value_or(0) : 0;
 }
 
 uint64_t Engine::log_time_ms(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
-  return log != nullptr && log->quorum ? log->quorum->log_time_ms : 0;
+  return log != nullptr && log->quorum() ? log->quorum()->tail().log_time_ms() : 0;
 }
 
 std::optional<QuorumLog> Engine::quorum_log(const model::PartitionId& partition) const {
@@ -275,7 +275,7 @@ void Engine::scan_async(const Pin& pin, const ScanRange& range, std::function<vo
 void Engine::hash(const model::PartitionId& partition, std::function<void(base::Result<HashAt>)> done) {
   const Log* log = impl_->catalog.find_log(partition);
   if (log == nullptr)
-    return impl_->env.executor.defer(impl_->env.guarded(
+    return impl_->env.executor.defer(impl_->env.lifetime.guard(
         [done = std::move(done)] { done(base::fail(Code::not_found, "no such partition on this server")); }));
   impl_->maintenance.hash(log->id(), std::move(done));
 }
@@ -290,7 +290,7 @@ std::map<model::PartitionId, Expiring> Engine::expiring() const { return impl_->
 const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {
   static const model::TombstoneState kNone;
   const Log* log = impl_->catalog.find_log(partition);
-  return log != nullptr && log->row.tombstones ? *log->row.tombstones : kNone;
+  return log != nullptr && log->row().tombstones ? *log->row().tombstones : kNone;
 }
 void Engine::change_tombstone_state(const model::PartitionId& partition, TombstoneChange change, Done done) {
   impl_->sweeper.change_state(partition, std::move(change), std::move(done));
@@ -298,15 +298,15 @@ void Engine::change_tombstone_state(const model::PartitionId& partition, Tombsto
 
 std::optional<model::LogPoint> Engine::log_end(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
-  return log == nullptr ? std::nullopt : std::optional(log->end);
+  return log == nullptr ? std::nullopt : std::optional(log->end());
 }
 std::optional<model::LogPoint> Engine::durable(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
-  return log == nullptr ? std::nullopt : std::optional(durable_of(*log));
+  return log == nullptr ? std::nullopt : std::optional(log->durable());
 }
 std::optional<model::LogPoint> Engine::applied(const model::PartitionId& partition) const {
   const Log* log = impl_->catalog.find_log(partition);
-  return log == nullptr ? std::nullopt : std::optional(log->row.applied);
+  return log == nullptr ? std::nullopt : std::optional(log->row().applied);
 }
 model::Version Engine::highest_version() const { return impl_->catalog.highest(); }
 void Engine::set_needed(const TenureId& id, model::Lsn from) { impl_->segments.set_needed(id, from); }

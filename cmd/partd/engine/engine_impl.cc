@@ -103,7 +103,8 @@ void Engine::Impl::tick() {
 
 void Engine::Impl::shutdown(Done done) {
   if (health.failed())
-    return env.executor.defer(env.guarded([this, done = std::move(done)] { done(base::fail(*health.failed())); }));
+    return env.executor.defer(
+        env.lifetime.guard([this, done = std::move(done)] { done(base::fail(*health.failed())); }));
   health.begin_closing();
   applier.drain([this, done = std::move(done)](const base::Status& s) {
     if (!s) return done(s);

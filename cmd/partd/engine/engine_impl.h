@@ -1,4 +1,4 @@
-// Engine::Impl: constructs the parts behind engine.h and drives their timers. Private to lib/store.
+// Engine::Impl: constructs the parts behind engine.h and drives their timers. Private to the engine.
 //
 // Each part owns its state and refers only to parts declared before it.
 //

@@ -1,9 +1,12 @@
 // Environment: the host interfaces and settings of an engine. Constant for the engine's lifetime.
 #pragma once
 
-#include <memory>
+#include <cstdint>
+#include <string>
+#include <utility>
 
 #include "cmd/partd/engine/engine.h"
+#include "lib/base/lifetime.h"
 
 namespace cantle::store {
 
@@ -13,14 +16,15 @@ struct Environment : EngineParts {
   EngineConfig config;
   Identity identity;
   model::Epoch epoch;  // of our log blocks: the incarnation
-  std::shared_ptr<int> alive = std::make_shared<int>(0);
-
-  template <class F>
-  auto guarded(F fn) const {  // a callback that does nothing once the engine is gone
-    return [fn = std::move(fn), alive = std::weak_ptr(alive)](auto&&... args) mutable {
-      if (!alive.expired()) fn(std::forward<decltype(args)>(args)...);
-    };
-  }
+  base::Lifetime lifetime{};
 };
+
+constexpr uint32_t kWriteRetryMs = 20, kSnapshotRetryMs = 50;
+
+inline base::Error retry_later(base::Code code, std::string text, uint32_t after_ms = kWriteRetryMs) {
+  base::Error error(code, std::move(text));
+  error.retry_after_ms = after_ms;
+  return error;
+}
 
 }  // namespace cantle::store

@@ -5,6 +5,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
+#include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/recovery.h"
 #include "lib/wire/block.h"
 
@@ -76,12 +77,12 @@ base::Status check_note(const Log& log, const DivideNote& note) {
   const auto bad = [&](const char* why) {
     return base::fail(Code::corrupt, "journal: the split of partition " + to_string(note.parent) + " " + why);
   };
-  if (!log.row.interval.contains(note.point) || note.point == log.row.interval.begin)
+  if (!log.row().interval.contains(note.point) || note.point == log.row().interval.begin)
     return bad("has a split point outside the partition");
   if (note.low.partition == note.parent || note.high.partition == note.parent ||
       note.low.partition == note.high.partition)
     return bad("does not have two distinct children");
-  if (note.log.has_value() != (log.quorum != nullptr)) return bad("has the wrong replication mode");
+  if (note.log.has_value() != (log.quorum() != nullptr)) return bad("has the wrong replication mode");
   if (!note.log) return ok();
   const auto& epochs = note.log->epochs;
   for (size_t n = 0; n < epochs.size(); n++)
@@ -95,14 +96,14 @@ base::Status check_note(const Log& low, const Log& high, const MergeNote& note) 
     return base::fail(Code::corrupt, "journal: the merge of partitions " + to_string(note.low.partition) + " and " +
                                          to_string(note.high.partition) + " " + why);
   };
-  if (low.row.table != high.row.table || low.row.interval.end.empty() ||
-      low.row.interval.end != high.row.interval.begin)
+  if (low.row().table != high.row().table || low.row().interval.end.empty() ||
+      low.row().interval.end != high.row().interval.begin)
     return bad("joins partitions that are not adjacent");
   const auto& target = note.target;
   if (target.partition.none() || target.assignment.none() || target.partition == note.low.partition ||
       target.partition == note.high.partition)
     return bad("has an invalid target");
-  if ((low.quorum != nullptr) != (high.quorum != nullptr)) return bad("mixes push and quorum logs");
+  if ((low.quorum() != nullptr) != (high.quorum() != nullptr)) return bad("mixes push and quorum logs");
   return ok();
 }
 
@@ -125,7 +126,6 @@ class Replay {
   base::Status quorum_block(Log& log, const Frame& frame, std::string_view payload);
   base::Status quorum_end(Log& log, const model::LogPoint& at);
   void quorum_damage(Log& log, const DamagedPlace& place, const std::optional<Frame>& whose);
-  base::Result<std::shared_ptr<File>> segment_file(uint64_t segment);  // for values that stay there
   void follow(const Frame& frame, std::string_view payload);
   base::Status divide(const DivideNote& note, const JournalPosition& at);
   base::Status merge(const MergeNote& note, const JournalPosition& at);
@@ -146,8 +146,7 @@ class Replay {
   bool doubted_ = false;
   std::map<model::PartitionId, JournalPosition> starts_;      // where each quorum log is read from
   std::map<model::PartitionId, std::vector<TailBlock>> cut_;  // blocks before it that may have been cut
-  std::shared_ptr<File> file_;
-  uint64_t file_segment_ = 0;
+  SegmentFiles files_{e_.env.disk, 1};  // for values that stay in the journal
 };
 
 // Where the index stands, or before it, where a quorum table's log has something that is not in the index yet.
@@ -155,7 +154,7 @@ JournalPosition Replay::start_of_scan() const {
   if (rebuild_) return {};
   JournalPosition start = e_.catalog.index_applied();
   for (const auto& [partition, log] : e_.catalog.live())
-    for (const auto& at : needs_of(log->row)) start = std::min(start, at);
+    for (const auto& at : needs_of(log->row())) start = std::min(start, at);
   return start;
 }
 
@@ -179,7 +178,7 @@ base::Status Replay::run() {
   e_.log_reader.set_scan_start(start_of_scan().sequence);
   if (rebuild_) TRY(rebuild_rows());
   for (const auto& [partition, log] : e_.catalog.live())
-    if (const auto& row = log->row.quorum)
+    if (const auto& row = log->row().quorum)
       starts_[partition] = rebuild_                  ? JournalPosition{}
                            : row->from_sequence != 0 ? row->from()
                                                      : e_.catalog.index_applied();
@@ -251,7 +250,7 @@ base::Status Replay::frame(const Frame& frame, std::string_view payload) {
   e_.report.bytes += h.length;
   const bool reshapes =
       (h.kind == BlockKind::divide || h.kind == BlockKind::merge) && e_.catalog.index_applied() <= frame.at;
-  if (Log* log = e_.catalog.find_log(h.partition); log != nullptr && log->quorum && !reshapes)
+  if (Log* log = e_.catalog.find_log(h.partition); log != nullptr && log->quorum() && !reshapes)
     return quorum(*log, frame, payload);
   if (frame.at < e_.catalog.index_applied()) {  // read for a quorum table's log; all of this is in the index
     e_.memtable.note_frame(frame);
@@ -303,44 +302,41 @@ base::Status Replay::data(const Frame& frame, std::string_view payload) {
     rebuild_ ? follow(frame, payload) : e_.memtable.note_dropped(frame);
     return ok();
   }
-  if (rebuild_ && frame.at.sequence < log->row.begins) return ok();
+  if (rebuild_ && frame.at.sequence < log->row().begins) return ok();
   const bool fresh = h.first.value == 1 && h.prev_epoch.value == 0 && h.prev_crc == 0;
-  if (rebuild_ && fresh) log->end = {};  // a later tenure's log begins
-  if (h.last() <= log->end.lsn) return ok();
-  if (before_of(h) != log->end) doubt(*log, frame.at.sequence);
-  log->end = point_of(h);
+  if (rebuild_ && fresh) log->replay_restart();  // a later tenure's log begins
+  if (h.last() <= log->end().lsn) return ok();
+  if (before_of(h) != log->end()) doubt(*log, frame.at.sequence);
+  log->replay_block(h);
   e_.report.records += h.records;
-  TRY_ASSIGN(const auto file, segment_file(frame.at.segment));
+  TRY_ASSIGN(const auto file, files_.open(frame.at.segment));
   e_.memtable.take_durable(frame, payload, log, file);
   return ok();
 }
 
 // A quorum table's log: as QuorumTails::quorum_durable() has it, once it is known to follow.
 base::Status Replay::quorum(Log& log, const Frame& frame, std::string_view payload) {
-  auto& q = *log.quorum;
+  auto& q = *log.quorum();
   const auto& h = frame.header;
-  if (frame.at.sequence < q.begins) {  // of an older tenure
+  if (frame.at.sequence < q.begins()) {  // of an older tenure
     e_.memtable.note_frame(frame);
     return ok();
   }
-  if (frame.at < starts_.at(log.row.partition)) return quorum_before(log, frame);
+  if (frame.at < starts_.at(log.row().partition)) return quorum_before(log, frame);
   if (is_log_block(h.kind)) {
     TRY(quorum_block(log, frame, payload));
   } else if (h.kind == BlockKind::seal) {
-    q.promised = std::max(q.promised, h.epoch);
-    q.highest = std::max(q.highest, h.epoch);
+    q.seal(h.epoch);
     e_.tails.quorum_durable(log, frame, "", nullptr);
   } else if (h.kind == BlockKind::truncate) {
-    if (h.prev_lsn < q.visible.lsn &&
-        !q.empty) {  // what is committed is never cut: something is wrong with the journal
+    if (h.prev_lsn < q.tail().visible().lsn &&
+        !q.needs_snapshot()) {  // what is committed is never cut: something is wrong with the journal
       doubt(log, frame.at.sequence);
       e_.memtable.note_frame(frame);
       return ok();
     }
+    q.replay_truncate(before_of(h));
     e_.tails.quorum_durable(log, frame, "", nullptr);
-    log.end = log.durable;
-    q.epochs.cut(h.prev_lsn);
-    q.cuts.truncate(h.prev_lsn);
   } else if (model::is_mended(h.kind)) {
     e_.tails.quorum_durable(log, frame, std::string(payload), nullptr);
   } else {
@@ -352,22 +348,21 @@ base::Status Replay::quorum(Log& log, const Frame& frame, std::string_view paylo
 // What stands before the place where this log is to be read from, and is read for another's: only the journal's index
 // learns of it, and of what was cut there, the trash.
 base::Status Replay::quorum_before(Log& log, const Frame& frame) {
-  auto& q = *log.quorum;
+  auto& q = *log.quorum();
   const auto& h = frame.header;
   e_.memtable.note_frame(frame);
   if (!is_log_block(h.kind) && h.kind != BlockKind::truncate) return ok();
-  auto& blocks = cut_[log.row.partition];
+  auto& blocks = cut_[log.row().partition];
+  q.locator().add(frame);
   if (is_log_block(h.kind)) {
-    q.index.add(h.first, frame.at);
-    const auto cut = log.row.quorum->cut();
+    const auto cut = log.row().quorum->cut();
     if (cut.sequence == 0 || frame.at < cut) return ok();
     TailBlock block;
     block.frame = frame;
-    TRY_ASSIGN(block.file, segment_file(frame.at.segment));
+    TRY_ASSIGN(block.file, files_.open(frame.at.segment));
     blocks.push_back(std::move(block));
     return ok();
   }
-  q.index.cut(h.prev_lsn, frame.at);
   const auto first = std::find_if(blocks.begin(), blocks.end(),
                                   [&](const TailBlock& b) { return b.frame.header.last() > h.prev_lsn; });
   std::vector<TailBlock> off(std::make_move_iterator(first), std::make_move_iterator(blocks.end()));
@@ -377,60 +372,38 @@ base::Status Replay::quorum_before(Log& log, const Frame& frame) {
 }
 
 base::Status Replay::quorum_block(Log& log, const Frame& frame, std::string_view payload) {
-  auto& q = *log.quorum;
+  auto& q = *log.quorum();
   const auto& h = frame.header;
-  if (h.last() <= log.end.lsn) {  // never for a cut: a truncate block says that (S18)
+  if (h.last() <= log.end().lsn) {  // never for a cut: a truncate block says that (S18)
     e_.memtable.note_frame(frame);
-    if (log.end == point_of(h)) return ok();
-    const bool known =
-        std::any_of(q.tail.begin(), q.tail.end(), [&](const TailBlock& b) { return b.end() == point_of(h); });
-    if (!known && h.last() > q.visible.lsn) doubt(log, frame.at.sequence);
+    if (log.end() == point_of(h)) return ok();
+    const bool known = q.tail().point_at(h.last()) == point_of(h);
+    if (!known && h.last() > q.tail().visible().lsn) doubt(log, frame.at.sequence);
     return ok();
   }
-  if (log.end != before_of(h)) {
+  if (log.end() != before_of(h)) {
     doubt(log, frame.at.sequence);
-    q.hole = true;
     // An index is made anew only from a whole log: of a part, the records are not taken in, the log's end is.
-    q.empty = q.empty || rebuild_;
+    if (rebuild_) q.require_snapshot();
   }
   e_.report.records += h.kind == BlockKind::data ? h.records : 0;
-  note_block(log, h, payload);
-  TRY_ASSIGN(const auto file, segment_file(frame.at.segment));
+  q.replay_block(h, payload);
+  TRY_ASSIGN(const auto file, files_.open(frame.at.segment));
   e_.tails.quorum_durable(log, frame, std::string(payload), file);
   return ok();
 }
 
 // A block whose header is readable, and follows, is the log's end all the same: nobody may think that it is not there.
 void Replay::quorum_damage(Log& log, const DamagedPlace& place, const std::optional<Frame>& whose) {
-  auto& q = *log.quorum;
-  if (place.to <= starts_.at(log.row.partition)) return;  // it was read before
-  if (place.to.sequence <= q.begins) return;              // of an older copy
-  const bool one = whose && place.to.sequence == whose->at.sequence + 1;
-  if (one && whose->header.partition != log.row.partition) return;
-  if (one && model::is_mended(whose->header.kind)) return;  // what it was to mend is missing still
-  const bool block = one && is_log_block(whose->header.kind);
-  if (block && whose->header.last() <= log.end.lsn) return;
-  // It is no seal, and it is known where the log ends: only its bytes are missing.
-  if (!block || before_of(whose->header) != log.end) doubt(log, place.to.sequence);
-  if (!block) return;
-  const auto& h = whose->header;
-  q.hole = true;
-  q.empty = q.empty || rebuild_;
-  note_block(log, h, "");  // of a cut, nobody knows which: this log leads nobody
-  log.durable = log.end;
-  q.index.add(h.first, whose->at);
-  q.tail.emplace_back().frame = *whose;
-  q.tail.back().damaged = true;
-  q.bytes += h.length;
-  q.dirty = true;
-}
-
-base::Result<std::shared_ptr<File>> Replay::segment_file(uint64_t segment) {
-  if (file_segment_ == segment) return file_;
-  TRY_ASSIGN(auto file, e_.env.disk.open(segment_path(segment), OpenMode::read));
-  file_ = std::move(file);
-  file_segment_ = segment;
-  return file_;
+  auto& q = *log.quorum();
+  if (place.to <= starts_.at(log.row().partition)) return;  // it was read before
+  if (place.to.sequence <= q.begins()) return;              // of an older copy
+  const auto kind = damage_to_log(log.row().partition, log.end(), whose, place.to);
+  if (kind == LogDamage::none) return;
+  if (kind != LogDamage::next_block) doubt(log, place.to.sequence);
+  if (kind == LogDamage::unknown) return;
+  if (rebuild_) q.require_snapshot();
+  q.replay_damaged(*whose);
 }
 
 // Rebuilding: a block of a partition that was divided or merged since goes to whoever has its keys now.
@@ -446,7 +419,7 @@ void Replay::follow(const Frame& frame, std::string_view payload) {
     const auto partition = lineage_.heir(h.partition, r.key);
     // Of a quorum table's log it is not known here what was committed.
     if (Log* log = e_.catalog.find_log(partition);
-        log != nullptr && !log->quorum && frame.at.sequence >= log->row.begins) {
+        log != nullptr && !log->quorum() && frame.at.sequence >= log->row().begins) {
       std::string one;
       wire::append_record(one, r);
       e_.memtable.put_records(*log, one, nullptr);
@@ -457,18 +430,18 @@ void Replay::follow(const Frame& frame, std::string_view payload) {
 
 base::Status Replay::divide(const DivideNote& note, const JournalPosition& at) {
   Log* log = e_.catalog.find_log(note.parent);
-  if (log != nullptr && log->row.assignment == note.assignment) {
+  if (log != nullptr && log->row().assignment == note.assignment) {
     TRY(check_note(*log, note));
-    if (log->quorum)
+    if (log->quorum())
       TRY(quorum_end(*log, note.at));
-    else if (log->end != note.at)
+    else if (log->end() != note.at)
       doubt(*log, UINT64_MAX);
     e_.reshaper.divide_memory(note);
     for (const auto& child : {note.low.partition, note.high.partition}) {
       Log* c = e_.catalog.find_log(child);
       if (c == nullptr) continue;
-      c->durable = note.at;
-      if (c->quorum) starts_[child] = at;
+      c->replay_reshape(note.at);
+      if (c->quorum()) starts_[child] = at;
     }
     return ok();
   }
@@ -487,21 +460,21 @@ base::Status Replay::merge(const MergeNote& note, const JournalPosition& at) {
   Log* low = e_.catalog.find_log(note.low.partition);
   Log* high = e_.catalog.find_log(note.high.partition);
   const auto is = [](const Log* log, const MergeParent& p) {
-    return log != nullptr && log->row.assignment == p.assignment;
+    return log != nullptr && log->row().assignment == p.assignment;
   };
   const auto target = note.target.partition;
   if (is(low, note.low) && is(high, note.high)) {
     TRY(check_note(*low, *high, note));
     for (const auto& [log, end] : {std::pair(low, note.low.at), std::pair(high, note.high.at)}) {
-      if (log->quorum)
+      if (log->quorum())
         TRY(quorum_end(*log, end));
-      else if (log->end != end)
+      else if (log->end() != end)
         doubt(*log, UINT64_MAX);
     }
     e_.reshaper.merge_memory(note);
     Log* log = e_.catalog.find_log(target);
-    log->durable = log->end;
-    if (log->quorum) starts_[target] = at;
+    log->replay_reshape(note.start());
+    if (log->quorum()) starts_[target] = at;
     return ok();
   }
   if (!rebuild_) return ok();
@@ -517,42 +490,33 @@ base::Status Replay::merge(const MergeNote& note, const JournalPosition& at) {
 
 // Whoever divided or merged it knew that the cut is committed, and saw to it that nothing that is needed stands behind.
 base::Status Replay::quorum_end(Log& log, const model::LogPoint& at) {
-  auto& q = *log.quorum;
-  q.commit = std::max(q.commit, std::min(at.lsn, log.end.lsn));
+  auto& q = *log.quorum();
+  q.replay_commit(at.lsn);
   TRY(e_.tails.let_in(log));
-  for (bool moved = true; moved && q.visible.lsn < at.lsn;) {  // the overlay is full
-    const auto before = q.visible;
+  for (bool moved = true; moved && q.tail().visible().lsn < at.lsn;) {  // the overlay is full
+    const auto before = q.tail().visible();
     TRY(e_.applier.apply_now());
-    moved = q.visible != before;
+    moved = q.tail().visible() != before;
   }
-  const bool past = q.visible.lsn > at.lsn;  // nothing but epoch starts
-  if (past || q.visible == at) return ok();
+  const bool past = q.tail().visible().lsn > at.lsn;  // nothing but epoch starts
+  if (past || q.tail().visible() == at) return ok();
   // Damage came between: what goes on from it has to be filled.
-  q.empty = true;
+  q.require_snapshot();
   doubt(log, UINT64_MAX);
   return ok();
 }
 
 // The index is made anew, and what the log goes on from is no more: it has what lies behind the divide or the merge.
 void Replay::begun_lost(Log& log, const model::LogPoint& start, const DivideLog* as, bool whole) {
-  log.row.log_start = log.end = log.durable = start;
-  if (log.quorum && as != nullptr) {
-    auto& q = *log.quorum;
-    q.empty = true;
-    q.visible = start;
-    q.commit = start.lsn;
-    q.epochs = EpochTable(as->epochs);
-    q.log_time_ms = as->log_time_ms;
-  }
-  if (!whole || log.quorum) doubt(log, UINT64_MAX);
+  log.start_at(start, as);
+  if (!whole || log.quorum()) doubt(log, UINT64_MAX);
 }
 
 void Replay::doubt(Log& log, uint64_t sequence) {
-  if (sequence < log.row.healed || !log.row.whole) return;
-  log.row.whole = false;
+  if (!log.mark_damaged(sequence)) return;
   doubted_ = true;
   base::log(base::Level::error, "log-damaged",
-            {{"partition", model::to_string(log.row.partition)}, {"after_lsn", log.end.lsn.value}});
+            {{"partition", model::to_string(log.row().partition)}, {"after_lsn", log.end().lsn.value}});
 }
 
 void Replay::damage(const DamagedPlace& place, const std::optional<Frame>& whose) {
@@ -560,7 +524,7 @@ void Replay::damage(const DamagedPlace& place, const std::optional<Frame>& whose
             {{"from", to_string(place.from)}, {"to", to_string(place.to)}, {"what", place.what}});
   e_.report.damaged.push_back(place);
   for (auto& [partition, log] : e_.catalog.live()) {
-    if (log->quorum) {
+    if (log->quorum()) {
       quorum_damage(*log, place, whose);
       continue;
     }
@@ -568,10 +532,10 @@ void Replay::damage(const DamagedPlace& place, const std::optional<Frame>& whose
     // One block whose header is readable tells whose it was; else it may have been anybody's.
     const bool one = whose && place.to.sequence == whose->at.sequence + 1;
     if (one && (whose->header.kind != BlockKind::data || whose->header.partition != partition)) continue;
-    if (one && whose->header.last() <= log->row.applied.lsn) continue;  // it is in the index
+    if (one && whose->header.last() <= log->row().applied.lsn) continue;  // it is in the index
     doubt(*log, place.to.sequence);
     // Its LSNs are taken, by a header that readers of the journal will see: what comes next goes on behind it.
-    if (one && before_of(whose->header) == log->end) log->end = log->durable = point_of(whose->header);
+    if (one && before_of(whose->header) == log->end()) log->skip_to(point_of(whose->header));
   }
 }
 
@@ -623,10 +587,7 @@ base::Status Replay::rebuild_rows() {
       continue;
     }
     promised_[old.partition] = old.applied;
-    auto log = std::make_shared<Log>();
-    log->row = row;
-    begin_log(*log);
-    e_.catalog.add_log(log);
+    e_.catalog.add_log(std::make_shared<Log>(std::move(row), LogOrigin::recovered));
   }
   TRY(write_meta(*txn, *meta));
   return txn->commit();
@@ -636,21 +597,14 @@ base::Status Replay::rebuild_rows() {
 base::Status Replay::settle() {
   for (auto& [partition, log] : e_.catalog.live()) {
     const auto it = promised_.find(partition);
-    if (it != promised_.end() && it->second.lsn > log->end.lsn) {
+    if (it != promised_.end() && it->second.lsn > log->end().lsn) {
       doubt(*log, UINT64_MAX);
-      log->end = log->durable = it->second;
-      if (log->quorum) {
-        e_.tails.drop_tail(*log);
-        log->quorum->empty = true;
-        log->quorum->visible = log->end;
-      }
+      e_.tails.drop_tail(*log);
+      log->skip_to(it->second);
     }
-    if (log->quorum) {
-      auto& q = *log->quorum;
-      q.commit = std::min(std::max(q.commit, std::exchange(q.recovered, {})), log->end.lsn);
+    if (log->quorum()) {
+      log->quorum()->finish_replay(*log->row().quorum);
       TRY(e_.tails.let_in(*log));
-      // Recovery may have read from further back than the next one has to.
-      q.dirty = q.dirty || !needs_of(log->row).empty();
     }
   }
   if (rebuild_) {
@@ -668,16 +622,22 @@ base::Status Replay::settle() {
   for (auto& [partition, log] : e_.catalog.live()) {
     TRY_ASSIGN(auto row, read_tenure(*txn, log->id()));
     if (!row) continue;  // its divide or merge is still to be applied: a parent's row says it
-    row->whole = log->row.whole;
+    row->whole = log->row().whole;
     // An incomplete log may have a record without the tombstone that deleted it.
-    if (rebuild_ && !row->whole && !log->quorum && e_.env.identity.format >= model::kHorizonFormat)
-      row->tombstone_state().unverified = log->row.tombstone_state().unverified = true;
+    if (rebuild_ && !row->whole && !log->quorum() && e_.env.identity.format >= model::kHorizonFormat) {
+      row->tombstone_state().unverified = true;
+      log->update_metadata([](TenureRow& live) { live.tombstone_state().unverified = true; });
+    }
     if (rebuild_) {
-      row->log_start = log->row.log_start;
-      row->applied = log->row.applied = log->quorum ? log->quorum->visible : log->end;
+      row->log_start = log->row().log_start;
+      log->index_rebuilt();
+      row->applied = log->row().applied;
     }
     // Only where all that is visible is applied: else it would say that what is in the overlay need not be read again.
-    if (log->quorum && rebuild_) row->quorum = log->row.quorum = e_.tails.quorum_row(*log);
+    if (log->quorum() && rebuild_) {
+      row->quorum = e_.tails.quorum_row(*log);
+      log->row_applied(*row->quorum);
+    }
     TRY(write_tenure(*txn, *row));
   }
   TRY(doubt_parents(*txn));
@@ -688,7 +648,7 @@ base::Status Replay::settle() {
 base::Status Replay::doubt_parents(WriteTxn& txn) {
   std::set<model::PartitionId> doubtful;
   for (const auto& [partition, log] : e_.catalog.live())
-    if (!log->row.whole) doubtful.insert(partition);
+    if (!log->row().whole) doubtful.insert(partition);
   const auto& reshapes = e_.memtable.pending().reshapes;
   for (auto reshape = reshapes.rbegin(); reshape != reshapes.rend(); ++reshape) {
     const auto made = made_by(*reshape);

@@ -16,23 +16,12 @@ namespace {
 
 constexpr uint32_t kRetryAfterMs = 10;
 
-base::Error later(std::string text) {
-  base::Error e(Code::unavailable, std::move(text));
-  e.retry_after_ms = kRetryAfterMs;
-  return e;
-}
+base::Error later(std::string text) { return retry_later(Code::unavailable, std::move(text), kRetryAfterMs); }
 
 base::Status check_inside(const TenureRow& row, std::string_view point) {
   if (!row.interval.contains(point) || point == row.interval.begin || point.empty())
     return base::fail(Code::invalid, "the split point is not inside the partition");
   return ok();
-}
-
-// The first place of the journal that either still needs; sequence 0: neither needs one.
-JournalPosition first_of(const JournalPosition& a, const JournalPosition& b) {
-  if (a.sequence == 0) return b;
-  if (b.sequence == 0) return a;
-  return std::min(a, b);
 }
 
 }  // namespace
@@ -47,13 +36,13 @@ base::Result<LogPoint> Reshaper::divide(const model::PartitionId& parent, const 
     return at;
   }
   if (health_.failed() || health_.closing()) return base::fail(Code::unavailable, "the store is closing");
-  if (log->quorum) return base::fail(Code::invalid, "splitting a quorum partition requires a split marker");
+  if (log->quorum()) return base::fail(Code::invalid, "splitting a quorum partition requires a split marker");
   if (catalog_.busy().contains(parent))
     return base::fail(later("another change to this partition is in progress; retry later"));
-  TRY(check_inside(log->row, point));
+  TRY(check_inside(log->row(), point));
   DivideNote note;
   note.attempt = attempt;
-  note.at = log->end;
+  note.at = log->end();
   note.point = std::string(point);
   return begin_divide(*log, std::move(note), low, high, std::move(done));
 }
@@ -68,10 +57,10 @@ base::Result<LogPoint> Reshaper::divide_at(const model::PartitionId& parent, con
     applier_.drain(std::move(done));
     return at;
   }
-  if (!log->quorum) return base::fail(Code::invalid, "a push table's log has no split or merge markers");
+  if (!log->quorum()) return base::fail(Code::invalid, "a push table's log has no split or merge markers");
   if (catalog_.busy().contains(parent))
     return base::fail(later("another change to this partition is in progress; retry later"));
-  TRY(check_inside(log->row, point));
+  TRY(check_inside(log->row(), point));
   for (const auto* child : {&low, &high})
     if (!child->assignment.none() && catalog_.find_log(child->partition) != nullptr)
       return base::fail(Code::exists, "a replica of a child partition already exists on this server");
@@ -97,11 +86,11 @@ base::Result<LogPoint> Reshaper::divided(const model::PartitionId& parent, const
 
 base::Result<LogPoint> Reshaper::begin_divide(const Log& log, DivideNote note, const ChildSpec& low,
                                               const ChildSpec& high, Done done) {
-  note.parent = log.row.partition;
-  note.assignment = log.row.assignment;
+  note.parent = log.row().partition;
+  note.assignment = log.row().assignment;
   note.low = {low.partition, low.region, low.assignment};
   note.high = {high.partition, high.region, high.assignment};
-  const auto region = log.row.region;
+  const auto region = log.row().region;
   divide_memory(note);  // and the parent's log is no more
   queue_.add_local(BlockKind::divide, note.parent, region, encode_note(note), std::move(done));
   checkpoints_.want_image();
@@ -112,36 +101,33 @@ base::Result<LogPoint> Reshaper::begin_divide(const Log& log, DivideNote note, c
 // committed stands behind it, and nothing is on its way. It may take some calls until that is so. That there is no such
 // block is said only of a log of which nothing is missing: another may have had it, and confirmed it.
 base::Status Reshaper::end_at(Log& log, const LogPoint& cut) {
-  auto& q = *log.quorum;
+  auto& q = *log.quorum();
   TRY_ASSIGN(const auto known, log_reader_.find_point(log, cut.lsn));
-  const bool whole = log.row.whole && !q.hole && !q.empty;
-  if (known != cut && !whole)
+  if (known != cut && !log.intact())
     return base::fail(Code::corrupt, "the log is damaged and may have lost the split or merge marker");
   if (known != cut) return base::fail(Code::not_found, "the log has no such block");
-  TRY(quorum_.commit_log(log.row.partition, cut.lsn));
-  if (q.visible.lsn < cut.lsn || q.visible.lsn < q.commit) {
-    if (!q.tail.empty() && (q.tail.front().damaged || before_of(q.tail.front().frame.header) != q.visible))
-      return base::fail(Code::corrupt, "the log is damaged before the split or merge marker");
+  TRY(quorum_.commit_log(log.row().partition, cut.lsn));
+  if (q.tail().visible().lsn < cut.lsn || q.tail().visible().lsn < q.commit()) {
+    if (q.tail().blocked()) return base::fail(Code::corrupt, "the log is damaged before the split or merge marker");
     return base::fail(later("the log is not yet visible up to the split or merge marker"));
   }
-  if (log.end.lsn > q.visible.lsn) TRY(quorum_.truncate_log(log.row.partition, LogPoint(q.visible), nullptr));
-  const bool quiet = log.durable == log.end && q.cutting.empty() && q.flying.empty() && q.sealing == 0 &&
-                     q.cut_off.empty() && q.repeated.empty();
-  if (!quiet) return base::fail(later("blocks after the split or merge marker are still being moved to the trash"));
+  if (log.end().lsn > q.tail().visible().lsn)
+    TRY(quorum_.truncate_log(log.row().partition, LogPoint(q.tail().visible()), nullptr));
+  if (!q.idle()) return base::fail(later("blocks after the split or merge marker are still being moved to the trash"));
   return ok();
 }
 
 // Behind the cut leaders' epochs may have begun, and that may be committed; nothing else can be.
 base::Result<DivideLog> Reshaper::log_at(Log& log, const LogPoint& cut) {
-  const auto& q = *log.quorum;
-  auto epochs = q.epochs;
+  const auto& q = *log.quorum();
+  auto epochs = q.history().epochs();
   epochs.cut(cut.lsn);
-  DivideLog at{epochs.starts(), q.log_time_ms, journal_.head().sequence, q.fence};
-  if (q.visible.lsn <= cut.lsn) return at;
+  DivideLog at{epochs.starts(), q.tail().log_time_ms(), journal_.head().sequence, q.fence()};
+  if (q.tail().visible().lsn <= cut.lsn) return at;
   Lsn next = cut.lsn.next();
   const auto place = log_reader_.place_of(log, next);
   // The log ends in this cut, so that there is nothing else behind it; of log time it makes a moment's difference.
-  const auto open = q.cuts.open();
+  const auto open = q.history().markers().open();
   if (!place && place.error().code == Code::not_found && open && open->at == cut) return at;
   if (!place) return base::fail(place.error());
   TRY(log_reader_.walk(log, next, *place, false, [&](const Frame& f, std::string_view) -> base::Result<bool> {
@@ -151,32 +137,28 @@ base::Result<DivideLog> Reshaper::log_at(Log& log, const LogPoint& cut) {
       return base::fail(Code::faulted, "the log has committed blocks after the split or merge marker");
     at.log_time_ms -= h.elapsed_ms;
     next = h.last().next();
-    return next <= q.visible.lsn;
+    return next <= q.tail().visible().lsn;
   }));
-  if (next <= q.visible.lsn) return base::fail(Code::corrupt, "the log is damaged after the split or merge marker");
+  if (next <= q.tail().visible().lsn)
+    return base::fail(Code::corrupt, "the log is damaged after the split or merge marker");
   base::log(base::Level::notice, "epochs-behind-cut",
-            {{"partition", model::to_string(log.row.partition)},
+            {{"partition", model::to_string(log.row().partition)},
              {"cut_lsn", cut.lsn.value},
-             {"lsns", q.visible.lsn.value - cut.lsn.value}});
+             {"lsns", q.tail().visible().lsn.value - cut.lsn.value}});
   return at;
 }
 
 void Reshaper::divide_memory(const DivideNote& note) {
   const auto log = catalog_.live().at(note.parent);
-  log->open = false;
+  log->close();
   // The index may come as far as it before it has the divide.
-  if (log->quorum && log->quorum->dirty) memtable_.note_row(note.parent, tails_.quorum_row(*log));
-  auto rows = divide_rows(log->row, note, env_.epoch);
+  if (log->quorum() && log->quorum()->dirty()) memtable_.note_row(note.parent, tails_.quorum_row(*log));
+  auto rows = divide_rows(log->row(), note, env_.epoch);
   tails_.drop_tail(*log);
   catalog_.put_other(std::move(rows.parent));
   for (auto* row : {&rows.low, &rows.high}) {
     if (!*row) continue;
-    auto child = std::make_shared<Log>();
-    child->row = std::move(**row);
-    child->end = note.at;
-    child->durable = log->durable;
-    child->indexed = false;
-    if (log->quorum) begin_child_log(*log, *child);
+    const auto child = std::make_shared<Log>(std::move(**row), *log);
     // The parent's positions carry over: what its targets need of it, they need of the child.
     if (const auto it = segments_.needed_from().find({note.parent, note.assignment});
         it != segments_.needed_from().end())
@@ -184,18 +166,6 @@ void Reshaper::divide_memory(const DivideNote& note) {
     catalog_.add_log(child);
   }
   catalog_.count_quorum_logs();
-}
-
-void Reshaper::begin_child_log(const Log& parent, Log& child) const {
-  begin_log(child);
-  auto& q = *child.quorum;
-  q.learned = true;  // there is nothing older
-  q.filled = parent.quorum->filled;
-  q.empty = parent.quorum->empty;
-  q.last_block = parent.quorum->last_block;
-  // Until the index has the divide, recovery needs what it needed for the parent.
-  child.row.quorum->set_from(parent.row.quorum->from());
-  child.row.quorum->set_cut(parent.row.quorum->cut());
 }
 
 // What must hold of both before anything is done to either.
@@ -206,14 +176,11 @@ base::Status Reshaper::can_merge(const MergeSpec& spec) const {
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
   if (health_.closing()) return base::fail(Code::unavailable, "the store is closing");
   if (catalog_.busy().contains(spec.low) || catalog_.busy().contains(spec.high) ||
-      catalog_.busy().contains(spec.target.partition)) {
-    base::Error e(Code::unavailable, "another change to these partitions is in progress; retry later");
-    e.retry_after_ms = kRetryAfterMs;
-    return base::fail(std::move(e));
-  }
-  const auto& a = low->row.interval;
-  const auto& b = high->row.interval;
-  if (low->row.table != high->row.table || a.end.empty() || a.end != b.begin)
+      catalog_.busy().contains(spec.target.partition))
+    return base::fail(later("another change to these partitions is in progress; retry later"));
+  const auto& a = low->row().interval;
+  const auto& b = high->row().interval;
+  if (low->row().table != high->row().table || a.end.empty() || a.end != b.begin)
     return base::fail(Code::invalid, "the partitions are not adjacent");
   if (spec.target.assignment.none() || spec.target.partition.none())
     return base::fail(Code::invalid, "a merge needs a target");
@@ -233,11 +200,11 @@ base::Result<LogPoint> Reshaper::merge_ends(const model::PartitionId& low, const
   TRY(can_merge(spec));
   const Log& a = *catalog_.find_log(low);
   const Log& b = *catalog_.find_log(high);
-  if (a.quorum || b.quorum) return base::fail(Code::invalid, "merging quorum partitions requires merge markers");
+  if (a.quorum() || b.quorum()) return base::fail(Code::invalid, "merging quorum partitions requires merge markers");
   MergeNote note;
   note.attempt = attempt;
-  note.low.at = a.end;
-  note.high.at = b.end;
+  note.low.at = a.end();
+  note.high.at = b.end();
   return begin_merge(std::move(note), spec, std::move(done));
 }
 
@@ -250,7 +217,8 @@ base::Result<LogPoint> Reshaper::merge_at(const MergeSpec& spec, Done done) {
   TRY(can_merge(spec));
   Log& low = *catalog_.find_log(spec.low);
   Log& high = *catalog_.find_log(spec.high);
-  if (!low.quorum || !high.quorum) return base::fail(Code::invalid, "a push table's log has no split or merge markers");
+  if (!low.quorum() || !high.quorum())
+    return base::fail(Code::invalid, "a push table's log has no split or merge markers");
   TRY(queue_.can_add_local(low));
   TRY(queue_.can_add_local(high));
   const auto low_ends = end_at(low, spec.low_cut);  // both begin at once what takes a while
@@ -293,13 +261,13 @@ base::Result<LogPoint> Reshaper::merged(const MergeSpec& spec, bool cuts) const 
 base::Result<LogPoint> Reshaper::begin_merge(MergeNote note, const MergeSpec& spec, Done done) {
   const Log& low = *catalog_.find_log(spec.low);
   const Log& high = *catalog_.find_log(spec.high);
-  note.low.partition = low.row.partition;
-  note.low.assignment = low.row.assignment;
-  note.high.partition = high.row.partition;
-  note.high.assignment = high.row.assignment;
+  note.low.partition = low.row().partition;
+  note.low.assignment = low.row().assignment;
+  note.high.partition = high.row().partition;
+  note.high.assignment = high.row().assignment;
   note.target = {spec.target.partition, spec.target.region, spec.target.assignment};
   note.begins = journal_.head().sequence;
-  const auto region = low.row.region;
+  const auto region = low.row().region;
   merge_memory(note);  // and the logs of both are no more
   queue_.add_local(BlockKind::merge, note.low.partition, region, encode_note(note), std::move(done));
   checkpoints_.want_image();
@@ -309,16 +277,12 @@ base::Result<LogPoint> Reshaper::begin_merge(MergeNote note, const MergeSpec& sp
 void Reshaper::merge_memory(const MergeNote& note) {
   const auto low = catalog_.live().at(note.low.partition), high = catalog_.live().at(note.high.partition);
   for (const auto& log : {low, high}) {
-    log->open = false;
+    log->close();
     // The index may come as far as it before it has the merge.
-    if (log->quorum && log->quorum->dirty) memtable_.note_row(log->row.partition, tails_.quorum_row(*log));
+    if (log->quorum() && log->quorum()->dirty()) memtable_.note_row(log->row().partition, tails_.quorum_row(*log));
   }
-  auto rows = merge_rows(low->row, high->row, note, env_.epoch);
-  auto target = std::make_shared<Log>();
-  target->row = std::move(rows.target);
-  target->end = note.start();  // durable, when the merge is
-  target->indexed = false;
-  if (target->row.quorum) begin_target_log(*low, *high, *target);
+  auto rows = merge_rows(low->row(), high->row(), note, env_.epoch);
+  const auto target = std::make_shared<Log>(std::move(rows.target), *low, *high);
   // What the targets of either need of its log is needed of this one's ancestors.
   const auto low_needed = segments_.needed_from().find(low->id()),
              high_needed = segments_.needed_from().find(high->id());
@@ -329,18 +293,6 @@ void Reshaper::merge_memory(const MergeNote& note) {
   catalog_.put_other(std::move(rows.high));
   catalog_.add_log(target);
   catalog_.count_quorum_logs();
-}
-
-void Reshaper::begin_target_log(const Log& low, const Log& high, Log& target) const {
-  begin_log(target);
-  auto& q = *target.quorum;
-  q.learned = true;  // there is nothing older
-  q.filled = low.quorum->filled || high.quorum->filled;
-  q.empty = low.quorum->empty || high.quorum->empty;
-  q.last_block = std::max(low.quorum->last_block, high.quorum->last_block);
-  // Until the index has the merge, recovery needs what it needed for the two.
-  target.row.quorum->set_from(first_of(low.row.quorum->from(), high.row.quorum->from()));
-  target.row.quorum->set_cut(first_of(low.row.quorum->cut(), high.row.quorum->cut()));
 }
 
 }  // namespace cantle::store

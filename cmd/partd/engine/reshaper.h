@@ -52,11 +52,9 @@ class Reshaper {
                                              const ChildSpec& high, Done done);
   base::Status end_at(Log& log, const model::LogPoint& cut);
   base::Result<DivideLog> log_at(Log& log, const model::LogPoint& cut);
-  void begin_child_log(const Log& parent, Log& child) const;
   base::Status can_merge(const MergeSpec& spec) const;
   base::Result<model::LogPoint> merged(const MergeSpec& spec, bool cuts) const;
   base::Result<model::LogPoint> begin_merge(MergeNote note, const MergeSpec& spec, Done done);
-  void begin_target_log(const Log& low, const Log& high, Log& target) const;
 
   const Environment& env_;
   Catalog& catalog_;

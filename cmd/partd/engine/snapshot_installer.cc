@@ -17,14 +17,6 @@ using model::QuorumSnapshotPart;
 
 namespace {
 
-constexpr uint32_t kRetryAfterMs = 50;
-
-base::Error later(Code code, std::string text) {
-  base::Error e(code, std::move(text));
-  e.retry_after_ms = kRetryAfterMs;
-  return e;
-}
-
 // The log that goes on at the snapshot's point begins with what the part says of it.
 base::Status check_beginning(const QuorumSnapshotPart& part) {
   const auto& epochs = part.epochs;
@@ -47,18 +39,20 @@ base::Status check_beginning(const QuorumSnapshotPart& part) {
 
 base::Status SnapshotInstaller::refill(const model::PartitionId& partition, QuorumSnapshotPart part, Done done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
-  if (health_.failed() || health_.closing() || !log->open)
+  if (health_.failed() || health_.closing() || !log->open())
     return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());
   if (part.place.snapshot == 0 || part.at.lsn.value == 0)
     return base::fail(Code::invalid, "snapshot chunk has no snapshot number or log position");
-  TRY_ASSIGN(const auto info, wire::check_quorum_records(part.records, log->row.interval));
+  TRY_ASSIGN(const auto info, wire::check_quorum_records(part.records, log->row().interval));
   if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   for (const auto& row : part.series) TRY(decode_series_row(row.window));
-  const auto& known = log->row.refill;
+  const auto& known = log->row().refill;
   const bool begins = !known || known->place.snapshot != part.place.snapshot;
   if (begins) TRY(check_beginning(part));
-  if (!log->indexed) return base::fail(later(Code::unavailable, "the replica is not in the index yet; retry later"));
+  if (!log->indexed())
+    return base::fail(
+        retry_later(Code::unavailable, "the replica is not in the index yet; retry later", kSnapshotRetryMs));
   struct Result {
     TenureRow row;
     std::map<model::ExtentId, ExtentRow> extents;
@@ -121,7 +115,7 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
   auto stored = [this, id = log->id(), result, shared, done = std::move(done)](const base::Status& s) {
     if (s) {
       CRASH_POINT("snapshot.part_durable");
-      if (TenureRow* row = catalog_.find_row(id)) row->refill = result->row.refill;
+      catalog_.update_metadata(id, [&](TenureRow& row) { row.refill = result->row.refill; });
       catalog_.update_extents(result->extents);
       wire::RecordReader in(shared->records);
       for (model::RecordView r; in.next(r);)
@@ -138,17 +132,19 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
 base::Status SnapshotInstaller::install(const model::PartitionId& partition, Done done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(queue_.can_add_local(*log));
-  auto& q = *log->quorum;
-  if (!log->row.refill || !log->row.refill->place.all) return base::fail(Code::invalid, "the snapshot is not complete");
-  const auto& at = log->row.refill->at;
-  const bool further = model::token_of(at) < model::token_of(log->end) || at.lsn < q.commit;
+  auto& q = *log->quorum();
+  if (!log->row().refill || !log->row().refill->place.all)
+    return base::fail(Code::invalid, "the snapshot is not complete");
+  const auto& at = log->row().refill->at;
+  const bool further = model::token_of(at) < model::token_of(log->end()) || at.lsn < q.commit();
   if (further) return base::fail(Code::conflict, "the log extends past the snapshot");
-  if (catalog_.busy().contains(partition) || !q.cut_off.empty())
-    return base::fail(later(Code::unavailable, "another change to this partition is in progress; retry later"));
+  if (catalog_.busy().contains(partition) || !q.trash().empty())
+    return base::fail(retry_later(Code::unavailable, "another change to this partition is in progress; retry later",
+                                  kSnapshotRetryMs));
   catalog_.mark_busy(partition);
-  q.closed = true;
+  log->begin_install();
   done = [this, partition, done = catalog_.unbusy(partition, std::move(done))](const base::Status& s) {
-    if (Log* there = catalog_.find_log(partition); there != nullptr && there->quorum) there->quorum->closed = false;
+    if (Log* there = catalog_.find_log(partition)) there->end_install();
     done(s);
   };
   applier_.drain([this, log = catalog_.live().at(partition), done = std::move(done)](const base::Status& s) {
@@ -163,8 +159,8 @@ void SnapshotInstaller::install_now(const std::shared_ptr<Log>& log, Done done) 
   auto row = std::make_shared<TenureRow>();
   auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
   index_writer_.group_txn(
-      [id = log->id(), row, changed, begins = journal_.head().sequence, promised = log->quorum->promised,
-       highest = log->quorum->highest](WriteTxn& txn) -> base::Status {
+      [id = log->id(), row, changed, begins = journal_.head().sequence, promised = log->quorum()->promise().promised(),
+       highest = log->quorum()->promise().highest()](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, id));
         if (!found || !found->quorum || !found->refill)
           return base::fail(Code::not_found, "no such replica on this server");
@@ -211,41 +207,20 @@ void SnapshotInstaller::install_now(const std::shared_ptr<Log>& log, Done done) 
 
 // The same Log stays: seals that are on their way are its.
 void SnapshotInstaller::installed(Log& log, const TenureRow& row) {
-  auto& q = *log.quorum;
-  std::vector<TailBlock> left;
-  for (auto& block : q.tail)
-    if (!block.damaged && !block.mended) left.push_back(std::move(block));
+  auto left = tails_.drop_tail(log);
   base::log(base::Level::notice, "rebuilt",
             {{"partition", model::to_string(row.partition)},
-             {"ended_at_lsn", log.end.lsn.value},
+             {"ended_at_lsn", log.end().lsn.value},
              {"lsn", row.applied.lsn.value},
              {"blocks_put_aside", left.size()}});
-  tails_.drop_tail(log);
-  q.bytes = 0;
-  q.flying.clear();
-  log.row = row;
-  log.end = log.durable = row.applied;
-  q.index = {};
-  q.learned = true;
-  q.epochs = EpochTable(row.quorum->epochs);
-  q.cuts = model::CutTable(row.quorum->cuts);
-  q.highest = row.quorum->highest;
-  q.commit = row.applied.lsn;
-  q.recovered = {};
-  q.visible = row.applied;
-  q.log_time_ms = row.quorum->log_time_ms;
-  q.fence = row.quorum->fence;
-  q.begins = row.quorum->begins;
-  q.hole = q.empty = false;
-  q.dirty = true;
+  log.install(row);
   deduplication_.want_sweep();  // the old extent's
   Frame frame;
-  frame.at.sequence = q.begins;
+  frame.at.sequence = row.quorum->begins;
   frame.header.leader_ms = env_.clock.wall_ms();
   frame.header.prev_lsn = row.applied.lsn;
-  for (auto& block : left) block.held = false;
   log_trash_.put_aside(log, frame, std::move(left));
-  tails_.confirm_repeated(log);
+  log.quorum()->answer_duplicates();
 }
 
 }  // namespace cantle::store

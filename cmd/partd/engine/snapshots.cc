@@ -15,17 +15,10 @@ using model::SnapshotPlace;
 
 namespace {
 
-constexpr uint32_t kRetryAfterMs = 50;
 constexpr uint64_t kLastPartsKept = 32;  // for requests whose answer was lost
 constexpr unsigned kNumberBits = 24;     // of a life's snapshots
 // Numbers also differ between servers, so that a transfer never continues in another server's snapshot.
 constexpr unsigned kServerShift = 48;
-
-base::Error later(Code code, std::string text) {
-  base::Error e(code, std::move(text));
-  e.retry_after_ms = kRetryAfterMs;
-  return e;
-}
 
 base::Status read_records(const OpenSnapshot& from, SnapshotPlace& place, size_t bytes, QuorumSnapshotPart& part) {
   ScanRange range;
@@ -103,20 +96,22 @@ base::Status read_windows(const OpenSnapshot& from, SnapshotPlace& place, size_t
 // All that a row says of a log, and the records and series that go with it, are of one transaction of the index.
 base::Result<OpenSnapshot> Snapshots::open_snapshot(const model::PartitionId& partition) {
   TRY_ASSIGN(const Log* log, catalog_.quorum_log_of(partition));
-  if (!log->row.whole || log->quorum->hole || log->quorum->empty)
-    return base::fail(Code::corrupt, "this replica is damaged or incomplete");
+  if (!log->intact()) return base::fail(Code::corrupt, "this replica is damaged or incomplete");
   const auto open =
       std::count_if(snapshots_.begin(), snapshots_.end(), [](const auto& o) { return o.second.reader != nullptr; });
   if (static_cast<size_t>(open) >= kSnapshotsMax)
-    return base::fail(later(Code::overloaded, "too many snapshot transfers from this server (limit " +
-                                                  std::to_string(kSnapshotsMax) + "); retry later"));
+    return base::fail(retry_later(
+        Code::overloaded,
+        "too many snapshot transfers from this server (limit " + std::to_string(kSnapshotsMax) + "); retry later",
+        kSnapshotRetryMs));
   OpenSnapshot s;
   s.index = catalog_.index();
   s.reader = catalog_.index()->reader();
   TRY(s.reader->renew());
   TRY_ASSIGN(const auto row, read_tenure(*s.reader, log->id()));
   if (!row || !row->quorum || row->state != RowState::live)
-    return base::fail(later(Code::overloaded, "the replica is not in the index yet; retry later"));
+    return base::fail(
+        retry_later(Code::overloaded, "the replica is not in the index yet; retry later", kSnapshotRetryMs));
   TRY_ASSIGN(const auto meta, read_meta(*s.reader));
   CHECK(meta);
   s.partition = partition;
@@ -124,12 +119,9 @@ base::Result<OpenSnapshot> Snapshots::open_snapshot(const model::PartitionId& pa
   s.at = row->applied;
   // Who leads with it is parked where this log is (S43). Were it refused until that is over, a leader whose cut a lost
   // disk had confirmed would wait for a majority that waits for it.
-  auto cuts = model::CutTable(row->quorum->cuts);
-  cuts.truncate(s.at.lsn);
-  s.cuts = cuts.marks();
-  auto epochs = EpochTable(row->quorum->epochs);
-  epochs.cut(row->applied.lsn);
-  s.epochs = epochs.starts();
+  const LogHistory history(*row);
+  s.cuts = history.markers().marks();
+  s.epochs = history.epochs().starts();
   s.log_time_ms = row->quorum->log_time_ms;
   s.fence = row->quorum->fence;
   const auto own = series_key(*row, 0);
@@ -156,7 +148,8 @@ base::Result<std::pair<uint64_t, OpenSnapshot*>> Snapshots::find_snapshot(const 
   if (it == snapshots_.end() || it->second.reader == nullptr || it->second.partition != partition)
     return base::fail(Code::not_found, "the snapshot is no longer available; start a new transfer");
   if (it->second.reading)
-    return base::fail(later(Code::overloaded, "another chunk of this snapshot is being read; retry later"));
+    return base::fail(
+        retry_later(Code::overloaded, "another chunk of this snapshot is being read; retry later", kSnapshotRetryMs));
   return std::pair(number, &it->second);
 }
 
@@ -165,11 +158,13 @@ void Snapshots::read_snapshot(const model::PartitionId& partition, const Snapsho
   if (const auto it = snapshots_.find(place.snapshot);
       it != snapshots_.end() && it->second.last && it->second.last->first == place) {
     it->second.asked = env_.clock.now();
-    return env_.executor.defer(env_.guarded([done = std::move(done), part = it->second.last->second] { done(part); }));
+    return env_.executor.defer(
+        env_.lifetime.guard([done = std::move(done), part = it->second.last->second] { done(part); }));
   }
   auto found = find_snapshot(partition, place.snapshot);
   if (!found)
-    return env_.executor.defer(env_.guarded([done = std::move(done), e = found.error()] { done(base::fail(e)); }));
+    return env_.executor.defer(
+        env_.lifetime.guard([done = std::move(done), e = found.error()] { done(base::fail(e)); }));
   const uint64_t number = found->first;
   auto* snapshot = found->second;
   snapshot->asked = env_.clock.now();
@@ -203,7 +198,7 @@ void Snapshots::read_snapshot(const model::PartitionId& partition, const Snapsho
       work->status = read_windows(work->from, p.place, most, p);
   };
   env_.executor.run(Lane::read, std::move(task),
-                    env_.guarded([this, work, number, asked = place, done = std::move(done)] {
+                    env_.lifetime.guard([this, work, number, asked = place, done = std::move(done)] {
                       work->from.reader.reset();
                       if (const auto it = snapshots_.find(number); it != snapshots_.end()) {
                         it->second.reading = false;

@@ -31,7 +31,7 @@ void Superblock::fail_damaged(const base::Error& error) {
   if (checkpointing_) root.generation++;  // the one under way comes first
   env_.executor.run(
       Lane::background, [root, &disk = env_.disk] { (void)write_root(disk, root); },
-      env_.guarded([this, error] { health_.fail(error); }));
+      env_.lifetime.guard([this, error] { health_.fail(error); }));
 }
 
 }  // namespace cantle::store

@@ -61,7 +61,7 @@ base::Status Tenures::create(const TenureSpec& spec, Done done) {
       create_now(spec, std::move(done));
     return ok();
   }
-  old->open = false;
+  old->close();
   applier_.drain([this, spec, old_id = old->id(), done = std::move(done)](const base::Status& s) {
     if (!s) return done(s);
     change_state(old_id, RowState::aside, [this, spec, done](const base::Status& set) {
@@ -95,7 +95,7 @@ void Tenures::create_now(const TenureSpec& spec, Done done) {
   }
   creating_.emplace_back(std::move(row), std::move(done));
   if (creating_.size() > 1) return;
-  env_.executor.defer(env_.guarded([this] { create_all(); }));
+  env_.executor.defer(env_.lifetime.guard([this] { create_all(); }));
 }
 
 // Those that a map brings, thousands perhaps, in one transaction and one image.
@@ -121,11 +121,7 @@ void Tenures::create_all() {
         };
         if (!s) return tell(s);
         for (const auto& [row, done] : *all) {
-          auto log = std::make_shared<Log>();
-          log->row = *row;
-          begin_log(*log);
-          if (log->quorum) log->quorum->learned = true;  // there is nothing older
-          catalog_.add_log(log);
+          catalog_.add_log(std::make_shared<Log>(*row, LogOrigin::created));
           catalog_.update_extent(row->parts[0].extent, {{{row->interval, row->partition, row->assignment, "", {}}}});
         }
         catalog_.count_quorum_logs();
@@ -164,12 +160,9 @@ void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
           // A copy that was set aside no longer counts in any majority: what it had and nobody committed here, the
           // leader sends again.
           row->log_start = row->applied;
-          auto epochs = EpochTable(row->quorum->epochs);
-          epochs.cut(row->applied.lsn);
-          row->quorum->epochs = epochs.starts();
-          auto cuts = model::CutTable(row->quorum->cuts);
-          cuts.truncate(row->applied.lsn);
-          row->quorum->cuts = cuts.marks();
+          const LogHistory history(*row);
+          row->quorum->epochs = history.epochs().starts();
+          row->quorum->cuts = history.markers().marks();
           row->quorum->commit = row->applied.lsn;
           row->quorum->begins = begins;
           row->quorum->set_from({});
@@ -187,21 +180,10 @@ void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
           checkpoints_.expect_snapshot({row->partition, row->assignment});
         segments_.forget_needed(from);
         catalog_.reassign_pieces(from, *row);
-        auto log = std::make_shared<Log>();
-        log->row = *row;
-        begin_log(*log);
+        const auto log = std::make_shared<Log>(*row, LogOrigin::created);
         catalog_.add_log(log);
-        if (log->quorum) {  // the journal says it too: there its blocks go on behind those that are not counted
-          log->quorum->learned = true;
-          log->quorum->cutting.push_back(log->end);
-          model::BlockHeader h;
-          h.kind = model::BlockKind::truncate;
-          h.epoch = env_.epoch;
-          h.prev_epoch = log->end.epoch;
-          h.prev_lsn = log->end.lsn;
-          h.prev_crc = log->end.crc;
-          queue_.add_quorum_local(log, h, nullptr);
-        }
+        // The journal may still hold uncommitted blocks of the old replica.
+        if (log->quorum()) queue_.add_truncate(log, log->end(), nullptr);
         catalog_.count_quorum_logs();
         checkpoints_.write_images_soon(done);
       });
@@ -254,8 +236,8 @@ base::Status Tenures::retag(const TenureId& from, const model::AssignmentId& to,
         [this, from, next, done](const base::Status& s) {
           if (!s) return done(s);
           if (Log* l = catalog_.find_log(from.partition)) {
-            l->row.assignment = next.assignment;
-            catalog_.reassign_pieces(from, l->row);
+            l->update_metadata([&](TenureRow& row) { row.assignment = next.assignment; });
+            catalog_.reassign_pieces(from, l->row());
           }
           if (const auto it = segments_.needed_from().find(from); it != segments_.needed_from().end()) {
             segments_.set_needed(next, it->second);
@@ -272,7 +254,7 @@ base::Status Tenures::set_aside(const TenureId& id, bool whole, Done done) {
   if (log == nullptr || log->id() != id) return no_tenure();
   if (catalog_.busy().contains(id.partition)) return busy_error();
   catalog_.mark_busy(id.partition);
-  log->open = false;
+  log->close();
   applier_.drain([this, id, whole, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
     change_state(id, RowState::aside, done, whole);
@@ -284,7 +266,7 @@ base::Status Tenures::drop(const TenureId& id, Done done) {
   if (catalog_.find_row(id) == nullptr) return no_tenure();
   if (catalog_.busy().contains(id.partition)) return busy_error();
   catalog_.mark_busy(id.partition);
-  if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) log->open = false;
+  if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) log->close();
   const auto to_trash = [this, id, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
     const auto dropped = [this, id, done](const base::Status& t) {
@@ -305,14 +287,14 @@ base::Status Tenures::drop(const TenureId& id, Done done) {
 base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done) {
   Log* log = catalog_.find_log(id.partition);
   if (log == nullptr || log->id() != id) return no_tenure();
-  if (health_.failed() || health_.closing() || !log->open)
+  if (health_.failed() || health_.closing() || !log->open())
     return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());
-  TRY_ASSIGN(const auto info, wire::check_records(chunk.records, log->row.interval));
+  TRY_ASSIGN(const auto info, wire::check_records(chunk.records, log->row().interval));
   if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   // It goes past the overlay: whatever is there may be older than this.
-  if (log->quorum)
-    log->quorum->filled = true;
+  if (log->quorum())
+    log->note_ingest();
   else
     catalog_.raise_highest(info.highest);
   readers_.begin_ingest();
@@ -321,7 +303,7 @@ base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done)
     if (done) done(s);
   };
   auto shared = std::make_shared<Engine::Chunk>(std::move(chunk));
-  if (log->indexed) {
+  if (log->indexed()) {
     ingest_now(id, std::move(shared), std::move(done));
     return ok();
   }
@@ -381,13 +363,13 @@ void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chun
   auto ingested = [this, id, result, done = std::move(done)](const base::Status& s) {
     bool first = false;
     if (s) {
-      if (TenureRow* row = catalog_.find_row(id)) {
-        first = result->row.hollow && !row->hollow && !checkpoints_.stop_expecting(id);
-        row->fill_snapshot = result->row.fill_snapshot;
-        row->fill_to = result->row.fill_to;
-        row->hollow = result->row.hollow;
-        row->fill_all = result->row.fill_all;
-      }
+      catalog_.update_metadata(id, [&](TenureRow& row) {
+        first = result->row.hollow && !row.hollow && !checkpoints_.stop_expecting(id);
+        row.fill_snapshot = result->row.fill_snapshot;
+        row.fill_to = result->row.fill_to;
+        row.hollow = result->row.hollow;
+        row.fill_all = result->row.fill_all;
+      });
       catalog_.update_extents(result->extents);
     }
     // A lost index is made again from the journal: that the journal does not have all of it must stand there first.
@@ -411,11 +393,12 @@ base::Status Tenures::mark_whole(const TenureId& id, Done done) {
           return write_tenure(txn, *row);
         },
         [this, id, healed, done](const base::Status& s) {
-          if (TenureRow* row = catalog_.find_row(id); s && row != nullptr) {
-            if (!row->whole) lost_places_++;
-            row->whole = true;
-            row->healed = healed;
-          }
+          if (s)
+            catalog_.update_metadata(id, [&](TenureRow& row) {
+              if (!row.whole) lost_places_++;
+              row.whole = true;
+              row.healed = healed;
+            });
           if (done) done(s);
         });
   });

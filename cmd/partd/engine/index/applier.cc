@@ -54,7 +54,7 @@ void Applier::run_apply() {
   auto result = std::make_shared<base::Result<bool>>(false);
   env_.executor.run(
       Lane::apply, [job = memtable_.job(), result] { *result = job->step(); },
-      env_.guarded([this, result] { applied_step(*result); }));
+      env_.lifetime.guard([this, result] { applied_step(*result); }));
 }
 
 void Applier::resume() {
@@ -78,7 +78,7 @@ void Applier::applied_step(const base::Result<bool>& result) {
   if (*result) {
     // The loop's readers must see the last commit before the overlay lets go of what it holds, and views handed out in
     // this turn must stay: so at its end.
-    env_.executor.defer(env_.guarded([this] { finish_apply(); }));
+    env_.executor.defer(env_.lifetime.guard([this] { finish_apply(); }));
     return;
   }
   // While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
@@ -128,7 +128,7 @@ bool Applier::has_unapplied(const model::PartitionId& partition) const {
 
 void Applier::drain(Done done, bool or_full) {
   drains_.push_back({queue_.added_n(), std::move(done), or_full});
-  env_.executor.defer(env_.guarded([this] {
+  env_.executor.defer(env_.lifetime.guard([this] {
     maybe_seal();
     check_drains();
     if (memtable_.job() && job_waits_ && !health_.index_full()) run_apply();

@@ -98,7 +98,7 @@ std::vector<Engine::Damage> IndexIntegrity::damaged() const {
   constexpr size_t kPrefix = sizeof(model::ExtentId::value);
   for (const auto& range : catalog_.index()->health().damaged)
     for (const auto& [partition, log] : catalog_.live())
-      for (const auto& part : log->row.parts)
+      for (const auto& part : log->row().parts)
         if (const auto keys = range.intersect(index_keys(part)); !keys.empty())
           out.push_back({partition, {keys.begin.substr(kPrefix), keys.end.substr(kPrefix)}});
   std::sort(out.begin(), out.end());
@@ -112,13 +112,13 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
   if (health_.read_only()) return base::fail(base::Code::read_only, health_.read_only_reason());
   wire::RecordReader in(records);
   for (model::RecordView r; in.next(r);) {
-    if (!log->row.interval.contains(r.key)) return base::fail(base::Code::invalid, "a key is outside the partition");
+    if (!log->row().interval.contains(r.key)) return base::fail(base::Code::invalid, "a key is outside the partition");
     if (r.op > model::Op::none) return base::fail(base::Code::invalid, "a record is neither a put nor a delete");
-    if (!log->quorum) catalog_.raise_highest(r.version);
+    if (!log->quorum()) catalog_.raise_highest(r.version);
   }
   TRY(in.status());
   const auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
-  auto task = [parts = log->row.parts, interval, records = std::move(records), changed,
+  auto task = [parts = log->row().parts, interval, records = std::move(records), changed,
                highest = catalog_.highest()](WriteTxn& txn) -> base::Status {
     for (const auto& part : parts) {
       auto& extent = (*changed)[part.extent];
@@ -136,7 +136,7 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
   index_writer_.index_txn(std::move(task), [this, changed, done = std::move(done)](const base::Status& s) {
     if (s) catalog_.update_extents(*changed);
     // Reads in this loop iteration may still use a snapshot from before the commit.
-    env_.executor.defer(env_.guarded([this, done, s] {
+    env_.executor.defer(env_.lifetime.guard([this, done, s] {
       readers_.end_ingest();
       if (done) done(s);
     }));

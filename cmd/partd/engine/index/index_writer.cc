@@ -15,7 +15,7 @@ void IndexWriter::group_txn(const TxnGroup::Task& task, Done done, size_t bytes)
   group->tasks.add(task, bytes);
   group->done.push_back(std::move(done));
   env_.executor.run(
-      Lane::apply, [index = catalog_.index(), group] { group->tasks.run(*index); }, env_.guarded([this, group] {
+      Lane::apply, [index = catalog_.index(), group] { group->tasks.run(*index); }, env_.lifetime.guard([this, group] {
         const auto all = std::move(group->done);
         for (size_t i = 0; i < all.size(); i++) txn_ended(group->tasks.result(i), all[i]);
       }));

@@ -24,26 +24,20 @@ void Memtable::take_durable(const Frame& frame, std::string_view payload, Log* l
     CHECK(note);  // its checksum is right, so we wrote it
     begin_pending(frame.at);
     for (const auto& child : {note->low.partition, note->high.partition})
-      if (Log* c = catalog_.find_log(child)) {
-        if (c->durable.lsn < note->at.lsn) c->durable = note->at;
-        if (c->quorum) c->quorum->dirty = true;
-      }
+      if (Log* c = catalog_.find_log(child)) c->reshape_durable(note->at);
     pending_.reshapes.emplace_back(std::move(*note));
   }
   if (h.kind == BlockKind::merge) {
     auto note = decode_merge_note(payload);
     CHECK(note);
     begin_pending(frame.at);
-    if (Log* target = catalog_.find_log(note->target.partition)) {
-      if (target->durable.lsn < note->start().lsn) target->durable = note->start();
-      if (target->quorum) target->quorum->dirty = true;
-    }
+    if (Log* target = catalog_.find_log(note->target.partition)) target->reshape_durable(note->start());
     pending_.reshapes.emplace_back(std::move(*note));
   }
   if (h.kind != BlockKind::data || log == nullptr) return;
-  log->durable = point_of(h);
+  log->block_durable(h);
   begin_pending(frame.at);
-  pending_.points[h.partition] = {log->durable};
+  pending_.points[h.partition] = {point_of(h)};
   const PayloadPlace place{file, frame.at.offset + kFrameAndHeader, payload.data()};
   segments_.hold_file(frame.at.segment, file);
   put_records(*log, payload, &place);
@@ -52,7 +46,7 @@ void Memtable::take_durable(const Frame& frame, std::string_view payload, Log* l
 
 void Memtable::note_visible(const Log& log) {
   begin_pending(pending_.upto);
-  pending_.points[log.row.partition] = {log.quorum->visible, log.quorum->begins};
+  pending_.points[log.row().partition] = {log.quorum()->tail().visible(), log.quorum()->begins()};
 }
 
 void Memtable::begin_pending(const JournalPosition& from) {
@@ -67,37 +61,36 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
   Deletes* deletes = nullptr;
   for (model::RecordView r; in.next(r);) {
     if (part == nullptr || !part->interval.contains(r.key)) {
-      const auto it = std::find_if(log.row.parts.begin(), log.row.parts.end(),
+      const auto it = std::find_if(log.row().parts.begin(), log.row().parts.end(),
                                    [&](const Part& p) { return p.interval.contains(r.key); });
-      if (it == log.row.parts.end()) continue;  // of a divided parent: what lies elsewhere now
+      if (it == log.row().parts.end()) continue;  // of a divided parent: what lies elsewhere now
       part = &*it;
     }
     // A quorum table's come in the order of their versions, which are of another kind than the clocks'.
-    const bool newest = log.quorum ? !log.quorum->filled && !log.row.hollow : r.version > catalog_.highest();
-    if (newest && !log.quorum) catalog_.raise_highest(r.version);
+    const bool newest = log.quorum() ? !log.has_snapshot_records() : r.version > catalog_.highest();
+    if (newest && !log.quorum()) catalog_.raise_highest(r.version);
     const auto* left = r.value.size() >= env_.config.spill_value && crowded() ? place : nullptr;
     if (model::changes_record(r.op)) {
       overlay_.put(part->extent, r, newest, left);
       cache_.erase(part->extent, r.key);
       if (r.op == model::Op::del) {
-        if (deletes == nullptr) deletes = &deletes_[log.row.partition];
+        if (deletes == nullptr) deletes = &deletes_[log.row().partition];
         deletes->count++;
         deletes->key = r.key;
       } else {
         runs_.put(part->extent, r.key);
       }
     }
-    if (log.quorum && model::is_txn_record(r.op)) note_txn(part->extent, r);
-    if (log.quorum && r.op == model::Op::fence)
-      log.quorum->fence = std::max(log.quorum->fence.value_or(0), model::fence_of(r.value));
-    if (log.quorum && r.client != 0) note_series(log, r, time_ms);
+    if (log.quorum() && model::is_txn_record(r.op)) note_txn(part->extent, r);
+    if (log.quorum() && r.op == model::Op::fence) log.quorum()->raise_fence(model::fence_of(r.value));
+    if (log.quorum() && r.client != 0) note_series(log, r, time_ms);
   }
 }
 
 void Memtable::note_series(const Log& log, const model::RecordView& record, uint64_t time_ms) {
   const auto outcome = model::outcome_of(record);
   CHECK(outcome);  // looked at when the block was built or taken
-  pending_.series.add(series_key(log.row, record.client), {record.series, *outcome, time_ms});
+  pending_.series.add(series_key(log.row(), record.client), {record.series, *outcome, time_ms});
 }
 
 // Most entries are removed again before the next flush, and then never reach the index.

@@ -22,13 +22,13 @@ void PageLoader::add(const model::PartitionId& partition, std::span<const std::s
                      std::function<void()> done) {
   if (const Log* log = catalog_.find_log(partition))
     for (const auto key : keys)
-      for (const auto& part : log->row.parts)
+      for (const auto& part : log->row().parts)
         if (key.size() <= model::kRoutingKeyMax && part.interval.contains(key))
           next_.records.emplace_back(part.extent, key);
   loaded_ += keys.size();
   next_.done.push_back(std::move(done));
   if (next_.records.size() >= kLoadBatchKeys) return start_next();
-  if (next_.done.size() == 1) env_.executor.defer(env_.guarded([this] { start_next(); }));
+  if (next_.done.size() == 1) env_.executor.defer(env_.lifetime.guard([this] { start_next(); }));
 }
 
 // Errors are left to the read that follows on the loop.
@@ -64,7 +64,7 @@ void PageLoader::start(const std::shared_ptr<Batch>& batch) {
     const auto task = [batch, reader] {
       if (reader) batch->read(*reader);
     };
-    env_.executor.run(Lane::read, task, env_.guarded([this, batch, reader] {
+    env_.executor.run(Lane::read, task, env_.lifetime.guard([this, batch, reader] {
       if (reader) readers_.give_back(reader);
       finish(batch);
     }));

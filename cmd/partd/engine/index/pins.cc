@@ -81,11 +81,11 @@ base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<mode
   all.bytes_max = SIZE_MAX;
   std::vector<Engine::Pin> pins;
   for (const auto* log : logs) {
-    auto plan = plan_scan(log->row.parts, all);
+    auto plan = plan_scan(log->row().parts, all);
     collect(plan, memtable_.overlay());
     pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(
         Engine::Pin::State{shared, std::move(plan.parts), std::move(plan.overlay), std::move(plan.held),
-                           log->row.interval, log->seen()})));
+                           log->row().interval, log->seen()})));
   }
   return pins;
 }
@@ -101,7 +101,7 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
   work->state = pin.state_;
   auto& state = *pin.state_;
   if (std::exchange(state.shared->reading, true))
-    return env_.executor.defer(env_.guarded([done = std::move(done)] {
+    return env_.executor.defer(env_.lifetime.guard([done = std::move(done)] {
       done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
     }));
   work->plan = plan_scan(state.parts, range);
@@ -122,7 +122,7 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
     else
       work->rows = base::fail(std::move(end).error());
   };
-  env_.executor.run(Lane::read, std::move(task), env_.guarded([work, done = std::move(done)] {
+  env_.executor.run(Lane::read, std::move(task), env_.lifetime.guard([work, done = std::move(done)] {
     work->state->shared->reading = false;
     if (work->rows) work->rows->end.at = work->state->at;
     work->state.reset();

@@ -39,7 +39,7 @@ base::Result<std::optional<std::string_view>> Readers::stored_row(Reader& reader
 
 base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partition, std::string_view key) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
-  const Part* part = key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, key);
+  const Part* part = key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), key);
   if (part == nullptr) return base::fail(Code::invalid, "the key is outside the partition");
   const Held held = memtable_.overlay().find(part->extent, key);
   if (held.entry != nullptr && held.newest) return found_in(*held.entry);
@@ -64,7 +64,7 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
 
 bool Readers::needs_disk(const model::PartitionId& partition, std::string_view key) {
   const Log* log = catalog_.index()->cold() ? catalog_.find_log(partition) : nullptr;
-  const Part* part = log == nullptr || key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, key);
+  const Part* part = log == nullptr || key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), key);
   if (part == nullptr) return false;
   const auto reader = turn_reader();  // which also finds out when the index is warm again
   const Held held = memtable_.overlay().find(part->extent, key);
@@ -87,7 +87,7 @@ base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const S
 }
 
 ScanPlan Readers::plan_for(const Log& log, const ScanRange& range) {
-  auto plan = plan_scan(log.row.parts, range);
+  auto plan = plan_scan(log.row().parts, range);
   if (ingesting_ == 0) skip_tombstones(plan, memtable_.tombstone_runs());
   collect(plan, memtable_.overlay());
   return plan;
@@ -138,7 +138,7 @@ void Readers::search_around(const Log& log, const std::string& key) {
       if (!merge(*work->reader, plan, stop, work->found)) work->found.clear();
     work->reader->reset();
   };
-  env_.executor.run(Lane::read, task, env_.guarded([this, work] {
+  env_.executor.run(Lane::read, task, env_.lifetime.guard([this, work] {
     searching_ = false;
     work->plans.clear();
     memtable_.tombstone_runs().end_scan(work->found);
@@ -154,7 +154,7 @@ base::Result<std::vector<uint32_t>> Readers::lacking(const model::PartitionId& p
   for (uint32_t i = 0; i < offers.size(); i++) {
     const auto& offer = offers[i];
     const Part* part =
-        offer.key.empty() || offer.key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row, offer.key);
+        offer.key.empty() || offer.key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), offer.key);
     if (part == nullptr) return base::fail(Code::invalid, "an offered key is outside the partition");
     const Held held = memtable_.overlay().find(part->extent, offer.key);
     if (held.entry != nullptr && held.entry->version >= offer.version) continue;
@@ -169,11 +169,12 @@ Engine::Size Readers::size(const model::PartitionId& partition) {
   Engine::Size size;
   const Log* log = catalog_.find_log(partition);
   if (log == nullptr) return size;
-  for (const auto& part : log->row.parts) {
+  for (const auto& part : log->row().parts) {
     bool exact = false;
     if (const auto it = catalog_.extents().find(part.extent); it != catalog_.extents().end())
       for (const auto& piece : it->second.pieces) {
-        if (piece.partition != partition || piece.assignment != log->row.assignment || piece.interval != part.interval)
+        if (piece.partition != partition || piece.assignment != log->row().assignment ||
+            piece.interval != part.interval)
           continue;
         exact = piece.counts.all;
         if (!exact) break;
@@ -206,7 +207,7 @@ base::Result<std::optional<Found>> Readers::found_in(const Entry& e) {
 std::optional<Found> Readers::find_cached(model::ExtentId extent, std::string_view key) {
   const bool first = !cache_.viewed();
   auto found = cache_.find(extent, key);
-  if (found && first) env_.executor.defer(env_.guarded([this] { cache_.let_go(); }));
+  if (found && first) env_.executor.defer(env_.lifetime.guard([this] { cache_.let_go(); }));
   return found;
 }
 
@@ -214,7 +215,7 @@ base::Result<Reader*> Readers::turn_reader() {
   if (!turn_open_) {
     TRY(turn_->renew());
     turn_open_ = true;
-    env_.executor.defer(env_.guarded([this] { end_turn(); }));
+    env_.executor.defer(env_.lifetime.guard([this] { end_turn(); }));
   }
   return turn_.get();
 }
@@ -255,7 +256,7 @@ void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& r
     return ok();
   };
   if (auto s = prepare(); !s)
-    return env_.executor.defer(env_.guarded([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
+    return env_.executor.defer(env_.lifetime.guard([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
   auto task = [work] {
     const auto each = [&](std::string_view key, const Found& f) {
       work->rows->rows.push_back(
@@ -269,7 +270,7 @@ void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& r
     else
       work->rows = base::fail(std::move(end).error());
   };
-  env_.executor.run(Lane::read, std::move(task), env_.guarded([this, work, partition, done = std::move(done)] {
+  env_.executor.run(Lane::read, std::move(task), env_.lifetime.guard([this, work, partition, done = std::move(done)] {
     give_back(std::move(work->reader));
     work->plan = {};
     // Records may have been written meanwhile, so the run has to be searched again.
@@ -289,19 +290,19 @@ void Readers::begin_sample(const model::PartitionId& partition, uint32_t n,
   auto work = std::make_shared<Work>();
   const auto prepare = [&]() -> base::Status {
     TRY_ASSIGN(const Log* log, catalog_.readable(partition));
-    work->parts = log->row.parts;
+    work->parts = log->row().parts;
     TRY_ASSIGN(work->reader, pooled_reader());
     return ok();
   };
   if (auto s = prepare(); !s)
-    return env_.executor.defer(env_.guarded([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
+    return env_.executor.defer(env_.lifetime.guard([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
   env_.executor.run(
       Lane::read,
       [work, n] {
         work->keys = sample_parts(*work->reader, work->parts, n);
         work->reader->reset();
       },
-      env_.guarded([this, work, done = std::move(done)] {
+      env_.lifetime.guard([this, work, done = std::move(done)] {
         give_back(std::move(work->reader));
         done(std::move(work->keys));
       }));

@@ -40,7 +40,7 @@ void Reclaimer::add_replica(model::TableUsage& usage, const TenureRow& row) cons
 
 void Reclaimer::usage(std::function<void(const model::StorageUsage&)> done) {
   std::map<model::TableUuid, model::TableUsage> tables, trash;
-  for (const auto& [partition, log] : catalog_.live()) add_replica(tables[log->row.table], log->row);
+  for (const auto& [partition, log] : catalog_.live()) add_replica(tables[log->row().table], log->row());
   for (const auto& [id, row] : catalog_.others())
     if (row.state != RowState::ended) add_replica((row.state == RowState::trash ? trash : tables)[row.table], row);
   const auto usage = std::make_shared<model::StorageUsage>();
@@ -54,20 +54,20 @@ void Reclaimer::usage(std::function<void(const model::StorageUsage&)> done) {
   env_.executor.run(
       Lane::background,
       [usage, &disk = env_.disk, &indexes = env_.indexes] { usage->files = trash_files(disk, indexes); },
-      env_.guarded([usage, done = std::move(done)] { done(*usage); }));
+      env_.lifetime.guard([usage, done = std::move(done)] { done(*usage); }));
 }
 
 void Reclaimer::purge_trash(const model::TableUuid& table, Done done) {
   if (health_.failed() || health_.closing())
     return env_.executor.defer(
-        env_.guarded([done] { done(base::fail(base::Code::unavailable, "the server is stopping")); }));
+        env_.lifetime.guard([done] { done(base::fail(base::Code::unavailable, "the server is stopping")); }));
   retention_.expire_trash(true, table);
   if (table.none()) log_trash_.expire_cut_offs(true);
   const auto result = std::make_shared<base::Status>(base::ok());
   auto task = [result, table, &indexes = env_.indexes] {
     if (table.none()) *result = indexes.purge_discarded();
   };
-  env_.executor.run(Lane::background, task, env_.guarded([result, done = std::move(done)] { done(*result); }));
+  env_.executor.run(Lane::background, task, env_.lifetime.guard([result, done = std::move(done)] { done(*result); }));
 }
 
 bool Reclaimer::freeing() const {
@@ -105,7 +105,7 @@ void Reclaimer::compact_step(const std::shared_ptr<Compaction>& progress) {
   };
   env_.executor.run(
       Lane::apply, [index = catalog_.index(), progress, finished] { *finished = index->compact(*progress); },
-      env_.guarded(std::move(stepped)));
+      env_.lifetime.guard(std::move(stepped)));
 }
 
 }  // namespace cantle::store

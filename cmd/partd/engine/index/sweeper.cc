@@ -74,15 +74,15 @@ void Sweeper::sweep(const model::PartitionId& partition, Engine::Sweep step, Eng
   work->step = std::move(step);
   work->done = std::move(done);
   const auto start = [this, work] { readers_.read_async([this, work] { select(work); }); };
-  if (!work->step.from.empty()) return env_.executor.defer(env_.guarded(start));
+  if (!work->step.from.empty()) return env_.executor.defer(env_.lifetime.guard(start));
   applier_.drain([work, start](const base::Status& s) { s ? start() : work->done(base::fail(s.error())); });
 }
 
 void Sweeper::select(const std::shared_ptr<Work>& work) {
   work->status = [&]() -> base::Status {
     TRY_ASSIGN(const Log* log, catalog_.readable(work->partition));
-    const auto& parts = log->row.parts;
-    const auto& from = std::max(work->step.from, log->row.interval.begin);
+    const auto& parts = log->row().parts;
+    const auto& from = std::max(work->step.from, log->row().interval.begin);
     const auto part =
         std::find_if(parts.begin(), parts.end(), [&](const Part& p) { return p.interval.contains(from); });
     if (part == parts.end()) return base::fail(Code::invalid, "the key is outside the partition");
@@ -99,13 +99,13 @@ void Sweeper::select(const std::shared_ptr<Work>& work) {
     work->finish();
   };
   env_.executor.run(
-      Lane::read, [work] { work->select_rows(); }, env_.guarded(selected));
+      Lane::read, [work] { work->select_rows(); }, env_.lifetime.guard(selected));
 }
 
 void Sweeper::erase(const std::shared_ptr<Work>& work) {
   // Before a scan can see the rows missing, and again in case the state was reloaded meanwhile.
   const auto mark = [this, work] {
-    if (Log* log = catalog_.find_log(work->partition)) work->mark(log->row);
+    if (Log* log = catalog_.find_log(work->partition)) log->update_metadata([&](TenureRow& row) { work->mark(row); });
   };
   work->note_expiries(env_.clock.wall_ms());
   mark();
@@ -114,7 +114,7 @@ void Sweeper::erase(const std::shared_ptr<Work>& work) {
     mark();
     if (s) catalog_.update_extent(work->part.extent, std::move(work->extent));
     // Until this turn ends, a get may still cache a row from the old snapshot.
-    env_.executor.defer(env_.guarded([this, work] {
+    env_.executor.defer(env_.lifetime.guard([this, work] {
       for (const auto& row : work->page.rows) cache_.erase(work->part.extent, row.key);
       work->finish();
     }));
@@ -128,7 +128,7 @@ std::vector<model::PartitionId> Sweeper::with_tombstones() const {
     for (const auto& piece : row.pieces) {
       if (piece.counts.all && piece.counts.tombstone_count == 0) continue;
       const Log* log = catalog_.find_log(piece.partition);
-      if (log != nullptr && log->row.assignment == piece.assignment) found.insert(piece.partition);
+      if (log != nullptr && log->row().assignment == piece.assignment) found.insert(piece.partition);
     }
   return {found.begin(), found.end()};
 }
@@ -139,7 +139,8 @@ std::map<model::PartitionId, Expiring> Sweeper::expiring() const {
     for (const auto& piece : row.pieces) {
       if (!piece.counts.expiring) continue;
       const Log* log = catalog_.find_log(piece.partition);
-      if (log != nullptr && log->row.assignment == piece.assignment) found[piece.partition].add(*piece.counts.expiring);
+      if (log != nullptr && log->row().assignment == piece.assignment)
+        found[piece.partition].add(*piece.counts.expiring);
     }
   return found;
 }
@@ -157,8 +158,8 @@ void Sweeper::change_state(const model::PartitionId& partition, Engine::Tombston
   index_writer_.group_txn(store, [this, row, gone, done = std::move(done)](const base::Status& s) {
     if (!s) return done(s);
     Log* log = catalog_.find_log(row->partition);
-    if (log == nullptr || log->row.assignment != row->assignment) return done(base::fail(gone));
-    log->row.tombstones = row->tombstones;
+    if (log == nullptr || log->row().assignment != row->assignment) return done(base::fail(gone));
+    log->update_metadata([&](TenureRow& live) { live.tombstones = row->tombstones; });
     catalog_.raise_highest(row->tombstones->floor);
     checkpoints_.want_image();
     done(s);

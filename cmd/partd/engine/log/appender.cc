@@ -12,14 +12,7 @@ using model::BlockKind;
 
 namespace {
 
-constexpr uint32_t kRetryAfterMs = 20;
 constexpr uint64_t kRoomShare = 16;  // of the overlay is left to clients by those who can wait
-
-base::Error overloaded(std::string text) {
-  base::Error e(Code::overloaded, std::move(text));
-  e.retry_after_ms = kRetryAfterMs;
-  return e;
-}
 
 }  // namespace
 
@@ -30,15 +23,15 @@ base::Status Appender::can_append(const Log* log, std::string_view payload) cons
 base::Status Appender::check(const Log* log, std::string_view payload, uint64_t payload_bytes) const {
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
-  if (health_.closing() || !log->open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
+  if (health_.closing() || !log->open()) return base::fail(Code::unavailable, "this replica no longer accepts writes");
   TRY(admission_.check_space(payload));
   TRY(admission_.check_backlog(payload_bytes));
   if (memtable_.overlay_bytes() + journal_.queued_bytes() + payload_bytes > env_.config.overlay_bytes)
-    return base::fail(overloaded("the memtable is full; retry later"));
+    return base::fail(retry_later(Code::overloaded, "the memtable is full; retry later"));
   if (memtable_.backlog() + journal_.queued_bytes() + payload_bytes > memtable_.backlog_max())
-    return base::fail(overloaded("the index is too far behind the journal; retry later"));
+    return base::fail(retry_later(Code::overloaded, "the index is too far behind the journal; retry later"));
   if (journal_.queued_bytes() + payload_bytes > env_.config.queue_bytes_max)
-    return base::fail(overloaded("the journal queue is full; retry later"));
+    return base::fail(retry_later(Code::overloaded, "the journal queue is full; retry later"));
   return ok();
 }
 
@@ -53,8 +46,8 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
                                           Engine::Appended done) {
   Log* log = catalog_.find_log(partition);
   TRY(can_append(log, payload));
-  if (log->quorum) return base::fail(Code::invalid, "cannot append push records to a quorum table's log");
-  TRY_ASSIGN(const auto info, wire::check_records(payload, log->row.interval));
+  if (log->quorum()) return base::fail(Code::invalid, "cannot append push records to a quorum table's log");
+  TRY_ASSIGN(const auto info, wire::check_records(payload, log->row().interval));
   if (info.records == 0) return base::fail(Code::invalid, "the append has no records");
   if (!info.inside) return base::fail(Code::invalid, "a key is outside the partition");
   if (payload.size() > journal_.payload_max())
@@ -64,19 +57,19 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
   auto& h = block.header;
   h.kind = BlockKind::data;
   h.partition = partition;
-  h.region = log->row.region;
+  h.region = log->row().region;
   h.epoch = env_.epoch;
-  h.first = log->end.lsn.next();
+  h.first = log->end().lsn.next();
   h.records = info.records;
-  h.prev_epoch = log->end.epoch;
-  h.prev_lsn = log->end.lsn;
-  h.prev_crc = log->end.crc;
-  h.commit = log->end.lsn;  // push: all of it is
+  h.prev_epoch = log->end().epoch;
+  h.prev_lsn = log->end().lsn;
+  h.prev_crc = log->end().crc;
+  h.commit = log->end().lsn;  // push: all of it is
   h.leader_ms = env_.clock.wall_ms();
   h.elapsed_ms = std::min<uint64_t>(
       model::kElapsedMaxMs, static_cast<uint64_t>(std::max<int64_t>(0, base::to_ms(now - queue_.last_block()))));
   wire::seal_block(h, payload);
-  log->end = point_of(h);
+  log->append(h);
   block.context = catalog_.live().find(partition)->second;
   const auto lsn = h.last();
   if (done)
@@ -98,7 +91,7 @@ void Appender::on_durable(std::vector<JournalBlock> blocks, const std::shared_pt
   bool pushed = false;        // quorum tables' blocks are nothing to replpush
   for (auto& b : blocks) {
     auto* log = static_cast<Log*>(b.context.get());
-    if (log == nullptr || !log->quorum) {
+    if (log == nullptr || !log->quorum()) {
       pushed = true;
       memtable_.take_durable(b.frame, b.payload, log, file);
       continue;
@@ -114,11 +107,11 @@ void Appender::on_durable(std::vector<JournalBlock> blocks, const std::shared_pt
   for (auto& b : blocks)
     if (b.done) b.done(ok());
   if (pushed && env_.live != nullptr) env_.live->tell();
-  for (auto* log : quorums) tails_.confirm_repeated(*log);
+  for (auto* log : quorums) log->quorum()->answer_duplicates();
   applier_.maybe_seal();
   applier_.check_drains();
   // After the next group is on its way.
-  env_.executor.defer(env_.guarded([this] { memtable_.overlay().settle_many(); }));
+  env_.executor.defer(env_.lifetime.guard([this] { memtable_.overlay().settle_many(); }));
 }
 
 }  // namespace cantle::store

@@ -1,5 +1,6 @@
 #include "cmd/partd/engine/log/change_log.h"
 
+#include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/log_walk.h"
 
 namespace cantle::store {
@@ -34,11 +35,11 @@ ChangeLog::Span ChangeLog::span_of(const TenureRow& row) const {
   Span span{{row.partition, row.assignment}, row.interval, row.log_start.lsn, row.applied.lsn};
   span.origin = row.log_start.lsn;
   const Log* log = catalog_.find_log(row.partition);
-  span.live = log != nullptr && &log->row == &row;
+  span.live = log != nullptr && &log->row() == &row;
   if (span.live) {
-    span.end = log->quorum ? up_to_marker(log->seen(), log->quorum->cuts.marks()) : log->seen();
-    if (log->quorum) span.epochs = &log->quorum->epochs.starts();
-    if (log->quorum) span.visible = log->quorum->visible;
+    span.end = log->quorum() ? up_to_marker(log->seen(), log->quorum()->history().markers().marks()) : log->seen();
+    if (log->quorum()) span.epochs = &log->quorum()->history().epochs().starts();
+    if (log->quorum()) span.visible = log->quorum()->tail().visible();
   } else if (row.quorum) {
     if (row.children.empty()) span.end = up_to_marker(span.end, row.quorum->cuts);
     span.epochs = &row.quorum->epochs;
@@ -48,9 +49,9 @@ ChangeLog::Span ChangeLog::span_of(const TenureRow& row) const {
 
 base::Result<ChangeLog::Span> ChangeLog::tail(const model::PartitionId& partition) const {
   const Log* log = catalog_.find_log(partition);
-  if (log == nullptr || log->seen() < log->row.log_start.lsn)
+  if (log == nullptr || log->seen() < log->row().log_start.lsn)
     return base::fail(Code::unavailable, "the partition is being split, merged or moved");
-  auto span = span_of(log->row);
+  auto span = span_of(log->row());
   span.after = span.end = std::max(span.after, span.end);
   return span;
 }
@@ -59,7 +60,7 @@ base::Result<ChangeLog::Span> ChangeLog::locate(const model::PartitionId& partit
                                                 model::Epoch epoch) const {
   TRY_ASSIGN(const auto end, tail(partition));
   if (after > end.end) return base::fail(Code::catching_up, "this replica has not reached LSN " + to_string(after));
-  return trace(catalog_.find_log(partition)->row, key, after, epoch);
+  return trace(catalog_.find_log(partition)->row(), key, after, epoch);
 }
 
 base::Result<ChangeLog::Span> ChangeLog::search(const model::TableUuid& table, std::string_view key, Lsn after,
@@ -70,7 +71,7 @@ base::Result<ChangeLog::Span> ChangeLog::search(const model::TableUuid& table, s
     auto span = trace(row, key, after, epoch);
     if (span && (!best || std::tie(span->end, span->keys) > std::tie(best->end, best->keys))) best = std::move(span);
   };
-  for (const auto& [partition, log] : catalog_.live()) consider(log->row);
+  for (const auto& [partition, log] : catalog_.live()) consider(log->row());
   for (const auto& [id, row] : catalog_.others()) consider(row);
   return best;
 }
@@ -118,7 +119,8 @@ model::LogPoint ChangeLog::skip_markers(const TenureId& log, Lsn after, model::E
   if (row == nullptr || !row->quorum) return {{}, after};
   const auto span = span_of(*row);
   if (epoch.value == 0 || span.epoch_at(after) != epoch) return {epoch, after};  // the epochs may be incomplete
-  const auto& cuts = span.live ? catalog_.find_log(log.partition)->quorum->cuts.marks() : row->quorum->cuts;
+  const auto& cuts =
+      span.live ? catalog_.find_log(log.partition)->quorum()->history().markers().marks() : row->quorum->cuts;
   const auto is_marker = [&](Lsn lsn) {
     return (lsn == span.end && !row->children.empty()) ||
            std::any_of(span.epochs->begin(), span.epochs->end(), [lsn](const auto& e) { return e.first == lsn; }) ||
@@ -156,10 +158,7 @@ struct ChangeLog::Read {
   }
 
   void run(Disk& disk) {
-    const auto open = [&disk](uint64_t segment) -> base::Result<std::shared_ptr<File>> {
-      TRY_ASSIGN(auto file, disk.open(segment_path(segment), OpenMode::read));
-      return std::shared_ptr<File>(std::move(file));
-    };
+    const auto open = [&disk](uint64_t segment) { return open_for_scan(disk, segment); };
     const auto durable = walk.end;
     for (auto at = starts.begin(); at != starts.end() && wants_more(); ++at) {
       walk.at = *at;
@@ -182,7 +181,7 @@ void ChangeLog::plan(const Span& span, Read& read) {
   const bool quorum = span.epochs != nullptr;
   if (quorum) {
     read.epochs = EpochTable(*span.epochs);
-    if (span.live) skip_to(catalog_.find_log(partition)->quorum->index.find(from).value_or(start));
+    if (span.live) skip_to(catalog_.find_log(partition)->quorum()->index().find(from).value_or(start));
   } else {
     // An earlier replica of the partition may have used the same LSNs.
     read.epochs.note(env_.epoch, {});
@@ -219,7 +218,7 @@ void ChangeLog::read(const Span& span, size_t bytes_max, std::function<void(Bloc
     done(std::move(work->blocks));
   };
   env_.executor.run(
-      Lane::read, [work, &disk = env_.disk] { work->run(disk); }, env_.guarded(std::move(finish)));
+      Lane::read, [work, &disk = env_.disk] { work->run(disk); }, env_.lifetime.guard(std::move(finish)));
 }
 
 bool ChangeLog::bypassed_since(uint64_t generation, const model::TableUuid& table, const model::Interval& keys) const {
@@ -236,8 +235,8 @@ void ChangeLog::note_bypass(const model::PartitionId& partition, const model::Ta
 
 Done ChangeLog::bypassing(const model::PartitionId& partition, Done done) {
   const Log* log = catalog_.find_log(partition);
-  if (log == nullptr || log->quorum) return done;
-  return [this, partition, table = log->row.table, keys = log->row.interval,
+  if (log == nullptr || log->quorum()) return done;
+  return [this, partition, table = log->row().table, keys = log->row().interval,
           done = std::move(done)](const base::Status& status) {
     note_bypass(partition, table, keys);
     if (done) done(status);

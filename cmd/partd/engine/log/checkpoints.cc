@@ -41,7 +41,7 @@ void Checkpoints::checkpoint(bool clean, Done done) {
         auto result = std::make_shared<base::Status>(ok());
         env_.executor.run(
             Lane::background, [root, result, &disk = env_.disk] { *result = write_root(disk, root); },
-            env_.guarded([this, root, applied, result, done] {
+            env_.lifetime.guard([this, root, applied, result, done] {
               superblock_.set_checkpointing(false);
               if (health_.failed()) return;
               if (!*result && result->error().code != Code::no_space) return health_.fail(result->error());
@@ -59,7 +59,8 @@ bool Checkpoints::image_due() const { return image_wanted_ || image_segment_ != 
 
 void Checkpoints::write_images_soon(Done done) {
   image_waiters_.push_back(std::move(done));
-  if (!std::exchange(image_in_flight_, true)) env_.executor.defer(env_.guarded([this] { write_waiting_images(); }));
+  if (!std::exchange(image_in_flight_, true))
+    env_.executor.defer(env_.lifetime.guard([this] { write_waiting_images(); }));
 }
 
 void Checkpoints::write_waiting_images() {
@@ -69,18 +70,18 @@ void Checkpoints::write_waiting_images() {
   write_images([this, waiters](const base::Status& s) {
     for (const auto& done : *waiters)
       if (done) done(s);
-    env_.executor.defer(env_.guarded([this] { write_waiting_images(); }));
+    env_.executor.defer(env_.lifetime.guard([this] { write_waiting_images(); }));
   });
 }
 
 void Checkpoints::write_images(Done done) {
   std::vector<TenureRow> rows;
   for (const auto& [partition, log] : catalog_.live()) {
-    rows.push_back(log->row);
+    rows.push_back(log->row());
     if (expecting_snapshot_.contains(log->id())) rows.back().hollow = true;
-    if (!log->quorum) continue;
+    if (!log->quorum()) continue;
     rows.back().quorum = tails_.quorum_row(*log);
-    rows.back().quorum->promised = log->quorum->promised;  // stands before this in the journal
+    rows.back().quorum->promised = log->quorum()->promise().promised();  // stands before this in the journal
   }
   for (const auto& [id, row] : catalog_.others())
     if (row.state == RowState::aside) rows.push_back(row);

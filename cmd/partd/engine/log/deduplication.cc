@@ -72,8 +72,8 @@ base::Result<model::ClientSeries> Deduplication::series(const model::PartitionId
   TRY_ASSIGN(const Log* log, catalog_.quorum_log_of(partition));
   TRY_ASSIGN(Reader * reader, readers_.turn_reader());
   model::ClientSeries out;
-  out.now_ms = log->quorum->log_time_ms;
-  const auto& row = *log->row.quorum;
+  out.now_ms = log->quorum()->tail().log_time_ms();
+  const auto& row = *log->row().quorum;
   const auto join = [&](const SeriesKey& key, uint64_t shift_ms) -> base::Status {
     TRY_ASSIGN(auto known, read_series(*reader, key));
     if (memtable_.job())
@@ -83,11 +83,11 @@ base::Result<model::ClientSeries> Deduplication::series(const model::PartitionId
     out.window.merge(known);
     return base::ok();
   };
-  TRY(join(series_key(log->row, client), 0));
+  TRY(join(series_key(log->row(), client), 0));
   for (const auto& origin : row.origins)
     if (origin.until_ms > out.now_ms) TRY(join({origin.partition, origin.extent, client}, origin.shift_ms));
   // The log time of a copy that was filled without them began with its log: what it lacks is older than that.
-  out.whole = !log->row.hollow || row.series_whole || out.now_ms >= row.series_from_ms + model::kSeriesExpiryMs;
+  out.whole = !log->row().hollow || row.series_whole || out.now_ms >= row.series_from_ms + model::kSeriesExpiryMs;
   return out;
 }
 

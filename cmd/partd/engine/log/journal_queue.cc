@@ -12,7 +12,7 @@ using model::BlockKind;
 // These are written though the server is read-only: the reserve is for them (S65).
 base::Status JournalQueue::can_add_local(const Log& log) const {
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
-  if (health_.closing() || !log.open) return base::fail(Code::unavailable, "this replica no longer accepts writes");
+  if (health_.closing() || !log.open()) return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (!journal_.has_room(0)) return base::fail(Code::read_only, "no room for another journal segment");
   return ok();
 }
@@ -41,8 +41,8 @@ void JournalQueue::add_local(BlockKind kind, const model::PartitionId& partition
 void JournalQueue::add_quorum_local(const std::shared_ptr<Log>& log, const BlockHeader& header, Done done) {
   JournalBlock block;
   block.header = header;
-  block.header.partition = log->row.partition;
-  block.header.region = log->row.region;
+  block.header.partition = log->row().partition;
+  block.header.region = log->row().region;
   block.header.leader_ms = env_.clock.wall_ms();
   wire::seal_block(block.header, "");
   block.context = log;
@@ -50,11 +50,22 @@ void JournalQueue::add_quorum_local(const std::shared_ptr<Log>& log, const Block
   add(std::move(block));
 }
 
+void JournalQueue::add_truncate(const std::shared_ptr<Log>& log, model::LogPoint keep, Done done) {
+  log->quorum()->truncate(keep);
+  BlockHeader h;
+  h.kind = BlockKind::truncate;
+  h.epoch = env_.epoch;
+  h.prev_epoch = keep.epoch;
+  h.prev_lsn = keep.lsn;
+  h.prev_crc = keep.crc;
+  add_quorum_local(log, h, std::move(done));
+}
+
 // What the rest of this turn appends goes into the same sync group.
 void JournalQueue::pump_soon() {
   if (pump_due_) return;
   pump_due_ = true;
-  env_.executor.defer(env_.guarded([this] {
+  env_.executor.defer(env_.lifetime.guard([this] {
     pump_due_ = false;
     journal_.pump();
   }));

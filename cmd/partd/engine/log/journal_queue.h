@@ -20,6 +20,8 @@ class JournalQueue {
   void add_local(model::BlockKind kind, const model::PartitionId& partition, model::Region region, std::string payload,
                  std::function<void(base::Status)> done);
   void add_quorum_local(const std::shared_ptr<Log>& log, const model::BlockHeader& header, Done done);
+  // Truncates a quorum log and queues the frame that records it.
+  void add_truncate(const std::shared_ptr<Log>& log, model::LogPoint keep, Done done);
   void start(base::Instant now) { last_block_ = now; }
   void count_payload(uint64_t bytes, base::Instant now) {
     appended_bytes_ += bytes;

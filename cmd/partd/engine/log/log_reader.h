@@ -1,7 +1,6 @@
 // LogReader: finds and reads the blocks of quorum logs in the journal.
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -10,6 +9,7 @@
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/log/segments.h"
 #include "lib/store/journal/journal.h"
+#include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/log_walk.h"
 
 namespace cantle::store {
@@ -38,8 +38,6 @@ class LogReader {
 
  private:
   struct Learning;
-  const TailBlock* mended_at(const Log& log, model::Lsn first) const;
-  base::Result<std::shared_ptr<File>> log_file(uint64_t segment);
   void learn_logs();
   void learn_next(std::shared_ptr<Learning> work);
 
@@ -50,7 +48,7 @@ class LogReader {
 
   bool learning_logs_ = false;
   uint64_t scan_start_ = 0;  // of the last recovery: what lies before is in no LogIndex until it is learned
-  std::map<uint64_t, std::shared_ptr<File>> log_files_;
+  SegmentFiles files_{env_.disk};
 };
 
 }  // namespace cantle::store

@@ -1,7 +1,7 @@
 #include "cmd/partd/engine/log/log_trash.h"
 
-#include <algorithm>
 #include <cstdlib>
+#include <functional>
 
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
@@ -16,7 +16,7 @@ using base::ok;
 namespace {
 
 constexpr std::string_view kCutPrefix = "cut-", kCutEnd = ".blocks";
-constexpr base::Duration kSweepEvery = std::chrono::minutes(1);
+constexpr base::Duration kExpireEvery = std::chrono::minutes(1);
 
 std::string cut_path(const model::PartitionId& partition, const Frame& truncate) {
   return std::string(kTrashDir) + "/" + std::string(kCutPrefix) + model::to_string(partition) + "-" +
@@ -52,48 +52,33 @@ base::Status write_blocks(Disk& disk, const std::string& path, const std::vector
 void LogTrash::put_aside(Log& log, const Frame& truncate, std::vector<TailBlock> blocks) {
   if (blocks.empty()) return;
   cut_blocks_ += blocks.size();
-  CutOff off;
-  off.path = cut_path(log.row.partition, truncate);
+  auto path = cut_path(log.row().partition, truncate);
   base::log(base::Level::warn, "log-cut",
-            {{"partition", model::to_string(log.row.partition)},
+            {{"partition", model::to_string(log.row().partition)},
              {"after_lsn", truncate.header.prev_lsn.value},
              {"blocks", blocks.size()},
-             {"kept_in", off.path}});
-  off.blocks = std::move(blocks);
-  log.quorum->cut_off.push_back(std::move(off));
+             {"kept_in", path}});
+  log.quorum()->trash().add(std::move(path), std::move(blocks));
   if (journal_.durable().sequence != 0) write_cut_offs();
 }
 
 void LogTrash::write_cut_offs() {
-  for (auto& [partition, log] : catalog_.live()) {
-    if (!log->quorum) continue;
-    for (auto& off : log->quorum->cut_off) {
-      if (off.writing) continue;
-      off.writing = true;
-      auto result = std::make_shared<base::Status>(ok());
-      auto task = [path = off.path, blocks = off.blocks, result, &disk = env_.disk] {
-        *result = write_blocks(disk, path, blocks);
-      };
-      env_.executor.run(
-          Lane::background, std::move(task), env_.guarded([this, partition = partition, path = off.path, result] {
-            Log* there = catalog_.find_log(partition);
-            if (health_.failed() || there == nullptr || !there->quorum) return;
-            auto& q = *there->quorum;
-            const auto it =
-                std::find_if(q.cut_off.begin(), q.cut_off.end(), [&](const CutOff& o) { return o.path == path; });
-            if (it == q.cut_off.end()) return;
-            if (!*result && result->error().code == Code::no_space) {
-              it->writing = false;  // its segment stays; the tick tries again
-              return;
-            }
-            if (!*result)
-              base::log(base::Level::error, "log-cut-lost",
-                        {{"file", path}, {"error", base::to_string(result->error())}});
-            q.cut_off.erase(it);
-            q.dirty = true;
-          }));
-    }
-  }
+  for (const auto& [partition, log] : catalog_.live())
+    if (log->quorum()) log->quorum()->trash().start_writes(std::bind_front(&LogTrash::write_file, this, partition));
+}
+
+void LogTrash::write_file(const model::PartitionId& partition, const std::string& path,
+                          const std::vector<TailBlock>& blocks) {
+  auto result = std::make_shared<base::Status>(ok());
+  auto task = [path, blocks, result, &disk = env_.disk] { *result = write_blocks(disk, path, blocks); };
+  auto written = [this, partition, path, result] {
+    Log* log = catalog_.find_log(partition);
+    if (health_.failed() || log == nullptr || !log->quorum()) return;
+    const bool retry = !*result && result->error().code == Code::no_space;  // on a later tick
+    if (log->quorum()->end_trash_write(path, retry) && !*result)
+      base::log(base::Level::error, "log-cut-lost", {{"file", path}, {"error", base::to_string(result->error())}});
+  };
+  env_.executor.run(Lane::background, std::move(task), env_.lifetime.guard(std::move(written)));
 }
 
 // They lie there for the trash time; how old one is its name tells.
@@ -104,7 +89,7 @@ bool is_log_trash(std::string_view file_name) {
 
 void LogTrash::expire_cut_offs(bool all) {
   const auto now = env_.clock.now();
-  if (!all && now - last_sweep_ < kSweepEvery) return;
+  if (!all && now - last_sweep_ < kExpireEvery) return;
   last_sweep_ = now;
   const uint64_t kept = static_cast<uint64_t>(base::to_ms(env_.config.trash_time)), now_ms = health_.expiry_ms();
   auto task = [all, kept, now_ms, &disk = env_.disk] {

@@ -25,6 +25,8 @@ class LogTrash {
   uint64_t cut_blocks() const { return cut_blocks_; }
 
  private:
+  void write_file(const model::PartitionId& partition, const std::string& path, const std::vector<TailBlock>& blocks);
+
   const Environment& env_;
   Catalog& catalog_;
   Journal& journal_;

@@ -17,25 +17,6 @@ using model::Lsn;
 
 namespace {
 
-std::optional<LogGap> first_gap(const QuorumState& q) {
-  LogPoint at = q.visible;
-  for (const auto& block : q.tail) {
-    const auto before = before_of(block.frame.header);
-    if (before != at) return before.lsn > at.lsn ? std::optional(LogGap{at, before}) : std::nullopt;
-    if (block.damaged) return LogGap{at, block.end()};
-    at = block.end();
-  }
-  return std::nullopt;
-}
-
-constexpr uint32_t kRetryAfterMs = 20;
-
-base::Error later(Code code, std::string text) {
-  base::Error e(code, std::move(text));
-  e.retry_after_ms = kRetryAfterMs;
-  return e;
-}
-
 // What a data block of a quorum table must hold.
 base::Status check_payload_of(const BlockHeader& h, std::string_view payload, const model::Interval& interval) {
   if (h.kind != BlockKind::data) {
@@ -61,8 +42,8 @@ base::Status check_payload_of(const BlockHeader& h, std::string_view payload, co
 
 base::Status QuorumLogs::can_add(const Log& log, BlockKind kind, uint64_t payload_bytes) const {
   TRY(queue_.can_add_local(log));
-  if (log.quorum->closed)
-    return base::fail(later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
+  if (log.installing())
+    return base::fail(retry_later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
   if (payload_bytes > std::min<uint64_t>(journal_.payload_max(), model::kBlockMax))
     return base::fail(Code::too_large, "block does not fit in a journal segment");
   if (kind != BlockKind::data && !journal_.has_room(payload_bytes))
@@ -72,38 +53,38 @@ base::Status QuorumLogs::can_add(const Log& log, BlockKind kind, uint64_t payloa
 
 base::Status QuorumLogs::check_queue(uint64_t payload_bytes) const {
   if (journal_.queued_bytes() + payload_bytes > env_.config.queue_bytes_max)
-    return base::fail(later(Code::overloaded, "the journal queue is full; retry later"));
+    return base::fail(retry_later(Code::overloaded, "the journal queue is full; retry later"));
   return ok();
 }
 
 // What is built must find room when it is committed: an answer waits for it.
 base::Status QuorumLogs::check_memtable(const QuorumState& q, uint64_t payload_bytes) const {
-  if (memtable_.overlay_bytes() + journal_.queued_bytes() + q.bytes + payload_bytes > env_.config.overlay_bytes)
-    return base::fail(later(Code::overloaded, "the memtable is full; retry later"));
+  if (memtable_.overlay_bytes() + journal_.queued_bytes() + q.bytes() + payload_bytes > env_.config.overlay_bytes)
+    return base::fail(retry_later(Code::overloaded, "the memtable is full; retry later"));
   if (memtable_.backlog() + journal_.queued_bytes() + payload_bytes > memtable_.backlog_max())
-    return base::fail(later(Code::overloaded, "the index is too far behind the journal; retry later"));
+    return base::fail(retry_later(Code::overloaded, "the index is too far behind the journal; retry later"));
   return ok();
 }
 
 bool QuorumLogs::overloaded(const model::PartitionId& partition, uint64_t unbuilt_bytes) const {
   const Log* log = catalog_.find_log(partition);
-  if (log == nullptr || !log->quorum || health_.index_full()) return false;  // build() reports these at once
-  if (!admission_.check_backlog(0, log->quorum->bytes + unbuilt_bytes)) return true;
+  if (log == nullptr || !log->quorum() || health_.index_full()) return false;  // build() reports these at once
+  if (!admission_.check_backlog(0, log->quorum()->bytes() + unbuilt_bytes)) return true;
   // Leave room for the next write, and for blocks from the leaders of other partitions.
   const uint64_t bytes = unbuilt_bytes + std::min(env_.config.overlay_bytes, env_.config.queue_bytes_max) / 8;
-  return !check_queue(bytes) || !check_memtable(*log->quorum, bytes);
+  return !check_queue(bytes) || !check_memtable(*log->quorum(), bytes);
 }
 
 base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition, const BuildSpec& spec,
                                             std::string payload, Engine::Taken done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
-  auto& q = *log->quorum;
+  auto& q = *log->quorum();
   TRY(can_add(*log, spec.kind, payload.size()));
   if (spec.kind == BlockKind::data) TRY(admission_.check_space(payload));
   if (!is_log_block(spec.kind)) return base::fail(Code::invalid, "invalid block kind for a log");
-  if (spec.epoch < log->end.epoch || spec.epoch.value == 0)
+  if (spec.epoch < log->end().epoch || spec.epoch.value == 0)
     return base::fail(Code::invalid, "epoch is zero or older than the last epoch in the log");
-  if (spec.commit > log->end.lsn) return base::fail(Code::invalid, "commit LSN is past the end of the log");
+  if (spec.commit > log->end().lsn) return base::fail(Code::invalid, "commit LSN is past the end of the log");
   if (!spec.throttled) {
     TRY(check_queue(payload.size()));
     if (spec.kind == BlockKind::data) TRY(check_memtable(q, payload.size()));
@@ -113,30 +94,30 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   BlockHeader h;
   h.kind = spec.kind;
   h.partition = partition;
-  h.region = log->row.region;
+  h.region = log->row().region;
   h.epoch = spec.epoch;
-  h.first = log->end.lsn.next();
+  h.first = log->end().lsn.next();
   h.records = 1;
   if (spec.kind == BlockKind::data) {
     TRY_ASSIGN(const auto info, wire::check_quorum_records(payload));
     h.records = info.records;
   }
-  h.prev_epoch = log->end.epoch;
-  h.prev_lsn = log->end.lsn;
-  h.prev_crc = log->end.crc;
-  h.commit = std::max(spec.commit, q.commit);
+  h.prev_epoch = log->end().epoch;
+  h.prev_lsn = log->end().lsn;
+  h.prev_crc = log->end().crc;
+  h.commit = std::max(spec.commit, q.commit());
   h.leader_ms = env_.clock.wall_ms();
-  if (q.last_block != base::Instant{})
+  if (q.last_append() != base::Instant{})
     h.elapsed_ms = std::min<uint64_t>(model::kElapsedMaxMs,
-                                      static_cast<uint64_t>(std::max<int64_t>(0, base::to_ms(now - q.last_block))));
-  TRY(check_payload_of(h, payload, log->row.interval));
+                                      static_cast<uint64_t>(std::max<int64_t>(0, base::to_ms(now - q.last_append()))));
+  TRY(check_payload_of(h, payload, log->row().interval));
   wire::seal_block(h, payload);
   add_log_block(catalog_.live().find(partition)->second, h, std::move(payload), std::move(done));
   return h;
 }
 
 base::Status QuorumLogs::check_block(const Log& log, const BlockHeader& h, std::string_view payload) const {
-  if (h.partition != log.row.partition || !is_log_block(h.kind))
+  if (h.partition != log.row().partition || !is_log_block(h.kind))
     return base::fail(Code::malformed, "block does not belong to this log");
   if (payload.size() > model::kBlockMax) return base::fail(Code::too_large, "block is too large (limit 4 MiB)");
   BlockHeader sealed = h;
@@ -150,7 +131,7 @@ base::Status QuorumLogs::check_block(const Log& log, const BlockHeader& h, std::
   if (h.elapsed_ms > model::kElapsedMaxMs)
     return base::fail(Code::malformed, "block has an elapsed time of more than one minute");
   if (h.commit >= h.first) return base::fail(Code::malformed, "block's commit LSN must be before its first LSN");
-  return check_payload_of(h, payload, log.row.interval);
+  return check_payload_of(h, payload, log.row().interval);
 }
 
 base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, const BlockHeader& h, std::string payload,
@@ -159,55 +140,51 @@ base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, con
   TRY(check_block(*log, h, payload));
   TRY(can_add(*log, h.kind, payload.size()));
   TRY(check_queue(payload.size()));
-  if (h.last() <= log->end.lsn) return take_again(*log, h, std::move(done));
-  if (h.prev_lsn > log->end.lsn) return base::fail(Code::catching_up, "earlier blocks are missing");
-  if (before_of(h) != log->end)
+  if (h.last() <= log->end().lsn) return take_again(*log, h, std::move(done));
+  if (h.prev_lsn > log->end().lsn) return base::fail(Code::catching_up, "earlier blocks are missing");
+  if (before_of(h) != log->end())
     return base::fail(Code::diverged, "the block does not follow the last block in the log");
-  if (log->quorum->tail.size() + log->quorum->flying.size() >= kTailBlocksMax)
-    return base::fail(later(Code::overloaded,
-                            "too many uncommitted blocks (limit " + std::to_string(kTailBlocksMax) + "); retry later"));
+  if (log->quorum()->tail().blocks().size() + log->quorum()->unsynced().blocks() >= kTailBlocksMax)
+    return base::fail(retry_later(
+        Code::overloaded, "too many uncommitted blocks (limit " + std::to_string(kTailBlocksMax) + "); retry later"));
   if (h.kind == BlockKind::data) {
     TRY(admission_.check_backlog(payload.size()));
     TRY(admission_.admit_replicated(payload));
   }
   add_log_block(catalog_.live().find(partition)->second, h, std::move(payload), std::move(done), sync);
-  return log->end;
+  return log->end();
 }
 
 // One that has the LSN already compares checksums before it confirms.
 base::Result<LogPoint> QuorumLogs::take_again(Log& log, const BlockHeader& h, Engine::Taken done) {
-  auto& q = *log.quorum;
+  auto& q = *log.quorum();
   auto known = log_reader_.find_point(log, h.last());
   if (!known) return base::fail(Code::unavailable, "the block is too old to compare: " + known.error().text);
   const auto point = point_of(h);
   if (*known != point) return base::fail(Code::diverged, "the log has a different block at this position");
-  q.commit = std::max(q.commit, h.commit);
-  if (done) q.repeated.emplace_back(point, std::move(done));
-  env_.executor.defer(env_.guarded([this, partition = log.row.partition] {
-    if (Log* there = catalog_.find_log(partition); there != nullptr && there->quorum && !health_.failed())
-      tails_.confirm_repeated(*there);
+  q.note_duplicate(h, std::move(done));
+  env_.executor.defer(env_.lifetime.guard([this, partition = log.row().partition] {
+    if (Log* there = catalog_.find_log(partition); there != nullptr && there->quorum() && !health_.failed())
+      there->quorum()->answer_duplicates();
   }));
   return point;
 }
 
 void QuorumLogs::add_log_block(const std::shared_ptr<Log>& log, const BlockHeader& h, std::string payload,
                                Engine::Taken done, Sync sync) {
-  auto& q = *log->quorum;
-  note_block(*log, h, payload);
-  q.last_block = env_.clock.now();
-  q.flying.push_back({log->end, h.length});
-  q.bytes += h.length;
+  auto& q = *log->quorum();
+  q.append(h, payload, env_.clock.now());
   JournalBlock block;
   block.header = h;
   block.context = log;
   if (done)
-    block.done = [done = std::move(done), point = log->end](base::Status s) {
+    block.done = [done = std::move(done), point = log->end()](base::Status s) {
       if (s)
         done(point);
       else
         done(base::fail(std::move(s).error()));
     };
-  queue_.count_payload(payload.size(), q.last_block);
+  queue_.count_payload(payload.size(), q.last_append());
   block.payload = std::move(payload);
   block.sync = sync;
   queue_.add(std::move(block));
@@ -216,11 +193,7 @@ void QuorumLogs::add_log_block(const std::shared_ptr<Log>& log, const BlockHeade
 base::Status QuorumLogs::commit_log(const model::PartitionId& partition, Lsn lsn) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
-  auto& q = *log->quorum;
-  lsn = std::min(lsn, log->end.lsn);
-  if (lsn <= q.commit || q.closed) return ok();
-  q.commit = lsn;
-  q.dirty = true;
+  if (log->installing() || !log->quorum()->commit_to(lsn)) return ok();
   if (auto in = tails_.let_in(*log); !in) {
     superblock_.fail_damaged(in.error());
     return in;
@@ -232,19 +205,17 @@ base::Status QuorumLogs::commit_log(const model::PartitionId& partition, Lsn lsn
 base::Status QuorumLogs::seal_log(const model::PartitionId& partition, model::Epoch promised, Done done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(queue_.can_add_local(*log));
-  auto& q = *log->quorum;
-  if (promised <= q.promised && q.sealing == 0) {
-    env_.executor.defer(env_.guarded([this, done = std::move(done)] {
+  auto& q = *log->quorum();
+  if (promised <= q.promise().promised() && !q.promise().syncing()) {
+    env_.executor.defer(env_.lifetime.guard([this, done = std::move(done)] {
       if (done && !health_.failed()) done(ok());
     }));
     return ok();
   }
-  q.promised = std::max(q.promised, promised);
-  q.highest = std::max(q.highest, promised);
-  q.sealing++;
+  q.seal(promised);
   BlockHeader h;
   h.kind = BlockKind::seal;
-  h.epoch = q.promised;
+  h.epoch = q.promise().promised();
   queue_.add_quorum_local(catalog_.live().find(partition)->second, h, std::move(done));
   return ok();
 }
@@ -252,61 +223,48 @@ base::Status QuorumLogs::seal_log(const model::PartitionId& partition, model::Ep
 base::Status QuorumLogs::truncate_log(const model::PartitionId& partition, const LogPoint& keep, Done done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(queue_.can_add_local(*log));
-  auto& q = *log->quorum;
-  if (q.closed)
-    return base::fail(later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
-  if (keep.lsn < q.commit) return base::fail(Code::faulted, "cannot truncate committed blocks");
-  if (keep == log->end && keep == log->durable && q.cutting.empty()) {  // nothing to cut, and nothing on its way
-    env_.executor.defer(env_.guarded([this, done = std::move(done)] {
+  auto& q = *log->quorum();
+  if (log->installing())
+    return base::fail(retry_later(Code::unavailable, "a snapshot is being installed on this replica; retry later"));
+  if (keep.lsn < q.commit()) return base::fail(Code::faulted, "cannot truncate committed blocks");
+  if (keep == log->end() && keep == log->durable() &&
+      !q.unsynced().lowest_truncation()) {  // nothing to cut, and nothing on its way
+    env_.executor.defer(env_.lifetime.guard([this, done = std::move(done)] {
       if (done && !health_.failed()) done(ok());
     }));
     return ok();
   }
   TRY_ASSIGN(const auto known, log_reader_.find_point(*log, keep.lsn));
   if (known != keep) return base::fail(Code::not_found, "no log block ends at the requested position");
-  log->end = keep;
-  q.epochs.cut(keep.lsn);
-  q.cuts.truncate(keep.lsn);
-  while (!q.flying.empty() && q.flying.back().end.lsn > keep.lsn) {
-    q.bytes -= q.flying.back().bytes;
-    q.flying.pop_back();
-  }
-  q.cutting.push_back(keep);
-  BlockHeader h;
-  h.kind = BlockKind::truncate;
-  h.epoch = env_.epoch;
-  h.prev_epoch = keep.epoch;
-  h.prev_lsn = keep.lsn;
-  h.prev_crc = keep.crc;
-  queue_.add_quorum_local(catalog_.live().find(partition)->second, h, std::move(done));
+  queue_.add_truncate(catalog_.live().find(partition)->second, keep, std::move(done));
   return ok();
 }
 
 std::optional<QuorumLog> QuorumLogs::quorum_state(const model::PartitionId& partition) const {
   const Log* log = catalog_.find_log(partition);
-  if (log == nullptr || !log->quorum) return std::nullopt;
-  const auto& q = *log->quorum;
+  if (log == nullptr || !log->quorum()) return std::nullopt;
+  const auto& q = *log->quorum();
   QuorumLog out;
-  out.end = log->end;
-  out.durable = durable_of(*log);
-  out.commit = std::min(q.commit, log->end.lsn);
-  out.visible = q.visible.lsn;
-  out.log_time_ms = q.log_time_ms;
-  out.promised = q.promised;
-  out.highest = q.highest;
-  out.epochs = q.epochs.starts();
-  out.cuts = q.cuts.marks();
-  out.whole = log->row.whole && !q.hole;
-  out.hole = q.hole || q.empty;
-  out.known = log->row.whole;
+  out.end = log->end();
+  out.durable = log->durable();
+  out.commit = std::min(q.commit(), log->end().lsn);
+  out.visible = q.tail().visible().lsn;
+  out.log_time_ms = q.tail().log_time_ms();
+  out.promised = q.promise().promised();
+  out.highest = q.promise().highest();
+  out.epochs = q.history().epochs().starts();
+  out.cuts = q.history().markers().marks();
+  out.whole = log->row().whole && !q.tail().has_hole();
+  out.hole = q.incomplete();
+  out.known = log->row().whole;
   return out;
 }
 
 std::optional<LogGap> QuorumLogs::gap(const model::PartitionId& partition) const {
   const Log* log = catalog_.find_log(partition);
-  if (log == nullptr || !log->quorum) return std::nullopt;
-  const auto& q = *log->quorum;
-  return q.hole && !q.empty && !q.closed ? first_gap(q) : std::nullopt;
+  if (log == nullptr || !log->quorum()) return std::nullopt;
+  const auto& q = *log->quorum();
+  return q.needs_snapshot() || log->installing() ? std::nullopt : q.tail().first_gap();
 }
 
 // What fills a gap is durable before it is said to be there. As it was, a log that had confirmed a block lacked it

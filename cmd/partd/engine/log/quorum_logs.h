@@ -1,9 +1,5 @@
-// QuorumLogs: logs of quorum tables: built and taken, committed, sealed, cut, mended.
-//
-// Two views of a log are kept. What was appended (Log::end, flying, epochs, promised) changes at once with each call.
-// What is durable (Log::durable, tail, index) follows the journal, block by block, and recovery goes the same way: so a
-// cut that races the syncs of what it cuts takes effect behind them, as it stands in the journal, and until then
-// `cutting` says what of the durable view is not the log's any more.
+// QuorumLogs: validates requests to append to, commit, seal, truncate or repair a quorum log, applies them to its
+// QuorumState and queues their frames.
 #pragma once
 
 #include <memory>

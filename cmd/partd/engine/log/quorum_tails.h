@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
@@ -31,8 +32,7 @@ class QuorumTails {
   bool quorum_durable(Log& log, const Frame& frame, std::string payload, const std::shared_ptr<File>& file);
   base::Status let_in(Log& log);  // what is committed and durable, into the overlay as far as there is room
   void let_in_waiting();
-  void drop_tail(Log& log);
-  void confirm_repeated(Log& log);
+  std::vector<TailBlock> drop_tail(Log& log);  // returns the blocks that can be saved in the trash
   QuorumRow quorum_row(const Log& log) const;
   void gather_rows();  // of quorum logs, for the half that is about to be applied
   bool rows_due() const;
@@ -40,8 +40,6 @@ class QuorumTails {
   uint64_t tail_held() const { return tail_held_; }
 
  private:
-  void cut_durable(Log& log, const Frame& frame);
-  void mended_durable(Log& log, const Frame& frame, std::string payload);
   base::Status put_tail(Log& log, const TailBlock& block, uint64_t time_ms);
   base::Result<std::string> payload_of(const TailBlock& block);
 

@@ -1,51 +1,106 @@
 #include "cmd/partd/engine/log/replica_log.h"
 
-#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "lib/base/check.h"
 
 namespace cantle::store {
 
 using model::BlockHeader;
 using model::LogPoint;
 
-// From its row, before anything of the journal was read.
-void begin_log(Log& log) {
-  log.end = log.durable = log.row.applied;
-  if (!log.row.quorum) return;
-  const auto& row = *log.row.quorum;
-  log.quorum = std::make_unique<QuorumState>();
-  auto& q = *log.quorum;
-  q.epochs = EpochTable(row.epochs);
-  q.epochs.cut(log.row.applied.lsn);  // the others are read again
-  q.cuts = model::CutTable(row.cuts);
-  q.cuts.truncate(log.row.applied.lsn);
-  q.promised = q.sealed = row.promised;
-  q.highest = row.highest;
-  q.commit = log.row.applied.lsn;
-  q.recovered = row.commit;
-  q.visible = log.row.applied;
-  q.log_time_ms = row.log_time_ms;
-  q.fence = row.fence;
-  q.begins = row.begins;
-  q.empty = row.lacking;
-  q.learned = false;
+Log::Log(TenureRow row, LogOrigin origin) : row_(std::move(row)), end_(row_.applied), durable_(row_.applied) {
+  if (row_.quorum) quorum_ = std::make_unique<QuorumState>(row_, origin);
 }
 
-void note_block(Log& log, const BlockHeader& h, std::string_view payload) {
-  auto& q = *log.quorum;
-  log.end = point_of(h);
-  q.epochs.note(h.epoch, h.first);
-  q.highest = std::max(q.highest, h.epoch);
-  q.commit = std::max(q.commit, h.commit);
-  if (const auto mark = model::cut_mark(h, payload)) q.cuts.note(*mark, q.commit);
+Log::Log(TenureRow row, const Log& parent) : Log(std::move(row), parent, parent) { durable_ = parent.durable_; }
+
+Log::Log(TenureRow row, const Log& low, const Log& high)
+    : row_(std::move(row)), end_(row_.applied), indexed_(false), ingested_(low.ingested_ || high.ingested_) {
+  CHECK(!low.open() && !high.open());
+  if (!row_.quorum) return;
+  CHECK(low.quorum_ && high.quorum_);
+  quorum_ = std::make_unique<QuorumState>(row_, *low.quorum_, *high.quorum_);
+  // Until the index has the split or merge, recovery needs the parents' frames.
+  row_.quorum->set_from(earliest_needed(low.row_.quorum->from(), high.row_.quorum->from()));
+  row_.quorum->set_cut(earliest_needed(low.row_.quorum->cut(), high.row_.quorum->cut()));
 }
 
-LogPoint durable_of(const Log& log) {
-  if (!log.quorum) return log.durable;
-  const auto cut = log.quorum->lowest_cut();
-  return cut && cut->lsn < log.durable.lsn ? *cut : log.durable;
+void Log::append(const BlockHeader& h) {
+  CHECK(!quorum_ && open() && before_of(h) == end_);
+  end_ = point_of(h);
 }
 
-// Where recovery must begin to read for it, if before the index's position.
+void Log::block_durable(const BlockHeader& h) {
+  CHECK(!quorum_ && h.last() <= end_.lsn);
+  durable_ = point_of(h);
+}
+
+void Log::reshape_durable(const LogPoint& start) {
+  if (quorum_) return quorum_->reshape_durable(start);
+  if (durable_.lsn < start.lsn) durable_ = start;
+}
+
+void Log::point_applied(const LogPoint& point, uint64_t begins) {
+  if ((!quorum_ || quorum_->begins() == begins) && point.lsn > row_.applied.lsn) row_.applied = point;
+}
+
+void Log::row_applied(const QuorumRow& stored) {
+  if (quorum_ && quorum_->begins() == stored.begins) row_.quorum = stored;
+}
+
+void Log::update_metadata(const std::function<void(TenureRow&)>& change) {
+  const auto fixed = [this] {
+    return std::tuple(row_.partition, row_.state, row_.log_start, row_.applied, row_.parts, row_.quorum);
+  };
+  const auto before = fixed();
+  change(row_);
+  CHECK(fixed() == before);
+}
+
+void Log::begin_install() {
+  CHECK(quorum_ && stage_ == Stage::open);
+  stage_ = Stage::installing;
+}
+
+void Log::install(const TenureRow& stored) {
+  CHECK(installing() && stored.partition == row_.partition && stored.quorum);
+  row_ = stored;
+  quorum_->install(row_);
+}
+
+void Log::end_install() {
+  if (installing()) stage_ = Stage::open;
+}
+
+void Log::replay_block(const BlockHeader& h) {
+  CHECK(!quorum_ && h.last() > end_.lsn);
+  end_ = point_of(h);
+}
+
+void Log::replay_restart() {
+  CHECK(!quorum_);
+  end_ = {};
+}
+
+void Log::replay_reshape(const LogPoint& start) {
+  if (quorum_) return quorum_->replay_reshape(start);
+  durable_ = start;
+}
+
+void Log::skip_to(const LogPoint& point, const DivideLog* reshape) {
+  if (quorum_) return quorum_->skip_to(point, reshape);
+  end_ = durable_ = point;
+}
+
+void Log::start_at(const LogPoint& start, const DivideLog* reshape) {
+  row_.log_start = start;
+  skip_to(start, reshape);
+}
+
+bool Log::mark_damaged(uint64_t sequence) { return sequence >= row_.healed && std::exchange(row_.whole, false); }
+
 std::vector<JournalPosition> needs_of(const TenureRow& row) {
   std::vector<JournalPosition> needs;
   if (row.quorum && row.quorum->from_sequence != 0) needs.push_back(row.quorum->from());

@@ -1,94 +1,88 @@
-// Log: the in-memory state of one local replica's log. The Catalog owns all of them.
+// Log: the in-memory state of one local replica: its row, its life cycle and its log positions. It does no I/O.
+//
+// Invariants
+//   * Outside recovery, each block follows end(), and the applied point never moves back within one log.
+//   * A closed log never reopens.
+//
+// Ownership: the Catalog holds the live logs. A queued journal block keeps its log alive until it is durable.
 #pragma once
 
-#include <deque>
+#include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <vector>
 
+#include "cmd/partd/engine/state/quorum_state.h"
 #include "lib/store/index/rows.h"
-#include "lib/store/journal/journal_format.h"
-#include "lib/store/journal/quorum_log.h"
 
 namespace cantle::store {
 
-constexpr size_t kTailBlocksMax = size_t{1} << 20;  // of one log, not committed or not in the overlay: take() stops
-constexpr uint64_t kLocalRoom = 512;  // of the journal, kept from records for each quorum log's seals, cuts and epochs
+constexpr size_t kTailBlocksMax = size_t{1} << 20;  // blocks per log that are not visible; take() refuses more
+constexpr uint64_t kLocalRoom = 512;  // journal bytes reserved for each quorum log's seals, markers and epoch starts
 
-// A durable block of a quorum table's log that is not in the overlay yet.
-struct TailBlock {
-  Frame frame;
-  std::shared_ptr<File> file;
-  std::string payload;  // empty where `held` is not set: it is read again
-  bool held = false;
-  bool damaged = false;  // only its header could be read
-  bool mended = false;   // it came from another replica: `held`; where its frame says that it stands it does not
-  model::LogPoint end() const { return point_of(frame.header); }
+class Log {
+ public:
+  Log(TenureRow row, LogOrigin origin);
+  Log(TenureRow row, const Log& parent);                // the child of a split
+  Log(TenureRow row, const Log& low, const Log& high);  // the target of a merge
+
+  // Push logs only.
+  void append(const model::BlockHeader& h);
+  void block_durable(const model::BlockHeader& h);
+
+  // The split or merge that created this log is in the journal, and then in the index.
+  void reshape_durable(const model::LogPoint& start);
+  void reshape_applied() { indexed_ = true; }
+  // Results of a flush. They are ignored if `begins` shows that a snapshot or another replica has replaced the log.
+  void point_applied(const model::LogPoint& point, uint64_t begins);
+  void row_applied(const QuorumRow& stored);
+  // Mirrors an index transaction that changes the assignment or the bootstrap, repair or tombstone state.
+  void update_metadata(const std::function<void(TenureRow&)>& change);
+
+  void close() { stage_ = Stage::closed; }
+  void note_ingest() { ingested_ = true; }
+  // Between begin_install() and end_install(), a quorum log takes seals but no blocks, truncations or commits.
+  void begin_install();
+  void install(const TenureRow& stored);
+  void end_install();
+
+  // Recovery.
+  void replay_block(const model::BlockHeader& h);  // push logs; it need not follow end()
+  void replay_restart();                           // push logs: a later replica starts again at LSN 1
+  void replay_reshape(const model::LogPoint& start);
+  // Continues after blocks that are lost, or after a split or merge whose parents are.
+  void skip_to(const model::LogPoint& point, const DivideLog* reshape = nullptr);
+  void start_at(const model::LogPoint& start, const DivideLog* reshape);
+  // False if the replica is already marked, or was repaired after that journal sequence.
+  bool mark_damaged(uint64_t sequence);
+  void index_rebuilt() { row_.applied = quorum_ ? quorum_->tail().visible() : end_; }
+
+  const TenureRow& row() const { return row_; }
+  TenureId id() const { return {row_.partition, row_.assignment}; }
+  QuorumState* quorum() { return quorum_.get(); }  // null for a push table
+  const QuorumState* quorum() const { return quorum_.get(); }
+  const model::LogPoint& end() const { return quorum_ ? quorum_->end() : end_; }
+  model::LogPoint durable() const { return quorum_ ? quorum_->durable() : durable_; }
+  model::Lsn seen() const { return quorum_ ? quorum_->tail().visible().lsn : durable_.lsn; }  // by reads
+  bool open() const { return stage_ != Stage::closed; }
+  bool installing() const { return stage_ == Stage::installing; }
+  bool indexed() const { return indexed_; }  // its row is in the index
+  bool intact() const { return row_.whole && !(quorum_ && quorum_->incomplete()); }
+  // If so, the index may hold newer records than the log.
+  bool has_snapshot_records() const { return ingested_ || row_.hollow; }
+
+ private:
+  enum class Stage : uint8_t { open, installing, closed };
+
+  TenureRow row_;
+  std::unique_ptr<QuorumState> quorum_;
+  model::LogPoint end_, durable_;  // push logs only
+  Stage stage_ = Stage::open;
+  bool indexed_ = true;
+  bool ingested_ = false;
 };
 
-struct Flying {
-  model::LogPoint end;
-  uint32_t bytes = 0;
-};
-
-// What a truncate cut, until it is in the trash.
-struct CutOff {
-  std::string path;
-  std::vector<TailBlock> blocks;
-  bool writing = false;
-};
-
-// A quorum table's log, besides what Log says. Log::end is what was appended; Log::durable is what has come to the disk
-// in the journal's order, so that a truncate that is on its way has not cut it yet.
-struct QuorumState {
-  LogIndex index;
-  bool learned = true;  // the index reaches back to the oldest segment
-  EpochTable epochs;
-  model::CutTable cuts;
-  model::Epoch promised, highest;
-  model::Epoch sealed;  // durable
-  model::Lsn commit;
-  model::Lsn recovered;                 // its row's, until the journal was replayed: of the log behind the last cut
-  model::LogPoint visible;              // in the overlay, or in the index
-  uint64_t log_time_ms = 0;             // through `visible`
-  std::deque<TailBlock> tail;           // behind `visible`
-  std::deque<Flying> flying;            // appended, not durable, not cut
-  std::deque<model::LogPoint> cutting;  // truncates that are not durable
-  uint64_t bytes = 0;                   // payloads of tail and flying, in memory or not
-  uint32_t sealing = 0;                 // seals that are not durable
-  uint64_t begins = 0;
-  bool hole = false;    // something is missing in the tail
-  bool filled = false;  // a snapshot goes into it: the index may hold newer records than the log brings
-  bool empty = false;   // of a part of its log the records are not here, nor is that part
-  bool closed = false;  // another copy is about to take its place: no blocks, no cuts, no commits meanwhile
-  bool dirty = false;   // its row does not say what it should at the next apply
-  std::deque<CutOff> cut_off;
-  std::vector<std::pair<model::LogPoint, std::function<void(base::Result<model::LogPoint>)>>> repeated;
-  base::Instant last_block{};
-  std::optional<uint64_t> fence;  // through `visible`
-  // Nothing behind it will stay.
-  std::optional<model::LogPoint> lowest_cut() const {
-    const auto it =
-        std::min_element(cutting.begin(), cutting.end(), [](const auto& a, const auto& b) { return a.lsn < b.lsn; });
-    return it == cutting.end() ? std::nullopt : std::optional(*it);
-  }
-};
-
-// A log of this server: a live tenure, or one whose last blocks are still on their way.
-struct Log {
-  TenureRow row;
-  model::LogPoint end, durable;
-  bool open = true;                     // takes appends
-  bool indexed = true;                  // its row is in the index; a child's is not until the divide was applied
-  std::unique_ptr<QuorumState> quorum;  // a push table's: none
-  TenureId id() const { return {row.partition, row.assignment}; }
-  model::Lsn seen() const { return quorum ? quorum->visible.lsn : durable.lsn; }  // by reads
-};
-
-void begin_log(Log& log);
-void note_block(Log& log, const model::BlockHeader& h, std::string_view payload);  // it is the new end
-model::LogPoint durable_of(const Log& log);
+// Positions before the index's own from which recovery must read for this replica.
 std::vector<JournalPosition> needs_of(const TenureRow& row);
 
 }  // namespace cantle::store

@@ -20,7 +20,7 @@ void Retention::retain_log(const model::PartitionId& partition, uint64_t snapsho
   const Log* log = catalog_.find_log(partition);
   if (!first || older == nullptr || log == nullptr) return;
   it->second.segment = older->applied.segment;
-  for (const auto& at : needs_of(log->row)) it->second.segment = std::min(it->second.segment, at.segment);
+  for (const auto& at : needs_of(log->row())) it->second.segment = std::min(it->second.segment, at.segment);
 }
 
 void Retention::retire() {
@@ -52,7 +52,7 @@ void Retention::retire() {
 uint64_t Retention::pinned_segment() const {
   uint64_t first = UINT64_MAX;
   for (const auto& [partition, log] : catalog_.live())
-    for (const auto& at : needs_of(log->row)) first = std::min(first, at.segment);
+    for (const auto& at : needs_of(log->row())) first = std::min(first, at.segment);
   for (const auto& [number, open] : snapshots_.all()) first = std::min(first, open.log_segment);
   if (!health_.wants_space())
     for (const auto& [snapshot, retained] : retained_) first = std::min(first, retained.segment);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/store/journal/log_scan.h"
+
 namespace cantle::store {
 
 void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::function<bool(const Frame&)>& see) {
@@ -10,8 +12,7 @@ void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::functi
   SegmentScanner scanner(**file, segment, 0, limit);
   scanner.headers_only();
   for (;;) {
-    auto frame = scanner.look(false);
-    if (frame && !*frame) frame = scanner.search(0);
+    const auto frame = next_header(scanner, 0);
     if (!frame || !*frame) break;
     if (!see(**frame)) return;
     scanner.pass(**frame);
@@ -53,7 +54,7 @@ bool Segments::needed(uint64_t, const SegmentInfo& info) const {
     });
   };
   for (const auto& [partition, log] : catalog_.live())
-    if (wants(log->row)) return true;
+    if (wants(log->row())) return true;
   // A dropped quorum replica may have the only history for a watch, because its successors start from snapshots.
   return std::any_of(catalog_.others().begin(), catalog_.others().end(), [&](const auto& other) {
     const auto& row = other.second;
@@ -74,7 +75,7 @@ void Segments::learn(uint64_t number) {
       return true;
     });
   };
-  env_.executor.run(Lane::background, std::move(task), env_.guarded([this, number, info] {
+  env_.executor.run(Lane::background, std::move(task), env_.lifetime.guard([this, number, info] {
     learning_ = false;
     const auto it = segments_.find(number);
     if (it == segments_.end()) return;

@@ -21,7 +21,7 @@ uint64_t txn_entry_bytes(std::string_view key, const model::TxnEntry& entry) {
 const TxnEntries::OfExtent* TxnEntries::find(const model::PartitionId& partition, std::string_view key) const {
   const Log* log = empty() ? nullptr : catalog_.find_log(partition);
   if (log == nullptr) return nullptr;
-  for (const auto& part : log->row.parts)
+  for (const auto& part : log->row().parts)
     if (const auto it = extents_.find(part.extent); it != extents_.end() && part.interval.contains(key))
       return &it->second;
   return nullptr;
@@ -47,7 +47,7 @@ void TxnEntries::each_part(const model::PartitionId& partition,
                            const std::function<void(const OfExtent&, const model::Interval&)>& each) const {
   const Log* log = empty() ? nullptr : catalog_.find_log(partition);
   if (log == nullptr) return;
-  for (const auto& part : log->row.parts)
+  for (const auto& part : log->row().parts)
     if (const auto it = extents_.find(part.extent); it != extents_.end()) each(it->second, part.interval);
 }
 

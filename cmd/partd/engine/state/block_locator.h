@@ -1,0 +1,37 @@
+// BlockLocator: the sparse map from a quorum log's LSNs to journal positions.
+//
+// After a restart it covers only the frames that recovery read. LogReader scans the older ones on demand.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+#include "lib/store/journal/journal_format.h"
+#include "lib/store/journal/quorum_log.h"
+
+namespace cantle::store {
+
+class BlockLocator {
+ public:
+  explicit BlockLocator(bool complete = true) : complete_(complete) {}
+
+  // Takes the log's frames in journal order.
+  void add(const Frame& frame) {
+    if (is_log_block(frame.header.kind)) index_.add(frame.header.first, frame.at);
+    if (frame.header.kind == model::BlockKind::truncate) index_.cut(frame.header.prev_lsn, frame.at);
+  }
+  void prepend(BlockLocator older) {
+    index_.put_before(std::move(older.index_));
+    complete_ = older.complete_;
+  }
+  void forget_below(uint64_t segment) { index_.forget_below(segment); }
+
+  const LogIndex& index() const { return index_; }
+  bool complete() const { return complete_; }  // reaches back to the oldest segment
+
+ private:
+  LogIndex index_;
+  bool complete_;
+};
+
+}  // namespace cantle::store
