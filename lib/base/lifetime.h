@@ -3,6 +3,7 @@
 //   session_.get(path, lifetime_.guard([this](Result<Node> node) { ... }));
 //
 // Declare it as the last member, or call end() first in the destructor, if destroying other members runs callbacks.
+// guard() moves the lambda, which copies its const captures; on hot paths, capture those as `name = name`.
 // Threads: any thread may copy or destroy a guarded callback; only the owner's thread may call it.
 #pragma once
 

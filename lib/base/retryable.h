@@ -21,4 +21,9 @@ constexpr bool is_retryable_except(Code code, std::initializer_list<Code> exclud
   return is_retryable(code) && std::find(excluded.begin(), excluded.end(), code) == excluded.end();
 }
 
+// For requests to one particular server, where an error about a partition is that server's answer.
+constexpr bool is_server_retryable(Code code) {
+  return is_retryable_except(code, {Code::stale_route, Code::not_leader, Code::no_quorum, Code::catching_up});
+}
+
 }  // namespace cantle::base

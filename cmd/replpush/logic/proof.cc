@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/retryable.h"
+
 namespace cantle::proto::mover {
 
 using base::Instant;
@@ -84,10 +86,7 @@ void Proof::on(const Proved& in, Effects& out) {
   if (state_ != State::asking || it == asked_.end()) return;
   const Target& target = targets_[it->target];
   if (!in.reply) {
-    const auto code = in.reply.error().code;
-    const bool passing =
-        code == base::Code::unavailable || code == base::Code::outcome_unknown || code == base::Code::overloaded;
-    if (!passing || it->tries >= kProofTries)
+    if (!base::is_server_retryable(in.reply.error().code) || it->tries >= kProofTries)
       return again(in.now, target.server.name + ": " + base::to_string(in.reply.error()));
     it->ticket = 0;  // a question changes nothing: ask once more
     it->again = in.now + kProofRetry;

@@ -18,11 +18,6 @@ namespace {
 constexpr size_t kRefusalsMax = 3;
 constexpr size_t kFailuresShown = 3;
 
-// Errors about a partition count as refusals, because these requests are not addressed to one.
-bool is_server_refusal(Code code) {
-  return !base::is_retryable_except(code, {Code::stale_route, Code::not_leader, Code::no_quorum, Code::catching_up});
-}
-
 }  // namespace
 
 struct AddressPool::Search {
@@ -101,7 +96,7 @@ void AddressPool::answered(const std::shared_ptr<Search>& search, const io::Addr
   // A server without the method knows nothing about the request, so its error counts only if all servers give it.
   if (model::is_unknown_method(error)) {
     if (++search->unsupported == search->addresses.size()) search->refusal = error;
-  } else if (is_server_refusal(error.code)) {
+  } else if (!base::is_server_retryable(error.code)) {
     if (!search->refusal) search->refusal = error;
     if (++search->refusals == kRefusalsMax) return search->give_up();
   }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/base/retryable.h"
+
 namespace cantle::proto::quorum {
 
 using base::Code;
@@ -35,7 +37,7 @@ bool Mend::fetched(Instant now, uint64_t number, const base::Result<std::optiona
     return true;
   }
   const auto code = next.error().code;
-  const bool later = code == Code::unavailable || code == Code::outcome_unknown || code == Code::overloaded;
+  const bool later = base::is_server_retryable(code);
   if (!later) vain_.insert(asked_of_.assignment);
   out.emplace_back(Say{base::Level::info, "mend", asked_of_.server.name + ": " + to_string(next.error())});
   turn_++;
