@@ -69,6 +69,15 @@ TEST(LogTail, counts_bytes_through_eviction_advance_and_truncation) {
   EXPECT_FALSE(tail.has_hole());
 }
 
+TEST(LogTail, eviction_frees_the_payload) {
+  LogTail tail({}, 0);
+  std::string payload = "abc";
+  payload.reserve(4096);
+  tail.push(nth_frame(1), std::move(payload), nullptr);
+  tail.evict_newest();
+  EXPECT_LT(tail.blocks().back().payload.capacity(), 4096U);
+}
+
 TEST(LogTail, repairs_damaged_and_missing_blocks_only_where_they_fit) {
   LogTail tail({}, 0);
   tail.push_damaged(nth_frame(1));
@@ -118,6 +127,13 @@ TEST(EpochPromise, never_decreases_and_is_durable_only_after_its_seal) {
   EXPECT_TRUE(promise.syncing());
   promise.seal_durable({5});
   EXPECT_FALSE(promise.syncing());
+}
+
+TEST(EpochPromise, a_seal_during_a_snapshot_install_stays_the_highest_epoch) {
+  EpochPromise promise({2}, {2});
+  promise.seal({5});
+  promise.snapshot_installed({3});
+  EXPECT_EQ(promise.highest(), Epoch{5});
 }
 
 TEST(LogHistory, stops_at_the_applied_point_and_learns_from_repaired_blocks) {

@@ -16,6 +16,6 @@ void EpochPromise::seal_durable(model::Epoch epoch) {
   durable_ = std::max(durable_, epoch);
 }
 
-void EpochPromise::snapshot_installed(model::Epoch highest) { highest_ = highest; }
+void EpochPromise::snapshot_installed(model::Epoch highest) { note_block(highest); }
 
 }  // namespace cantle::store

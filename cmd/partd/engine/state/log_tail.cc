@@ -140,7 +140,7 @@ void LogTail::uncount(TailBlock& block) {
 
 void LogTail::evict(TailBlock& block) {
   if (std::exchange(block.held, false)) held_bytes_ -= block.frame.header.length;
-  block.payload.clear();
+  std::string().swap(block.payload);  // clear() would keep the memory
 }
 
 }  // namespace cantle::store
