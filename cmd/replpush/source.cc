@@ -111,11 +111,12 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
   im.page_watch.reset();
   im.page.reset();
   auto page = store::LivePage::attach(im.disk);
-  if (!page) return im.loop.defer([done = std::move(done), e = page.error()] { done(base::fail(e)); });
+  if (!page)
+    return im.loop.defer(im.lifetime.guard([done = std::move(done), e = page.error()] { done(base::fail(e)); }));
   const auto state = (*page)->read();
   if (!state.valid || state.incarnation != incarnation)
-    return im.loop.defer(
-        [done = std::move(done)] { done(base::fail(Code::unavailable, "the partition server is starting")); });
+    return im.loop.defer(im.lifetime.guard(
+        [done = std::move(done)] { done(base::fail(Code::unavailable, "the partition server is starting")); }));
   im.page = std::move(*page);
   im.incarnation = incarnation;
   im.page_watch = im.host.watch(im.page, std::move(moved));
@@ -153,9 +154,9 @@ void Source::detach() {
 void Source::logs(std::shared_ptr<const HeldLogs> held, std::set<model::PartitionId> wanted, Done<Logs> done) {
   auto self = impl_.get();
   if (!self->page)
-    return self->loop.defer([done] {
+    return self->loop.defer(self->lifetime.guard([done] {
       done({base::fail(Code::unavailable, "not attached to a partition server"), {}});
-    });
+    }));
   self->run<Logs>(
       kLog,
       [self, page = self->page, incarnation = self->incarnation, held = std::move(held),

@@ -161,9 +161,9 @@ base::Status LogSender::offer_answered(Item& item, const Digested& in, Effects& 
   }
   channel_.clear_overload();
   const auto& lacking = in.reply->lacking;
-  if (!lacking.empty() && lacking.back() >= item.foreign.size())
-    return base::fail(base::Code::malformed,
-                      "digest reply refers to nonexistent entry " + std::to_string(lacking.back()));
+  for (const uint32_t i : lacking)
+    if (i >= item.foreign.size())
+      return base::fail(base::Code::malformed, "digest reply refers to nonexistent entry " + std::to_string(i));
   offers_.offer_answered(item.foreign.size(), lacking.size());
   item.stalls = item.lacked != 0 && lacking.size() >= item.lacked ? item.stalls + 1 : 0;
   item.lacked = lacking.size();

@@ -68,6 +68,24 @@ TEST(Mover, only_what_the_target_lacks_is_sent) {
   EXPECT_EQ(r.mover->counters().records, 5u + 8u);
 }
 
+TEST(Mover, a_digest_reply_with_any_index_out_of_range_is_an_error) {
+  Rig r;
+  r.load(8, 4);
+  std::optional<SendDigest> offer;
+  r.swallow = [&](const Effect& e) {
+    const auto* digest = std::get_if<SendDigest>(&e);
+    if (offer || digest == nullptr || digest->message.entries.empty() || digest->to.name != "p2") return false;
+    offer = *digest;
+    return true;
+  };
+  r.view();
+  ASSERT_TRUE(r.run_until([&] { return offer.has_value(); }));
+  model::DigestReply reply;
+  reply.lacking = {99, 0};
+  r.feed(Digested{r.now, offer->stream, offer->ticket, reply});
+  EXPECT_NE(r.stream("p2").why.find("nonexistent entry 99"), std::string::npos) << r.stream("p2").why;
+}
+
 TEST(Mover, several_blocks_are_under_way_and_the_position_follows_the_confirmed_prefix) {
   Rig r;
   r.load(20);
