@@ -6,21 +6,22 @@
 # DIR is a build directory (build/release): what has a slash in it. SUITE is one of
 #   unit            every DIR/test/unit_*
 #   models[:long]   the exhaustive models of protocol rules; long: with wider bounds
-#   sim[:SEEDS]     the simulation, with that many seeds; narrow ones with a quarter of that, 2,000 at most
+#   sim[:SEEDS]     the simulation, with that many seeds; narrow ones with a quarter of that, from 1 to 2,000
 #   mutants         the simulation's mutants (the build of make test-mutants)
 #   conformance     the coordination backends
-#   bats[:FILTER]   test/bats/*.bats;  faults[:FILTER]  test/faults/*.bats; FILTER is a tag expression
+#   bats[:FILTER]   the Bats files below test/bats; FILTER is a list of tags, such as san or '!slow,!full'
+#   faults[:FILTER] the Bats files in test/faults
 #   processes[:FILTER]  both in one pool of TEST_JOBS parallel files (default: two per core)
-#   timed[:TAG]     the process tests with this tag, one at a time, on tmpfs and with nothing beside them
-# beside=SUITE, of one with a single program: what comes after it runs beside it, and has the processors first (SCHED_IDLE).
-# Bats waits more than it works.
+#   timed[:FILTER]  the process tests tagged timed, one at a time, on tmpfs and with nothing beside them
+# beside=SUITE runs a GoogleTest suite in the background while the next suites run. Models and simulations then use
+# only idle CPU time (SCHED_IDLE). Unit and conformance tests have real deadlines, so they keep ordinary priority.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
 #
 # What a sanitizer says goes to files below DIR/test/log/reports, whoever started the program and whatever becomes of its
 # exit status; each of them is a failure.
 set -uo pipefail
 passed=0 failed=0 skipped=0 dir='' search=$PATH
-beside='' waiting=()
+priority=() program='' waiting=()
 
 # From here on the programs of that build.
 use_build() {
@@ -60,13 +61,11 @@ add() {
 gtest() {
   local name=$1 out=$log/$1.log start=$SECONDS
   shift
-  if [ -n "$beside" ]; then
-    timeout "${SUITE_TIMEOUT:-3000}" chrt --idle 0 "$@" >"$out" 2>&1 &
-    waiting+=("$! $name $out $EPOCHSECONDS")
-    return
-  fi
-  timeout "${SUITE_TIMEOUT:-3000}" "$@" >"$out" 2>&1
+  timeout "${SUITE_TIMEOUT:-3000}" "${priority[@]}" "$@" >"$out" 2>&1 &
+  program=$!
+  wait "$program"
   counted $? "$name" "$out" $((SECONDS - start))
+  program=
 }
 # Counts from its closing lines; a crash counts as one failure.
 counted() {
@@ -84,32 +83,67 @@ counted() {
   fi
 }
 
-# What runs beside the rest has ended, and is counted.
+# Runs a suite in a subshell, which writes its report to a file. The last line has its counts.
+start_beside() {
+  local report=$log/${1%%:*}.summary
+  (
+    passed=0 failed=0 skipped=0 waiting=()
+    trap stop_children EXIT
+    trap 'exit 143' TERM
+    [[ $1 == unit || $1 == conformance ]] || priority=(chrt --idle 0)
+    run_suite "$1"
+    printf '\n%s\n' "$passed $failed $skipped"
+  ) >"$report" &
+  waiting+=("$! $report")
+}
 await_beside() {
-  local pid name out start status
+  local pid report p f s
   while [ "${#waiting[@]}" != 0 ]; do
-    read -r pid name out start <<<"${waiting[0]}"
-    wait "$pid"
-    status=$?
+    read -r pid report <<<"${waiting[0]}"
+    if wait "$pid" && read -r p f s < <(tail -n 1 "$report"); then
+      sed '$d; /^$/d' "$report"
+      add "$p" "$f" "$s"
+    else
+      echo "a background suite was interrupted; see $report"
+      add 0 1 0
+    fi
     waiting=("${waiting[@]:1}")
-    counted "$status" "$name" "$out" $(($(stat -c %Y "$out") - start))
   done
 }
-stop_beside() {
+stop_children() {
   local job
-  for job in "${waiting[@]}"; do kill "${job%% *}"; done
+  for job in $program "${waiting[@]}"; do kill "${job%% *}" 2>/dev/null; done
 }
-trap stop_beside EXIT
+trap stop_children EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+# bats_files FILTER DIR...: the files with a test that matches FILTER. Bats would spend 0.1 s on each of the others.
+# Files tagged `early` take longest and come first, so that the pool does not end with one of them running alone.
+bats_files() {
+  find "${@:2}" -name '*.bats' -exec awk -v filter="$1" '
+    function has(tag) { return index("," file_tags "," test_tags ",", "," tag ",") }
+    function tags() { sub(/.*=/, ""); gsub(/[ \t]/, ""); return $0 }
+    FNR == 1 { file_tags = test_tags = "" }
+    /^[ \t]*#[ \t]*bats[ \t]+file_tags=/ { file_tags = tags() }
+    /^[ \t]*#[ \t]*bats[ \t]+test_tags=/ { test_tags = tags() }
+    /^[ \t]*@test/ {
+      matches = 1
+      for (n = split(filter, wanted, / *, */); n > 0; n--)
+        if (wanted[n] ~ /^!/ ? has(substr(wanted[n], 2)) : !has(wanted[n])) matches = 0
+      if (matches && !seen[FILENAME]++) print (has("early") ? 0 : FILENAME ~ /faults\// ? 1 : 2), FILENAME
+      test_tags = ""
+    }' {} + | sort | cut -d' ' -f2-
+}
+
 bats_dir() {
   local name=$1 filter=$2 out=$log/$1.tap start=$SECONDS
-  local args=(-F tap -T -r)
+  local args=(-F tap -T) files
+  mapfile -t files < <(bats_files "$filter" "${@:3}")
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
   local jobs=${TEST_JOBS:-$((2 * $(nproc)))}
   if ((jobs > 1)) && command -v parallel >/dev/null; then args+=(--jobs "$jobs" --no-parallelize-within-files); fi
-  BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "${@:3}" >"$out" 2>"$out.err"
+  BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "${files[@]}" >"$out" 2>"$out.err"
   local status=$? p f s
   p=$(grep -E '^ok ' "$out" | grep -cvE '# skip')
   s=$(grep -cE '^ok .*# skip' "$out")
@@ -132,22 +166,17 @@ memory_dir() {
   if [ -w /dev/shm ] && ((${kib:-0} >= 4 << 20)); then echo /dev/shm; else echo "${TMPDIR:-/tmp}"; fi
 }
 
-for suite in "$@"; do
-  if [[ $suite == */* ]]; then
-    await_beside
-    add_reports
-    if [ $# -gt 1 ]; then echo "$suite"; fi
-    use_build "$suite"
-    continue
-  fi
-  beside=
-  [[ $suite == beside=* ]] && beside=yes suite=${suite#beside=}
+run_suite() {
+  local suite=$1 kind arg t
   kind=${suite%%:*} arg=
   [[ $suite == *:* ]] && arg=${suite#*:}
   case $kind in
     unit) for t in "$dir"/test/unit_*; do [[ -x $t && $t != *.* ]] && gtest "$(basename "$t")" "$t" --gtest_color=no; done ;;
     models) MODELS=$arg gtest models "$dir/test/models" --gtest_color=no ;;
-    sim) SEEDS=${arg:-1000} NARROW_SEEDS=$((${arg:-1000} < 8000 ? ${arg:-1000} / 4 : 2000)) gtest sim "$dir/test/sim" --gtest_color=no ;;
+    sim)
+      arg=${arg:-1000}
+      SEEDS=$arg NARROW_SEEDS=$((arg < 4 ? 1 : arg < 8000 ? arg / 4 : 2000)) gtest sim "$dir/test/sim" --gtest_color=no
+      ;;
     mutants) gtest mutants "$dir/test/sim" --mutants ;;
     conformance) gtest conformance "$dir/test/conformance" --gtest_color=no ;;
     bats | faults) bats_dir "$kind" "$arg" "test/$kind" ;;
@@ -157,6 +186,19 @@ for suite in "$@"; do
       TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir "$kind" "timed${arg:+,$arg}" test/faults test/bats
       ;;
     *) echo "test/run.sh: unknown suite $suite"; failed=$((failed + 1)) ;;
+  esac
+}
+
+for suite in "$@"; do
+  case $suite in
+    */*)
+      await_beside
+      add_reports
+      if [ $# -gt 1 ]; then echo "$suite"; fi
+      use_build "$suite"
+      ;;
+    beside=*) start_beside "${suite#beside=}" ;;
+    *) run_suite "$suite" ;;
   esac
 done
 await_beside
