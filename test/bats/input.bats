@@ -235,7 +235,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   local command
   for command in "scan $T --json" "dump $T"; do
     # shellcheck disable=SC2086
-    run -0 python3 - partc $command <<'END'
+    run -0 /usr/bin/python3 - partc $command <<'END'
 import os, select, subprocess, sys, time
 r, w = os.pipe()
 os.set_blocking(w, False)
@@ -258,7 +258,7 @@ END
   local command
   for command in "scan $T" "get $T -"; do
     # shellcheck disable=SC2086
-    run -0 python3 -c 'import resource, subprocess, sys
+    run -0 /usr/bin/python3 -c 'import resource, subprocess, sys
 subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL, check=True)
 print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)' partc $command <keys
     assert [ "$output" -lt 51200 ]

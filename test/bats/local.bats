@@ -139,7 +139,7 @@ EOF
 
 @test "a base port is used as given" {
   local base
-  base=$(($(free_port) - 64))
+  base=$(free_port 64)
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1 --base-port "$base"
   assert_equal "$(awk '$1 == "m1" { print $2 }' "$DIR/ports")" $((base + 1))
   assert_equal "$(awk '$1 == "p1" { print $2 }' "$DIR/ports")" $((base + 21))

@@ -190,7 +190,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
 
 @test "the last record of a key wins, whatever the window" {
   new_table last
-  for i in {1..3000}; do printf 'k%d\t%d\n' $((i % 7)) "$i"; done >"$BATS_TEST_TMPDIR/in"
+  seq 3000 | awk '{ printf "k%d\t%d\n", $1 % 7, $1 }' >"$BATS_TEST_TMPDIR/in"
   partc load last "$BATS_TEST_TMPDIR/in" --format tsv --window 500 --batch 50 >/dev/null
   run -0 partc verify last --against "$BATS_TEST_TMPDIR/in" --format tsv
   assert_line --regexp 'records +7'

@@ -125,7 +125,7 @@ all_keys() {
     from="{\"hex\":\"$cursor\"}"
     page=$(rpc "$1" scan "{\"table\":\"scans\",\"reverse\":$2,\"limit\":$3,\"level\":${LEVEL:-1},\"cursor\":$from}")
     jq -r '.records[].key' <<<"$page"
-    cursor=$(jq -r '.cursor' <<<"$page" | python3 -c 'import sys; print(sys.stdin.read().rstrip("\n").encode("latin-1").hex())')
+    cursor=$(jq -r '.cursor' <<<"$page" | /usr/bin/python3 -c 'import sys; print(sys.stdin.read().rstrip("\n").encode("latin-1").hex())')
     n=$((n + 1))
     if [ "$n" = 2 ] && [ -n "${4:-}" ]; then eval "$4" >&2; fi
     [ -n "$cursor" ] || return 0
@@ -156,7 +156,7 @@ all_keys() {
   records "$BATS_TEST_TMPDIR/in" 2000 200
   partc load sampled "$BATS_TEST_TMPDIR/in" --format tsv >/dev/null
   at=$(holder sampled)
-  id=$(rpc "$at" status '{"table":"sampled"}' | jq -r '.tables[0].partitions[0].id' | python3 -c 'import sys; print(sys.stdin.read()[:-1].encode("latin-1").hex())')
+  id=$(rpc "$at" status '{"table":"sampled"}' | jq -r '.tables[0].partitions[0].id' | /usr/bin/python3 -c 'import sys; print(sys.stdin.read()[:-1].encode("latin-1").hex())')
   run -0 rpc "$at" sample "{\"table\":\"sampled\",\"partition\":{\"hex\":\"$id\"},\"points\":1}"
   run -0 jq -e '.first == "k0000000" and .last == "k0001999" and (.points[0].key > "k0000800") and (.points[0].key < "k0001200")' <<<"$output"
 }
@@ -204,7 +204,7 @@ all_keys() {
   at=$(holder solo)
   dir=$CLUSTER_DIR/$at
   rpc "$at" put '{"table":"solo","key":"snap","value":"kept","level":1}' >/dev/null
-  id=$(rpc "$at" status '{"table":"solo"}' | jq -r '.tables[0].partitions[0].id' | python3 -c 'import sys; print(sys.stdin.read()[:-1].encode("latin-1").hex())')
+  id=$(rpc "$at" status '{"table":"solo"}' | jq -r '.tables[0].partitions[0].id' | /usr/bin/python3 -c 'import sys; print(sys.stdin.read()[:-1].encode("latin-1").hex())')
   run -0 partd dump-journal --data-dir "$dir" --partition "$id" --records -o tsv
   assert_line --partial snap
   wait_for 10 sh -c "partd snapshot --data-dir $dir --partition $id | grep -q snap"
@@ -229,7 +229,7 @@ all_keys() {
   local at dir id segment file
   at=$(holder solo)
   dir=$CLUSTER_DIR/$at
-  id=$(rpc "$at" status '{"table":"solo"}' | jq -r '.tables[0].partitions[0].id' | python3 -c 'import sys; print(sys.stdin.read()[:-1].encode("latin-1").hex())')
+  id=$(rpc "$at" status '{"table":"solo"}' | jq -r '.tables[0].partitions[0].id' | /usr/bin/python3 -c 'import sys; print(sys.stdin.read()[:-1].encode("latin-1").hex())')
   rpc "$at" put '{"table":"solo","key":"synced","value":"kept","level":1}' >/dev/null
   wait_for 10 sh -c "partd snapshot --data-dir $dir --partition $id | grep -q synced"
   partd snapshot --data-dir "$dir" --partition "$id" >"$BATS_TEST_TMPDIR/snap"

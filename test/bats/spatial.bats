@@ -149,7 +149,7 @@ END
 
 @test "routegen draws the regions of a plane" {
   routegen draw push --box -8:8,-8:8 >push.svg
-  python3 -c 'import xml.dom.minidom as x; x.parse("push.svg")'
+  /usr/bin/python3 -c 'import xml.dom.minidom as x; x.parse("push.svg")'
   assert_equal "$(grep -o 'hsl([0-9]*' push.svg | sort -u | wc -l)" 5
   assert_equal "$(grep -c 'width="384" height="384"' push.svg)" 3
 }

@@ -114,7 +114,7 @@ start() { # PROGRAM ID FLAG...
 }
 
 @test "the connection limit is named" {
-  spawn hold.log python3 -uc '
+  spawn hold.log /usr/bin/python3 -uc '
 import socket, struct, sys, time
 held = []
 for _ in range(60):

@@ -26,7 +26,7 @@ writers_progress() { wait_for 60 written_over $(($(written) + 100)); }
   gateway_up --endpoints "$(partd_endpoints)"
   first=(POST "$T/incr/n" -H 'Cantle-Client: early' -H 'Cantle-Series: 1')
   request 200 "${first[@]}"
-  spawn writers.log python3 "$BATS_TEST_DIRNAME/../lib/http_writers.py" q stop "$CANTLE_HTTP" "$GATEWAY_URL"
+  spawn writers.log /usr/bin/python3 "$BATS_TEST_DIRNAME/../lib/http_writers.py" q stop "$CANTLE_HTTP" "$GATEWAY_URL"
   WRITERS=$SPAWN_PID
   writers_progress
 

@@ -23,7 +23,7 @@ writers_progress() { wait_for 120 moves_over $(($(cli get moves) + 10)); }
 
 @test "no INCR is lost or repeated, and MGET never sees half of an MSET, across kills, a split and a move" {
   resp_up --timeout 200s --endpoints "$(awk '/^p/ { print "127.0.0.1:" $2 }' "$CLUSTER_DIR/ports" | paste -sd,)"
-  spawn writers.log python3 "$BATS_TEST_DIRNAME/../lib/resp_writers.py" stop "$CANTLE_RESP" "$RESP_URL"
+  spawn writers.log /usr/bin/python3 "$BATS_TEST_DIRNAME/../lib/resp_writers.py" stop "$CANTLE_RESP" "$RESP_URL"
   WRITERS=$SPAWN_PID
   writers_progress
   for name in p1 p2 p3; do

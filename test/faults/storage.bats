@@ -82,7 +82,7 @@ flip_byte() { # FILE OFFSET
     if flock -n "$CLUSTER_DIR/p1/id.lock" true; then
       grep -q DELAYED "$BATS_TEST_TMPDIR/strace" || fail "the directory was let go before its last sync had ended"
     fi
-    sleep "$WAIT_POLL"
+    sleep 0.05
   done
   wait_for 20 flock -n "$CLUSTER_DIR/p1/id.lock" true
   wait "$tracer" || true

@@ -16,6 +16,8 @@ bats_load_library bats-assert
 bats_load_library bats-file
 
 TEST_LIB=${BASH_SOURCE[0]%/*}
+# shellcheck source=test/lib/ports.sh
+source "$TEST_LIB/ports.sh"
 export CANTLE_BIN=${CANTLE_BIN:-$(cd "$TEST_LIB/../.." && pwd)/build/release/bin}
 export PATH=$CANTLE_BIN:$PATH
 
@@ -27,8 +29,6 @@ if [ -n "${SAN_REPORTS:-}" ]; then
     export "$options=${!options:-$SAN_FLAGS}:log_path=$SAN_FILE_REPORTS/report" # the last path counts
   done
 fi
-
-readonly WAIT_POLL=0.05
 
 # jq 1.6 succeeds with -e if its input is empty, which would pass a check of a command that printed nothing.
 # Give -e in the first argument.
@@ -48,16 +48,18 @@ now_ms() {
 }
 
 # wait_for SECONDS COMMAND…: until it succeeds; fails, and says what it waited for, at the deadline.
+# A probe can cost 100 ms of CPU, so the pause is an eighth of the time waited so far, between 50 and 500 ms.
 wait_for() {
-  local seconds=$1 deadline
-  deadline=$(($(now_ms) + seconds * 1000))
-  shift
-  until "$@" >/dev/null 2>&1; do
-    if [ "$(now_ms)" -ge "$deadline" ]; then
-      echo "waited $seconds s for: $*" >&2
+  local - wait_start=${EPOCHREALTIME/[.,]/} wait_limit=$((($1) * 1000)) wait_ms wait_pause
+  set +T # Bats' DEBUG trap would record a stack trace for every command of the probe
+  until "${@:2}" >/dev/null 2>&1; do
+    wait_ms=$(((${EPOCHREALTIME/[.,]/} - wait_start) / 1000))
+    if ((wait_ms >= wait_limit)); then
+      echo "waited $1 s for: ${*:2}" >&2
       return 1
     fi
-    sleep "$WAIT_POLL"
+    wait_pause=$((wait_ms < 400 ? 50 : wait_ms < 4000 ? wait_ms / 8 : 500))
+    sleep "$((wait_ms + wait_pause < wait_limit ? wait_pause : wait_limit - wait_ms))e-3"
   done
 }
 
@@ -83,18 +85,6 @@ spawn() {
   export SPAWN_PID=$!
 }
 
-# free_port: a TCP port of 127.0.0.1 that nobody listens on now.
-free_port() {
-  local port
-  while :; do
-    port=$((32700 - SRANDOM % 2000))
-    if ! (exec 9<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then
-      printf '%s' "$port"
-      return
-    fi
-  done
-}
-
 # cluster_up [FLAGS of cantle-local up]: once a file, in setup_file (or in a test, after cluster_down).
 # Closes Bats' descriptors for what it starts: cantle-local does.
 cluster_up() {
@@ -118,9 +108,10 @@ cluster_down() {
 }
 
 # Bats keeps all directories until the run ends, and each server preallocates 128 MiB of journal.
+# Removing run/base releases the cluster's block of ports, of which cantle-local has only 350.
 free_journals() {
   [[ ${CLUSTER_DIR:-} == "$BATS_RUN_TMPDIR"/* ]] || return 0
-  rm -f "$CLUSTER_DIR"/*/journal/{*.seg,next*} || true
+  rm -f "$CLUSTER_DIR"/*/journal/{*.seg,next*} "$CLUSTER_DIR/run/base" || true
 }
 
 # sanitizers_silent: no program of this file has reported anything that was not told yet. Asked when the daemons have

@@ -9,7 +9,6 @@ TCP uses TLS if CANTLE_TLS_CA is set, with the client certificate in CANTLE_TLS_
 import json
 import os
 import socket
-import ssl
 import sys
 
 import msgpack
@@ -25,6 +24,7 @@ def connect(address):
         host, port = address.rsplit(":", 1)
         s = socket.create_connection((host, int(port)))
         if os.environ.get("CANTLE_TLS_CA"):
+            import ssl  # slow to load, and most calls do not need it
             context = ssl.create_default_context(cafile=os.environ["CANTLE_TLS_CA"])
             if os.environ.get("CANTLE_TLS_CERT"):
                 context.load_cert_chain(os.environ["CANTLE_TLS_CERT"], os.environ["CANTLE_TLS_KEY"])

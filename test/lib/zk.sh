@@ -15,6 +15,9 @@
 #
 # Only processes that these functions started are signalled: the pid's command line must name its zoo.cfg.
 
+# shellcheck source=test/lib/ports.sh
+source "$(dirname "${BASH_SOURCE[0]}")/ports.sh"
+
 ZK_JARS=/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar
 
 zk_have() {
@@ -23,14 +26,8 @@ zk_have() {
 }
 
 zk_free_ports() {
-  python3 - "$1" <<'PY'
-import socket, sys
-held = [socket.socket() for _ in range(int(sys.argv[1]))]
-for s in held:
-    s.bind(("127.0.0.1", 0))
-for s in held:
-    print(s.getsockname()[1])
-PY
+  local first
+  first=$(free_port "$1") && seq "$first" $((first + $1 - 1))
 }
 
 zk_start() {
@@ -100,7 +97,7 @@ zk_wait() {
       tail -5 "$1/zk$2/log" >&2
       return 1
     fi
-    sleep 0.05
+    sleep 0.1
   done
 }
 

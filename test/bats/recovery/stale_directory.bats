@@ -195,7 +195,9 @@ all_hold() {
   server start p2
   run ! grep stale-directory "$CLUSTER_DIR/run/p2.log"
   # This is what a machine sees after a rollback that includes its memory.
+  server kill p2 --signal STOP # it updates the marker while it runs
   zkctl cat "$(marker 2)" | sed 's/^generation: .*/generation: 1000000/' | zkctl set --force "$(marker 2)" -
+  server kill p2 --signal CONT
   wait_for 60 not_running p2
   server start p2
   grep stale-directory "$CLUSTER_DIR/run/p2.log"

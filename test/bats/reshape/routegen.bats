@@ -145,7 +145,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   server start p4
   save_plan
   routegen draw plan.json >plan.svg
-  run -0 python3 -c 'import xml.etree.ElementTree as x; print(*x.parse("plan.svg").getroot().itertext(), sep="")'
+  run -0 /usr/bin/python3 -c 'import xml.etree.ElementTree as x; print(*x.parse("plan.svg").getroot().itertext(), sep="")'
   assert_line 'weight 300, rack <a&b>'
   assert_line '0 → 12'
   routegen apply plan.json

@@ -17,6 +17,7 @@ address() { printf '127.0.0.1:%s' "$(awk -v name="$1" '$1 == name { print $2 }' 
 pid_of() { cut -d' ' -f1 "$CLUSTER_DIR/run/$1.pid"; }
 every_door() { printf '%s\n' "$(address p1)" "$(address m1)" "$CLUSTER_DIR"/run/{p1,m1,r1}.sock; }
 rss_kib() { awk '/^RssAnon/ { print $2 }' "/proc/$(pid_of "$1")/status"; }
+rss_below() { [ "$(rss_kib "$1")" -lt "$2" ]; }
 # Ticks of processor time that it has used.
 ticks() { sed 's/.*) //' "/proc/$(pid_of "$1")/stat" | awk '{ print $12 + $13 }'; }
 alive() {
@@ -52,7 +53,7 @@ alive() {
     before=$(rss_kib "$name")
     run -0 hostile huge "$(address "$name")"
     run -0 hostile frames "$(address "$name")"
-    wait_for 5 test "$(rss_kib "$name")" -lt $((before + 16384))
+    wait_for 5 rss_below "$name" $((before + 16384))
   done
 }
 
