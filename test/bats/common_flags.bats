@@ -2,7 +2,8 @@
 # Conventions that all programs share: durations with units, --no-wait and --detach, and repeatable table creation.
 load ../lib/cluster
 
-setup_file() { cluster_up --servers 1 --mdservers 1; }
+# The long session keeps p1 registered while a test pauses it.
+setup_file() { cluster_up --servers 1 --mdservers 1 --partd-arg --session-ms=60s; }
 teardown_file() { cluster_down; }
 teardown() { cluster_diagnose; }
 

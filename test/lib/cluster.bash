@@ -171,9 +171,8 @@ own_cluster_down() {
 
 # load_big TABLE: 48 MiB of log in eight records, z0 to z7: the journals soon do not reach back to what came before.
 load_big() {
-  local value n
-  value=$(head -c 500000 /dev/zero | tr '\0' x)
-  for ((n = 0; n < 96; n++)); do printf 'z%d\t%s\n' $((n % 8)) "$value"; done >"$BATS_TEST_TMPDIR/big"
+  head -c 500000 /dev/zero | tr '\0' x |
+    awk '{ for (n = 0; n < 96; n++) print "z" n % 8 "\t" $0 }' >"$BATS_TEST_TMPDIR/big"
   partc load "$1" "$BATS_TEST_TMPDIR/big" --format tsv --batch 1 --timeout 120s >/dev/null
 }
 

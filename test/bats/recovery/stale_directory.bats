@@ -15,7 +15,10 @@ teardown() { own_cluster_down; }
 # copy N: copies the directory of the stopped or paused server pN.
 copy() { cp -a --sparse=always "$CLUSTER_DIR/p$1" "$BATS_TEST_TMPDIR/p$1"; }
 cold_copy() { server stop "r$1" "p$1" && copy "$1" && server start "p$1" "r$1" && wait_for 60 zkctl status -x; }
-hot_copy() { server kill "r$1" "p$1" --signal STOP && copy "$1" && server kill "r$1" "p$1" --signal CONT; }
+hot_copy() {
+  server kill "r$1" "p$1" --signal STOP && copy "$1" && server kill "r$1" "p$1" --signal CONT &&
+    wait_for 60 zkctl status -x # a slow copy outlasts the server's session
+}
 put_back() { rm -r "${CLUSTER_DIR:?}/p$1" && mv "$BATS_TEST_TMPDIR/p$1" "$CLUSTER_DIR/p$1"; }
 change() { for table in "$@"; do partc put "$table" new 1 && partc delete "$table" gone || return; done; }
 marker() { printf 'arrivals/event-%010d/generation' "$(sed -n 's/^number=//p' "$CLUSTER_DIR/p$1/id")"; }
