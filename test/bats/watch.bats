@@ -9,7 +9,7 @@ setup() {
   cd "$BATS_TEST_TMPDIR" || return
 }
 teardown() {
-  jobs -pr | xargs -r kill -KILL
+  kill_jobs KILL
   own_cluster_down
 }
 

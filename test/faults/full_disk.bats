@@ -9,7 +9,7 @@ setup() {
   MOUNTED=()
 }
 teardown() {
-  jobs -pr | xargs -r kill -KILL
+  kill_jobs KILL
   own_cluster_down
   for dir in "${MOUNTED[@]}"; do umount "$dir"; done
 }

@@ -14,7 +14,7 @@ setup() {
   get solo n # waits until the lock is gone
 }
 teardown() {
-  jobs -pr | xargs -r kill
+  kill_jobs TERM
   own_cluster_down
   if mountpoint -q "$CLUSTER_DIR/p4"; then umount "$CLUSTER_DIR/p4"; fi
 }

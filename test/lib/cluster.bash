@@ -85,6 +85,15 @@ spawn() {
   export SPAWN_PID=$!
 }
 
+# kill_jobs SIGNAL: signals the test's background jobs. It spares the watchdog of BATS_TEST_TIMEOUT, whose orphaned
+# sleep would keep Bats' output open until the timeout.
+kill_jobs() {
+  local pid
+  for pid in $(jobs -pr); do
+    [ "$pid" = "${BATS_killer_pid:-}" ] || kill -s "$1" "$pid" 2>/dev/null || true
+  done
+}
+
 # cluster_up [FLAGS of cantle-local up]: once a file, in setup_file (or in a test, after cluster_down).
 # Closes Bats' descriptors for what it starts: cantle-local does.
 cluster_up() {
