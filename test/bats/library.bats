@@ -14,7 +14,6 @@ setup_file() {
   env -u MAKEFLAGS make -s -C "$BATS_TEST_DIRNAME/../.." install-library B="$CANTLE_BIN/.." PREFIX="$PREFIX"
   cd "$BATS_FILE_TMPDIR" || return
   cp "$BATS_TEST_DIRNAME/../library/"{api,host}_test.cc .
-  compile host_test.cc host_test -lssl -lcrypto
   compile api_test.cc api_test -lgtest_main -lgtest
 }
 
@@ -66,10 +65,11 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
 }
 
 @test "the host survives exit, fork, missing descriptors and its own OpenSSL errors" {
+  compile "$BATS_FILE_TMPDIR/host_test.cc" host_test -lssl -lcrypto
   orders_up 1 --tls --tcp-only
   for scenario in exit exit-own-openssl few-descriptors closed-descriptors fork openssl-errors; do
     echo "$scenario"
-    timeout 120 "$BATS_FILE_TMPDIR/host_test" "$scenario" "$ENDPOINTS" "$CANTLE_TLS_CA" "$CANTLE_TLS_CERT" "$CANTLE_TLS_KEY"
+    timeout 120 ./host_test "$scenario" "$ENDPOINTS" "$CANTLE_TLS_CA" "$CANTLE_TLS_CERT" "$CANTLE_TLS_KEY"
   done
   assert_equal "$(partc count orders --prefix exit/)" 200
 }
