@@ -73,6 +73,7 @@ config() {
   assert_line $'token-file\tkeys#1/a, b\tfile my.conf'
 }
 
+# bats test_tags=full
 @test "configuration: an error names the file and the line" {
   for text in '\ncluster = "shop\n' '\ncluster =\xc2\xa0"shop"' '\ncluster' '\nclustr = "shop"' '\ncluster = “shop”' \
     'cluster = "a"\ncluster = "b"' '\njson = "maybe"' '\nlisten = ["a",\n' '\ncluster = my shop'; do
@@ -81,6 +82,7 @@ config() {
   done
 }
 
+# bats test_tags=full
 @test "split points and plans may be saved on Windows" {
   printf 'g\n \nm\n' | as_windows >points
   zkctl table create p --keyspace range --replication push --replicas 1 --points points
@@ -93,6 +95,7 @@ config() {
   assert_output --partial 'line 1'
 }
 
+# bats test_tags=full
 @test "errors and logs escape control characters" {
   for journal in UNUSED JOURNAL_STREAM; do
     run -64 env "$journal=1" partc get q a --timeout $'\e[31m\n\xc2\x9b'
@@ -101,6 +104,7 @@ config() {
   done
 }
 
+# bats test_tags=full
 @test "an RPC write with a misspelled value field changes nothing" {
   rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" "$@"; }
   partc put q r 1

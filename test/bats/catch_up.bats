@@ -36,6 +36,7 @@ miss_large_blocks() {
   partc verify q --against "$BATS_TEST_TMPDIR/input" --format tsv --timeout 60s
 }
 
+# bats test_tags=full
 @test "the receiver rejects a damaged block that was sent from the file, and fetches a snapshot instead" {
   miss_large_blocks 2
   local name file at
@@ -54,6 +55,7 @@ miss_large_blocks() {
 
 gets_match() { cut -f1 "$1" | "$BATS_TEST_DIRNAME/../lib/pipelined_gets.py" "$CLUSTER_DIR/run/p1.sock" t | cmp - "$1"; }
 
+# bats test_tags=full
 @test "concurrent majority gets are batched, also across partitions and with large values" {
   local input=$BATS_TEST_TMPDIR/input n address
   zkctl table create t --replication push --keyspace hash --buckets 4 --replicas 3
@@ -72,6 +74,7 @@ gets_match() { cut -f1 "$1" | "$BATS_TEST_DIRNAME/../lib/pipelined_gets.py" "$CL
   assert_output '{"results": [null, null]}'
 }
 
+# bats test_tags=full
 @test "a scan finds records that are written into a long run of deleted keys" {
   local input=$BATS_TEST_TMPDIR/input
   zkctl table create queue --keyspace range --replication quorum --replicas 3

@@ -28,6 +28,7 @@ bash_completes() { # LINE
   echo "${COMPREPLY[*]}"
 }
 
+# bats test_tags=full
 @test "usage and configuration errors are JSON with --json" {
   local program
   for program in "${PROGRAMS[@]}"; do
@@ -49,6 +50,7 @@ bash_completes() { # LINE
   json_error 3 NO_SUCH_TABLE zkctl table show t
 }
 
+# bats test_tags=full
 @test "run --help lists every option of each daemon" {
   local program flag
   for program in mdserver partd replpush; do
@@ -74,6 +76,7 @@ bash_completes() { # LINE
   assert_equal "$(bash_completes "cantle-local down --p")" --purge
 }
 
+# bats test_tags=full
 @test "an interactive zsh completes subcommands, flags and values" {
   command -v zsh >/dev/null || skip "no zsh"
   run -0 timeout 60 zsh -f -s "$COMPLETION" "$BATS_TEST_TMPDIR/line" <<'END'
@@ -96,6 +99,7 @@ END
   done
 }
 
+# bats test_tags=full
 @test "the replpush subcommands authenticate with --token-file" {
   local dir=$BATS_TEST_TMPDIR
   echo secret >"$dir/token"
@@ -104,6 +108,7 @@ END
   run -77 replpush list --socket "$dir/r.sock"
 }
 
+# bats test_tags=full
 @test "splitter auto reloads its log level on SIGHUP" {
   zkctl init
   echo 'log-level = "error"' >"$CANTLE_CONFIG"

@@ -76,6 +76,7 @@ for first in range(0, len(rows), 50):
 END
 }
 
+# bats test_tags=full
 @test "cold gets from sorted runs return the newest values while another table is written" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --cache-mib=1 --partd-arg --runs-from-mib=0
   zkctl table create q --replication quorum --replicas 1

@@ -41,6 +41,7 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
 
 catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status") & 2)); }
 
+# bats test_tags=full
 @test "Ctrl-C detaches from purge, compact, upgrade and create, and the same command finishes later" {
   local command status
   local commands=("trash purge --accept-loss" "node compact p1" upgrade "table create paused --replicas 1 --servers p1 --if-not-exists")
@@ -62,6 +63,7 @@ catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status"
   partc put paused k v
 }
 
+# bats test_tags=full
 @test "every subcommand with --no-wait or --detach has both" {
   local command
   for command in "zkctl table "{create,set} "zkctl node "{drain,dead,replace} "zkctl recover" \
@@ -75,6 +77,7 @@ catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status"
   server start r1 --detach
 }
 
+# bats test_tags=full
 @test "table create --if-not-exists keeps an existing table, also when several run at once" {
   local i pids=()
   for i in 1 2 3; do
@@ -91,6 +94,7 @@ catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status"
   assert_output --partial "already exists as a push table"
 }
 
+# bats test_tags=full
 @test "a reload does not take an unchanged duration for a new setting" {
   cd "$BATS_TEST_TMPDIR" || return
   printf '[mdserver]\nsession-ms = 5s\ndrain-seconds = 1m\n' >conf

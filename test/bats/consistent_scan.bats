@@ -66,6 +66,7 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   assert_equal "$WORDS" "new=40"
 }
 
+# bats test_tags=full
 @test "whoever leads by then, the scan goes on where its state is kept; without that server it ends" {
   quorum_up
   fill old
@@ -86,6 +87,7 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   grep -qx 'status=1' "$BATS_TEST_TMPDIR/scan.err"
 }
 
+# bats test_tags=full
 @test "a state is not kept for ever, and not for push tables" {
   quorum_up
   fill old
@@ -101,6 +103,7 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   run -64 partc scan q --consistent --direct "$CLUSTER_DIR/p1"
 }
 
+# bats test_tags=full
 @test "status says what a replica is at, and what it promised" {
   quorum_up
   partc put q a 1
@@ -114,6 +117,7 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   wait_for 20 seeks
 }
 
+# bats test_tags=full
 @test "a scan that ends at its limit or loses its reader releases its snapshot" {
   quorum_up
   fill old

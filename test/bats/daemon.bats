@@ -52,6 +52,7 @@ END
   assert_equal "$(jq -r 'select(.setting == "data-dir") | .from' <<<"$output")" "file $CANTLE_CONFIG"
 }
 
+# bats test_tags=full
 @test "a wrong configuration is 78, whatever is wrong with it" {
   local program
   for program in "${PROGRAMS[@]}"; do
@@ -110,6 +111,7 @@ END
   run -0 "$BATS_TEST_DIRNAME/../lib/hostile.py" slow "$DIR/passed.sock"
 }
 
+# bats test_tags=full
 @test "two servers do not share a socket, and one left behind by a crash is taken over" {
   zkctl init --coord "file://$DIR/coord" >/dev/null
   start() {
@@ -131,6 +133,7 @@ END
   wait_for 20 grep -Eq '^<5>20[0-9-]{8}T[0-9:.]{12}Z ready' "$DIR/m2.log"
 }
 
+# bats test_tags=full
 @test "booting does not wait for a server that is not ready" {
   command -v systemd-analyze >/dev/null || skip "no systemd-analyze"
   mkdir -p "$DIR/units/multi-user.target.wants"
@@ -143,6 +146,7 @@ END
   run -1 grep 'After: cantle.target' "$DIR/dump"
 }
 
+# bats test_tags=full
 @test "a SIGHUP during startup is handled once the daemon runs" {
   zkctl init --coord "file://$DIR/coord" >/dev/null
   mkfifo "$DIR/token"
@@ -157,6 +161,7 @@ END
   wait_for 30 grep -q ' ready' "$DIR/log"
 }
 
+# bats test_tags=full
 @test "the unit files are good and hardened" {
   command -v systemd-analyze >/dev/null || skip "no systemd-analyze"
   local units=$DIR/units unit program

@@ -28,6 +28,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   done
 }
 
+# bats test_tags=full
 @test "read_level=one lets a follower answer, unless the request has a level" {
   local method seq
   partc put q k v
@@ -40,6 +41,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   zkctl table set q read_level --default
 }
 
+# bats test_tags=full
 @test "a quorum table refuses write_level=all" {
   run -1 zkctl table set q write_level all
   assert_output --partial "needs a push table"
@@ -47,6 +49,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   assert_output --partial "needs a push table"
 }
 
+# bats test_tags=full
 @test "write_level=all does not acknowledge a write while a replica is down" {
   zkctl table create w --option write_level=all
   partc put w k v
@@ -61,6 +64,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   run -0 partc put w k v
 }
 
+# bats test_tags=full
 @test "read_level and write_level apply to a push table without a majority" {
   local method seq
   zkctl table create r
@@ -83,6 +87,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   server start p2 p3
 }
 
+# bats test_tags=full
 @test "a majority scan with a small limit skips many tombstones in one request" {
   zkctl table create s
   seq -f '{"key":"m%05g","deleted":true}' 3000 | partc load s - --level all
@@ -94,6 +99,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   assert_equal "$(partc scan s --limit 3 --json | jq -j .key)" aby
 }
 
+# bats test_tags=full
 @test "a server without a replica reaches the leader, whichever replica that is" {
   local at first
   server add server

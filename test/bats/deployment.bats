@@ -72,6 +72,7 @@ host_works() {
   assert_equal "$(grep -L '^LogsDirectory=cantle$' "$ROOT"/systemd/*.service)" ''
 }
 
+# bats test_tags=full
 @test "replpush leaves a top-level listen address to its partd" {
   install_config
   printf 'coord = "file://%s/coord"\nlisten = "%s:7410"\n[mdserver]\nlisten = "%s:7400"\n' "$PWD" "$ADDRESS" "$ADDRESS" >"$CANTLE_CONFIG"
@@ -82,6 +83,7 @@ host_works() {
   host_works
 }
 
+# bats test_tags=full
 @test "files that root creates in a service's directory belong to the service" {
   [ "$EUID" = 0 ] || skip "needs root"
   install -d -o nobody state state/{m1,p1}
@@ -143,6 +145,7 @@ supervised() {
   wait_for 30 feeds_exceed 3
 }
 
+# bats test_tags=full
 @test "partd stops feeding the watchdog while its journal or index thread is stuck" {
   supervised p1
   partc put t k first --level all
@@ -150,11 +153,13 @@ supervised() {
   stall p1 index c/p1/index/data.mdb partc put t k third --level all
 }
 
+# bats test_tags=full
 @test "mdserver stops feeding the watchdog while its store is stuck" {
   supervised m1
   stall m1 store "$(find c/m1 -name data.mdb)" zkctl table create u --replication push --replicas 1
 }
 
+# bats test_tags=full
 @test "replpush stops feeding the watchdog while it cannot save its positions" {
   supervised r1
   records input 50

@@ -43,6 +43,7 @@ writer_advances() { wait_for 60 lines_exceed $(($(wc -l <history) + 20)); }
   assert_line --regexp '^p3 +down'
 }
 
+# bats test_tags=full
 @test "endpoint errors say what to do, and settings follow their precedence" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replication push --replicas 1
@@ -69,6 +70,7 @@ writer_advances() { wait_for 60 lines_exceed $(($(wc -l <history) + 20)); }
   assert_output v
 }
 
+# bats test_tags=full
 @test "a running client follows a split and a move to a new server, and outlives its only endpoint" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create q --replication quorum --replicas 1
@@ -90,6 +92,7 @@ writer_advances() { wait_for 60 lines_exceed $(($(wc -l <history) + 20)); }
   assert_equal "$(partc scan q --json | jq -s 'map(.value | tonumber) | add')" "$(wc -l <history)"
 }
 
+# bats test_tags=full
 @test "a new client reads and writes while ZooKeeper is down" {
   # shellcheck source=test/lib/zk.sh
   source "$BATS_TEST_DIRNAME/../lib/zk.sh"
@@ -111,6 +114,7 @@ writer_advances() { wait_for 60 lines_exceed $(($(wc -l <history) + 20)); }
   done
 }
 
+# bats test_tags=full
 @test "without endpoints, a dump retries until its timeout while every server is down" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replication push --replicas 1

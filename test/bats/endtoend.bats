@@ -42,6 +42,7 @@ main_job() {
 }
 newer_than_first_load() { partc get t k0000100 | grep -q '^v2\.'; }
 
+# bats test_tags=full
 @test "load, split, kill, start again, verify" {
   cluster_up --servers 3 --mdservers 3
   main_job 250
@@ -60,6 +61,7 @@ newer_than_first_load() { partc get t k0000100 | grep -q '^v2\.'; }
   run -0 partc verify t --against "$INPUT" --format tsv --timeout 60s
 }
 
+# bats test_tags=full
 @test "without a majority writes end as unknown or are refused, and reads of what is there go on" {
   cluster_up --servers 3 --mdservers 1
   zkctl table create t --keyspace range --replication push --replicas 3
@@ -77,6 +79,7 @@ newer_than_first_load() { partc get t k0000100 | grep -q '^v2\.'; }
   run -0 partc verify t --timeout 60s
 }
 
+# bats test_tags=full
 @test "the coordination service may be away: reads and writes go on" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   COORD=zk cluster_up --servers 3 --mdservers 1

@@ -60,6 +60,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   assert_output --partial "the key does not exist"
 }
 
+# bats test_tags=full
 @test "what cannot be meant is refused: no condition, two, no value, a version that is none; a push table" {
   quorum_up
   run -64 partc cas q k v
@@ -79,6 +80,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   done
 }
 
+# bats test_tags=full
 @test "of eight that want a lock at once, one gets it" {
   quorum_up
   local i round won pids
@@ -99,6 +101,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
 }
 
 # Three processes, each with lanes of its own, while leaders are killed and hand over.
+# bats test_tags=full
 @test "increments add up to what was acknowledged, through leaders that die and hand over" {
   quorum_up
   local i pids
@@ -129,6 +132,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   run -0 zkctl fsck q
 }
 
+# bats test_tags=full
 @test "what a leader that hangs has in hand is written by the next one, and once" {
   quorum_up
   run -0 partc incr q n
@@ -148,6 +152,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   assert_output 50
 }
 
+# bats test_tags=full
 @test "puts and deletes go under numbers too: a history through leaders that die is linearizable" {
   quorum_up
   local h=$BATS_TEST_TMPDIR/h

@@ -13,6 +13,7 @@ format_has() { zkctl cat format | grep -q "$1"; }
 unregistered() { ! zkctl cat "nodes/version/$1"; }
 edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 
+# bats test_tags=full
 @test "partd refuses newer data with exit status 78 and drops nothing" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replicas 1
@@ -47,6 +48,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   assert_output --partial "the snapshot has format 9"
 }
 
+# bats test_tags=full
 @test "servers refuse newer METADATA and a newer cluster with exit status 78" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replicas 1

@@ -57,11 +57,13 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   holds ""
 }
 
+# bats test_tags=full
 @test "records from a slow pipe are stored before it closes" {
   { echo '{"key":"a","value":"1"}' && wait_for 20 partc get "$T" a >&2 && touch seen; } | partc load "$T"
   assert_file_exists seen
 }
 
+# bats test_tags=full
 @test "load reports repeated keys" {
   printf '{"id":"a","n":1}\n{"id":"a","n":2}\n' >twice
   run -0 partc load "$T" twice --key-field id
@@ -70,6 +72,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   holds $'a\t{"id":"a","n":2}'
 }
 
+# bats test_tags=full
 @test "oversized input is refused without reading it all" {
   run -1 partc get "$T" - </dev/zero
   assert_output --regexp 'stdin: line 1: .*TOO_LARGE'
@@ -79,6 +82,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   assert_output --partial TOO_LARGE
 }
 
+# bats test_tags=full
 @test "key lists keep their order, and a bad list deletes nothing" {
   records all 1000
   partc load "$T" all
@@ -94,6 +98,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   holds ""
 }
 
+# bats test_tags=full
 @test "--literal turns percent escapes off" {
   partc load "$T" <<<$'/a%20b\tx'
   run -3 partc get "$T" /a%20b
@@ -122,6 +127,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   done
 }
 
+# bats test_tags=full
 @test "a failed command keeps the previous output file" {
   mkdir out
   echo earlier >out/file
@@ -135,6 +141,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   assert_equal "$(cat out/file) $(ls -A out)" "earlier file"
 }
 
+# bats test_tags=full
 @test "dump keeps the mode and symbolic links, and writes to pipes" {
   partc put "$T" a 1
   install -m 640 /dev/null real
@@ -148,6 +155,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   holds $'a\t1'
 }
 
+# bats test_tags=full
 @test "a terminal gets UTF-8 text, short values and no control characters" {
   partc put "$T" Köln Grüße
   partc put "$T" long "$(printf 'ü%.0s' {1..200})"
@@ -166,6 +174,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   assert_equal "$(partc get "$T" red)" $'\e[31m\r\xc2\x9b\x7f'
 }
 
+# bats test_tags=full
 @test "the flags for nested JSON reach the parser, and skipped lines are reported" {
   partc load "$T" --records d.rows --key-field k.id --value-field v --base64 key,value \
     <<<'{"d": {"rows": [{"k": {"id": "YQ=="}, "v": "MQ=="}]}}'
@@ -182,6 +191,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   partc verify places --against places.csv
 }
 
+# bats test_tags=full
 @test "every export keeps binary data and expiry times in a table with a default TTL" {
   local source subcommand n=0
   create source quorum --option ttl=12h
@@ -210,6 +220,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   assert [ "$(partc get "copy$n" forever --json | jq .expires_ms)" -gt 0 ]
 }
 
+# bats test_tags=full
 @test "exports of a table without a default TTL stay permanent, unless load has --ttl" {
   local source n=0
   partc put "$T" '{"a":1}' $'"x\\\t\r\n'
@@ -226,6 +237,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   done
 }
 
+# bats test_tags=full
 @test "tables of records are streamed, and output waits for a non-blocking pipe" {
   records all 2500 200
   partc load "$T" all

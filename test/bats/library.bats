@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # libcantle as an application sees it: installed, found by pkg-config, and built outside the source tree.
+# bats file_tags=early
 load ../lib/cluster
 
 # compile SOURCE OUTPUT [FLAGS]
@@ -38,6 +39,7 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   run -1 grep -vE ' cantle::v0::(Client|Lock|Transaction|Watch)::| CANTLE_0$' symbols
 }
 
+# bats test_tags=full
 @test "the installed example builds and runs" {
   compile "$PREFIX/share/doc/cantle/examples/orders.cc" orders
   orders_up 1
@@ -64,6 +66,7 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   TOKEN=$(<app.token) api_test 'Secure.*'
 }
 
+# bats test_tags=full
 @test "the host survives exit, fork, missing descriptors and its own OpenSSL errors" {
   compile "$BATS_FILE_TMPDIR/host_test.cc" host_test -lssl -lcrypto
   orders_up 1 --tls --tcp-only

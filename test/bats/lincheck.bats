@@ -47,6 +47,7 @@ op() {
   run -0 lincheck "$H" "$H.2" "$H.3"
 }
 
+# bats test_tags=full
 @test "each answer counts" {
   local before
   before=$(op put 1 2 '"value":"5",')
@@ -60,6 +61,7 @@ op() {
   done
 }
 
+# bats test_tags=full
 @test "what takes too long is undecided, with 3" {
   {
     for i in $(seq 24); do op incr 1 2 "\"value\":$((i * i * 1009))," unknown; done
@@ -69,6 +71,7 @@ op() {
   assert_output 'undecided: key "k": undecided after 1000 states'
 }
 
+# bats test_tags=full
 @test "bad input is 2, with the file, the line and what" {
   while IFS='|' read -r want line; do
     {
@@ -108,6 +111,7 @@ END
   run -2 lincheck "$BATS_TEST_TMPDIR"
 }
 
+# bats test_tags=full
 @test "wrong usage is 2" {
   run -2 lincheck
   assert_output --partial "usage:"

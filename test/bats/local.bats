@@ -72,6 +72,7 @@ pid_in() { cut -d' ' -f1 "$DIR/run/$1.pid"; }
   assert_output --partial "no process named p9"
 }
 
+# bats test_tags=full
 @test "a stopped process goes on after CONT, and down ends one that is stopped" {
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1
   run -0 cantle-local --dir "$DIR" kill --signal STOP p1
@@ -81,6 +82,7 @@ pid_in() { cut -d' ' -f1 "$DIR/run/$1.pid"; }
   run -0 cantle-local --dir "$DIR" down
 }
 
+# bats test_tags=full
 @test "nobody is stopped in a commit of the coordination service, so that nobody else stands still" {
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1
   eval "$(cantle-local --dir "$DIR" env)"
@@ -110,6 +112,7 @@ EOF
   done
 }
 
+# bats test_tags=full
 @test "up again starts what is down, with the same ports and data" {
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1
   eval "$(cantle-local --dir "$DIR" env)"
@@ -126,6 +129,7 @@ EOF
   assert_output --partial "already has a cluster"
 }
 
+# bats test_tags=full
 @test "add brings one more server, and one more metadata server" {
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1
   eval "$(cantle-local --dir "$DIR" env)"
@@ -137,6 +141,7 @@ EOF
   assert_line p2
 }
 
+# bats test_tags=full
 @test "a base port is used as given" {
   local base
   base=$(free_port 64)
@@ -145,6 +150,7 @@ EOF
   assert_equal "$(awk '$1 == "p1" { print $2 }' "$DIR/ports")" $((base + 21))
 }
 
+# bats test_tags=full
 @test "a process that dies at start is named, with the end of its log, and the rest is stopped" {
   run -1 cantle-local --dir "$DIR" up --servers 1 --mdservers 1 --partd-arg --no-such-flag
   assert_output --partial "p1 has died"
@@ -153,6 +159,7 @@ EOF
   refute_line --regexp 'serving'
 }
 
+# bats test_tags=full
 @test "a pid file that names somebody else's process harms nobody" {
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1
   cantle-local --dir "$DIR" kill r1
@@ -165,6 +172,7 @@ EOF
   kill "$other"
 }
 
+# bats test_tags=full
 @test "the same on a private ZooKeeper ensemble, whose servers can be killed one at a time" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1 --coord zk

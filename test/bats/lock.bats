@@ -54,6 +54,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   LC_ALL=C sort -cu tokens
 }
 
+# bats test_tags=full
 @test "a lock is renewed beyond its TTL, across a split" {
   hold renewed --ttl 6s --owner first
   splitter split locks key:renewed --at m
@@ -66,6 +67,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   partc lock locks renewed --wait 0 -- true
 }
 
+# bats test_tags=full
 @test "losing the record stops the command and its children" {
   hold taken --ttl 8s
   partc put locks taken other
@@ -76,6 +78,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   assert_output other
 }
 
+# bats test_tags=full
 @test "a holder that was paused finds the lock lost, and the next token is greater" {
   hold paused --ttl 5s
   kill -STOP "$HOLDER"
@@ -87,6 +90,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   gone child
 }
 
+# bats test_tags=full
 @test "SIGTERM stops the command before the lock is released" {
   hold ended --ttl 10s
   kill -TERM "$HOLDER"
@@ -95,6 +99,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   run -3 partc get locks ended
 }
 
+# bats test_tags=full
 @test "the command dies with partc" {
   hold killed --ttl 6s
   kill -KILL "$HOLDER"
@@ -104,6 +109,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   partc lock locks killed --wait 60s -- true
 }
 
+# bats test_tags=full
 @test "a closed standard descriptor does not break partc" {
   partc put locks closed v <&-
   partc put locks closed v >&- 2>&-
@@ -111,6 +117,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   assert_equal "$(partc get locks closed)" v
 }
 
+# bats test_tags=full
 @test "without a majority, the command is stopped" {
   hold outage --ttl 6s --timeout 1s
   server kill p1

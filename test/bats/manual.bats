@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # The manual matches the programs, and its examples run.
+# bats file_tags=early
 
 load ../lib/cluster
 
@@ -76,6 +77,7 @@ END
   assert_equal "$(<report)" ''
 }
 
+# bats test_tags=full
 @test "a nested subcommand or flag that is missing from a page is detected" {
   sed 's/ -stay//; s/ recover//' "$ROOT/man/zkctl.8" >page
   run -0 undocumented zkctl page
@@ -99,6 +101,7 @@ END
   run_tutorial 'ZooKeeper coordination'
 }
 
+# bats test_tags=full
 @test "the tutorial runs with ZooKeeper" {
   # shellcheck source=test/lib/zk.sh
   source "$ROOT/test/lib/zk.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Metrics, alert rules, the slow-request log, partc top and the status page.
+# bats file_tags=early
 
 load ../lib/cluster
 
@@ -56,6 +57,7 @@ page_matches() { page | grep -E "$1"; }
   grep -oP 'alertname: \K\w+' "$ROOT/test/alerts/alerts_test.yml" | diff alerts -
 }
 
+# bats test_tags=full
 @test "promtool accepts the example configuration, and every alert passes its test" {
   promtool check config "$ROOT/etc/prometheus/prometheus.yml"
   promtool check rules --lint-fatal "$ROOT/etc/prometheus/alerts.yml"
@@ -130,6 +132,7 @@ page_matches() { page | grep -E "$1"; }
 }
 on_leader() { has "$(leader)" "$@"; }
 
+# bats test_tags=full
 @test "metrics count damage and its repair" {
   up
   partc put t account balance=1000 --level all
@@ -169,6 +172,7 @@ dashboard_has_data() {
   while read -r expression; do wait_for 90 query "$expression"; done <queries
 }
 
+# bats test_tags=full
 @test "Prometheus scrapes every daemon over mutual TLS, answers the dashboard's queries and raises an alert" {
   up --tls --auto
   CANTLE_TLS_CERT=$CLUSTER_DIR/tls/p1.pem CANTLE_TLS_KEY=$CLUSTER_DIR/tls/p1.key start gate httpgate run --listen 127.0.0.1:0
@@ -202,6 +206,7 @@ large_put_is_logged() {
   logged "$(leader)" 'slow-request method=put ms=[0-9]+ result=OK table=q partition=[0-9a-f]{32} peer='
 }
 
+# bats test_tags=full
 @test "slow requests are logged without their keys, and the threshold is reloaded" {
   touch partd.conf
   up --partd-arg "--config=$PWD/partd.conf"
@@ -217,6 +222,7 @@ large_put_is_logged() {
 
 top_shows() { partc top --interval 500ms --json "${@:2}" | jq -se "$1"; }
 
+# bats test_tags=full
 @test "partc top finds the hot partitions" {
   up
   run -0 partc top --interval 100ms --count 2

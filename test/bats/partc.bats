@@ -133,6 +133,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   run -0 partc get t l2
 }
 
+# bats test_tags=full
 @test "load: what cannot begin says why, and an input of another format is not read to its end" {
   run -3 partc load nosuchtable <<<'{"key":"a","value":"1"}'
   assert_output --partial NO_SUCH_TABLE
@@ -156,6 +157,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_line --regexp '^rejected +250'
 }
 
+# bats test_tags=full
 @test "an interrupted load can be run again: 75, with the figures of what was acknowledged" {
   new_table paused
   records "$BATS_TEST_TMPDIR/in" 100000
@@ -188,6 +190,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   done
 }
 
+# bats test_tags=full
 @test "the last record of a key wins, whatever the window" {
   new_table last
   seq 3000 | awk '{ printf "k%d\t%d\n", $1 % 7, $1 }' >"$BATS_TEST_TMPDIR/in"
@@ -196,6 +199,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_line --regexp 'records +7'
 }
 
+# bats test_tags=full
 @test "load keeps to a rate, and logs its gaps" {
   records "$BATS_TEST_TMPDIR/in" 300
   new_table paced
@@ -243,6 +247,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   run -64 partc bench walk bench
 }
 
+# bats test_tags=full
 @test "bench: the history of a table with one copy is linearizable" {
   zkctl table create single --keyspace range --replication push --replicas 1
   local h=$BATS_TEST_TMPDIR/h
@@ -255,6 +260,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_line --partial '1.0.0.never'
 }
 
+# bats test_tags=full
 @test "status at an address asks that daemon alone" {
   run -0 partc status --at "unix:$CLUSTER_DIR/run/m1.sock" --json
   jq -e '.server == "m1"' <<<"$output"
@@ -266,6 +272,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   jq -e '.server == "p2"' <<<"$output"
 }
 
+# bats test_tags=full
 @test "status waits for a server that is starting" {
   server kill p3
   run -69 partc status --at "unix:$CLUSTER_DIR/run/p3.sock" --ready --wait 100ms
@@ -273,6 +280,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   run -0 partc status --at "unix:$CLUSTER_DIR/run/p3.sock" --ready --wait 20s
 }
 
+# bats test_tags=full
 @test "status names a server that is down, and the others serve on" {
   partc put t before down
   server kill p3

@@ -59,6 +59,7 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   run -3 partc get q b
 }
 
+# bats test_tags=full
 @test "a push table refuses the conditional writes" {
   partc put p k v
   for command in "touch p k --ttl 1m" "put p k w --keep-ttl" "put p k w --must-exist" "delete p k --must-exist"; do
@@ -69,6 +70,7 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   assert_equal "$(partc get p k)" v
 }
 
+# bats test_tags=full
 @test "delete --dry-run counts the records that delete then removes" {
   records "$BATS_TEST_TMPDIR/input" 1500
   for table in q p; do
@@ -84,6 +86,7 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   done
 }
 
+# bats test_tags=full
 @test "batch prints the version of every key" {
   for table in q p; do
     run -0 partc batch "$table" --format tsv --per-partition --json <<<$'y\t1\nx\t2\nz\t3'
@@ -91,6 +94,7 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   done
 }
 
+# bats test_tags=full
 @test "batch warns that a version in its input is not a condition" {
   partc put q copied v
   run -0 partc batch q < <(partc get q copied --json)
@@ -99,6 +103,7 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   assert_output ""
 }
 
+# bats test_tags=full
 @test "tables lists the tables" {
   run -0 partc tables -o name
   assert_output $'p\nq'

@@ -76,6 +76,7 @@ fresh() { zkctl table create "$1" --keyspace range --replication push --replicas
   assert_output --partial NOT_FOUND
 }
 
+# bats test_tags=full
 @test "a map that is too old is sent back, one that is too new is waited for" {
   local at seq
   fresh stale
@@ -91,6 +92,7 @@ fresh() { zkctl table create "$1" --keyspace range --replication push --replicas
   assert_output --partial UNAVAILABLE
 }
 
+# bats test_tags=full
 @test "a batch lies in one partition, is all or nothing, and has one version" {
   local at
   fresh batches
@@ -106,6 +108,7 @@ fresh() { zkctl table create "$1" --keyspace range --replication push --replicas
   run -0 jq -e '.value == "1"' <<<"$output"
 }
 
+# bats test_tags=full
 @test "a write repeated with its version is the same write" {
   local at version
   at=$(holder solo)
@@ -132,6 +135,7 @@ all_keys() {
   done
 }
 
+# bats test_tags=full
 @test "a scan, forward and reverse, goes on by key across splits" {
   local at want=$BATS_TEST_TMPDIR/want
   records "$BATS_TEST_TMPDIR/in" 300
@@ -150,6 +154,7 @@ all_keys() {
   run -0 diff <(sort -r "$want") "$BATS_TEST_TMPDIR/majority-reverse"
 }
 
+# bats test_tags=full
 @test "sample cuts by bytes, never at the first or last key" {
   local at id
   fresh sampled
@@ -161,6 +166,7 @@ all_keys() {
   run -0 jq -e '.first == "k0000000" and .last == "k0001999" and (.points[0].key > "k0000800") and (.points[0].key < "k0001200")' <<<"$output"
 }
 
+# bats test_tags=full
 @test "a drained server refuses writes with the reason and takes them again" {
   local at
   at=$(holder t)
@@ -172,6 +178,7 @@ all_keys() {
   run -0 rpc "$at" put '{"table":"t","key":"d","value":"v","hop":false}'
 }
 
+# bats test_tags=full
 @test "between servers: a message to another tenure, of an older life or to nobody changes nothing" {
   local at
   at=$(holder t)
@@ -225,6 +232,7 @@ all_keys() {
   run -3 partc get solo snap # the deletion is newer
 }
 
+# bats test_tags=full
 @test "a restore whose disk refuses a sync ends with an error, whichever file it is of" {
   local at dir id segment file
   at=$(holder solo)
@@ -248,6 +256,7 @@ all_keys() {
   run -0 partc get solo synced
 }
 
+# bats test_tags=full
 @test "a wiped directory under an old name, and a missing id file, end with status 78" {
   local at dir
   fresh gone
@@ -269,6 +278,7 @@ all_keys() {
   run -0 partc get gone k
 }
 
+# bats test_tags=full
 @test "another cluster's directory, and another server's, are refused with status 78" {
   local dir=$CLUSTER_DIR/p1
   server stop p1
@@ -278,6 +288,7 @@ all_keys() {
   server start p1
 }
 
+# bats test_tags=full
 @test "a dropped table's data goes, and its name may be used again" {
   fresh dropme
   partc put dropme k v
@@ -289,6 +300,7 @@ all_keys() {
   run -3 partc get dropme k
 }
 
+# bats test_tags=full
 @test "an emptied directory under a name that holds nothing is a new server, however often the old one had started" {
   local dir=$BATS_TEST_TMPDIR/p9 socket=$CLUSTER_DIR/run/p9.sock from life
   p1_sees_p9() {
@@ -318,6 +330,7 @@ all_keys() {
   wait "$SPAWN_PID" || true
 }
 
+# bats test_tags=full
 @test "who cannot listen does not become a member" {
   local taken
   taken=$(zkctl node list --json | jq -rs '[flatten[] | select(.server == "p1" or .id == "p1")][0] | .tcp // .address')

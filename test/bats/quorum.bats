@@ -45,6 +45,7 @@ written() { partc get q "$1" >/dev/null; }
   assert_output --partial "all is well"
 }
 
+# bats test_tags=full
 @test "a push table has no levels of quorum tables" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create p --keyspace range --replication push --replicas 1
@@ -62,6 +63,7 @@ rpc() {
   "$BATS_TEST_DIRNAME/../lib/rpc.py" "$socket" "$@"
 }
 
+# bats test_tags=full
 @test "a server that does not lead passes requests on, once, and names the leader to who forbids that" {
   quorum_up
   local other who
@@ -82,6 +84,7 @@ rpc() {
   assert_output --partial CATCHING_UP
 }
 
+# bats test_tags=full
 @test "conditions are judged by the end of the log, and a repeated write is the write that it repeats" {
   quorum_up
   local other
@@ -118,6 +121,7 @@ rpc() {
   assert_output 3
 }
 
+# bats test_tags=full
 @test "a push table takes no conditions" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create p --keyspace range --replication push --replicas 1
@@ -128,6 +132,7 @@ rpc() {
   done
 }
 
+# bats test_tags=full
 @test "a load goes on through whoever leads, and every replica has the same" {
   quorum_up
   records "$INPUT" 3000 300
@@ -161,7 +166,7 @@ load_while() {
   run -0 partc verify q --against "$INPUT" --format tsv --timeout 60s
 }
 
-# bats test_tags=timed
+# bats test_tags=timed,full
 @test "a leader that is stopped hands over: nobody waits for a suspicion" {
   quorum_up
   local old
@@ -172,6 +177,7 @@ load_while() {
   run -0 partc verify q --against "$INPUT" --format tsv --timeout 60s
 }
 
+# bats test_tags=full
 @test "a leader that hangs is replaced, and answers nothing as one when it goes on" {
   quorum_up
   local old
@@ -188,6 +194,7 @@ load_while() {
   run -0 partc verify q --timeout 60s
 }
 
+# bats test_tags=full
 @test "every server is killed at once: what was acknowledged is there" {
   quorum_up
   records "$INPUT" 2000 300
@@ -198,6 +205,7 @@ load_while() {
   run -0 partc put q after 1 --timeout 20s
 }
 
+# bats test_tags=full
 @test "without a majority nothing is written, what was committed can still be read" {
   quorum_up
   partc put q a 1
@@ -215,6 +223,7 @@ load_while() {
   run -0 partc verify q --timeout 60s
 }
 
+# bats test_tags=full
 @test "a replica that was away for a load gets what it missed" {
   quorum_up
   local away
@@ -226,6 +235,7 @@ load_while() {
   run -0 partc verify q --against "$INPUT" --format tsv --timeout 60s
 }
 
+# bats test_tags=full
 @test "a replica that no leader has spoken to yet answers no session" {
   quorum_up
   local left
@@ -241,12 +251,14 @@ load_while() {
   wait_for 20 answered
 }
 
+# bats test_tags=full
 @test "reads of a session go to any replica" {
   quorum_up
   run -0 partc bench mixed q --connections 4 --in-flight 4 --records 50 --count 4000 --level session --json
   jq -e '.failed == 0 and .unknown == 0 and .reads > 1000' <<<"$output"
 }
 
+# bats test_tags=full
 @test "explain and status say who leads, who is behind, and what does not work without a leader" {
   quorum_up
   partc put q a 1
@@ -269,6 +281,7 @@ load_while() {
   assert_line --partial "without a majority of replicas: it has no leader"
 }
 
+# bats test_tags=full
 @test "a dropped quorum table is gone, and another one of its name begins empty" {
   quorum_up
   partc put q a 1
@@ -282,6 +295,7 @@ load_while() {
   run -3 partc get q a
 }
 
+# bats test_tags=full
 @test "the coordination service is away: reads and writes go on under the leader there is" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   COORD=zk quorum_up
@@ -298,6 +312,7 @@ load_while() {
   run -0 partc verify q --against "$INPUT" --format tsv --timeout 60s
 }
 
+# bats test_tags=full
 @test "on ZooKeeper a dead leader is replaced" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   COORD=zk quorum_up

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # What a quorum table has in the coordination service: made with the table, shown, checked, and gone with it.
 # COORD=zk: on ZooKeeper.
+# bats file_tags=full
 load ../lib/cluster
 
 setup_file() {

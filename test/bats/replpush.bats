@@ -53,6 +53,7 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   run -0 verified t
 }
 
+# bats test_tags=full
 @test "why a target waits is told, with its name" {
   server kill p2
   partc put t waits v --level one
@@ -64,6 +65,7 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   wait_for 30 through p1 p2
 }
 
+# bats test_tags=full
 @test "once beside one that runs waits for it; alone it does the work itself" {
   run -0 once p1 --timeout 30s
   server kill r1
@@ -73,11 +75,13 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   wait_for 20 through p1 p2
 }
 
+# bats test_tags=full
 @test "only one works on a data directory" {
   run -4 timeout 20 replpush run --id p1 --data-dir "$CLUSTER_DIR/p1" --partd "unix:$CLUSTER_DIR/run/p1.sock" --socket "$BATS_TEST_TMPDIR/s"
   assert_output --partial "another replpush"
 }
 
+# bats test_tags=full
 @test "nothing begins before the partition server's first start" {
   mkdir "$BATS_TEST_TMPDIR/empty"
   spawn "$BATS_TEST_TMPDIR/log" replpush run --id p9 --data-dir "$BATS_TEST_TMPDIR/empty" --socket "$BATS_TEST_TMPDIR/s"
@@ -91,11 +95,13 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   wait_for 10 gone
 }
 
+# bats test_tags=full
 @test "another server's directory is refused for good" {
   run -78 timeout 20 replpush run --id p2 --data-dir "$CLUSTER_DIR/p1" --socket "$BATS_TEST_TMPDIR/s"
   assert_output --partial "belongs to p1"
 }
 
+# bats test_tags=full
 @test "killed in the middle of its work it goes on where it was" {
   server kill p3
   records "$BATS_TEST_TMPDIR/in" 5000 900 3
@@ -111,6 +117,7 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   run -0 verified t
 }
 
+# bats test_tags=full
 @test "a server that comes back is not asked in vain while it reads its maps" {
   for _ in 1 2 3; do
     server kill p3
@@ -120,6 +127,7 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   run -1 grep NO_SUCH_TABLE "$CLUSTER_DIR/run/r1.log" "$CLUSTER_DIR/run/r2.log"
 }
 
+# bats test_tags=full
 @test "requeue begins from the beginning, and harms nothing" {
   wait_for 20 through p1 p3
   run -0 push p1 requeue p3
@@ -130,6 +138,7 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   run -0 push p1 wake
 }
 
+# bats test_tags=full
 @test "wrong usage and a replpush that is not there have their statuses" {
   run -64 replpush run --id p1
   run -64 replpush list

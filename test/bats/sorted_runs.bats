@@ -34,6 +34,7 @@ holds() { partc dump t --format tsv | cmp - "$1"; }
   wait_for 60 is_zero index_runs
 }
 
+# bats test_tags=full
 @test "a damaged block is repaired from a peer, and the value that it replaced is not served" {
   cluster_up --servers 3 --mdservers 1 --partd-arg --runs-from-mib=0
   zkctl table create t --replication quorum

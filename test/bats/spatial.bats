@@ -40,6 +40,7 @@ teardown() {
   assert_equal "$(partc count places)" 1
 }
 
+# bats test_tags=full
 @test "points are printed as people write them" {
   zkctl table create grid --keyspace space:4 --replication quorum
   partc put grid k v --point 500000,-0.0001,0,1e+300
@@ -49,6 +50,7 @@ teardown() {
   assert_output --partial 'has one record, (500000,-0.0001,0,1e300) k'
 }
 
+# bats test_tags=full
 @test "bad points and boxes get clear errors" {
   zkctl table create plain
   while IFS='|' read -r code command message; do
@@ -79,6 +81,7 @@ END
   done
 }
 
+# bats test_tags=full
 @test "a box query skips partitions and gaps" {
   for direction in --keys-only --reverse; do
     run -0 partc scan quorum --box -3:3,-7:-3 --stats "$direction"
@@ -87,6 +90,7 @@ END
   done
 }
 
+# bats test_tags=full
 @test "a thin box in eight dimensions is read in several pages" {
   zkctl table create eight --keyspace space:8
   boxes points 8 6000 >eight.tsv
@@ -99,6 +103,7 @@ END
   done
 }
 
+# bats test_tags=full
 @test "the cities of the time zone database are found by position" {
   # Positions are in ISO 6709 form: latitude as +DDMM[SS], then longitude as +DDDMM[SS].
   awk -F'\t' 'function degrees(s, n) { return (s ~ /^-/ ? -1 : 1) * (substr(s, 2, n) + substr(s, n + 2, 2) / 60 + substr(s, n + 4) / 3600) }
@@ -116,6 +121,7 @@ END
   boxes check cities.tsv cities 15
 }
 
+# bats test_tags=full
 @test "an outside client encodes keys as the manual says, and the server checks them" {
   for table in push quorum; do
     assert_equal "$(rpc p4 route '{"table": "'$table'"}' | jq .dimensions)" 2
@@ -132,6 +138,7 @@ END
   done
 }
 
+# bats test_tags=full
 @test "dumps and backups keep every point exactly" {
   for format in jsonl tsv; do
     zkctl table create "$format" --keyspace space:2
@@ -147,6 +154,7 @@ END
   run -4 partc restore push.backup --as flat
 }
 
+# bats test_tags=full
 @test "routegen draws the regions of a plane" {
   routegen draw push --box -8:8,-8:8 >push.svg
   /usr/bin/python3 -c 'import xml.dom.minidom as x; x.parse("push.svg")'
@@ -157,6 +165,7 @@ END
 rounds_above() { (($(wc -l <"$1") > $2)); }
 another_round() { for table in push quorum; do wait_for 90 rounds_above "$table.rounds" "$(wc -l <"$table.rounds")"; done; }
 
+# bats test_tags=full
 @test "box queries equal brute force during writes, splits, merges, moves and failover" {
   checkers=()
   for table in push quorum; do

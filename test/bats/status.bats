@@ -37,6 +37,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   assert_regex "$(fix_of no-majority)" '^start p2, p3; .*zkctl recover .*zkctl recover --accept-loss$'
 }
 
+# bats test_tags=full
 @test "a partition that works after a recovery is only short of replicas" {
   quorum_up
   partc put q k v
@@ -51,6 +52,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   metric_is p1 'cantle_leaderless_replicas{table="q"}' 0
 }
 
+# bats test_tags=full
 @test "planned moves and added replicas are not problems" {
   cluster_up --servers 4 --mdservers 1
   zkctl table create q --replication quorum --servers p1,p2,p3 --option move_rate=20K
@@ -72,6 +74,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   metric_is "$(await_leader)" 'cantle_lagging_followers{table="q"}' 0
 }
 
+# bats test_tags=full
 @test "a server that timed out and is back is not to be discarded" {
   cluster_up --mdservers 1 --routegen-arg=--dead-timeout=1s
   zkctl table create q --replication quorum
@@ -84,6 +87,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   wait_for 30 zkctl status -x
 }
 
+# bats test_tags=full
 @test "a partition map that has lost copies is reported until it has others" {
   cluster_up --servers 1 --mdservers 3
   zkctl table create q --replication quorum --replicas 1
@@ -103,6 +107,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   wait_for 30 metric_is m1 'cantle_map_copies_missing{table="q"}' 0
 }
 
+# bats test_tags=full
 @test "different roles files and an expiring intermediate certificate are reported" {
   cluster_up --servers 1 --mdservers 1 --roles --tls
   wait_for 30 zkctl status -x
@@ -132,6 +137,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   wait_for 30 zkctl status -x
 }
 
+# bats test_tags=full
 @test "a stopped routegen watch is reported until it is started or retired" {
   cluster_up --servers 1 --mdservers 1 --auto
   wait_for 30 zkctl status -x
@@ -146,6 +152,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   run -0 zkctl status -x
 }
 
+# bats test_tags=full
 @test "a hung metadata server is reported" {
   cluster_up --servers 1 --mdservers 1 --mdserver-arg --session-ms=30000
   server kill m1 --signal STOP

@@ -41,16 +41,19 @@ queue_is_steady() {
   verified t
 }
 
+# bats test_tags=full
 @test "a queue in a push table reaches a steady index size and scan cost" {
   create
   queue_is_steady
 }
 
+# bats test_tags=full
 @test "a queue in a quorum table reaches a steady index size and scan cost" {
   create --replication quorum
   queue_is_steady
 }
 
+# bats test_tags=full
 @test "push tombstones wait for an absent replica, whose own writes survive" {
   create
   insert 1 20 --level all
@@ -78,6 +81,7 @@ queue_is_steady() {
   verified t
 }
 
+# bats test_tags=full
 @test "a late retry, a replayed log, a rebuilt index and an old snapshot do not bring back a key" {
   local version partition
   create
@@ -118,6 +122,7 @@ replace_p3_and_collect() {
   wait_for 60 holds 10 0 p1 p2 p4
 }
 
+# bats test_tags=full
 @test "a replaced server that returns does not bring back deleted keys" {
   replace_p3_and_collect
   server start p3 r3
@@ -126,6 +131,7 @@ replace_p3_and_collect() {
   holds 10 0 p1 p2 p4
 }
 
+# bats test_tags=full
 @test "a replica that reuses a replaced server's data discards the deleted keys" {
   replace_p3_and_collect
   server start p3 # without replpush, the old replica is not dropped
@@ -135,6 +141,7 @@ replace_p3_and_collect() {
   wait_for 60 holds 10 0 p1 p2 p3
 }
 
+# bats test_tags=full
 @test "a directory that is rolled back to before a collection does not bring back deleted keys" {
   create
   insert 1 20 --level all
@@ -150,6 +157,7 @@ replace_p3_and_collect() {
   wait_for 60 holds 10 0 p1 p2 p3
 }
 
+# bats test_tags=full
 @test "two rebuilt indexes wait for the intact replica and do not bring back a key" {
   create
   insert 1 10 --level all
@@ -172,6 +180,7 @@ replace_p3_and_collect() {
 }
 refused() { replpush list --socket "$CLUSTER_DIR/run/$1.sock" --json | grep -q 'wait for an intact one'; }
 
+# bats test_tags=full
 @test "replicas keep their records when every index is rebuilt after a collection" {
   create
   insert 1 20 --level all

@@ -25,6 +25,7 @@ stores() {
 # put_expired TABLE: overwrites the key "gone" with a record that expired long ago.
 put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires_ms":1000000000000}'; }
 
+# bats test_tags=full
 @test "an expired record is absent for every kind of read" {
   local t kind keyspace level before all
   for kind in push quorum; do
@@ -51,6 +52,7 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
   assert_equal "$(partc scan quorum-range --consistent -o name)" stays
 }
 
+# bats test_tags=full
 @test "records expire in a spatial table" {
   create places quorum --keyspace space:2
   partc put places gone v --point 1,2 --ttl 1ms
@@ -78,6 +80,7 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
   assert_equal "$(expiry u gone)" "$first"
 }
 
+# bats test_tags=full
 @test "the table default applies unless a write names a TTL, and dumps and backups keep expiry times" {
   local t
   for t in push quorum; do
@@ -118,6 +121,7 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
   done
 }
 
+# bats test_tags=full
 @test "expiry times survive a split, a merge, a move and a crash" {
   local t
   records in.tsv 20 5000
@@ -137,6 +141,7 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
   done
 }
 
+# bats test_tags=full
 @test "an outside client sets a TTL through any server, and invalid TTLs are refused" {
   create outside quorum
   wait_for 20 rpc p4 put.ttl '{"table":"outside","key":"k","value":"v","ttl_ms":3600000}'
@@ -155,6 +160,7 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
   assert_equal "$(partc get outside k)" v
 }
 
+# bats test_tags=full
 @test "the lock in the manual excludes others and fences a holder whose lock has expired" {
   create locks quorum
   eval "$(sed -n '/^# acquire/,/^\.Ed/{/^\.Ed/d;s/\\e/\\/;p}' "$BATS_TEST_DIRNAME/../../man/cantle-ttl.7")"

@@ -83,6 +83,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(partc get h unchecked)" 1
 }
 
+# bats test_tags=full
 @test "bad input gets a clear error, and nothing is applied" {
   local write
   write=$(op put a refused '"value": "v"')
@@ -106,6 +107,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(partc count h --prefix many/)" 1000
 }
 
+# bats test_tags=full
 @test "writes take a TTL, and an expired record is absent" {
   local expires
   txn "$(op put a ttl '"value": "v", "ttl": "1h"')" "$(op incr h ttl '"ttl": 7200')" \
@@ -118,6 +120,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(jq -c '.records | map([.value, .expires_ms])' <<<"$output")" "[[\"w\",null],[\"w\",$expires],[null,null]]"
 }
 
+# bats test_tags=full
 @test "a watch shows only committed writes" {
   spawn events partc watch h --prefix seen/ --json --limit 2
   BACKGROUND=$SPAWN_PID
@@ -149,6 +152,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(partc get a http)" -5
 }
 
+# bats test_tags=full
 @test "the repeat of a transaction whose increment failed gets the same error" {
   local failing once=(-H 'Cantle-Client: error-test' -H 'Cantle-Series: 1')
   failing=$(op incr a counted && op incr h text)
@@ -161,6 +165,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_absent a counted
 }
 
+# bats test_tags=full
 @test "roles are checked for every table" {
   zkctl token create teller --writer a --reader h >teller.token
   server reload
@@ -173,6 +178,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_absent h role
 }
 
+# bats test_tags=full
 @test "transfers keep their total across a split, and a repeat after it is applied once" {
   local transfer count once=(-H 'Cantle-Client: split-test' -H 'Cantle-Series: 1')
   zkctl table create split --replication quorum
@@ -194,6 +200,7 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(jq -r '.records | map(.value) | join(" ")' <<<"$output")" "-$count $count $count"
 }
 
+# bats test_tags=full
 @test "transactions are refused until zkctl upgrade has raised the cluster format" {
   local name
   for name in $(env | grep -oP '^CANTLE_(TLS|TOKEN|ROLES)\w*'); do unset "$name"; done

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # The RPC methods update, touch and tables, the versions of a batch, and writes that name their table's UUID.
-# bats file_tags=san
+# bats file_tags=san,full
 load ../lib/cluster
 
 setup_file() {

@@ -28,6 +28,7 @@ replays() {
                  [.key, .value, .version]' "${@:2}" | sort) <(partc scan "$1" --json | jq -c '[.key, .value, .version]' | sort)
 }
 
+# bats test_tags=full
 @test "a watch filters by prefix and resumes after any event, in every kind of table" {
   single
   for mode in quorum push; do
@@ -118,10 +119,12 @@ under_faults() {
   done
 }
 
+# bats test_tags=full
 @test "replaying a push watch reproduces the table through crashes, splits, a merge and a move" {
   under_faults push
 }
 
+# bats test_tags=full
 @test "a drop ends a watch, and cursors that do not fit are refused" {
   single
   create t quorum
@@ -145,6 +148,7 @@ under_faults() {
   run -69 catch_up t --timeout 200ms
 }
 
+# bats test_tags=full
 @test "past retention, a quorum cursor gets FEED_LOST and a push cursor rescans" {
   single --partd-arg --retention-mib=1
   for mode in quorum push; do
@@ -166,6 +170,7 @@ under_faults() {
   replays quorum events
 }
 
+# bats test_tags=full
 @test "a push cursor that needs a collected tombstone gets FEED_LOST" {
   single
   create t push --option tombstone_grace=1
@@ -181,6 +186,7 @@ under_faults() {
   assert_output --partial FEED_LOST
 }
 
+# bats test_tags=full
 @test "a push cursor that needs a collected expiry gets FEED_LOST, whatever tombstone_grace is now" {
   single
   create t push --option tombstone_grace=1
@@ -200,6 +206,7 @@ under_faults() {
   assert_output --partial FEED_LOST
 }
 
+# bats test_tags=full
 @test "the cursor of an idle quorum table outlives the journal, across a restart" {
   single --partd-arg --retention-mib=1
   for table in quiet busy; do create $table quorum; done
@@ -249,6 +256,7 @@ lost_cursors_fail() {
   done
 }
 
+# bats test_tags=full
 @test "after the whole cluster is rolled back, only cursors from before the copy resume" {
   [ "${COORD:-file}" = file ] || skip "copies the embedded coordination store"
   SERVERS=3
@@ -270,6 +278,7 @@ lost_cursors_fail() {
   done
 }
 
+# bats test_tags=full
 @test "a push cursor survives a crash of all servers, but not a rollback to a copy of the running ones" {
   [ "${COORD:-file}" = file ] || skip "copies the embedded coordination store"
   cluster_up --servers 3 --mdservers 1
@@ -297,6 +306,7 @@ lost_cursors_fail() {
   assert_regex "$(catch_up t --from @old | changes)" put:new:v
 }
 
+# bats test_tags=full
 @test "after a stale directory is accepted, cursors that saw lost writes get FEED_LOST" {
   SERVERS=1
   single
@@ -318,6 +328,7 @@ lost_cursors_fail() {
   catch_up push --from @cursor
 }
 
+# bats test_tags=full
 @test "any MessagePack client can watch, once the cluster is upgraded" {
   single
   rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" watch '{"table": "t", "positions": ['"$1"']}'; }

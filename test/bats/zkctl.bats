@@ -100,6 +100,7 @@ setup() {
   assert_output --partial "example:"
 }
 
+# bats test_tags=full
 @test "a table needs servers, and a name" {
   zkctl init
   run -64 zkctl table create 'Not a name'
@@ -114,6 +115,7 @@ setup() {
   assert_output ""
 }
 
+# bats test_tags=full
 @test "waiting ends when it is so, or when its time is over, and says what is missing" {
   zkctl init
   run -0 zkctl wait table:t:gone node:p1:gone op:00000000000000000000000000000001:done
@@ -125,6 +127,7 @@ setup() {
   for bad in nonsense table:t table:t:green node:p1:settled color:x:blue op:zz:done; do run -64 zkctl wait "$bad"; done
 }
 
+# bats test_tags=full
 @test "fsck of an empty cluster is clean, and finds what does not belong" {
   zkctl init
   run -0 zkctl fsck
@@ -142,6 +145,7 @@ setup() {
   assert_equal "$(jq -r 'select(.where == "/cantle/junk").finding' <<<"$output")" "is not known to this version"
 }
 
+# bats test_tags=full
 @test "two servers of one number are found, and a number that no arrival has" {
   zkctl init
   zkctl set nodes/info/p1 'number: 7' --create
@@ -151,6 +155,7 @@ setup() {
   assert_line --partial "which matches none of its arrival entries"
 }
 
+# bats test_tags=full
 @test "a dead server that nobody has heard of is not there" {
   zkctl init
   run -3 zkctl node dead p9
@@ -161,6 +166,7 @@ setup() {
   run -3 zkctl md join t m1
 }
 
+# bats test_tags=full
 @test "a server is marked dead, once, and the log of arrivals says so" {
   zkctl init
   zkctl set nodes/info/p1 $'number: 1\nrack: r1\nweight: 50' --create

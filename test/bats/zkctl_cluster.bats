@@ -35,6 +35,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -3 zkctl table show dry
 }
 
+# bats test_tags=full
 @test "unknown options are refused, by create and by set" {
   run -1 zkctl table create odd --replicas 1 --option colour=blue
   assert_output --partial "unknown table option colour"
@@ -44,11 +45,13 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -3 zkctl table set none colour blue
 }
 
+# bats test_tags=full
 @test "more replicas than servers are refused" {
   run -69 zkctl table create wide --replicas 5
   assert_output --partial "5 servers are needed, but only 4 can take a replica"
 }
 
+# bats test_tags=full
 @test "unused servers come first, then the least loaded, on different racks" {
   new_table one --replicas 1
   new_table two --replicas 1
@@ -96,6 +99,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -3 zkctl explain ex "#99"
 }
 
+# bats test_tags=full
 @test "a split is nested in the tree, and its attempt can be explained when it is over" {
   new_table sp --replicas 3
   partc put sp a 1
@@ -126,6 +130,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   assert_line --regexp '^      region 88  aborted'
 }
 
+# bats test_tags=full
 @test "fsck: a child that was split itself is as METADATA says, while METADATA still names it" {
   new_table deep --replicas 3 --servers p1,p2,p4
   server kill p4 # METADATA names what has ended until p4 has seen it
@@ -141,6 +146,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl fsck deep
 }
 
+# bats test_tags=full
 @test "fsck finds an orphan region, a changed one, and a missing one" {
   new_table fs --replicas 1
   local region config
@@ -165,6 +171,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl fsck fs
 }
 
+# bats test_tags=full
 @test "a table is not made with its map on one metadata server by chance" {
   server stop m2 m3
   run -69 zkctl table create few --replicas 1
@@ -189,6 +196,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl fsck md
 }
 
+# bats test_tags=full
 @test "status says what is wrong, and -x exits with 2 for it" {
   new_table st --replicas 3 --servers p1,p2,p3
   run -0 zkctl status -x
@@ -230,6 +238,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   wait_for 30 zkctl status -x
 }
 
+# bats test_tags=full
 @test "wait sees a server that comes while it waits" {
   server kill p4
   gone() { ! zkctl ls nodes/active -o name | grep -qx p4; }
@@ -242,6 +251,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   wait "$waiter"
 }
 
+# bats test_tags=full
 @test "a server without a replpush beside it is named, by those that wait for it too" {
   attached() { zkctl explain p1 | grep -q "Its replpush is running"; }
   missing() { zkctl status -x | grep -q "replpush has not been running on p1"; }
@@ -259,6 +269,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   wait_for 30 zkctl status -x
 }
 
+# bats test_tags=full
 @test "a live server is replaced, and nothing is lost" {
   new_table mv --replicas 3 --servers p1,p2,p3
   records "$BATS_TEST_TMPDIR/in" 500
@@ -275,6 +286,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl fsck mv
 }
 
+# bats test_tags=full
 @test "a server that is gone for good is replaced where there is room, and the rest is named" {
   new_table gone --replicas 3 --servers p1,p2,p4
   new_table full --replicas 4
@@ -300,6 +312,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 }
 
 # Whichever it is: the one that is asked first is among them, and stays there as long as its session does.
+# bats test_tags=full
 @test "a metadata server that hangs takes its share of a change's time, and the change is made within it" {
   new_table hangs --replicas 1
   local md level=one

@@ -40,6 +40,7 @@ start() { # PROGRAM ID FLAG...
   wait_for 30 grep 'cannot create the chroot /forbidden/db: its parent is not writable' m1.log
 }
 
+# bats test_tags=full
 @test "a new cluster is secured from the start, and its password can be changed" {
   echo cantle:old >old
   echo cantle:new >new
@@ -89,6 +90,7 @@ start() { # PROGRAM ID FLAG...
   zkctl cat distribution/1_after/regions/1 | grep alice
 }
 
+# bats test_tags=full
 @test "a malformed credentials file is refused without showing it" {
   echo hunter2 >auth
   run -78 zkctl init --coord-auth-file auth
@@ -96,6 +98,7 @@ start() { # PROGRAM ID FLAG...
   refute_output --partial hunter2
 }
 
+# bats test_tags=full
 @test "a notification queue is recreated before its counter overflows" {
   zkctl init
   start mdserver m1
@@ -113,6 +116,7 @@ start() { # PROGRAM ID FLAG...
   partc put q k w --timeout 60s
 }
 
+# bats test_tags=full
 @test "the connection limit is named" {
   spawn hold.log /usr/bin/python3 -uc '
 import socket, struct, sys, time

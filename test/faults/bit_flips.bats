@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Random bit flips in one server's files. SEED selects another sequence.
+# bats file_tags=full
 
 load ../lib/cluster
 export BATS_TEST_TIMEOUT=900

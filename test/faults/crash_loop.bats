@@ -3,6 +3,7 @@
 # partitions are split. At the end every acknowledged record is on every replica, and fsck is clean.
 #
 # KILLS=200 is the long form (tag slow). SEED repeats the choices; the moments are the machine's.
+# bats file_tags=full
 load ../lib/cluster
 
 setup() {

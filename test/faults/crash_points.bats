@@ -5,6 +5,7 @@
 #
 # Needs a build with crash points: make TESTING=1 (CANTLE_TESTING_BIN says where). `make test-long` makes one.
 # ONLY=journal.before_sync walks through that point alone.
+# bats file_tags=full
 CANTLE_BIN=${CANTLE_TESTING_BIN:-$BATS_TEST_DIRNAME/../../build/release-testing/bin}
 export CANTLE_BIN
 load ../lib/cluster

@@ -48,6 +48,7 @@ allocate() {
 rows() { awk -v n="$1" 'BEGIN { v = sprintf("%4000s", "x"); for (i = 0; i < n; i++) print "key" i "\t" v }'; }
 applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = "$2" ]; }
 
+# bats test_tags=full
 @test "with every disk full, puts name the cause, and reads and deletes work in both kinds of table" {
   cluster_up --servers 3 --mdservers 1
   small_disk 200m p1 p2 p3
@@ -69,6 +70,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   for kind in quorum push; do wait_for 30 partc put $kind other v; done
 }
 
+# bats test_tags=full
 @test "a put names full disks as the cause also while there is no leader" {
   quorum_up
   small_disk 200m p1
@@ -88,6 +90,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   run -3 partc get q k
 }
 
+# bats test_tags=full
 @test "expiry makes a full server writable again" {
   cluster_up --servers 1 --mdservers 1
   small_disk 260m p1
@@ -103,6 +106,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 60 partc put quorum k v --timeout 1s
 }
 
+# bats test_tags=full
 @test "a drop makes a server writable again when not one byte is free" {
   cluster_up --servers 1 --mdservers 1
   small_disk 260m p1
@@ -117,6 +121,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 60 partc put small k v --timeout 1s
 }
 
+# bats test_tags=full
 @test "a drop frees a separate index disk that is completely full while records wait for the index" {
   mkdir fast
   mount -t tmpfs -o size=120m tmpfs fast || skip "cannot mount a tmpfs here"
@@ -136,6 +141,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 60 partc put small k v --timeout 1s
 }
 
+# bats test_tags=full
 @test "a load that fills the disk leaves room for the index, a restart and a drop" {
   cluster_up --servers 1 --mdservers 1
   small_disk 200m p1
@@ -151,6 +157,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 60 partc put small k v --timeout 1s
 }
 
+# bats test_tags=full
 @test "sorted runs stay readable on a full disk, and deleting their records makes it writable" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --runs-from-mib=0
   small_disk 260m p1
@@ -171,6 +178,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   assert_output $'k\tv'
 }
 
+# bats test_tags=full
 @test "deletes make room in a full index map" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --index-map-mib=16
   zkctl table create t --replicas 1 --replication quorum
@@ -180,6 +188,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 30 partc put t k v --timeout 1s
 }
 
+# bats test_tags=full
 @test "a push watch leaves a replica with a full disk" {
   cluster_up --servers 3 --mdservers 1
   small_disk 200m p1

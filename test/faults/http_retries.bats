@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # HTTP writes while gateways and servers fail and the table is repartitioned.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/http
 

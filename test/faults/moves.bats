@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Replicas that are moved one after the other, until none of those is left that saw the writes (scenarios.md S22, S54).
+# bats file_tags=full
 load ../lib/cluster
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }

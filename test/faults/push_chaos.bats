@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A push table under SIGKILL and SIGSTOP while it is split, merged and moved, with writes through every server.
 # SEED=N picks another sequence of faults.
+# bats file_tags=full
 load ../lib/cluster
 
 setup() {

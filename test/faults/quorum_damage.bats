@@ -2,6 +2,7 @@
 # R16: bits flip on the disks of a quorum table's servers: in journals and in indexes, of one replica, of two, of all three
 # (at different places). What is damaged on one comes from the others; nothing acknowledged is lost, replicas are equal.
 # What is in an index is read from there, so that of the same servers the indexes go, too: they have only their journals.
+# bats file_tags=full
 load ../lib/cluster
 
 setup() {

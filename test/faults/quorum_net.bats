@@ -4,6 +4,7 @@
 # others count while it happens: the recorded history is linearizable, the counters are exact, the replicas equal.
 #
 # Skipped where namespaces cannot be made. The long forms are tagged slow: R21_ROUNDS=50, R32_SECONDS=30, CHAOS_SECONDS=300.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/netns
 

@@ -4,6 +4,7 @@
 # namespace of its own, with a real three-server ZooKeeper.
 #
 # Long forms (tag slow): R18_MIB=500, and R34_SECONDS=600 between a write and its repeat.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/netns
 

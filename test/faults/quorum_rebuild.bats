@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A replica of a quorum table that was away for longer than the journal goes back, or is new then, gets a snapshot, and the
 # log behind it: it is equal to the others, and what was counted once stays counted once.
+# bats file_tags=full
 load ../lib/cluster
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }

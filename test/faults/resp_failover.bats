@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Redis clients on two gateways while servers fail and the table is repartitioned.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/resp
 

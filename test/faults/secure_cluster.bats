@@ -2,6 +2,7 @@
 # A cluster as it is deployed: each server in its own network namespace, with host names, ZooKeeper, TLS and roles.
 # Skipped where namespaces cannot be created.
 # shellcheck disable=SC2030,SC2031  # each test runs in its own process
+# bats file_tags=full
 
 load ../lib/cluster
 load ../lib/netns

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # The client's link is so slow that its requests or their replies take longer than the first attempt allows.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/netns
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # On slow disks, frequent archives use all the time that a server allows for marks. Other callers still get a turn.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/recovery
 

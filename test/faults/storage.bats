@@ -46,6 +46,7 @@ flip_byte() { # FILE OFFSET
   printf "\\x$(printf '%02x' $((old ^ 1)))" | dd of="$1" bs=1 seek="$2" conv=notrunc status=none
 }
 
+# bats test_tags=full
 @test "R01: one server, killed at random moments 20 times: what was acknowledged is there" {
   one_server
   local i writer
@@ -64,6 +65,7 @@ flip_byte() { # FILE OFFSET
   done
 }
 
+# bats test_tags=full
 @test "a server that ends at once keeps its directory until its last thread has ended" {
   one_server
   local pid tracer
@@ -88,6 +90,7 @@ flip_byte() { # FILE OFFSET
   wait "$tracer" || true
 }
 
+# bats test_tags=full
 @test "R03: a torn tail of every sort is cut, and what is written after it stays" {
   one_server
   records "$INPUT" 20 100
@@ -135,6 +138,7 @@ flip_byte() { # FILE OFFSET
 }
 
 # The load goes on until the k-th sync has come: how many there are depends on how many writes share one.
+# bats test_tags=full
 @test "R06: at the first failed fdatasync the server stops, acknowledges nothing, and is well after a restart" {
   three_servers
   local k
@@ -153,6 +157,7 @@ loaded_until_gone() {
   partc load t "$INPUT" --format tsv --batch 1 --window 1 --timeout 30s && not_running "$1"
 }
 
+# bats test_tags=full
 @test "R05: a full disk makes the server read-only, and it comes back by itself" {
   [ "$(id -u)" = 0 ] || skip "mounting a small file system needs root"
   one_server
@@ -188,6 +193,7 @@ refuses_for_space() {
   [ "$status" = 75 ] && [[ $output == *READ_ONLY* || $output == *space* ]]
 }
 
+# bats test_tags=full
 @test "R08: a damaged, missing or stale index is noticed and made again" {
   three_servers
   records "$INPUT" 500 200
@@ -213,6 +219,7 @@ refuses_for_space() {
   done
 }
 
+# bats test_tags=full
 @test "a deleted id file, and a wiped directory under the old name: exit 78, and what to do" {
   three_servers
   partc put t k v
@@ -233,6 +240,7 @@ refuses_for_space() {
   assert_output v
 }
 
+# bats test_tags=full
 @test "R10: readers that are killed give their slots back" {
   one_server
   records "$INPUT" 3000 500
@@ -249,6 +257,7 @@ refuses_for_space() {
   run -0 partc bench get t --direct "$CLUSTER_DIR/p1" --records 100 --count 100 --keep-going
 }
 
+# bats test_tags=full
 @test "R11: a reader that hangs does not make the index grow" {
   one_server
   records "$INPUT" 1000 1000

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # TTLs under wrong clocks, failover and an old cluster format.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/clock
 

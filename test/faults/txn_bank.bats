@@ -93,6 +93,7 @@ bank() {
   bank 0 120
 }
 
+# bats test_tags=full
 @test "64 clients on the same two keys all make progress" {
   tables_up
   /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../lib/transfers.py" contend "${SOCKETS[@]}"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Transactions with a lost majority, a dropped or restored table, a full disk and a wrong clock. Table q is on p1 to p3,
 # and table solo is on p4.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/clock
 

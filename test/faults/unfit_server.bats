@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A server that runs with a wrong clock, a full disk or no link to its peers loses nothing and blocks nothing.
+# bats file_tags=full
 load ../lib/cluster
 load ../lib/clock
 load ../lib/netns

@@ -124,6 +124,7 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   assert_json .value_b64 gAA=
 }
 
+# bats test_tags=full
 @test "common client habits work: JSON arrays, gzip, absolute URLs and keys in the query" {
   table
   jq -n '[{key: "a\"],", value: {list: [1, 2]}}, {key: "b", value: "\\"}]' | gzip >array.gz
@@ -149,6 +150,7 @@ takes_default_ttl() {
   request 200 PUT "$T/records/new" -d v && request 200 GET "$T/records/new" && [ -n "$(header Cantle-Expires-Ms)" ]
 }
 
+# bats test_tags=full
 @test "records expire" {
   table
   request 200 PUT "$T/records/long?ttl=1h30m0s&timeout=1m0s" -d v
@@ -173,6 +175,7 @@ takes_default_ttl() {
   assert_json '.value, .expires_ms' 'dumped null'
 }
 
+# bats test_tags=full
 @test "touch, keep_ttl and incr set, keep and report the expiry" {
   table
   request 404 POST "$T/touch/k?ttl=1h"
@@ -193,6 +196,7 @@ takes_default_ttl() {
   assert_json '.value, .expires_ms' '8 null'
 }
 
+# bats test_tags=full
 @test "a write can require that the key exists, and a delete can report it" {
   table
   request 412 PUT "$T/records/k" -d v -H 'If-Match: *'
@@ -212,6 +216,7 @@ takes_default_ttl() {
   request 400 PUT "$T/records/k?keep_ttl" -d v
 }
 
+# bats test_tags=full
 @test "multi-get, count, prefix delete and the list of tables" {
   for kind in quorum push; do
     table "$kind"
@@ -238,6 +243,7 @@ takes_default_ttl() {
   done
 }
 
+# bats test_tags=full
 @test "a scan copied to a batch keeps its expiry, and a version is never ignored silently" {
   table
   zkctl table set "$NAME" ttl 12h
@@ -256,12 +262,14 @@ takes_default_ttl() {
   done
 }
 
+# bats test_tags=full
 @test "consistent scans that end at their limit free their snapshots" {
   table
   request 200 POST "$T/batch" --data-binary @<(seq -f '{"key":"k%g","value":"v"}' 3)
   for _ in $(seq 30); do request 200 GET "$T/scan?consistent&limit=1&timeout=5s"; done
 }
 
+# bats test_tags=full
 @test "a write through the map of a dropped spatial table is not stored in its successor" {
   table quorum space:2
   request 200 PUT "$T/records/k?point=1,2" -d old
@@ -273,6 +281,7 @@ takes_default_ttl() {
   assert_equal "$(partc scan "$NAME" --json | jq -r .key | paste -sd' ')" 'first k'
 }
 
+# bats test_tags=full
 @test "spatial tables take points and boxes" {
   table quorum space:2
   watch_into events "$T/watch?box=5:15,47:55"
@@ -314,6 +323,7 @@ takes_default_ttl() {
   request 400 GET "$T/watch?from=nonsense"
 }
 
+# bats test_tags=full
 @test "a table that is dropped and created again works without a restart" {
   table
   splitter split "$NAME" 1 --at m
@@ -326,6 +336,7 @@ takes_default_ttl() {
   assert_json '.key, .value' 'k new'
 }
 
+# bats test_tags=full
 @test "invalid requests get an error and write nothing" {
   table
   request 404 GET "$CANTLE_HTTP/v1/tables/missing/records/k"
@@ -350,6 +361,7 @@ takes_default_ttl() {
   assert_output ''
 }
 
+# bats test_tags=full
 @test "values are never served as HTML, and web pages are refused" {
   table
   request 200 PUT "$T/records/page.html" -H 'Content-Type: text/html' -d '<script>alert(1)</script>'
@@ -363,6 +375,7 @@ takes_default_ttl() {
   request 404 GET "$GATEWAY_URL/v1/tables/$NAME/records/n" -H 'Host: DB.example:80'
 }
 
+# bats test_tags=full
 @test "pipelined requests take effect and are answered in order" {
   table
   for n in $(seq 100); do
@@ -371,6 +384,7 @@ takes_default_ttl() {
   assert_equal "$(grep '^{' responses | jq .value)" "$(seq 100)"
 }
 
+# bats test_tags=full
 @test "connections, tokens and body sizes are limited" {
   table
   gateway_up --max-connections 3 --max-tokens 1 --max-body-kib 1
@@ -388,6 +402,7 @@ takes_default_ttl() {
   wait_for 30 health_is "$GATEWAY_URL" tokens 1
 }
 
+# bats test_tags=full
 @test "slow and idle clients are disconnected" {
   gateway_up --read-timeout 200ms
   exec {slow}<>"/dev/tcp/127.0.0.1/$GATEWAY_PORT"

@@ -56,10 +56,12 @@ check_roles() {
   done
 }
 
+# bats test_tags=full
 @test "the gateway's certificate grants nothing" {
   check_roles --tcp-only
 }
 
+# bats test_tags=full
 @test "the gateway's Unix user grants nothing, and a revoked token stops working" {
   check_roles
   T=$CANTLE_HTTP/v1/tables/t
@@ -86,6 +88,7 @@ check_roles() {
   run -64 httpgate run --token-file token
 }
 
+# bats test_tags=full
 @test "a cluster that admits clients only by certificate refuses HTTP callers" {
   small_cluster --tls
   server up --http

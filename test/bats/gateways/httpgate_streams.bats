@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Scans and watches with slow readers, over HTTP/1.0, and behind nginx.
+# bats file_tags=full
 load ../../lib/cluster
 load ../../lib/http
 

@@ -52,12 +52,14 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   assert_output --partial "ERR unknown command 'blpop'"
 }
 
+# bats test_tags=full
 @test "redis-benchmark runs its default tests" {
   run -0 redis-benchmark -u "$CANTLE_RESP" -q -n 32 -c 4 -P 2 -r 100
   refute_output --regexp 'WARNING|ERR'
   assert_output --regexp 'MSET.*requests per second'
 }
 
+# bats test_tags=full
 @test "python3-redis and python3-django-redis work" {
   resp_python resp_clients.py
 }
@@ -68,11 +70,13 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   assert_output '[7, 3]'
 }
 
+# bats test_tags=full
 @test "bad input and exceeded limits get an error and affect nothing else" {
   resp_up --timeout 120s --max-connections 8 --max-buffer-mib 16
   resp_python resp_limits.py
 }
 
+# bats test_tags=full
 @test "a gateway whose clock is wrong stores the right TTL" {
   need_faketime
   with_clock -2d resp_up --timeout 120s
@@ -81,6 +85,7 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   (($(URL=$RESP_URL cli ttl lease) > 86400))
 }
 
+# bats test_tags=full
 @test "a missing or unsuitable table is reported, and served once it exists" {
   resp_up --table later --timeout 120s
   URL=$RESP_URL run -1 cli -e ping
@@ -94,6 +99,7 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   assert_output --partial 'table pushed is not a quorum hash table'
 }
 
+# bats test_tags=full
 @test "metrics count commands and errors, and a client's text never becomes a label" {
   resp_up --timeout 120s --metrics-listen 127.0.0.1:0
   printf '%s\n' 'set m 1' 'lpush m 1' made-up "eval \"return {err='MINE x'}\" 0" | URL=$RESP_URL cli

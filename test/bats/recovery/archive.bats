@@ -41,6 +41,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_equal "$(partc dump q --consistent --format tsv --begin k37 --end k39 --reverse | cut -c 1-7 | xargs)" 'k38 new k37 xxx'
 }
 
+# bats test_tags=full
 @test "backups and archived instants have the right total under transfers, kills, a split and a move" {
   local times=() time n=0
   start_bank
@@ -99,6 +100,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_output --partial 'table places did not exist'
 }
 
+# bats test_tags=full
 @test "a damaged segment is refused by name before anything is written" {
   local damage first
   fill t --replication quorum
@@ -123,6 +125,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_equal "$(partc get healed k)" 2
 }
 
+# bats test_tags=full
 @test "pruning keeps the newest state restorable, and a full target harms nothing" {
   local n
   fill t --replication quorum
@@ -139,6 +142,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_equal "$(cd sets && echo *.segment t/*)" '000002.segment t/000002.manifest t/000002.zst'
 }
 
+# bats test_tags=full
 @test "a wrong clock on the archiving host changes no instant, prunes nothing and does not put off backups" {
   local offset age n=0
   need_faketime
@@ -158,6 +162,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   done
 }
 
+# bats test_tags=full
 @test "push instants, relative times and a job's lag do not depend on the clock of partc's host" {
   local offset age
   need_faketime
@@ -174,6 +179,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   zkctl jobs --remove log
 }
 
+# bats test_tags=full
 @test "backup --all restores every table with its options and group" {
   fill b --replication quorum --group g --option ttl=1d
   fill a --replication quorum --group g
@@ -186,6 +192,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   definitions | cmp - expected
 }
 
+# bats test_tags=full
 @test "an interrupted restore is visible and resumes" {
   local marker
   fill t --replication quorum
@@ -210,6 +217,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   zkctl table show copy --json | jq -e '.format == 1'
 }
 
+# bats test_tags=full
 @test "a job's last report does not race its earlier one" {
   [ -e "$CLUSTER_DIR/coord/writer" ] || skip "needs the file backend"
   fill t --replication push
@@ -228,6 +236,7 @@ file = open(sys.argv[1], "r+"); fcntl.lockf(file, fcntl.LOCK_EX); open("locked",
   done
 }
 
+# bats test_tags=full
 @test "the units' jobs appear in status and metrics" {
   fill t --replication quorum
   metric() {

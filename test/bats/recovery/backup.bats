@@ -36,6 +36,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   verified "$T" --against input --format tsv
 }
 
+# bats test_tags=full
 @test "a backup is closed to other users, and write_level=all does not keep it from becoming a quorum table" {
   fill --replication push --option write_level=all
   (umask 000 && partc backup "$T" dir)
@@ -44,6 +45,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   same "$T" "$T-quorum"
 }
 
+# bats test_tags=full
 @test "options, partitions and extreme records survive in every keyspace and replication mode" {
   local mode layout
   echo k0000100 >points
@@ -94,6 +96,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   zkctl table show "$T" --json | jq -e '.partitions | length == 3'
 }
 
+# bats test_tags=full
 @test "an empty table is backed up, and a chain ends after 32 backups" {
   zkctl table create "$T" --replicas 1
   for _ in {1..33}; do partc backup "$T" dir; done
@@ -102,6 +105,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   assert_equal "$(partc count empty)" 0
 }
 
+# bats test_tags=full
 @test "a damaged backup is refused before anything is written" {
   local damage
   fill
@@ -125,6 +129,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   backup_reports 'full 301 301 0' --full --verify
 }
 
+# bats test_tags=full
 @test "a failed backup leaves earlier ones usable" {
   fill
   partc backup "$T" dir
@@ -140,6 +145,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   backup_reports 'incremental 301 1 0'
 }
 
+# bats test_tags=full
 @test "a backup scan of a push replica keeps its snapshot across a split and returns tombstones" {
   fill --replication push --servers p1,p2,p3
   partc delete "$T" k0000001 --level all
@@ -164,6 +170,7 @@ END
   /usr/bin/python3 scan.py "$CLUSTER_DIR/run/p1.sock" "$T"
 }
 
+# bats test_tags=full
 @test "a push table is backed up with a server down, unless all replicas are required" {
   fill --replication push --servers p1,p2,p3
   server stop p1

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Backups taken under load while partitions split and move, restored into a new cluster.
+# bats file_tags=full
 load ../../lib/cluster
 
 setup() {

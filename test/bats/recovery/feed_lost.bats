@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # An archive and a mirror that fall behind the journal of their source. The tests share one outage.
+# bats file_tags=full
 load ../../lib/cluster
 load ../../lib/clock
 load ../../lib/recovery

@@ -69,6 +69,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   wait_for 60 same t
 }
 
+# bats test_tags=full
 @test "failover promotes a state with the right total, and failback saves what was lost" {
   start_bank
   start_mirror --interval 100ms
@@ -99,6 +100,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   run -75 west partc put left k v
 }
 
+# bats test_tags=full
 @test "a mirror on a host with a wrong clock keeps expiry times and reports the real loss window" {
   local offset
   need_faketime
@@ -114,6 +116,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   with_clock +30d partc mirror failover dir --json | jq -e '.loss_window_ms > 0 and .loss_window_ms < 600000'
 }
 
+# bats test_tags=full
 @test "a standby stays fenced through splits, merges and restarts, and never overwrites other records" {
   zkctl table create t --replication quorum
   zkctl table create taken --replication quorum

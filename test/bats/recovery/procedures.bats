@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # The procedures of cantle-operations(7) that the tests of single features do not cover.
+# bats file_tags=full
 load ../../lib/cluster
 
 setup() {

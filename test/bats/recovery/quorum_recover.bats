@@ -2,7 +2,7 @@
 # A majority of a quorum table's replicas is gone for good: what is left is shown, what is lost is named, and only when
 # that is accepted does the table go on with what there is.
 # COORD=zk: on ZooKeeper.
-# bats file_tags=san
+# bats file_tags=san,full
 load ../../lib/cluster
 
 setup() {

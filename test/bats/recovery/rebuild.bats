@@ -74,6 +74,7 @@ recovers() {
   wait_for 30 zkctl fsck
 }
 
+# bats test_tags=full
 @test "a cluster serves again after its embedded coordination data is lost" { COORD='file' recovers; }
 
 # bats test_tags=slow
@@ -84,6 +85,7 @@ recovers() {
   COORD=zk recovers
 }
 
+# bats test_tags=full
 @test "a lost server must be named, cannot rejoin, and can be replaced" {
   up --servers 4 --mdservers 1
   server stop p2
@@ -101,6 +103,7 @@ recovers() {
   serves_everything
 }
 
+# bats test_tags=full
 @test "outdated coordination data is replaced, and an unfinished split completes" {
   COORD='file' up --servers 3 --mdservers 3
   zkctl table create gone
@@ -123,6 +126,7 @@ recovers() {
   wait_for 30 zkctl fsck
 }
 
+# bats test_tags=full
 @test "acknowledged writes survive a crash during a replica move" {
   up --servers 4 --mdservers 1
   zkctl table create q --replication quorum --servers p1,p2,p3

@@ -80,6 +80,7 @@ procedure() {
   done
 }
 
+# bats test_tags=full
 @test "without spare servers the tables take writes, and they grow again as servers arrive or return" {
   cluster_up --servers 3 --mdservers 1
   both_kinds
@@ -104,6 +105,7 @@ procedure() {
   done
 }
 
+# bats test_tags=full
 @test "a stuck move or split blocks neither other repairs nor the recovery, which can be interrupted" {
   cluster_up --servers 5 --mdservers 1 --partd-arg --session-ms=8s
   both_kinds --servers p1,p2,p3 --option move_rate=1K
@@ -134,6 +136,7 @@ procedure() {
   zkctl fsck
 }
 
+# bats test_tags=full
 @test "only --accept-loss empties a partition that has no replica left" {
   cluster_up --servers 2 --mdservers 1
   zkctl table create first --group g --replicas 1 --servers p1
@@ -159,6 +162,7 @@ procedure() {
   zkctl fsck
 }
 
+# bats test_tags=full
 @test "node remove needs --force for a down server that holds only a secondary table" {
   cluster_up --servers 2 --mdservers 1
   zkctl table create first --group g --replicas 1 --servers p1
@@ -171,6 +175,7 @@ procedure() {
   partc put second k v --timeout 30s
 }
 
+# bats test_tags=full
 @test "lost metadata servers leave before new ones join, and a map with no copy left is restored" {
   cluster_up --servers 1 --mdservers 3
   zkctl table create t --replicas 1
@@ -195,6 +200,7 @@ procedure() {
   assert_equal "$(members t): $(keys t)" "m5: k"
 }
 
+# bats test_tags=full
 @test "Ctrl-C detaches from node replace and node dead, and the same command resumes waiting" {
   cluster_up --servers 4 --mdservers 1
   zkctl table create t --replication quorum --servers p1,p2,p3 --option move_rate=1K

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Reusing the name of a dropped table.
+# bats file_tags=full
 load ../../lib/cluster
 
 setup_file() { cluster_up --servers 4 --mdservers 1; }

@@ -54,6 +54,7 @@ diverge() {
   grep -q damage-found "$CLUSTER_DIR/run/p1.log"
 }
 
+# bats test_tags=full
 @test "every kind of request succeeds at the first attempt on a damaged leader or push replica" {
   up_without_scrubber
   local name method params repairs
@@ -92,6 +93,7 @@ put_expiring() {
 }
 has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TEST_TMPDIR/$2.jsonl" -; }
 
+# bats test_tags=full
 @test "a repaired record keeps its expiry time" {
   up_without_scrubber
   put_expiring
@@ -104,6 +106,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   wait_for 20 reaches p1 damage_repaired 2
 }
 
+# bats test_tags=full
 @test "a replica that is rebuilt from a snapshot keeps the expiry times" {
   up_without_scrubber
   put_expiring
@@ -120,6 +123,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   done
 }
 
+# bats test_tags=full
 @test "the initial contents of a watch include a record that is damaged on the leader" {
   up_without_scrubber
   corrupt "$(leader)"
@@ -127,6 +131,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   assert_output --partial balance=1000
 }
 
+# bats test_tags=full
 @test "a damaged key neither hides its record nor adds one" {
   up_without_scrubber
   local name table
@@ -140,6 +145,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   done
 }
 
+# bats test_tags=full
 @test "a damaged push replica does not count toward a majority, and is repaired when its peer returns" {
   up_without_scrubber
   server stop p3
@@ -155,6 +161,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   verified t --deep
 }
 
+# bats test_tags=full
 @test "with no good copy, reads fail until the operator accepts the loss" {
   up_without_scrubber
   local name table
@@ -178,6 +185,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   wait_for 20 zkctl status
 }
 
+# bats test_tags=full
 @test "verify --deep finds a record that is in no log, and repair copies it" {
   up_without_scrubber
   diverge
@@ -193,6 +201,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   run -75 partc repair t --timeout 200ms
 }
 
+# bats test_tags=full
 @test "with default settings the scrubber repairs damage and divergence unasked" {
   up
   diverge
@@ -205,6 +214,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   stored p2 t lonely
 }
 
+# bats test_tags=full
 @test "the scrubber resumes after a restart" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --scrub-interval-seconds=1
   zkctl table create t --keyspace range --replicas 1 >/dev/null
@@ -221,6 +231,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
   done
 }
 
+# bats test_tags=full
 @test "a replica can be moved away from a damaged server" {
   up_without_scrubber
   server add server
@@ -235,6 +246,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
 }
 holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
 
+# bats test_tags=full
 @test "writes and a split raise no false alarm" {
   up --partd-arg --scrub-interval-seconds=1
   local table name
@@ -253,6 +265,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
   done
 }
 
+# bats test_tags=full
 @test "damaged id and state files are restored from their spare copies" {
   up_without_scrubber
   server stop p1
@@ -265,6 +278,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
   verified q
 }
 
+# bats test_tags=full
 @test "a quorum replica serves no repair to a replica with a different log" {
   up_without_scrubber
   local partition epoch request
@@ -277,6 +291,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
   assert_output --partial DIVERGED
 }
 
+# bats test_tags=full
 @test "a backup of a push table that meets a damaged record is complete and correct" {
   up_without_scrubber
   cd "$BATS_TEST_TMPDIR"
@@ -298,6 +313,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
   done
 }
 
+# bats test_tags=full
 @test "zkctl upgrade corrects a content hash that undetected damage has left wrong" {
   cluster_up --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
   zkctl set format "$(zkctl cat format | sed '/^format:/d')" --force
@@ -317,6 +333,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
   verified t
 }
 
+# bats test_tags=full
 @test "status shows a damaged parent that blocks a child replica, and its fix saves the records" {
   up_without_scrubber
   cd "$BATS_TEST_TMPDIR"

@@ -52,6 +52,7 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
   assert_equal "$(zkctl table size --json | jq -c '[.table, .records, .bytes]')" '["keep",1,16]'
 }
 
+# bats test_tags=full
 @test "with --trash-hours 0 a dropped table is freed without a purge" {
   one_server --partd-arg --trash-hours=0
   fill t push
@@ -59,6 +60,7 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
   wait_for 60 compacts_below 3
 }
 
+# bats test_tags=full
 @test "a full index map stops writes until the limit is raised" {
   one_server --partd-arg --index-map-mib=16
   fill t push
@@ -77,6 +79,7 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
   sized t 100
 }
 
+# bats test_tags=full
 @test "no read path returns a damaged record" {
   one_server
   partc put keep other 1
@@ -98,6 +101,7 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
   assert_equal "$(partc get keep other)" 1
 }
 
+# bats test_tags=full
 @test "pages damaged under a running server cause one exit and a rebuild" {
   one_server
   wait_for 30 sized keep 1
@@ -120,11 +124,13 @@ rebuilds_into() { # INDEX_DIR DISCARDED
   [ ! -e "$2" ]
 }
 
+# bats test_tags=full
 @test "an index is rebuilt when --index-dir ends in a slash" {
   one_server --partd-arg "--index-dir=$CLUSTER_DIR/p1/index/"
   rebuilds_into "$CLUSTER_DIR/p1/index" "$CLUSTER_DIR/p1/index.bad"
 }
 
+# bats test_tags=full
 @test "an index on its own file system is rebuilt, and its free space is checked" {
   mkdir "$BATS_TEST_TMPDIR/fast"
   mount -t tmpfs -o size=40m tmpfs "$BATS_TEST_TMPDIR/fast" || skip "cannot mount a tmpfs here"

@@ -56,6 +56,7 @@ all_hold() {
   zkctl fsck --offline
 }
 
+# bats test_tags=full
 @test "a copy of a running server serves nothing until it is rebuilt, even if its peers go down" {
   hot_copy 2
   change t q
@@ -77,6 +78,7 @@ all_hold() {
   all_hold "new old"
 }
 
+# bats test_tags=full
 @test "records that only the stale copy has neither spread nor return with an index rebuild" {
   server stop r1 r2 r3 p1 p3
   partc put t ghost 1 --level one
@@ -90,6 +92,7 @@ all_hold() {
   all_hold "gone old"
 }
 
+# bats test_tags=full
 @test "the only replica of a table is kept until the operator accepts it, and the other tables are still rebuilt" {
   zkctl table create t1 --replication push --replicas 1 --servers p2
   zkctl table create q1 --replication quorum --replicas 1 --servers p2
@@ -116,6 +119,7 @@ all_hold() {
   done
 }
 
+# bats test_tags=full
 @test "when every server is restored, accepting them all brings back the newest copied state" {
   cold_copy 1
   change t q
@@ -137,6 +141,7 @@ all_hold() {
   partc put q after 1
 }
 
+# bats test_tags=full
 @test "two restored servers do not outvote the current one" {
   cold_copy 1
   cold_copy 2
@@ -157,6 +162,7 @@ all_hold() {
   all_hold "new old"
 }
 
+# bats test_tags=full
 @test "status reports a faulted replica, and the fix that it prints works" {
   server stop p3
   wait_for 30 partc put q discarded 1
@@ -175,6 +181,7 @@ all_hold() {
   all_hold "gone old"
 }
 
+# bats test_tags=full
 @test "a clone does not start beside the original" {
   hot_copy 2
   cp -a --sparse=always "$CLUSTER_DIR/m1" "$BATS_TEST_TMPDIR/m1"
@@ -191,6 +198,7 @@ all_hold() {
   all_hold "new old"
 }
 
+# bats test_tags=full
 @test "a crash does not make a directory stale, but a running server that falls behind its marker exits" {
   change t q
   server kill p2
@@ -207,6 +215,7 @@ all_hold() {
   all_hold "new old"
 }
 
+# bats test_tags=full
 @test "a restored metadata server fetches the current map" {
   server add mdserver
   zkctl md join t m2
@@ -223,6 +232,7 @@ all_hold() {
   assert_equal "$(zkctl status --json | jq '.tables[] | select(.table == "t").partitions')" 3
 }
 
+# bats test_tags=full
 @test "accepted copies from before and after a tombstone collection end with the newer records" {
   zkctl table drop q --accept-loss
   zkctl table set t tombstone_grace 1

@@ -48,6 +48,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   run -3 zkctl table undrop never-existed
 }
 
+# bats test_tags=full
 @test "a name that is in use needs --as, and one that was dropped twice needs a UUID" {
   zkctl table create places --keyspace space:2 --replication quorum --group maps
   zkctl table create roads --replication quorum --group maps
@@ -65,6 +66,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   assert_equal "$(zkctl table show old-places --json | jq -r .options.group)" maps
 }
 
+# bats test_tags=full
 @test "a replica that was moved away does not count, and missing replicas need --accept-loss" {
   local mode server
   for mode in push quorum; do
@@ -94,6 +96,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   done
 }
 
+# bats test_tags=full
 @test "the trash is read only with the reader role on the dropped table's name" {
   zkctl table create secret
   partc put secret k v
@@ -107,6 +110,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../../lib/role_checks.py" trash "$CLUSTER_DIR/run/p1.sock" "$uuid"
 }
 
+# bats test_tags=full
 @test "an unfinished table is reported and refuses other writers, and the printed command starts again" {
   zkctl table create halted --replication quorum
   partc put halted k old
@@ -126,6 +130,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   partc put halted k new
 }
 
+# bats test_tags=full
 @test "the newest write of a push table wins, although one replica missed it" {
   zkctl table create lagging --servers p1,p2,p3
   partc put lagging changed old --level all
@@ -142,6 +147,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   assert_equal "$(partc dump lagging --format tsv)" $'changed\tnew'
 }
 
+# bats test_tags=full
 @test "a copy that may not fit needs --force, because a full disk empties the trash" {
   mkdir small
   mount -t tmpfs -o size=48m tmpfs small || skip "cannot mount a tmpfs here"

@@ -49,6 +49,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   intact carts
 }
 
+# bats test_tags=full
 @test "a table that does not fit the group is refused" {
   for flag in --keyspace=hash --replicas=1 --servers=p3,p4,p5 --option=split_bytes=1M; do
     run -4 zkctl table create other --group shop "$flag"
@@ -59,6 +60,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   assert_output --partial "table carts does not fit"
 }
 
+# bats test_tags=full
 @test "rebalancing, draining and resizing apply to the group" {
   splitter split users 1 --at k0000500
   routegen apply --table carts
@@ -74,6 +76,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   intact carts
 }
 
+# bats test_tags=full
 @test "the group finishes after the tool and a metadata server crash" {
   server kill m2
   splitter split users 1 --at k0000500 --high p3,p4,p5 3>&- 4>&- &
@@ -91,6 +94,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   intact carts
 }
 
+# bats test_tags=full
 @test "splitter auto measures the whole group" {
   intact carts
   zkctl table set carts split_bytes "$(partc hash carts --json | jq -s '.[0].bytes * 0.8 | floor')"
@@ -102,6 +106,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   wait_for 60 aligned 1 users carts
 }
 
+# bats test_tags=full
 @test "tables join, leave and are restored, and the group outlives its primary" {
   partc backup carts carts.backup
   splitter split users 1 --at k0000300
@@ -121,6 +126,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   intact restored
 }
 
+# bats test_tags=full
 @test "hash and spatial tables form groups" {
   zkctl table create h1 --group hashed --keyspace hash --hash xxhash --buckets 2 --replication quorum
   zkctl table create h2 --group hashed --replication quorum
@@ -132,6 +138,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   aligned 2 s1 s2
 }
 
+# bats test_tags=full
 @test "routegen watch balances the group as one table" {
   splitter split users 1 --at k0000500
   routegen watch --settle 100ms --interval 100ms 2>watch.log 3>&- 4>&- &
@@ -142,6 +149,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   run -1 grep 'rebalance.*carts' watch.log
 }
 
+# bats test_tags=full
 @test "live and lost servers are replaced in every table" {
   zkctl table create orders --group shop
   partc load orders "$INPUT" --format tsv --level all

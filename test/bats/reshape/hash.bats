@@ -44,6 +44,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   run -0 zkctl fsck
 }
 
+# bats test_tags=full
 @test "scan bounds filter by the user's key, in every read mode" {
   for mode in "push" "push --level one" "push --direct $CLUSTER_DIR/p2" "quorum" "quorum --consistent"; do
     read -ra how <<<"$mode"
@@ -54,6 +55,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   done
 }
 
+# bats test_tags=full
 @test "an outside client uses plain keys through any server" {
   for table in push quorum; do
     for server in p1 p2 p3; do
@@ -75,6 +77,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   assert_equal "$(rpc p1 route '{"table": "push", "key": "hello"}' | jq -c '[.hash, .partitions[].region]')" '["murmur3",1]'
 }
 
+# bats test_tags=full
 @test "cas, incr and append work, and a batch across buckets is refused whole" {
   partc incr quorum counter
   partc append quorum counter 0
@@ -89,6 +92,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   done
 }
 
+# bats test_tags=full
 @test "batch --per-partition, count, get - and delete --prefix take the user's keys" {
   for table in push quorum; do
     seq -f $'b%g\tv' 20 | partc batch "$table" --format tsv --per-partition
@@ -99,6 +103,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   done
 }
 
+# bats test_tags=full
 @test "a dropped table's name can be reused with another keyspace" {
   for keyspace in range hash range; do
     zkctl table create reused --keyspace "$keyspace"
@@ -110,6 +115,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   done
 }
 
+# bats test_tags=full
 @test "480-byte keys survive a crash and reach a replica that was down" {
   key=$(printf 'x%.0s' {1..480})
   value=$(head -c 100000 /dev/zero | tr '\0' v)
@@ -128,6 +134,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   done
 }
 
+# bats test_tags=full
 @test "table create explains wrong flags, and the hash function is fixed" {
   run -64 zkctl table create bad --keyspace hash --buckets 100
   assert_output --partial "power of two, such as 64 or 128"
@@ -140,6 +147,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   assert_output --partial "hash function is fixed"
 }
 
+# bats test_tags=full
 @test "a scan resumes across splits, merges and doubling" {
   for table in push quorum; do
     all=$(keys "$table")
@@ -158,6 +166,7 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
   run -64 splitter double push --buckets 4
 }
 
+# bats test_tags=full
 @test "doubling under load loses no acknowledged write" {
   for kind in push quorum; do
     zkctl table create "busy-$kind" --keyspace hash --buckets 2 --replication "$kind"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Moves of many quorum partitions: batching, the throttle, and bootstrap by snapshot.
+# bats file_tags=full
 load ../../lib/cluster
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }

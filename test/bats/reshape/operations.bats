@@ -26,6 +26,7 @@ reload() {
   wait_for 10 logged_more "$@" "$before"
 }
 
+# bats test_tags=full
 @test "watches, descriptors and memory stay flat across polls and requests for missing tables" {
   local socket=$CLUSTER_DIR/run/p1.sock watches descriptors memory
   watches() {
@@ -58,6 +59,7 @@ reload() {
   done
 }
 
+# bats test_tags=full
 @test "SIGHUP publishes rack and weight, and an invalid file changes nothing" {
   local line
   printf '[partd]\nrack = "east"\nweight = 250\n[mdserver]\nrack = "west"\n' >"$CANTLE_CONFIG"
@@ -78,6 +80,7 @@ reload() {
   run ! has_info p1 "rack: east"
 }
 
+# bats test_tags=full
 @test "a flag still overrides the file after SIGHUP" {
   server stop p2
   server start p2 -- --weight 7
@@ -87,6 +90,7 @@ reload() {
   has_info p2 "weight: 7"
 }
 
+# bats test_tags=full
 @test "replpush is not ordered after partd, and works when it starts first" {
   run -1 grep -E '^(After|Before)=.*(partd|replpush)' "$BATS_TEST_DIRNAME"/../../../systemd/{partd,replpush}@.service
   server stop p3
@@ -97,6 +101,7 @@ reload() {
   verified t
 }
 
+# bats test_tags=full
 @test "explain --json reports leader, epoch and lag" {
   local lead other
   explains() { zkctl explain "${@:2}" --json | jq -e --arg lead "$lead" --arg other "$other" "$1"; }
@@ -113,6 +118,7 @@ reload() {
   server start "$other"
 }
 
+# bats test_tags=full
 @test "status does not wait for the maps of a stopped cluster" {
   no_servers() { [ -z "$(zkctl ls nodes/active -o name)" ]; }
   server kill p1 p2 p3 m1

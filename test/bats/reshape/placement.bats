@@ -34,6 +34,7 @@ lacks() { ! "$@"; }
 }
 all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
 
+# bats test_tags=full
 @test "a drain, a restore and a higher replica count fill the servers that other tables use least" {
   cluster_up --servers 3 --mdservers 1
   for table in a b c d; do zkctl table create "$table" --replicas 1 --servers p1; done
@@ -47,6 +48,7 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
   assert_equal "$(counts '.servers[]' a b c d e f g)" 'p1=2 p2=3 p3=3'
 }
 
+# bats test_tags=full
 @test "plans even out the bytes of servers that have equal replica counts" {
   cluster_up --servers 2 --mdservers 1
   records data 240 50000
@@ -65,6 +67,7 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
   verified big1 --against data --format tsv
 }
 
+# bats test_tags=full
 @test "watch moves replicas off a full server, and new tables avoid it" {
   cluster_up --servers 3 --mdservers 1
   server stop r3 p3
@@ -87,6 +90,7 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
   counts_are 'p1=4 p2=4 p4=4' '.servers[]' later
 }
 
+# bats test_tags=full
 @test "a replica that was moved and split while its server was down is not read, and is dropped" {
   cluster_up --servers 4 --mdservers 1
   zkctl table create q --replication quorum --servers p1,p2,p3
@@ -108,6 +112,7 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
 }
 forgotten() { zkctl table show q --json | jq -e '(.ended // []) | length == 0'; }
 
+# bats test_tags=full
 @test "each replica publishes its log position, and withdraws it when it has moved" {
   cluster_up --servers 4 --mdservers 1
   for kind in push quorum; do
@@ -127,6 +132,7 @@ forgotten() { zkctl table show q --json | jq -e '(.ended // []) | length == 0'; 
 }
 systems_are() { [ "$(zkctl ls "distribution/1_$1/regions/1/systems" -o name | xargs)" = "$2" ]; }
 
+# bats test_tags=full
 @test "status reports an orphan that cannot be dropped yet, and the fix that it prints works" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create q --replication quorum --replicas 1
@@ -150,6 +156,7 @@ systems_are() { [ "$(zkctl ls "distribution/1_$1/regions/1/systems" -o name | xa
   wait_for 60 zkctl status -x
 }
 
+# bats test_tags=full
 @test "status reports a replica that is newer than the map, and the fix that it prints works" {
   [ "${COORD:-file}" = file ] || skip "copies the embedded coordination store"
   cluster_up --servers 2 --mdservers 1

@@ -57,6 +57,7 @@ load_again() {
   run -0 same
 }
 
+# bats test_tags=full
 @test "split and merged again and again while a client writes: nothing is lost" {
   two 4000
   load_again 1000
@@ -74,6 +75,7 @@ load_again() {
   wait_for 30 clean
 }
 
+# bats test_tags=full
 @test "a server that was away through a merge joins what it has, and is brought the rest" {
   two 2000
   server kill p3
@@ -87,6 +89,7 @@ load_again() {
   wait_for 30 clean
 }
 
+# bats test_tags=full
 @test "a server killed in the middle of writes and merges loses nothing" {
   two 4000
   load_again 1000
@@ -103,6 +106,7 @@ load_again() {
   wait_for 30 clean
 }
 
+# bats test_tags=full
 @test "it waits for a live server that has not heard of it, and can be gone back on" {
   two 1000 --partd-arg --session-ms=30000 # it is live for as long as this takes
   server kill p3 --signal STOP
@@ -118,6 +122,7 @@ load_again() {
   run -0 same
 }
 
+# bats test_tags=full
 @test "a client that knows the map of before is sent on" {
   two 1000
   local old

@@ -51,7 +51,7 @@ merge_all() {
   splitter merge q $(neighbours) || [ "$(partitions)" = 1 ]
 }
 
-# bats test_tags=timed
+# bats test_tags=timed,full
 @test "split and merged again under load: every increment counts once, and the pauses are short" {
   quorum_up
   count_up 400 3600
@@ -74,6 +74,7 @@ merge_all() {
   assert_output --partial "merged into region 4"
 }
 
+# bats test_tags=full
 @test "who was away through a merge is filled when it is back" {
   quorum_up
   count_up 300 3600
@@ -94,6 +95,7 @@ merge_all() {
   wait_for 20 partc incr q n
 }
 
+# bats test_tags=full
 @test "merged while leaders are killed: nothing is lost and nothing done twice" {
   quorum_up
   count_up 300 4500
@@ -119,6 +121,7 @@ merge_all() {
   run -0 partc verify q --timeout 60s
 }
 
+# bats test_tags=full
 @test "a merge is gone back on, and writes go on in both" {
   quorum_up
   partc put q a 1
@@ -191,6 +194,7 @@ merge_all() {
   wait_for 30 clean
 }
 
+# bats test_tags=full
 @test "what cannot be merged is refused by name" {
   cluster_up --servers 4 --mdservers 1
   zkctl table create q --keyspace range --replication quorum --replicas 3 --servers p1,p2,p3 >/dev/null

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Replicas of quorum tables get other homes: under load, the leader too, dead servers and wiped ones, and back again.
-# bats file_tags=san
+# bats file_tags=san,full
 load ../../lib/cluster
 
 setup() {

@@ -50,6 +50,7 @@ sum_is_exact() {
   assert_output --partial "all is well"
 }
 
+# bats test_tags=full
 @test "split while its leaders are killed: nothing is lost and nothing done twice" {
   quorum_up
   count_up 300 3000
@@ -70,6 +71,7 @@ sum_is_exact() {
 }
 no_splits() { [ -z "$(splitter status q -o name)" ]; }
 
+# bats test_tags=full
 @test "the children go on from the parent: series, sessions, servers that are started again" {
   quorum_up
   partc put q a 1
@@ -141,6 +143,7 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
   assert_equal "$(partc route q -o name | wc -l)" 1
   run ! reports_a_cut
 }
+# bats test_tags=full
 @test "a split that nobody ends is aborted by the leader, which takes the cut back" {
   nobody_ends_it KILL
   # Nothing is in the way of the next one.
@@ -150,6 +153,7 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
 }
 
 # It takes connections and answers none, and when it goes on it goes on with what it had begun.
+# bats test_tags=full
 @test "a split whose driver hangs is aborted by the leader, and is not ended afterwards" {
   nobody_ends_it STOP
   says release
@@ -164,6 +168,7 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
 
 # The whole of the coordination service goes away with the cut in the log: neither time nor silence takes the cut back, no
 # read is answered by what may not be the partition's any more; and when it is back the split ends, or is aborted.
+# bats test_tags=full
 @test "without the coordination service a cut stands, and afterwards the split ends or is aborted" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   COORD=zk cluster_up --servers 3 --mdservers 3
@@ -196,6 +201,7 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
 
 # S47: pages of a scan are asked for by key: what is split before, at and behind where it has come is neither left out
 # nor shown twice, whichever way it goes.
+# bats test_tags=full
 @test "a scan goes on by key while its partition is split, forward and reverse" {
   quorum_up
   local value n way fifo=$BATS_TEST_TMPDIR/fifo
@@ -226,6 +232,7 @@ nobody_ends_it() { # SIGNAL, to the one that drives it
   assert_equal "$(partc route q -o name | wc -l)" 5
 }
 
+# bats test_tags=full
 @test "children of a quorum table go to other servers once they are split" {
   cluster_up --servers 4 --mdservers 1
   zkctl table create q --keyspace range --replication quorum --replicas 3 --servers p1,p2,p3 >/dev/null

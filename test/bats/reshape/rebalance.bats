@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Clusters that grow, shrink and repair themselves under load, with processes killed along the way.
+# bats file_tags=full
 load ../../lib/cluster
 
 setup() {

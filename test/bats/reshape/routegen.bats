@@ -46,6 +46,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   verified "$T" --against data --format tsv
 }
 
+# bats test_tags=full
 @test "a plan file of the previous release, which has no background, is applied" {
   save_plan
   jq -cjS 'del(.checksum, .background) | .algorithm = 1' plan.json >old
@@ -53,6 +54,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   assert_equal "$(replicas)" 'p1=12 p2=12 p3=12 p4=12'
 }
 
+# bats test_tags=full
 @test "a damaged, edited or stale plan is refused with its cause and changes nothing" {
   save_plan
   local before bytes
@@ -79,6 +81,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   refused 4 'stale: it is based on transaction' <plan.json
 }
 
+# bats test_tags=full
 @test "an interrupted apply detaches, and cancel stops the remaining moves" {
   # One copy at a time and one byte per second: the plan cannot finish.
   records data 160 50000
@@ -95,6 +98,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   verified "$T" --against data --format tsv
 }
 
+# bats test_tags=full
 @test "a new hash table is balanced over all servers" {
   zkctl table drop "$T" --accept-loss
   zkctl table create "$T" --keyspace hash --buckets 16 --replication quorum
@@ -103,6 +107,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   run -0 routegen plan "$T" --leaders
 }
 
+# bats test_tags=full
 @test "ring placement puts a leader's partitions on one group of servers" {
   zkctl table set "$T" placement ring
   routegen apply --table "$T"
@@ -110,6 +115,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   run -0 routegen plan "$T"
 }
 
+# bats test_tags=full
 @test "drain, reserve and undrain refuse what cannot finish" {
   run -3 zkctl node drain m1
   run -4 zkctl node reserve p1
@@ -128,6 +134,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   run -2 routegen plan "$T"
 }
 
+# bats test_tags=full
 @test "an impossible replica count is refused" {
   run -64 zkctl table set "$T" replicas three
   run -1 zkctl table set "$T" replicas 2
@@ -136,6 +143,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   assert_output --partial 'needs 5 servers but only 4'
 }
 
+# bats test_tags=full
 @test "racks and weights survive a restart, shape the plan, and are drawn as text" {
   zkctl node set p3 rack '<a&b>'
   zkctl node set p4 rack '<a&b>'
@@ -159,6 +167,7 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
   assert_equal "$(zkctl node show p4 --json | jq -c '[.rack, .weight]')" '["",100]'
 }
 
+# bats test_tags=full
 @test "simulate is repeatable and reaches the minimum" {
   simulate() { routegen simulate --buckets 512 --events 10 --json "$@"; }
   assert_equal "$(simulate | jq .table_hash)" "$(simulate | jq .table_hash)"

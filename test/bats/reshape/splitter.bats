@@ -50,6 +50,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 same b
 }
 
+# bats test_tags=full
 @test "a plan is applied on the map it was made for, and on no other" {
   fresh c
   splitter plan c "$(region c)" >"$BATS_TEST_TMPDIR/one" || [ $? = 2 ]
@@ -64,6 +65,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   assert_equal "$(partitions c)" 2
 }
 
+# bats test_tags=full
 @test "what cannot be split is refused, with the reason" { # S50
   zkctl table create d --keyspace range --replication push --replicas 3 >/dev/null
   run -1 splitter split d "$(region d)"
@@ -76,6 +78,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   assert_equal "$(partitions d)" 1
 }
 
+# bats test_tags=full
 @test "names that mean nothing have their statuses" {
   run -3 splitter split nosuch 1
   fresh e
@@ -93,6 +96,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 splitter split --help
 }
 
+# bats test_tags=full
 @test "onto other servers: the children are filled, the parent's copies go" {
   fresh f 1 3000
   local other
@@ -109,6 +113,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 same f
 }
 
+# bats test_tags=full
 @test "begun and left alone it ends all the same" {
   fresh g
   local begun attempt
@@ -124,6 +129,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 same g
 }
 
+# bats test_tags=full
 @test "aborted while it waits, it leaves what was there" { # S60, R38
   fresh h 1
   hold_all
@@ -148,6 +154,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 same h
 }
 
+# bats test_tags=full
 @test "killed, left by Ctrl-C, and taken up again" { # S38, S42
   fresh i 1
   hold_all
@@ -167,6 +174,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 same i
 }
 
+# bats test_tags=full
 @test "when nobody drives it a metadata server does" {
   fresh j 1
   hold_all
@@ -182,6 +190,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -0 same j
 }
 
+# bats test_tags=full
 @test "left by Ctrl-C before anybody has answered, it says that it may have begun" {
   fresh k
   server kill m2 --signal STOP
@@ -208,6 +217,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   [ $((SECONDS - start)) -lt 15 ]
 }
 
+# bats test_tags=full
 @test "a mistyped place of the coordination service is not made" {
   local url
   for url in "file://$BATS_TEST_TMPDIR/typo" "file://$BATS_TEST_TMPDIR/no/such/place"; do

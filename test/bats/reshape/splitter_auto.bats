@@ -47,6 +47,7 @@ below() { partc hash "$1" --json | jq -se "all(.bytes != null and .bytes <= $2)"
   done
 }
 
+# bats test_tags=full
 @test "a small partition is split when it takes too many writes" {
   zkctl table create hot --replication quorum --option split_writes=5
   start bench partc bench put hot --rate 200 --records 1000 --duration 600s --keep-going
@@ -54,6 +55,7 @@ below() { partc hash "$1" --json | jq -se "all(.bytes != null and .bytes <= $2)"
   logged first "auto-split table=hot"
 }
 
+# bats test_tags=full
 @test "a standby takes over, and moves neighbours to the same servers to merge them" {
   wait_for 30 logged first state=active
   start_auto second
@@ -70,6 +72,7 @@ below() { partc hash "$1" --json | jq -se "all(.bytes != null and .bytes <= $2)"
   wait "${STARTED[1]}"
 }
 
+# bats test_tags=full
 @test "it stops cleanly, like partd, while the metadata servers are down" {
   zkctl table create idle
   server stop p4 m1

@@ -36,6 +36,7 @@ alive() {
   alive
 }
 
+# bats test_tags=full
 @test "R40: half a frame and silence ends after the stated time" {
   local door
   for door in $(every_door); do
@@ -47,6 +48,7 @@ alive() {
   alive
 }
 
+# bats test_tags=full
 @test "R40: frames that promise gigabytes cost nothing" {
   local name before
   for name in p1 m1; do
@@ -57,7 +59,7 @@ alive() {
   done
 }
 
-# bats test_tags=timed
+# bats test_tags=timed,full
 @test "R40: other clients do not notice" {
   local quiet busy
   quiet=$(hostile ping "$(address p1)" 3)
@@ -69,6 +71,7 @@ alive() {
   [ "$busy" -lt $((2 * quiet + 20000)) ]
 }
 
+# bats test_tags=full
 @test "R40: 64 descriptors and 500 idle connections: little work, few lines, and it comes back" {
   local name good before_ticks before_rss before_lines used lines seconds=6
   for name in p1 m1; do
@@ -131,6 +134,7 @@ END
   refute_output --partial c0
 }
 
+# bats test_tags=full
 @test "messages between servers from somebody who is none are refused" {
   local method
   for method in push.write push.read push.scan bulk.begin bulk.block bulk.end digest epochs; do

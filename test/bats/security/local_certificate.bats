@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Certificates on a host that runs servers, where connections start on Unix sockets.
+# bats file_tags=full
 load ../../lib/cluster
 
 teardown() { own_cluster_down; }

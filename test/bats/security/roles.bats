@@ -34,18 +34,22 @@ teardown() {
   check walk "$(tcp p1)" "$(tcp m1)" "$PWD/c/run/r1.sock"
 }
 
+# bats test_tags=full
 @test "the list of tables shows only the tables of the caller's roles" {
   check tables "$(tcp p1)"
 }
 
+# bats test_tags=full
 @test "forwarding does not lend a server's role" {
   check forwarding "$(tcp p1)" "$(tcp p2)" "$(tcp p3)"
 }
 
+# bats test_tags=full
 @test "repeated fields, cursors, partition IDs and hashes do not reach another table" {
   check other_tables "$(tcp m1)" "$(tcp p1)" "$(tcp p2)" "$(tcp p3)"
 }
 
+# bats test_tags=full
 @test "tools work with the least role and name the role that is missing" {
   run -0 as reader partc get orders k
   run -0 as reader partc --endpoints "$(tcp p1)" scan orders
@@ -79,6 +83,7 @@ teardown() {
   wait_for 30 as operator zkctl fsck
 }
 
+# bats test_tags=full
 @test "a certificate or Unix user identifies a caller, except behind a token or a gateway" {
   run -77 env -u CANTLE_TOKEN_FILE partc status --at "$(tcp p1)"
   assert_output --partial "certificate 'admin' is not in the roles file"
@@ -91,6 +96,7 @@ teardown() {
   check token_only "$PWD/c/run/p1.sock"
 }
 
+# bats test_tags=full
 @test "a reload grants and revokes on open connections" {
   zkctl token create promoted --reader orders >promoted.token
   cat c/roles.conf - >roles.next <<<'writer = orders'
@@ -100,6 +106,7 @@ teardown() {
   check reload "$(tcp p1)" 'cp roles.next c/roles.conf && cantle-local reload'
 }
 
+# bats test_tags=full
 @test "revoking a token ends its watch" {
   zkctl token create watcher --reader orders >watcher.token
   reload
@@ -115,6 +122,7 @@ teardown() {
   run -1 grep classified watch.log
 }
 
+# bats test_tags=full
 @test "an invalid roles file stops a start and changes nothing on reload" {
   printf '[shop]\nwritter = orders\n' >c/roles.conf
   run -78 zkctl roles check
@@ -126,6 +134,7 @@ teardown() {
   run -77 as reader partc status --at "$(tcp p1)"
 }
 
+# bats test_tags=full
 @test "token create keeps concurrent additions and stores no token" {
   export CANTLE_ROLES_FILE=$BATS_TEST_TMPDIR/roles.conf
   seq 6 | xargs -P6 -I{} zkctl token create app{} --reader t >tokens
@@ -136,6 +145,7 @@ teardown() {
   run -1 grep -Ff tokens "$CANTLE_ROLES_FILE" "$CANTLE_AUDIT_LOG"
 }
 
+# bats test_tags=full
 @test "token create accepts repeated roles" {
   local file=$BATS_TEST_TMPDIR/roles.conf
   zkctl token create app --roles-file "$file" --reader a,b --reader c --writer d --writer e
@@ -143,6 +153,7 @@ teardown() {
   assert_equal "$(grep -c '^writer = "[de]"$' "$file")" 2
 }
 
+# bats test_tags=full
 @test "the audit log has operator requests, direct changes, results and denials" {
   mv "$CANTLE_AUDIT_LOG" audit.rotated
   as operator zkctl table create doomed

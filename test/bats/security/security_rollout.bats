@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # The procedures of cantle-security(7) that secure a running cluster. No request may fail meanwhile.
+# bats file_tags=full
 load ../../lib/cluster
 
 setup() {

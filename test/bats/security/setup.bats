@@ -48,6 +48,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   sha256sum pki/* | diff before -
 }
 
+# bats test_tags=full
 @test "renew extends the certificates that are due, also expired ones and the CA" {
   with_clock -20d zkctl cert ca --valid 40d
   with_clock -20d zkctl cert issue expired --host db1 --valid 1d
@@ -76,6 +77,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_output --partial 'more than one'
 }
 
+# bats test_tags=full
 @test "setup can be repeated to add hosts, and keeps secrets, edits and server IDs" {
   zkctl setup site db1=r1 DB2 2001:db8::3 --coord zk://db1,db2 --user "$UID"
   assert_equal "$(setting partd site/hosts/db1/cantle.conf rack)" r1

@@ -49,6 +49,7 @@ served_certificate() { s_client "$1" 2>/dev/null | openssl x509; }
   partc status --at "$(address_of p1)"
 }
 
+# bats test_tags=full
 @test "outside clients get TLS 1.3, and clients without it are told what is missing" {
   local metrics
   metrics=127.0.0.1:$(free_port)
@@ -79,6 +80,7 @@ served_certificate() { s_client "$1" 2>/dev/null | openssl x509; }
   assert_output 'This port requires TLS; use https://'
 }
 
+# bats test_tags=full
 @test "SIGHUP installs a new certificate, and keeps the old one if the new one is unusable" {
   cluster_up --servers 1 --mdservers 1 --tls
   for name in p1 m1; do issue "$TLS/ca" "$TLS/$name" IP:127.0.0.1; done
@@ -94,6 +96,7 @@ served_certificate() { s_client "$1" 2>/dev/null | openssl x509; }
   assert_equal "$(served_certificate p1)" "$(<good.pem)"
 }
 
+# bats test_tags=full
 @test "the certificates from the manual's example are accepted" {
   sed -n '/^zkctl cert ca/,/^\.Ed/p' "$BATS_TEST_DIRNAME/../../../man/cantle-security.7" |
     sed '$d; s/db1.example.com/localhost/' | sh -e
@@ -116,6 +119,7 @@ restart_with() { # MODE
   load_continues
 }
 
+# bats test_tags=full
 @test "TLS is turned on under load, and no request fails" {
   cluster_up --servers 3 --tcp-only
   for kind in push quorum; do
@@ -135,6 +139,7 @@ restart_with() { # MODE
   for name in m1 m2 m3 p1 p2 p3; do run -77 partc status --at "$(address_of "$name")" --tls-mode off; done
 }
 
+# bats test_tags=full
 @test "a server that advertises a host name is reached over TCP and catches up" {
   cluster_up --servers 3 --mdservers 1 --tcp-only
   zkctl table create t --keyspace range --replication push
