@@ -8,6 +8,9 @@ load ../lib/cluster
 load ../lib/netns
 load ../lib/tls
 
+# The certificate rotation alone can take over five minutes on a busy machine.
+setup_file() { export BATS_TEST_TIMEOUT=1800; }
+
 setup() {
   net_have || skip "$(net_why)"
   export NET_SESSION_MS=6000
