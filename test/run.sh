@@ -19,6 +19,7 @@
 #
 # What a sanitizer says goes to files below DIR/test/log/reports, whoever started the program and whatever becomes of its
 # exit status; each of them is a failure.
+# shellcheck disable=SC2030,SC2031  # a background suite keeps its own counts
 set -uo pipefail
 passed=0 failed=0 skipped=0 dir='' search=$PATH
 priority=() program='' waiting=()
