@@ -179,7 +179,7 @@ $(B)/bin/cantle-local: cmd/cantle-local/cantle-local
 	@install -D -m 755 $< $@
 
 # One test program per folder of test/unit. It links the program of the same name, and those in TESTED_folder.
-TESTED_client := partc splitter
+TESTED_client := partc splitter partd mdserver
 TESTED_election := partd
 TESTED_meta := mdserver
 TESTED_proto := splitter
@@ -187,6 +187,7 @@ TESTED_push := partd replpush
 TESTED_quorum := partd
 TESTED_route := routegen
 TESTED_store := partd
+TESTED_zkctl := mdserver
 define unit_rules
 $(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(ALL_ARCHIVES) \
   $(call archive,test/support $(addprefix cmd/,$(filter $(1),$(BINARIES)) $(TESTED_$(1))))
@@ -203,7 +204,7 @@ $(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)
 $(B)/test/conformance: $(call objects,test/conformance) $(ALL_ARCHIVES)
 	$(call link,-lgtest)
-$(B)/test/bench: $(call objects,test/bench) $(ALL_ARCHIVES) $(call archive,cmd/partd cmd/mdserver)
+$(B)/test/bench: $(call objects,test/bench) $(ALL_ARCHIVES) $(call archive,cmd/partd)
 	$(call link,$(ALLOCATOR))
 # Not among what `make test` builds: it needs packages of its own.
 $(B)/test/peers: $(call objects,test/peers) $(call obj,test/bench/bench.cc test/bench/local_cluster.cc) $(ALL_ARCHIVES)
@@ -230,10 +231,10 @@ QUICK_SEEDS := 4
 TEST_SEEDS := 100
 test: deps ## unit tests, a few seeds of each simulation, and process tests of every program and feature
 	+@$(BUILD) test-build
-	@test/run.sh $(B) beside=models beside=sim:$(QUICK_SEEDS) unit conformance processes:'!slow,!timed,!full' timed:'!full'
+	@test/run.sh $(B) beside=models beside=sim:$(QUICK_SEEDS) beside=conformance unit processes:'!slow,!timed,!full' timed:'!full'
 test-full: deps ## the same with more seeds and all process tests but the slow ones
 	+@$(BUILD) test-build
-	@SUITE_TIMEOUT=7200 test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) unit conformance processes:'!slow,!timed' timed
+	@SUITE_TIMEOUT=7200 test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) beside=conformance unit processes:'!slow,!timed' timed
 test-unit: deps ## unit tests alone
 	+@$(BUILD) $(UNIT_TESTS)
 	@test/run.sh $(B) unit

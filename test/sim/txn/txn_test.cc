@@ -10,7 +10,7 @@ namespace {
 
 class TxnWorld {
  public:
-  enum class Faults : uint8_t { everything, half_working };
+  enum class Faults : uint8_t { all_kinds, half_working };
 
   TxnWorld(uint64_t seed, Faults faults)
       : faults_(faults), random_((seed * 67) + 11), world_(seed, draw_chaos()), clients_(world_, seed) {}
@@ -51,7 +51,7 @@ class TxnWorld {
 
   QuorumChaos draw_chaos() {
     QuorumChaos chaos;
-    if (faults_ == Faults::everything) {
+    if (faults_ == Faults::all_kinds) {
       chaos = QuorumChaos::draw_everything(random_);
     } else {
       chaos.splits = chaos.merges = true;
@@ -94,7 +94,7 @@ class TxnWorld {
   TxnClients::Counts under_faults_;
 };
 
-Verdict run_txn(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::everything).run(); }
+Verdict run_txn(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::all_kinds).run(); }
 Verdict run_txn_health(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::half_working).run(); }
 const Simulation txn_simulation("txn", run_txn), txn_health_simulation("txn_health", run_txn_health);
 
@@ -105,7 +105,7 @@ TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
   TxnClients::Counts sum;
   size_t rebuilds = 0;
   for (uint64_t seed = 1; seed <= 24; ++seed) {
-    TxnWorld world(seed, TxnWorld::Faults::everything);
+    TxnWorld world(seed, TxnWorld::Faults::all_kinds);
     ASSERT_EQ(world.run().violation, "") << "seed " << seed;
     const auto& counts = world.under_faults();
     sum.commits += counts.commits;
