@@ -196,8 +196,9 @@ endef
 $(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
 UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 
-# The simulator runs the real daemons, with test/sim/io in place of lib/io.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) $(filter-out %/io.a,$(ALL_ARCHIVES)) \
+# The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
+$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) \
+  $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out %/io.a %/coord.a,$(ALL_ARCHIVES)) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate partc routegen zkctl) test/support)
 	$(call link,-lgtest)
 $(B)/test/models: $(call objects,test/models)
