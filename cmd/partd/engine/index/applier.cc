@@ -26,7 +26,8 @@ void Applier::maybe_seal() {
   const auto now = env_.clock.now();
   const bool old = now - memtable_.active_since() >= env_.config.overlay_age &&
                    now - apply_ended_ >= std::min(apply_took_, kApplyGapMax);
-  const bool asked = !drains_.empty() && drains_.front().mark > sealed_n_ && drains_.front().mark <= queue_.durable_n();
+  const bool asked = !drains_.empty() && (drains_.front().mark > sealed_n_ || drains_.front().flushes > flushes_) &&
+                     drains_.front().mark <= queue_.durable_n();
   if (full || old || asked) seal();
 }
 
@@ -116,6 +117,7 @@ base::Status Applier::apply_now() {
 
 void Applier::release_half() {
   applied_n_ = sealed_n_;
+  flushes_++;
   catalog_.job_applied(*memtable_.job());
   memtable_.end_job();
   tails_.let_in_waiting();
@@ -127,7 +129,8 @@ bool Applier::has_unapplied(const model::PartitionId& partition) const {
 }
 
 void Applier::drain(Done done, bool or_full) {
-  drains_.push_back({queue_.added_n(), std::move(done), or_full});
+  const uint64_t flushes = flushes_ + (memtable_.job() ? 1 : 0) + (memtable_.pending().empty() ? 0 : 1);
+  drains_.push_back({queue_.added_n(), flushes, std::move(done), or_full});
   env_.executor.defer(env_.lifetime.guard([this] {
     maybe_seal();
     check_drains();
@@ -150,7 +153,7 @@ void Applier::check_drains() {
   end_stalled_drains();
   while (!drains_.empty() && !health_.failed()) {
     // Blocks without records or rows need no apply: then being durable is enough.
-    const bool applied = applied_n_ >= drains_.front().mark;
+    const bool applied = applied_n_ >= drains_.front().mark && flushes_ >= drains_.front().flushes;
     const bool nothing_left =
         queue_.durable_n() >= drains_.front().mark && !memtable_.overlay().sealed() && memtable_.pending().empty();
     if (!applied && !nothing_left) return;

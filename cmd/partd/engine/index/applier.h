@@ -73,11 +73,14 @@ class Applier {
   uint64_t job_records_ = 0, applied_records_ = 0;
   struct Drain {
     uint64_t mark;
+    // The value that flushes_ must reach. A commit adds records to the memtable without adding a block.
+    uint64_t flushes;
     Done done;
     bool or_full;
   };
   std::deque<Drain> drains_;
   uint64_t sealed_n_ = 0, applied_n_ = 0;  // blocks, counted
+  uint64_t flushes_ = 0;                   // completed
 };
 
 }  // namespace cantle::store
