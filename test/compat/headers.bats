@@ -23,7 +23,7 @@ setup() { cd "$BATS_TEST_DIRNAME/../.." || return; }
   done <<'END'
 proto Election::step
 proto PushServer::step
-proto Mover::step
+proto mover::Mover::step
 proto MetadataCommit::step
 store Engine::open
 meta TableAgent::
