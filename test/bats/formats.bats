@@ -60,7 +60,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   server start m1
   run -0 zkctl table show t
   server stop r1 p1 m1
-  edit_format 's/^format: 5/format: 9/'
+  edit_format 's/^format: 6/format: 9/'
   run -78 start_by_hand mdserver m1
   assert_output --partial "the cluster has format 9"
   run -78 start_by_hand partd p1

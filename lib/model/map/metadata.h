@@ -20,7 +20,7 @@
 namespace cantle::model {
 
 constexpr size_t kChangeIdsMax = 256;  // change ids kept in a file
-constexpr uint32_t kFormatMin = 1, kFormatMax = 5;
+constexpr uint32_t kFormatMin = 1, kFormatMax = 6;
 
 struct Metadata {
   uint32_t format = kFormatMin;  // raised by the first operation that needs a newer one
