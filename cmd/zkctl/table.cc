@@ -356,11 +356,7 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool qui
   if (op.keyspace == model::Keyspace::hash && op.replication == model::Replication::quorum)
     spec.operations.emplace_back(prefer_first_servers(op));
   spec.metadata_servers = metadata_servers;
-  const auto created = tool.change(std::move(spec), timeout);
-  // The protocol has no code for "exists", so a race with another creator arrives as FAULTED.
-  if (!created && created.error().code == Code::faulted && tool.table(flags.name))
-    return fail(Code::exists, "table " + flags.name + " already exists");
-  TRY_ASSIGN(const auto reply, created);
+  TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   if (!quiet)
     daemon::print_object(tool.format(), {{"table", flags.name},
                                          {"uuid", to_string(op.table)},

@@ -101,6 +101,10 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
       unsure.insert(to);
     else
       unsure.erase(to);
+    // The protocol has no code for "exists", so every release sends it as FAULTED.
+    if (const auto exists = "table " + request.table + " already exists";
+        creates && last.code == Code::faulted && last.text.find(exists) != std::string::npos)
+      last = {Code::exists, exists};
     // Sent again with the same id, to whomever: it is applied once (S28).
     if (worth_asking_another(last.code)) return next();
     refused(last);
