@@ -53,9 +53,24 @@ model::ops::CreateTable define_table(const std::string& name, const model::Metad
   return create;
 }
 
-base::Status create_table(client::Rebalancer& cluster, model::ops::CreateTable create, const Manifest& manifest) {
+struct TargetPlan {
+  std::vector<model::Operation> operations{};  // empty: the table exists
+  std::vector<base::Error> warnings{};
+};
+
+base::Status place_table(client::Rebalancer& cluster, model::ops::CreateTable create, const Manifest& manifest,
+                         bool fit_replicas, TargetPlan& plan) {
   TRY_ASSIGN(auto servers, cluster.servers());
   std::erase_if(servers, [](const auto& server) { return !server.receives(); });
+  if (fit_replicas && !servers.empty() && servers.size() < create.replicas) {
+    auto fitting = static_cast<uint32_t>(servers.size());
+    if (create.replication == model::Replication::quorum && fitting % 2 == 0) fitting--;
+    plan.warnings.emplace_back(
+        base::Code::unavailable,
+        "table " + create.name + " gets " + std::to_string(fitting) + " of its " + std::to_string(create.replicas) +
+            " replicas, because the cluster has too few usable servers (" + std::to_string(servers.size()) + ")");
+    create.replicas = fitting;
+  }
   if (servers.size() < create.replicas)
     return base::fail(base::Code::unavailable, "too few partition servers for " + std::to_string(create.replicas) +
                                                    " replicas (" + std::to_string(servers.size()) +
@@ -78,16 +93,16 @@ base::Status create_table(client::Rebalancer& cluster, model::ops::CreateTable c
     for (const auto& server : rows[i]) partition.assignments.push_back({server, model::AssignmentId::draw(random)});
     leaders.goals.push_back({partition.id, rows[i], rows[i].front()});
   }
-  std::vector<model::Operation> operations{create};
+  plan.operations.emplace_back(create);
   // Preferred leaders would raise the format of a range table.
   if (create.keyspace != model::Keyspace::range && create.replication == model::Replication::quorum)
-    operations.emplace_back(std::move(leaders));
-  TRY(cluster.commit(create.name, std::move(operations)));
+    plan.operations.emplace_back(std::move(leaders));
   return base::ok();
 }
 
 // If the table's distribution group exists and the table fits it, gives `create` the group's current layout.
-base::Status rejoin_group(partc::Tool& tool, model::ops::CreateTable& create, const RestoreFlags& flags) {
+base::Status rejoin_group(partc::Tool& tool, model::ops::CreateTable& create, const RestoreFlags& flags,
+                          TargetPlan& plan) {
   const auto group = route::group_member(create.name, create.options).group;
   TRY_ASSIGN(const auto members, client::Groups(tool.coordination(), tool.metadata()).members(group));
   if (members.empty()) return base::ok();
@@ -96,7 +111,7 @@ base::Status rejoin_group(partc::Tool& tool, model::ops::CreateTable& create, co
   joined.table = model::TableUuid::draw(random);
   if (flags.replicas == 0) joined.replicas = members.front()->replicas;
   if (const auto fits = route::join_group(joined, members, random); !fits) {
-    tool.report(fits.error().code, "warning: restoring without a group: " + fits.error().text);
+    plan.warnings.emplace_back(fits.error().code, "restoring without a group: " + fits.error().text);
     create.options.erase(route::kGroupOption);
     create.options.erase(route::kGroupRankOption);
     return base::ok();
@@ -105,20 +120,9 @@ base::Status rejoin_group(partc::Tool& tool, model::ops::CreateTable& create, co
   return base::ok();
 }
 
-}  // namespace
-
-base::Status prepare_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,
-                            const RestoreFlags& flags, base::Duration timeout) {
+base::Status check_existing_table(partc::Tool& tool, const std::string& name, const Manifest& manifest,
+                                  const RestoreFlags& flags, base::Duration timeout) {
   TRY_ASSIGN(auto* client, tool.client());
-  TRY_ASSIGN(const bool exists, table_exists(tool.metadata(), name, timeout));
-  if (!exists) {
-    client::Rebalancer cluster(tool.coordination(), tool.metadata());
-    auto create = define_table(name, manifest.table, flags);
-    TRY(rejoin_group(tool, create, flags));
-    if (create.partitions.empty()) return create_table(cluster, std::move(create), manifest);
-    TRY(cluster.commit(name, {create}));
-    return base::ok();
-  }
   if (flags.replicas != 0 || !flags.replication.empty())
     return base::fail(
         base::Code::exists,
@@ -129,6 +133,49 @@ base::Status prepare_target(partc::Tool& tool, const std::string& name, const Ma
                                               std::string(to_string(manifest.table.keyspace)) +
                                               "; drop it, or pass --as NAME");
   return require_empty(*client, name, timeout);
+}
+
+base::Result<TargetPlan> plan_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,
+                                     const RestoreFlags& flags, base::Duration timeout, const TargetOptions& target) {
+  TRY(tool.client());
+  TRY_ASSIGN(const bool exists, table_exists(tool.metadata(), name, timeout));
+  TargetPlan plan;
+  if (exists) {
+    TRY(check_existing_table(tool, name, manifest, flags, timeout));
+    return plan;
+  }
+  client::Rebalancer cluster(tool.coordination(), tool.metadata());
+  auto create = define_table(name, manifest.table, flags);
+  for (const auto& [option, value] : target.options) create.options[option] = value;
+  TRY(rejoin_group(tool, create, flags, plan));
+  if (create.partitions.empty())
+    TRY(place_table(cluster, std::move(create), manifest, target.fit_replicas && flags.replicas == 0, plan));
+  else
+    plan.operations.emplace_back(std::move(create));
+  plan.operations.insert(plan.operations.end(), target.operations.begin(), target.operations.end());
+  return plan;
+}
+
+}  // namespace
+
+base::Status prepare_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,
+                            const RestoreFlags& flags, base::Duration timeout, const TargetOptions& target) {
+  TRY_ASSIGN(auto plan, plan_target(tool, name, manifest, flags, timeout, target));
+  for (const auto& warning : plan.warnings) tool.report(warning.code, "warning: " + warning.text);
+  if (!plan.operations.empty())
+    TRY(client::Rebalancer(tool.coordination(), tool.metadata()).commit(name, std::move(plan.operations)));
+  return base::ok();
+}
+
+base::Status check_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,
+                          const RestoreFlags& flags, base::Duration timeout, const TargetOptions& target) {
+  TRY_ASSIGN(const auto plan, plan_target(tool, name, manifest, flags, timeout, target));
+  if (plan.operations.empty()) return base::ok();
+  model::ApplyContext context;
+  context.txnid = model::TxnId::draw(tool.loop().random());
+  context.change = model::ChangeId::draw(tool.loop().random());
+  auto map = model::apply(nullptr, plan.operations, context);
+  return map ? base::ok() : base::fail(std::move(map).error().wrap("table " + name));
 }
 
 }  // namespace cantle::backup
