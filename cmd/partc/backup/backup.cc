@@ -1,4 +1,4 @@
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"

@@ -101,6 +101,10 @@ std::string manifest_text(const Manifest& m) {
   if (m.base != 0) lines.add("base", m.base).add("base_id", base::to_hex(m.base_id));
   lines.add("started_ms", m.started_ms).add("consistent", m.consistent ? "yes" : "no");
   if (m.instant_ms != 0) lines.add("instant_ms", m.instant_ms);
+  if (m.cluster != model::ClusterUuid{}) lines.add("cluster_uuid", to_string(m.cluster));
+  if (m.timeline != 0) lines.add("timeline", m.timeline);
+  if (m.standby) lines.add("standby", "yes");
+  if (m.in_archive) lines.add("in_archive", "yes");
   lines.add("records", m.records).add("puts", m.puts).add("deletes", m.deletes);
   lines.add("data_bytes", m.data.bytes).add("data_crc", m.data.crc);
   lines.add("table", m.table.name).add("table_uuid", to_string(m.table.table));
@@ -138,6 +142,12 @@ base::Result<Manifest> parse_manifest(std::string_view text) {
   TRY_ASSIGN(m.started_ms, lines.need_number("started_ms"));
   m.consistent = lines.get("consistent") == "yes";
   TRY_ASSIGN(m.instant_ms, lines.number_or("instant_ms", 0));
+  if (const auto* cluster = lines.find("cluster_uuid")) {
+    TRY_ASSIGN(m.cluster, model::parse_id<model::ClusterUuid>(*cluster));
+  }
+  TRY_ASSIGN(m.timeline, lines.number_or("timeline", 0));
+  m.standby = lines.get("standby") == "yes";
+  m.in_archive = lines.get("in_archive") == "yes";
   TRY_ASSIGN(m.records, lines.need_number("records"));
   TRY_ASSIGN(m.puts, lines.need_number("puts"));
   TRY_ASSIGN(m.deletes, lines.need_number("deletes"));

@@ -32,6 +32,10 @@ struct Manifest {
   std::vector<std::string> boundaries;  // routing keys between the partitions, ascending
   bool has_ttl = false;                 // some record has an expiry time
   uint64_t instant_ms = 0;              // the records are the table's at this time; 0: each partition has its own
+  model::ClusterUuid cluster{};         // none in backups of older releases
+  uint64_t timeline = 0;
+  bool standby = false;     // the table was fenced, so it may hold part of a transaction
+  bool in_archive = false;  // segments refer to this backup
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/base/printable.h"
 #include "lib/client/marker.h"

@@ -25,7 +25,12 @@ struct SegmentTable {
   std::string cursor{};    // a watch cursor after its changes
   uint64_t bytes = 0;      // the changes are a data file of this size
   uint32_t crc = 0;
-  CANTLE_FIELDS(name, uuid, options, backup, base_id, since, continues, cursor, bytes, crc)
+  uint64_t timeline = 0;
+  bool standby = false;     // it was fenced at the mark, so it may hold part of a transaction
+  std::string stopped{};    // mirror: why the table no longer advances
+  uint64_t stopped_ms = 0;  // mirror: its last instant in that case
+  CANTLE_FIELDS(name, uuid, options, backup, base_id, since, continues, cursor, bytes, crc, timeline, standby, stopped,
+                stopped_ms)
   friend bool operator==(const SegmentTable&, const SegmentTable&) = default;
 };
 
@@ -33,7 +38,11 @@ struct Segment {
   uint32_t format = kSegmentFormat;
   uint64_t number = 0, id = 0, previous_id = 0, time_ms = 0;
   std::vector<SegmentTable> tables{};
-  CANTLE_FIELDS(format, number, id, previous_id, time_ms, tables)
+  model::ClusterUuid cluster{};                  // none in segments of older releases
+  std::map<std::string, std::string> omitted{};  // tables that existed but are not included, with the reason
+  uint64_t interval_ms = 0;                      // archive: when the next instant was due; 0: unknown
+  uint64_t run_start = 0;  // archive: no table, base or coverage changed since this segment; 0: unknown
+  CANTLE_FIELDS(format, number, id, previous_id, time_ms, tables, cluster, omitted, interval_ms, run_start)
   friend bool operator==(const Segment&, const Segment&) = default;
 
   const SegmentTable* find(std::string_view name) const;

@@ -2,7 +2,7 @@
 //
 // Afterwards every instant that they stored is read as partc restore --at reads it. Its accounts must add up to 0, and
 // it must have every transfer that was acknowledged before the command that stored it started.
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 
 #include <gtest/gtest.h>
 

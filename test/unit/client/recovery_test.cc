@@ -3,7 +3,7 @@
 
 #include <random>
 
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 #include "cmd/partc/backup/change_set.h"
 #include "cmd/partc/backup/segment.h"
 #include "cmd/partc/backup/time_text.h"

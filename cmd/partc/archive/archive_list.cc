@@ -1,5 +1,5 @@
 // partc archive --list and --verify.
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"

@@ -1,4 +1,4 @@
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // partc archive.
-#include "cmd/partc/backup/archive.h"
+#include "cmd/partc/archive/archive.h"
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/backup/follower.h"
 #include "cmd/partc/backup/table_backup.h"
