@@ -31,6 +31,7 @@ struct RestoreFlags : partc::CommonFlags {
   bool verify = false, progress = false;
   std::optional<std::string> at{}, prefix{};
   std::vector<std::string> tables{};  // in the archive; empty: all
+  bool check = false;                 // only read the source, without a cluster
 };
 base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags);
 
