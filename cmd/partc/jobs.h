@@ -1,5 +1,5 @@
 // Job: reports the progress of a backup, archive or mirror to the cluster, for zkctl status and the metrics. It does
-// nothing without --job, and a failed report is only a warning.
+// nothing without --job.
 #pragma once
 
 #include "cmd/partc/tool.h"
@@ -20,6 +20,13 @@ class Job {
   // The gap gets the time of the next instant, because this host's clock may be wrong.
   void gap() { gap_pending_ = true; }
   void set_problem(const std::string& text);
+  // The tables that a mirror keeps current. Reports to any cluster but that of `standby` list none.
+  void set_standby(const Tool& standby, std::vector<std::string> tables);
+
+  // Reports the end of a run. Returns `result` if it is an error, and otherwise any failure to report.
+  base::Status finish(Tool& tool, base::Status result);
+  // Fails once a cluster has refused a report for a reason that a retry cannot fix.
+  base::Status check() const { return outcomes_->refusal; }
 
   // Waits for the answer. The tool may have failed to connect.
   void report(Tool& tool);
@@ -27,14 +34,21 @@ class Job {
   void report_if_due(std::initializer_list<Tool*> tools);
 
  private:
-  void send(Tool& tool, client::Client& client, const std::function<void()>& done);
+  struct Outcomes {
+    std::string last_warning{};
+    base::Status refusal = base::ok();
+  };
+
+  base::Status deliver(Tool& tool);
+  void send(Tool& tool, client::Client& client, const std::function<void(base::Status)>& done);
 
   model::Job job_;
+  std::string standby_site_;
   bool gap_pending_ = false;
   base::Instant due_{};
   // Held by unanswered reports. Reports must not overlap, because different servers could store them in any order.
   std::weak_ptr<void> unanswered_;
-  std::shared_ptr<std::string> last_warning_ = std::make_shared<std::string>();
+  std::shared_ptr<Outcomes> outcomes_ = std::make_shared<Outcomes>();
 };
 
 }  // namespace cantle::partc

@@ -7,11 +7,12 @@ namespace cantle::zkctl {
 
 base::Result<std::vector<model::Job>> read_jobs(Tool& tool);
 void print_jobs(const std::vector<model::Job>& all, base::WallMs now, daemon::Format format, const std::string& indent);
-// Adds the problems of jobs and of incomplete restores.
+// Adds the problems of jobs, fences and incomplete restores, and sets each table's `standby`.
 void find_recovery_problems(Overview& o);
 
 struct JobsFlags {
   std::string remove;
+  std::string expect{}, fail{};  // KIND:NAME
 };
 base::Result<int> jobs(Tool& tool, const JobsFlags& flags);
 

@@ -424,6 +424,7 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_option("host", f.hosts, "Host name or IP address, optionally as HOST=RACK");
   sub->add_option("--config-dir", f.config_dir, "Where the hosts will keep their files; default: /etc/cantle");
   sub->add_option("--user", f.user, "User that runs the servers; default: cantle");
+  sub->add_flag("--mirror", f.mirror, "Also write the credentials of a mirror to or from this cluster");
   sub->footer("example: zkctl setup site db1 db2 db3 --coord zk://db1:2181,db2:2181,db3:2181");
   return sub;
 }
@@ -444,7 +445,11 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   status->footer("example: zkctl status -x || mail -s cantle operator");
 
   auto* jobs = verbs.add(&app, "jobs", "List the backup, archive and mirror jobs", f.jobs, zkctl::jobs);
-  jobs->add_option("--remove", f.jobs.remove, "Forget a job that no longer runs");
+  auto* forget = jobs->add_option("--remove", f.jobs.remove, "Forget a job that no longer runs");
+  auto* expect = jobs->add_option("--expect", f.jobs.expect, "List the job KIND:NAME as overdue until it first reports")
+                     ->excludes(forget);
+  jobs->add_option("--fail", f.jobs.fail, "List the job KIND:NAME as failing until it next reports")
+      ->excludes(forget, expect);
   jobs->footer("example: zkctl jobs");
 
   auto* fsck =

@@ -221,6 +221,8 @@ void print_json(const Overview& o, const std::string& cluster) {
         .member("short_of_replica", t.short_of_replica)
         .member("short_of_majority", t.short_of_majority)
         .member("unavailable", t.unavailable)
+        .member("fenced", t.fenced)
+        .member("state", table_state(t))
         .end();
   }
   j.end().key("operations").array();
@@ -248,7 +250,8 @@ const char* table_state(const TableSummary& t) {
   if (t.unavailable == n) return "unavailable";
   if (t.unavailable > 0) return "unavailable in part";
   if (t.short_of_majority > 0) return t.short_of_majority == n ? "no majority" : "no majority in part";
-  return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : "healthy";
+  if (t.fenced > 0 && !t.standby) return t.fenced == n ? "fenced" : "fenced in part";
+  return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : t.standby ? "standby" : "healthy";
 }
 
 const char* server_state(const Overview& o, const NodeEntry& node) {

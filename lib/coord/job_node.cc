@@ -1,23 +1,36 @@
 #include "lib/coord/job_node.h"
 
+#include <sstream>
+
 namespace cantle::coord {
 
 std::string job_text(const model::Job& job) {
   Lines lines;
   lines.add("kind", job.kind).add("max_age_ms", job.max_age_ms).add("instant_ms", job.instant_ms);
+  if (job.standby_tables) {
+    std::string names;
+    for (const auto& table : *job.standby_tables) names.append(names.empty() ? "" : ",").append(table);
+    lines.add("standby_tables", names);
+  }
   return lines.add("gap_ms", job.gap_ms).add("lag_ms", job.lag_ms).add("problem", job.problem).text();
 }
 
 model::Job parse_job(const std::string& name, std::string_view text) {
   const auto lines = Lines::parse(text);
   const auto number = [&](std::string_view key) { return lines.need_number(key).value_or(0); };
-  return {name,
-          lines.get("kind"),
-          number("max_age_ms"),
-          number("instant_ms"),
-          number("gap_ms"),
-          number("lag_ms"),
-          lines.get("problem")};
+  model::Job job{name,
+                 lines.get("kind"),
+                 number("max_age_ms"),
+                 number("instant_ms"),
+                 number("gap_ms"),
+                 number("lag_ms"),
+                 lines.get("problem")};
+  if (const auto* names = lines.find("standby_tables")) {
+    auto& tables = job.standby_tables.emplace();
+    std::istringstream list(*names);
+    for (std::string table; std::getline(list, table, ',');) tables.push_back(table);
+  }
+  return job;
 }
 
 }  // namespace cantle::coord

@@ -8,6 +8,11 @@ namespace cantle::coord {
 
 inline std::string jobs_path(const Layout& layout) { return layout.root() + "/jobs"; }
 
+inline base::Error too_many_jobs() {
+  return {base::Code::too_large, "too many jobs (limit " + std::to_string(model::kJobsMax) +
+                                     "); remove old ones with zkctl jobs --remove NAME"};
+}
+
 // `job.problem` has no line break.
 std::string job_text(const model::Job& job);
 // Invalid or missing numbers are 0.

@@ -25,8 +25,14 @@ base::Status JobReports::serve(const rpc::Call& call, const rpc::Responder& resp
     return base::fail(std::move(denied));
   }
   TRY_ASSIGN(auto job, wire::decode<model::Job>(call.params));
-  if (!model::validate_table_name(job.name) || (job.kind != "backup" && job.kind != "archive" && job.kind != "mirror"))
+  if (!model::validate_table_name(job.name) || !model::is_job_kind(job.kind))
     return base::fail(base::Code::invalid, "a job needs a name, and the kind backup, archive or mirror");
+  if (job.standby_tables) {
+    if (job.standby_tables->size() > model::kJobTablesMax)
+      return base::fail(base::Code::too_large, "a job can list at most " + std::to_string(model::kJobTablesMax) +
+                                                   " tables; use several mirrors");
+    for (const auto& table : *job.standby_tables) TRY(model::validate_table_name(table));
+  }
   job.problem = base::printable(job.problem.substr(0, model::kJobProblemMax));
   const auto path = directory_ + "/" + job.name;
   session_.get(path, nullptr, lifetime_.guard([this, job, path, responder](const auto& node) mutable {
@@ -35,6 +41,7 @@ base::Status JobReports::serve(const rpc::Call& call, const rpc::Responder& resp
     if (job.instant_ms == 0) job.lag_ms = stored.lag_ms;
     if (job.instant_ms == 0) job.instant_ms = stored.instant_ms;
     if (job.gap_ms == 0) job.gap_ms = stored.gap_ms;
+    if (!job.standby_tables) job.standby_tables = stored.standby_tables;
     session_.set(path, coord::job_text(job), node->stat.version,
                  [responder](const auto& set) { set ? responder.ok() : responder.fail(set.error()); });
   }));
@@ -45,9 +52,7 @@ void JobReports::add(const model::Job& job, const rpc::Responder& responder) {
   session_.create(directory_, "", coord::CreateMode::persistent, [](const auto&) {});  // it may exist
   session_.children(directory_, nullptr, lifetime_.guard([this, job, responder](const auto& children) {
     if (!children) return responder.fail(children.error());
-    if (children->names.size() >= model::kJobsMax)
-      return responder.fail({base::Code::too_large, "too many jobs (limit " + std::to_string(model::kJobsMax) +
-                                                        "); remove old ones with zkctl jobs --remove NAME"});
+    if (children->names.size() >= model::kJobsMax) return responder.fail(coord::too_many_jobs());
     session_.create(directory_ + "/" + job.name, coord::job_text(job), coord::CreateMode::persistent,
                     [responder](const auto& made) { made ? responder.ok() : responder.fail(made.error()); });
   }));
@@ -65,6 +70,10 @@ void JobReports::refresh() {
                      if (node) jobs_[name] = coord::parse_job(name, node->value);
                    }));
   }));
+}
+
+bool JobReports::is_mirrored(const std::string& table) const {
+  return std::ranges::any_of(jobs_, [&](const auto& entry) { return model::mirrors_into(entry.second, table); });
 }
 
 void JobReports::collect(metrics::Scrape& scrape) const {

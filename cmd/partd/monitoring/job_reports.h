@@ -20,6 +20,8 @@ class JobReports {
 
   void start(rpc::Server& server, bool export_metrics);
   void collect(metrics::Scrape& scrape) const;
+  // Known only while metrics are exported.
+  bool is_mirrored(const std::string& table) const;
 
  private:
   base::Status serve(const rpc::Call& call, const rpc::Responder& responder);

@@ -237,10 +237,10 @@ Html partition_list(const model::Metadata& map, std::vector<PartitionRow> rows, 
 
 Html table_section(const TableSummary& t, const Reports& reports) {
   const std::string state = table_state(t);
-  const auto tone = state == "healthy"                  ? Tone::good
-                    : state == "dropped"                ? Tone::busy
-                    : t.map && t.short_of_majority == 0 ? Tone::warn
-                                                        : Tone::bad;
+  const auto tone = state == "healthy" || state == "standby" ? Tone::good
+                    : state == "dropped"                     ? Tone::busy
+                    : t.map && t.short_of_majority == 0      ? Tone::warn
+                                                             : Tone::bad;
   const auto title = "Table " + (t.entry.name.empty() ? t.entry.distribution : t.entry.name) + " " + badge(tone, state);
   if (!t.map) return section(title, tag("p", t.entry.damage + t.error));
   std::vector<PartitionRow> rows;

@@ -23,6 +23,7 @@ struct SetupFlags {
   std::string directory;
   std::vector<std::string> hosts;  // HOST or HOST=RACK
   std::string config_dir, user;    // empty: as before, or the default
+  bool mirror = false;
 };
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
 

@@ -52,7 +52,8 @@ base::Status Plan::add_host(const std::string& argument) {
   for (auto& c : host.address) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   TRY(validate_host(host.address));
   TRY(check_quotable(host.rack));
-  if (host.name() == kCaName || host.name() == kAdminName || !model::validate_server_id(host.name()))
+  if (host.name() == kCaName || host.name() == kAdminName || host.name() == kMirrorName ||
+      !model::validate_server_id(host.name()))
     return bad_plan("cannot name a certificate after host " + host.address + "; use another name or its IP address");
   const auto known = std::ranges::find(hosts, host.address, &Host::address);
   if (known != hosts.end() && !host.rack.empty() && host.rack != known->rack)
@@ -107,6 +108,15 @@ std::string Plan::first_roles() const {
 }
 
 std::string Plan::host_role(const Host& host) { return "\n[servers]\n" + setting("certificate", host.name()); }
+
+// The backup and archive units run with their host's identity, which can already read every record.
+std::string Plan::backup_role() { return "\n[servers]\n" + setting("reader", "*"); }
+
+// The token is for Unix sockets, where the mirror's user would identify it as a server.
+std::string Plan::mirror_role(const std::string& token_hash) {
+  return std::string("\n[") + kMirrorName + "]\n" + setting("certificate", kMirrorName) +
+         setting("token-sha256", token_hash) + "operator = true\n" + setting("writer", "*");
+}
 
 std::string Plan::text() const {
   cantle::coord::Lines lines;

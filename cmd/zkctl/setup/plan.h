@@ -11,6 +11,7 @@
 namespace cantle::zkctl::setup {
 
 constexpr const char* kAdminName = "admin";
+constexpr const char* kMirrorName = "site-mirror";  // of its certificate and its principal
 
 struct Host {
   std::string address{}, rack{};
@@ -34,6 +35,8 @@ struct Plan {
   base::Result<std::string> admin_config(const std::string& directory) const;
   std::string first_roles() const;
   static std::string host_role(const Host& host);
+  static std::string backup_role();
+  static std::string mirror_role(const std::string& token_hash);
 
   std::string text() const;
   static base::Result<Plan> parse(std::string_view text);

@@ -13,6 +13,7 @@
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/output_file.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/access/policy.h"
 
 namespace cantle::zkctl::setup {
 namespace {
@@ -60,24 +61,48 @@ base::Status apply_flags(Plan& plan, const daemon::GlobalFlags& global, const Se
   return plan.validate();
 }
 
+std::string random_secret(Tool& tool) {
+  std::string bytes;
+  while (bytes.size() < 32) base::put_u64_be(bytes, tool.random().u64());
+  return base::to_hex(bytes);
+}
+
 // Only in the first run: a new CA or password in place of a lost one would cut new hosts off from the others.
 base::Status create_secrets(Tool& tool, const Plan& plan, const std::string& root,
                             const CertificateDirectory& certificates) {
   if (!certificates.has(kCaName)) TRY(certificates.create_ca(plan.cluster, kCaValidity));
   if (!certificates.has(kAdminName)) TRY(certificates.issue(kAdminName, {}, kCertificateValidity));
-  std::string password;
-  while (password.size() < 32) base::put_u64_be(password, tool.random().u64());
-  if (plan.uses_zookeeper()) TRY(write_if_missing(root + "/zk.auth", "cantle:" + base::to_hex(password) + "\n"));
+  if (plan.uses_zookeeper()) TRY(write_if_missing(root + "/zk.auth", "cantle:" + random_secret(tool) + "\n"));
   return write_if_missing(root + "/roles.conf", plan.first_roles());
 }
 
 // A known host gets no role again, because the operator may have revoked it.
 base::Status add_host_roles(const Plan& plan, size_t known_hosts, const std::string& path) {
-  if (known_hosts == plan.hosts.size()) return base::ok();
   TRY_ASSIGN(auto text, daemon::read_text(path, daemon::kConfigBytesMax));
+  if (text.find(Plan::backup_role()) == std::string::npos) text += Plan::backup_role();
   for (size_t i = known_hosts; i < plan.hosts.size(); ++i)
     if (const auto role = Plan::host_role(plan.hosts[i]); text.find(role) == std::string::npos) text += role;
   return daemon::replace_file(path, text);
+}
+
+// The roles of a known token are left alone, because the operator may have reduced them.
+base::Status add_mirror(Tool& tool, const std::string& root, const CertificateDirectory& certificates) {
+  if (!certificates.has(kMirrorName)) TRY(certificates.issue(kMirrorName, {}, kCertificateValidity));
+  TRY(make_private_directory(root + "/mirror"));
+  daemon::GlobalFlags mirror;
+  mirror.token_file = root + "/mirror/token";
+  TRY(write_if_missing(mirror.token_file, "cantle_" + random_secret(tool) + "\n"));
+  TRY_ASSIGN(const auto token, daemon::read_token(mirror));
+  const auto hash = model::access::hash_token(token);
+  TRY_ASSIGN(const auto roles, daemon::read_text(root + "/roles.conf", daemon::kConfigBytesMax));
+  if (roles.find(hash) != std::string::npos) return base::ok();
+  return daemon::replace_file(root + "/roles.conf", roles + Plan::mirror_role(hash));
+}
+
+base::Status copy_mirror_certificates(const std::string& directory, const CertificateDirectory& certificates) {
+  TRY(copy_private(certificates.certificate_path(kCaName), directory + "/ca.pem"));
+  TRY(copy_private(certificates.certificate_path(kMirrorName), directory + "/mirror.pem"));
+  return copy_private(certificates.key_path(kMirrorName), directory + "/mirror.key");
 }
 
 base::Status write_host(const Plan& plan, size_t index, const std::string& root,
@@ -114,6 +139,8 @@ base::Result<int> write_setup(Tool& tool, const SetupFlags& flags) {
   TRY(add_host_roles(plan, known_hosts, root + "/roles.conf"));
   TRY(daemon::replace_file(plan_path, plan.text()));
   TRY(write_if_missing(root + "/admin.conf", admin_config));
+  if (flags.mirror) TRY(add_mirror(tool, root, certificates));
+  if (file_exists(root + "/mirror/token")) TRY(copy_mirror_certificates(root + "/mirror", certificates));
   daemon::Printer out(tool.format(), {"host", "directory", "units"});
   for (size_t i = 0; i < plan.hosts.size(); ++i) {
     TRY(write_host(plan, i, root, certificates));
