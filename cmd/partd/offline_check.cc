@@ -187,7 +187,7 @@ base::Result<int> verify(const Offline& what) {
   TRY(verify_journal(disk, findings, ends));
   if (!lock) ends.clear();
   if (const auto index = verify_index(what, lock.has_value(), findings, ends); !index) {
-    if (index.error().code != Code::corrupt) return base::fail(index.error());
+    if (index.error().code != base::Code::corrupt) return base::fail(index.error());
     findings.add("index", index.error().text);
   }
   if (findings.count() == 0 && what.format == daemon::Format::table)
