@@ -69,20 +69,22 @@ TEST(Threads, what_is_to_be_done_later_is_done_on_the_loop_and_not_before) {
   MiniLoop loop;
   ThreadExecutor lanes(loop.poster(), loop.deferrer());
   const auto loop_thread = std::this_thread::get_id();
-  const auto begun = std::chrono::steady_clock::now();
   std::vector<int> order;
   const auto later = [&](int n, std::chrono::milliseconds delay) {
-    lanes.after(delay, [&, n, delay] {
+    lanes.after(delay, [&, n, delay, begun = std::chrono::steady_clock::now()] {
       EXPECT_EQ(std::this_thread::get_id(), loop_thread);
       EXPECT_GE(std::chrono::steady_clock::now() - begun, delay);
       order.push_back(n);
     });
   };
-  later(3, std::chrono::milliseconds(30));
-  later(1, std::chrono::milliseconds(10));
-  later(2, std::chrono::milliseconds(20));
+  // A pending timer delays neither work nor an earlier timer.
+  later(4, std::chrono::hours(1));
   lanes.run(
       Lane::journal, [] {}, [&] { order.push_back(0); });
+  ASSERT_TRUE(loop.until([&] { return !order.empty(); }));
+  later(1, std::chrono::milliseconds(10));
+  later(2, std::chrono::milliseconds(20));
+  later(3, std::chrono::milliseconds(30));
   ASSERT_TRUE(loop.until([&] { return order.size() == 4; }));
   EXPECT_EQ(order, (std::vector<int>{0, 1, 2, 3}));
 }
