@@ -76,9 +76,26 @@ void verify_roots(store::Disk& disk, Findings& findings) {
     findings.add(std::string(store::kRootPath), "both superblocks are damaged");
 }
 
+// A block that does not continue the previous one of its partition.
+struct ChainBreak {
+  model::PartitionId partition;
+  uint64_t previous = 0;  // journal sequence
+  std::string where, what;
+};
+
+// A log starts again when a replica returns to the server or is refilled from a snapshot.
+void ignore_former_logs(std::vector<ChainBreak>& breaks, const std::vector<store::TenureRow>& rows) {
+  std::map<model::PartitionId, uint64_t> begins;
+  for (const auto& row : rows)
+    begins[row.partition] = std::max(begins[row.partition], row.quorum ? row.quorum->begins : row.begins.value_or(0));
+  std::erase_if(breaks,
+                [&](const auto& b) { return !begins.contains(b.partition) || b.previous < begins[b.partition]; });
+}
+
 // Frames, checksums, records, and each log's chain.
 base::Status verify_journal(store::Disk& disk, Findings& findings,
-                            std::map<model::PartitionId, model::LogPoint>& ends) {
+                            std::map<model::PartitionId, model::LogPoint>& ends, std::vector<ChainBreak>& breaks) {
+  std::map<model::PartitionId, uint64_t> sequences;
   const auto frame = [&](const store::Frame& f, std::string_view payload) -> base::Status {
     const auto& h = f.header;
     if (h.kind == model::BlockKind::truncate) {
@@ -95,9 +112,11 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
       findings.add(where, "the header says " + std::to_string(h.records) + " records, the payload has " +
                               std::to_string(ok->records));
     if (auto it = ends.find(h.partition);
-        it != ends.end() && (it->second.lsn != h.prev_lsn || it->second.crc != h.prev_crc))
-      findings.add(where, "the log of partition " + to_string(h.partition) + " is not contiguous: LSN " +
-                              to_string(h.first) + " follows " + to_string(it->second.lsn));
+        it != ends.end() && h.first.value != 1 && (it->second.lsn != h.prev_lsn || it->second.crc != h.prev_crc))
+      breaks.push_back({h.partition, sequences[h.partition], where,
+                        "the log of partition " + to_string(h.partition) + " is not contiguous: LSN " +
+                            to_string(h.first) + " follows " + to_string(it->second.lsn)});
+    sequences[h.partition] = f.at.sequence;
     ends[h.partition] = point_of(h);
     return base::ok();
   };
@@ -115,7 +134,7 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
 
 // The sums that the index keeps, against those of the records it has.
 base::Status verify_index(const Offline& what, bool compare, Findings& findings,
-                          const std::map<model::PartitionId, model::LogPoint>& ends) {
+                          const std::map<model::PartitionId, model::LogPoint>& ends, std::vector<ChainBreak>& breaks) {
   const auto dir = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
   if (const auto pages = compare ? store::audit_index(dir) : base::ok(); !pages)
     return findings.add(dir, pages.error().text), base::ok();
@@ -131,6 +150,7 @@ base::Status verify_index(const Offline& what, bool compare, Findings& findings,
   TRY(rows->renew());
   TRY_ASSIGN(const auto extents, store::read_extents(*rows));
   TRY_ASSIGN(const auto copies, store::read_tenures(*rows));
+  ignore_former_logs(breaks, copies);
   {
     TRY_ASSIGN(const auto cursor, rows->cursor(store::Db::series));
     TRY_ASSIGN(auto row, cursor->seek(""));
@@ -159,7 +179,8 @@ base::Status verify_index(const Offline& what, bool compare, Findings& findings,
   for (const auto& t : tenures) {
     const auto where = "index, partition " + to_string(t.id.partition);
     if (auto end = ends.find(t.id.partition);
-        end != ends.end() && t.applied.lsn > std::max(end->second.lsn, t.log_start.lsn))
+        t.state == store::TenureState::live && end != ends.end() &&
+        t.applied.lsn > std::max(end->second.lsn, t.log_start.lsn))
       findings.add(where,
                    "applied LSN " + to_string(t.applied.lsn) + " is past the journal's " + to_string(end->second.lsn));
     if (!t.whole) findings.add(where, "records may be missing: this replica must be compared with all others");
@@ -184,12 +205,14 @@ base::Result<int> verify(const Offline& what) {
   if (const auto roots = store::Roots::read(disk); !roots && base::is_newer_format(roots.error()))
     return base::fail(roots.error());
   verify_roots(disk, findings);
-  TRY(verify_journal(disk, findings, ends));
+  std::vector<ChainBreak> breaks;
+  TRY(verify_journal(disk, findings, ends, breaks));
   if (!lock) ends.clear();
-  if (const auto index = verify_index(what, lock.has_value(), findings, ends); !index) {
+  if (const auto index = verify_index(what, lock.has_value(), findings, ends, breaks); !index) {
     if (index.error().code != base::Code::corrupt) return base::fail(index.error());
     findings.add("index", index.error().text);
   }
+  for (const auto& b : breaks) findings.add(b.where, b.what);
   if (findings.count() == 0 && what.format == daemon::Format::table)
     daemon::print_line("server " + identity.server.name + ": no problems found" +
                        (lock ? "" : " (checksums were not compared because the server is running)"));
