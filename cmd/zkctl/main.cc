@@ -322,6 +322,7 @@ void add_rebuild_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   sub->add_flag("--dry-run", f.rebuild.dry_run, "Print the plan, change nothing and exit with status 2");
   sub->add_option("--lost", f.rebuild.lost, "Partition servers that are permanently lost, comma-separated");
   sub->add_option("--choose", f.rebuild.choose, "Transaction IDs of the maps to use where several are possible");
+  sub->add_flag("--new-timeline", f.rebuild.new_timeline, "Start new timelines because the sources are old copies");
   sub->add_flag("--replace", f.rebuild.replace, "Overwrite this cluster's outdated or damaged coordination data");
   sub->footer("example: zkctl rebuild --dry-run *.inventory");
 }

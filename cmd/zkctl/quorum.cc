@@ -2,7 +2,7 @@
 // majority of them is gone for good. What may be done, and what is lost by it, is decided in proto/quorum/quorum_recovery.h.
 //
 // Applying a plan is one multi: the government is swapped at the version that the plan names, and a note of the plan is
-// put beside it, by which a second run knows that the first one did it. Before it nothing has been changed, behind it
+// put beside it, by which a second run knows that the first one did it. Before it only the timeline changes, behind it
 // there is nothing left to do but to wait until a leader serves.
 #include "cmd/zkctl/quorum.h"
 
@@ -13,10 +13,12 @@
 #include <charconv>
 #include <iostream>
 
+#include "cmd/zkctl/recover/copies.h"
 #include "cmd/zkctl/recover/plan.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
+#include "lib/client/timelines.h"
 #include "lib/coord/recovery_text.h"
 #include "lib/coord/ring.h"
 #include "lib/daemon/duration.h"
@@ -36,6 +38,7 @@ using model::ServerId;
 namespace {
 
 constexpr base::Duration kLookEvery = std::chrono::milliseconds(100);
+constexpr base::Duration kTimelineTimeout = std::chrono::seconds(15);
 
 base::Result<std::string> read_text(const std::string& path, size_t most) {
   auto text = daemon::read_text(path, most);
@@ -302,7 +305,8 @@ std::string who() {
   return std::string(host) + ":" + std::to_string(::getpid());
 }
 
-base::Status write_government(Tool& tool, const model::RecoveryPlan& plan, const Seen& seen) {
+base::Status write_government(Tool& tool, model::RecoveryPlan plan, const Seen& seen, model::Timeline timeline) {
+  plan.epoch = std::max(plan.epoch, first_epoch(timeline));
   const model::Recovered note{plan.id, plan.epoch, plan.voters, plan.loss, static_cast<uint64_t>(tool.loop().wall_ms()),
                               who()};
   const auto path = tool.at().recovered(seen.distribution, plan.region);
@@ -322,7 +326,7 @@ base::Status write_government(Tool& tool, const model::RecoveryPlan& plan, const
   auto error = std::move(done).error();
   if (error.code == Code::conflict || error.code == Code::exists || error.code == Code::not_found)
     return fail(Code::conflict,
-                "the leader record has changed since the plan was made: make a new plan (nothing was changed)");
+                "the leader record has changed since the plan was made: make a new plan (the voters were not changed)");
   return fail(std::move(error));
 }
 
@@ -367,12 +371,19 @@ base::Result<proto::RecoveryView> read_logs(Tool& tool, const model::Metadata& m
   return std::move(seen.view);
 }
 
-base::Status apply_recovery_plan(Tool& tool, const model::RecoveryPlan& plan) {
+base::Result<model::Timeline> start_recovery_timeline(Tool& tool, const model::Metadata& map, model::Epoch highest) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  TRY_ASSIGN(auto* md, tool.md());
+  TRY_ASSIGN(const auto next, client::Timelines(*session, *md, kTimelineTimeout).start(map, {highest.value}));
+  return timeline_of(*next);
+}
+
+base::Status apply_recovery_plan(Tool& tool, const model::RecoveryPlan& plan, model::Timeline timeline) {
   Seen seen;
   seen.view.region = plan.region;
   seen.distribution = coord::table_directory(plan.table);
   TRY(see_government(tool, seen));
-  return write_government(tool, plan, seen);
+  return write_government(tool, plan, seen, timeline);
 }
 
 base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
@@ -387,12 +398,15 @@ base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
     TRY(proto::still_holds(plan, seen.view));
     for (const auto& s : proto::in_words(plan)) std::cerr << s << "\n";
     if (plan.loss.kind != model::LossKind::none) std::cerr << recovery::kPartialTransactions << "\n";
+    if (plan.loss.kind != model::LossKind::none) recovery::warn_about_copies(tool);
     if (plan.loss.kind != model::LossKind::none && !flags.accept_loss)
       return fail(daemon::unsafe("the plan loses writes that other replicas acknowledged after LSN " +
                                      to_string(plan.loss.end.lsn) + " (" +
                                      std::string(coord::loss_name(plan.loss.kind)) + ")",
                                  "--accept-loss"));
-    TRY(write_government(tool, plan, seen));
+    TRY_ASSIGN(const auto map, tool.map(plan.table, kTimelineTimeout));
+    TRY_ASSIGN(const auto timeline, start_recovery_timeline(tool, *map, plan.epoch));
+    TRY(write_government(tool, plan, seen, timeline));
   }
   TRY_ASSIGN(const auto now, wait_for_leader(tool, plan, timeout));
   return print_recovered(tool, plan, now, before);

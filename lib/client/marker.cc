@@ -13,7 +13,7 @@ namespace cantle::client {
 
 model::MarkRequest mark_request(const std::vector<MapPtr>& tables) {
   model::MarkRequest request;
-  for (const auto& map : tables) request.tables.push_back({map->name, map->table});
+  for (const auto& map : tables) request.tables.push_back({map->name, map->table, {}, timeline_of(*map)});
   return request;
 }
 
@@ -37,6 +37,7 @@ base::Result<model::ServerId> any_server(Client& client) {
 }
 
 base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
+  for (auto& table : request.tables) table.timeline = table.timeline.value_or(model::Timeline{});
   // A loaded cluster gets more time for each step.
   request.lapse_ms = std::min(model::kMarkLapseMinMs << std::min(failures_ / 2, 4U), model::kMarkLapseMaxMs);
   const auto limit = std::chrono::milliseconds(3 * request.lapse_ms + 2000);

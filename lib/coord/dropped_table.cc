@@ -4,6 +4,7 @@
 
 #include "lib/coord/layout.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::coord {
 namespace {
@@ -29,6 +30,7 @@ std::string dropped_table_text(const model::Metadata& final_map) {
   Lines lines;
   lines.add("keyspace", to_string(final_map.keyspace)).add("replication", to_string(final_map.replication));
   lines.add("replicas", final_map.replicas);
+  if (const auto timeline = timeline_of(final_map); timeline.value != 0) lines.add("timeline", timeline.value);
   for (const auto& [name, value] : final_map.options) lines.add("option." + name, value);
   std::string tags;
   size_t count = 0;
@@ -55,6 +57,7 @@ base::Result<DroppedTable> parse_dropped_table(std::string_view text) {
   definition.replication = lines.get("replication") == "quorum" ? model::Replication::quorum : model::Replication::push;
   TRY_ASSIGN(const auto replicas, lines.need_number("replicas"));
   definition.replicas = static_cast<uint32_t>(replicas);
+  model::set_timeline(definition, {lines.need_number("timeline").value_or(0)});
   for (const auto& rule : model::option_rules())
     if (const auto* value = lines.find("option." + std::string(rule.name)))
       definition.options[std::string(rule.name)] = *value;

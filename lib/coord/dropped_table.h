@@ -19,7 +19,7 @@ constexpr size_t kDroppedReplicasMax = 50000;
 
 struct DroppedTable {
   std::string name{};
-  // Only the keyspace, replication, replicas and options. None: an earlier release dropped the table.
+  // Only the keyspace, replication, replicas, options and timeline. None: an earlier release dropped the table.
   std::optional<model::Metadata> definition{};
   // For each partition, the replica_tag() of the replicas that answered reads when the table was dropped.
   std::vector<std::vector<std::string>> partitions{};

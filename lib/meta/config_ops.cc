@@ -4,6 +4,7 @@
 #include <set>
 
 #include "lib/coord/dropped_table.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::meta {
 namespace {
@@ -137,6 +138,7 @@ std::optional<model::Government> first_government(const Metadata& file, Region r
   if (p == nullptr || file.replication != model::Replication::quorum) return std::nullopt;
   model::Government first{{1}, {}, {}, std::move(writer), p->min_txnseq};
   for (const auto& a : p->assignments) first.voters.push_back({a.slot, a.server, a.id});
+  first.epoch = std::max(first.epoch, model::first_epoch(model::timeline_of(file)));
   // Above those of all that it was made from.
   auto parents = model::find_merged(file, p->id);
   if (const auto* parent = model::find_parent(file, p->id)) parents.push_back(parent);

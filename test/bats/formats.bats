@@ -33,7 +33,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
     run -78 partd verify --data-dir "$CLUSTER_DIR/p1"
     assert_equal "$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})" "$before"
     case $what in
-      id) set_format id p1 5 ;;
+      id) set_format id p1 6 ;;
       index) set_format index p1 2 ;;
       *) set_format "$what" p1 1 ;;
     esac
@@ -74,10 +74,10 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   set_format id p1 1
   server start p1 r1
   zkctl table create t --replicas 1 --servers p1
-  wait_for 20 format_has "p2=5 p3=5"
+  wait_for 20 format_has "p2=6 p3=6"
   server stop r2 p2 r3 p3
   wait_for 20 unregistered p3
-  edit_format 's/ p3=5//'
+  edit_format 's/ p3=6//'
   run -4 zkctl table set t split_bytes 1000000
   assert_output --partial "needs cluster format 2, which is not supported by p3 (down);"
   for flag in --keyspace=space:2 --group=g; do
@@ -101,5 +101,5 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   assert_equal "$(head -n 1 "$CLUSTER_DIR/p1/id")" "cantle-id 2"
   server start p2 r2
   zkctl upgrade
-  wait_for 20 grep -qx "cantle-id 5" "$CLUSTER_DIR/p1/id"
+  wait_for 20 grep -qx "cantle-id 6" "$CLUSTER_DIR/p1/id"
 }

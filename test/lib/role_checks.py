@@ -21,7 +21,7 @@ ALLOWED = {
     "reader writer operator server": "route hash md.get md.fetch md.find",
     "reader writer other operator server": "servers tables",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
-        md.change md.outcome md.discover list wake""",
+        md.change md.outcome md.discover list wake fence.list""",
     "reader writer": "trash.read scan.keep",
     "writer": "batch.fenced",
     "reader writer other operator": "mark",

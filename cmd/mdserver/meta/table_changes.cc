@@ -6,6 +6,7 @@
 #include "lib/meta/config_ops.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/model/map/validate.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::meta {
 
@@ -167,9 +168,10 @@ void TableAgent::perform(const ChangePtr& change, const Build& e) {
 
 // The format gate comes after validation, so that an invalid change never raises the cluster format.
 void TableAgent::finish_build(const ChangePtr& change, const proto::MapPtr& base, base::Result<BuiltFile> built) {
-  if (!built || built->map->format <= (base != nullptr ? base->format : model::kFormatMin))
+  if (!built || model::server_format(*built->map) <= (base ? model::server_format(*base) : model::kFormatMin))
     return feed(change, Built{now(), std::move(built)});
-  host_.require_format(built->map->format, lifetime_.guard([this, change, built](base::Status allowed) {
+  const auto format = model::server_format(*built->map);
+  host_.require_format(format, lifetime_.guard([this, change, built](base::Status allowed) {
     if (!allowed) return feed(change, Built{now(), base::fail(std::move(allowed).error())});
     feed(change, Built{now(), built});
   }));
@@ -350,7 +352,7 @@ void TableAgent::outcome(const model::MdOutcome& request, Done<model::MdOutcomeR
       model::MdOutcomeReply reply{model::ChangeOutcome::absent, map.txnseq};
       if (std::find(map.changes.begin(), map.changes.end(), request.change) != map.changes.end())
         reply.outcome = model::ChangeOutcome::committed;
-      else if (request.since.value != 0 && map.txnseq.value > request.since.value + model::kChangeIdsMax)
+      else if (request.since.value != 0 && map.txnseq.value > request.since.value + model::change_ids_kept(map))
         reply.outcome = model::ChangeOutcome::forgotten;
       done(reply);
     });

@@ -34,11 +34,11 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
   std::vector<model::PartitionId> partitions;
   for (const auto& table : request.mark.tables) {
     const auto map = tables_.by_uuid(table.uuid);
-    if (!map) continue;
+    if (!map || timeline_of(*map) < table.timeline) continue;
     for (const auto& partition : map->partitions) {
       const auto keys = partition.interval.intersect(table.keys);
       if (keys.empty() || !leader_state(partition.id)) continue;
-      ranges.push_back({table.uuid, keys});
+      ranges.push_back({.table = table.uuid, .keys = keys, .timeline = timeline_of(*map)});
       partitions.push_back(partition.id);
     }
   }
@@ -70,7 +70,8 @@ std::optional<proto::marks::LeaderState> Holder::leader_state(const model::Parti
   const auto* r = quorum_.replicas.find(partition);
   if (r == nullptr || r->machine->parked() || !r->machine->may_read(loop_.refresh_now())) return std::nullopt;
   const auto& log = r->machine->log();
-  return proto::marks::LeaderState{log.end(), engine_.fence(partition),
+  return proto::marks::LeaderState{log.end(),
+                                   model::effective_fence(engine_.fence(partition), r->machine->starts_closed()),
                                    log.commit() == log.end().lsn && engine_.visible(partition) == log.end().lsn,
                                    transactions_.has_write_locks(partition)};
 }

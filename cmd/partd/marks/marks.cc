@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cmd/partd/marks/fenced_tables.h"
 #include "lib/base/printable.h"
 #include "lib/model/access/policy.h"
 #include "lib/model/fence.h"
@@ -50,6 +51,9 @@ void Marks::add_handlers(rpc::Server& server) {
   handle("fence", &Marks::take);
   handle("mark.step", &Marks::step);
   handle("scan.keep", &Marks::keep);
+  server.handle("fence.list", [this](const rpc::Call&, const rpc::Responder& responder) {
+    responder.ok(wire::encode(fenced_tables(storage_.engine(), tables_)));
+  });
 }
 
 base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {
@@ -86,6 +90,11 @@ base::Result<std::set<model::ServerId>> Marks::servers_of(const model::MarkReque
       return base::fail(Code::unavailable, "table " + base::excerpt(table.name) + " was dropped, or is not known yet");
     if (map->replication != model::Replication::quorum)
       return base::fail(Code::invalid, "marks are for quorum tables, and " + table.name + " is a push table");
+    // Such a client would misread the LSNs in the table's versions when it cuts a change feed at the mark.
+    if (!table.timeline && !request.snapshots && timeline_of(*map) != model::Timeline{})
+      return base::fail(Code::condition_failed,
+                        "table " + table.name +
+                            " has started a new timeline, which this client does not support; upgrade the client");
     for (const auto& partition : map->partitions)
       for (const auto& replica : partition.assignments) servers.insert(replica.server);
   }

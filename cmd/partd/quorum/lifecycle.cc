@@ -10,10 +10,27 @@ using base::Code;
 using base::Level;
 using namespace proto::quorum_tables;
 
+constexpr base::Duration kPublishTimelinesEvery = std::chrono::seconds(1);
+
 void Lifecycle::tick() {
   perform(tables_.tick(loop_.now()));
   for (const auto& partition : tables_.lagging())
     if (engine_.visible(partition).value != 0) perform(tables_.filled(partition));
+  if (loop_.now() >= publish_at_) publish_timelines();
+}
+
+// Records a timeline that began in a leader record. zkctl rebuild starts one there, because it cannot change maps. So
+// does a partition that has used up the epochs of its rank.
+void Lifecycle::publish_timelines() {
+  publish_at_ = loop_.now() + kPublishTimelinesEvery;
+  std::map<std::string, model::Epoch> ahead;
+  for (const auto& [partition, r] : replicas_.all()) {
+    const auto epoch = r->machine->election().leads().value_or(model::Epoch{});
+    const auto map = timeline_rank(epoch) != 0 ? tables_.installed(r->name) : nullptr;
+    if (map && map->table == r->table && is_after(epoch, timeline_of(*map)))
+      ahead[r->name] = std::max(ahead[r->name], epoch);
+  }
+  for (const auto& [table, epoch] : ahead) hooks_.change(table, model::start_timeline({epoch.value}));
 }
 
 void Lifecycle::perform(Effects effects) {

@@ -52,6 +52,7 @@ class Lifecycle {
   void perform(proto::quorum_tables::Remember& e);
   void perform(proto::quorum_tables::Say& e);
   void perform(proto::quorum_tables::Exit& e);
+  void publish_timelines();
 
   io::Loop& loop_;
   store::Engine& engine_;
@@ -66,6 +67,7 @@ class Lifecycle {
   proto::quorum::KeptRoom& kept_room_;
   std::function<void()> changed_;
   StepDone stopped_;
+  base::Instant publish_at_{};
   base::Lifetime lifetime_;
 };
 

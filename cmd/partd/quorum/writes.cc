@@ -5,6 +5,7 @@
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
+#include "lib/model/fence.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -191,7 +192,9 @@ Writes::Batching& Writes::batching(const Replica& r) {
   state.locks = [&entries = engine_.txn_entries(), id = r.partition](std::string_view key) {
     return entries.locks(id, key);
   };
-  state.fence = [this, id = r.partition] { return engine_.fence(id); };
+  state.fence = [this, id = r.partition, machine = r.machine.get()] {
+    return model::effective_fence(engine_.fence(id), machine->starts_closed());
+  };
   return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
 }
 

@@ -3,7 +3,9 @@
 #include "cmd/partd/requests/format_check.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
+#include "lib/model/fence.h"
 #include "lib/model/space/point.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::partd {
 
@@ -79,9 +81,10 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
                              "method cas with 'expect', or remove it"});
     return quorum_.write(request, method, std::move(responder));
   }
-  if (request.kind != model::WriteKind::write || request.writer != 0)
+  if (request.kind != model::WriteKind::write)
     return responder.fail({Code::invalid, std::string(method) + " is for quorum tables, and " +
                                               std::string(request.table) + " is a push table"});
+  if (map && starts_closed(*map) != (request.writer != 0)) return responder.fail(model::fence_error(request.writer));
   if (map) wire::map_keys(model::key_mapping(*map), request);
   if (map && request.version)
     if (const auto s = guard_.check_write(*map, request.keys.front(), *request.version); !s)

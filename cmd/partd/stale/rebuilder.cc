@@ -5,6 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
 #include "lib/coord/watch_history.h"
+#include "lib/model/timeline.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -19,9 +20,14 @@ void Rebuilder::run(std::set<model::ServerId> accepted, Done done) {
 }
 
 void Rebuilder::enter(size_t phase) {
-  static constexpr std::array<Phase, 7> kPhases = {
-      &Rebuilder::list,  &Rebuilder::survey,  &Rebuilder::decide, &Rebuilder::record_rollbacks,
-      &Rebuilder::retag, &Rebuilder::discard, &Rebuilder::create};
+  static constexpr std::array<Phase, 8> kPhases = {&Rebuilder::list,
+                                                   &Rebuilder::survey,
+                                                   &Rebuilder::decide,
+                                                   &Rebuilder::record_rollbacks,
+                                                   &Rebuilder::start_timelines,
+                                                   &Rebuilder::retag,
+                                                   &Rebuilder::discard,
+                                                   &Rebuilder::create};
   if (phase == kPhases.size() || !outcome_.waiting.empty()) return done_(outcome_);
   phase_ = phase + 1;
   const auto started = begin();
@@ -38,6 +44,12 @@ store::Engine::Done Rebuilder::begin() {
 }
 
 void Rebuilder::list() {
+  session_.get(layout_.format(), nullptr, [this, done = begin()](const base::Result<coord::Node>& node) {
+    const auto cluster = node ? coord::parse_format(node->value) : base::fail(node.error());
+    if (!cluster) return done(base::fail(cluster.error()));
+    cluster_format_ = cluster->format;
+    done(base::ok());
+  });
   peers_.servers().refresh([done = begin()] { done(base::ok()); });
   session_.children(layout_.distributions(), nullptr, [this, done = begin()](const base::Result<coord::Children>& all) {
     if (!all) return done(base::fail(all.error()));
@@ -88,7 +100,7 @@ void Rebuilder::decide() {
     plan_.discard.insert(plan_.discard.end(), plan.discard.begin(), plan.discard.end());
     plan_.create.insert(plan_.create.end(), plan.create.begin(), plan.create.end());
     outcome_.missing.insert(plan.missing.begin(), plan.missing.end());
-    if (plan.rolls_back && map->replication == model::Replication::push) rolled_back_.push_back(map->table);
+    if (plan.rolls_back) rolled_back_.push_back(map);
     if (!plan.missing.empty())
       outcome_.waiting +=
           (outcome_.waiting.empty() ? "no running server has a current replica of table " : ", ") + table;
@@ -99,11 +111,28 @@ void Rebuilder::decide() {
 void Rebuilder::record_rollbacks() {
   if (rolled_back_.empty()) return;
   const auto add = [tables = rolled_back_, now_ms = loop_.wall_ms()](coord::WatchHistory& history) {
-    for (const auto& table : tables) history.add_rollback(table, now_ms);
+    for (const auto& table : tables)
+      if (table->replication == model::Replication::push) history.add_rollback(table->table, now_ms);
   };
   coord::update_watch_history(session_, layout_, add, [done = begin()](const auto& history) {
     done(history.map([](const auto&) { return base::Nothing{}; }));
   });
+}
+
+// After a conflict, another server has just started a timeline.
+void Rebuilder::start_timelines() {
+  if (cluster_format_ < model::kTimelineFormat) return;
+  for (const auto& map : rolled_back_) {
+    client::ChangeSpec spec;
+    spec.table = map->name;
+    spec.operations.emplace_back(
+        model::start_timeline(next_timeline(timeline_of(*map), loop_.wall_ms(), loop_.random().u64())));
+    peers_.md().change(
+        std::move(spec), kSurveyTimeout, [map, done = begin()](base::Result<model::MdChangeReply> reply) {
+          if (reply || reply.error().detail == model::kTimelineDetail) return done(base::ok());
+          done(base::fail(std::move(reply).error().wrap("starting a new timeline of table " + map->name)));
+        });
+  }
 }
 
 // The trash keeps a replica under its assignment ID, which the replacement needs.

@@ -37,6 +37,7 @@ class Rebuilder {
   void read_map(const std::string& table);
   void decide();
   void record_rollbacks();
+  void start_timelines();
   void retag();
   void discard();
   void create();
@@ -53,7 +54,8 @@ class Rebuilder {
   std::vector<std::unique_ptr<rpc::Peer>> connections_;
   IntactReplicas intact_;
   RebuildPlan plan_;
-  std::vector<model::TableUuid> rolled_back_;  // push tables
+  std::vector<client::MdClient::MapPtr> rolled_back_;
+  uint32_t cluster_format_ = 0;  // the directory's format may be older
   Outcome outcome_;
   base::Lifetime lifetime_;
 };

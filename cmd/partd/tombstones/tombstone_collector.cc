@@ -138,10 +138,12 @@ void TombstoneCollector::scan_next() {
   const bool erase = scan.purpose == tombstones::Scan::Purpose::erase;
   // The grace period of an expired record counts from its expiry, not from its version.
   const auto grace_ms = static_cast<uint64_t>(base::to_ms(job->replica.grace));
-  const auto select = [scan, grace_ms, wall = push_.safe_time()](std::string_view, const store::Found& f) {
+  const auto select = [scan, grace_ms, by_lsn = job->replica.quorum, wall = push_.safe_time()](std::string_view,
+                                                                                               const store::Found& f) {
     if (scan.purpose != tombstones::Scan::Purpose::verify && f.expires_ms != 0 && f.expires_ms + grace_ms > wall)
       return false;
-    return scan.selects(f.version, f.deleted);
+    // The bound of a quorum scan is an LSN on any timeline.
+    return scan.selects(by_lsn ? model::quorum_version({}, model::quorum_lsn(f.version)) : f.version, f.deleted);
   };
   const auto scanned = lifetime_.guard([this, job, erase](base::Result<store::Engine::SweepPage> page) {
     scans_.pop_front();

@@ -24,10 +24,12 @@ uint64_t grace_ms(const Page& page) { return model::number_option(*page.map, "to
 void refuse(WatchResult& result, const base::Error& error) {
   result.error = base::code_name(error.code);
   result.text = error.text;
+  if (model::is_timeline_change(error)) result.detail = error.detail;
 }
 
 base::Error rewritten(const WatchPosition& position) {
-  return {Code::feed_lost, "the log was rolled back and no longer has the change at LSN " + to_string(*position.lsn)};
+  return model::timeline_change("the log was rolled back and no longer has the change at LSN " +
+                                to_string(*position.lsn));
 }
 
 void add_record(Page& page, WatchResult& result, const model::RecordView& record, model::Lsn lsn) {
@@ -92,6 +94,11 @@ void add_rows(Page& page, WatchResult& result, const store::Engine::ScanRows& ro
 
 RangeReader::DiskRead RangeReader::advance(Page& page, WatchResult& result) {
   auto& position = result.position;
+  if (page.timeline < timeline_of(*page.map)) {
+    refuse(result, model::timeline_change());
+    result.final = true;
+    return nullptr;
+  }
   if (position.source) {
     if (const auto refusal = rollbacks_.check(page.map->table, *position.source, page.history.get())) {
       refuse(result, refusal->error);
@@ -119,6 +126,8 @@ base::Result<RangeReader::DiskRead> RangeReader::advance_served(Page& page, Watc
   auto& position = result.position;
   TRY_ASSIGN(const auto tail, changes_.tail(log));
   if (!tail.keys.contains(position.keys.begin)) return base::fail(Code::unavailable, "the partition is being split");
+  if (!is_push(page) && !is_on(tail.visible.epoch, page.timeline))
+    return base::fail(Code::unavailable, "the table is starting a new timeline");
   position.narrow(tail.keys);
   feeds_.open(*page.map, log, tail.keys, tail.end, clock_.now());
   // A result that starts a scan has no changes: the client derives its cursor from the position that it sent.
@@ -154,7 +163,7 @@ base::Result<RangeReader::Span> RangeReader::locate(const Page& page, const Watc
   // A leader has every committed block, unless its partition has ended.
   if (const auto own = engine_.quorum_log(log);
       own && position.lsn > own->end.lsn && !model::CutTable(own->cuts).open())
-    return base::fail(Code::feed_lost, "a recovery discarded the change at LSN " + to_string(*position.lsn));
+    return base::fail(model::timeline_change("a recovery discarded the change at LSN " + to_string(*position.lsn)));
   return span;
 }
 

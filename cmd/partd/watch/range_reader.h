@@ -20,6 +20,7 @@ struct Page {
   static constexpr size_t kBytesMax = size_t{512} << 10;  // examined; the last record may exceed it
   std::shared_ptr<const model::Metadata> map;
   std::string prefix;
+  model::Timeline timeline;  // of the positions
   size_t room = kBytesMax;
   std::shared_ptr<const RollbackCheck::History> history;
   model::WatchReply reply;

@@ -16,8 +16,9 @@ std::optional<RollbackCheck::Refusal> check_point(const model::WatchPoint& point
   if (run != runs.end() && point.sequence <= run->sequence) return std::nullopt;
   // Another server may have seen a listed process running.
   const bool open = runs.empty() || runs.back().id == point.run;
-  return RollbackCheck::Refusal{{base::Code::feed_lost, open ? kServerMissing : kClusterRolledBack},
-                                !open && run == runs.end()};
+  return RollbackCheck::Refusal{
+      open ? base::Error(base::Code::feed_lost, kServerMissing) : model::timeline_change(kClusterRolledBack),
+      !open && run == runs.end()};
 }
 
 }  // namespace
@@ -104,10 +105,10 @@ std::optional<RollbackCheck::Refusal> RollbackCheck::check(const model::TableUui
   if (history == nullptr)
     return Refusal{{base::Code::unavailable, "cannot reach the coordination service to check the cursor"}};
   if (std::max(source.began_ms, source.synced_ms) < history->tables.rolled_back_ms(table))
-    return Refusal{{base::Code::feed_lost, "the table was rolled back after the cursor was made"}, true};
+    return Refusal{model::timeline_change("the table was rolled back after the cursor was made"), true};
   // A cursor of an older release has no points. Its server can still tell that an incarnation has not happened yet.
   if (source.points.empty() && source.server == self_.server && source.incarnation > self_.incarnation)
-    return Refusal{{base::Code::feed_lost, kClusterRolledBack}, true};
+    return Refusal{model::timeline_change(kClusterRolledBack), true};
   for (const auto& point : source.points) {
     if (witnessed(point)) continue;
     const auto runs = history->runs.find(point.server);

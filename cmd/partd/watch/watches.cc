@@ -30,6 +30,12 @@ base::Status check_request(const model::WatchRequest& request, const model::Meta
   return base::ok();
 }
 
+// An older client sends no timeline, but the epoch of a quorum position shows if it is from an earlier one.
+model::Timeline requested_timeline(const model::WatchRequest& request, model::Timeline current) {
+  const auto earlier = [&](const auto& p) { return !p.source && p.epoch.value != 0 && is_before(p.epoch, current); };
+  return request.timeline.value_or(std::ranges::any_of(request.positions, earlier) ? model::Timeline{} : current);
+}
+
 }  // namespace
 
 struct Watches::Impl : Parts {
@@ -100,6 +106,9 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
   if (!map || map->dropped || (!request.uuid.none() && request.uuid != map->table))
     return base::fail(Code::no_such_table, "no table '" + base::escape(request.table) + "'");
   TRY(check_request(request, *map));
+  const auto timeline = requested_timeline(request, timeline_of(*map));
+  if (timeline > timeline_of(*map))
+    return base::fail(Code::unavailable, "the server does not have timeline " + to_string(timeline) + " yet; retry");
   if (const auto known = connections.find(connection); known != connections.end()) {
     const auto& own = known->second;
     for (auto it = own.lower_bound({request.id, 0}); request.id != 0 && it != own.end() && it->first == request.id;
@@ -123,6 +132,7 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
   poll.may_wait = request.wait_ms > 0 && !request.positions.empty();
   poll.deadline = loop.now() + std::chrono::milliseconds(std::min(request.wait_ms, model::kWatchWaitMaxMs));
   poll.page.map = std::move(map);
+  poll.page.timeline = timeline;
   poll.page.prefix = std::move(request.prefix);
   poll.page.reply.results.reserve(request.positions.size());
   for (auto& position : request.positions) poll.page.reply.results.emplace_back().position = std::move(position);
@@ -137,6 +147,9 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
 }
 
 void Watches::Impl::run(Poll& poll) {
+  // The timeline may have changed while the poll waited.
+  if (auto map = tables.installed(poll.page.map->name); map && map->table == poll.page.map->table)
+    poll.page.map = std::move(map);
   auto& results = poll.page.reply.results;
   for (; poll.next < results.size(); poll.next++) {
     auto& result = results[poll.next];

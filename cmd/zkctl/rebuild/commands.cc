@@ -5,8 +5,11 @@
 namespace cantle::rebuild {
 namespace {
 
-base::Result<Plan> plan_from(const RebuildFlags& flags) {
+base::Result<Plan> plan_from(zkctl::Tool& tool, const RebuildFlags& flags) {
   PlanOptions options;
+  options.new_timeline = flags.new_timeline;
+  options.now = tool.loop().wall_ms();
+  options.random = tool.random().u64();
   TRY_ASSIGN(const auto lost, zkctl::parse_servers(flags.lost));
   options.lost = {lost.begin(), lost.end()};
   for (const auto& word : zkctl::split_list(flags.choose)) {
@@ -30,7 +33,7 @@ void print_plan(daemon::Format format, const Plan& plan) {
   for (const auto& table : plan.tables) {
     const auto& map = *table.file.map;
     out.row({map.name, table.dropped ? "dropped" : "active", to_string(map.replication), map.txnseq.value,
-             map.partitions.size(), table.voters.empty() ? daemon::Cell(daemon::Missing{}) : plan.epoch.value,
+             map.partitions.size(), table.voters.empty() ? daemon::Cell(daemon::Missing{}) : table.epoch.value,
              zkctl::join(table.metadata_servers)});
   }
 }
@@ -45,7 +48,7 @@ base::Result<int> run_inventory(zkctl::Tool&, const InventoryFlags& flags) {
 }
 
 base::Result<int> run_rebuild(zkctl::Tool& tool, const RebuildFlags& flags) {
-  TRY_ASSIGN(const auto plan, plan_from(flags));
+  TRY_ASSIGN(const auto plan, plan_from(tool, flags));
   const auto session = tool.coord(/*must_exist=*/flags.dry_run);
   if (!session && !(flags.dry_run && session.error().code == base::Code::not_found)) return base::fail(session.error());
   if (session) TRY(check_target(**session, tool.at(), plan, flags.replace));

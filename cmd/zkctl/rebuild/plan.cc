@@ -4,6 +4,7 @@
 
 #include "cmd/zkctl/rebuild/voters.h"
 #include "lib/daemon/exit.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::rebuild {
 namespace {
@@ -38,7 +39,8 @@ base::Status add_server(const Inventory& server, Plan& plan) {
   planned.instance = server.instance;
   plan.format.format = std::max(plan.format.format, server.format);
   plan.last_server_number = std::max(plan.last_server_number, server.number.value + kServerNumberMargin);
-  for (const auto& replica : server.replicas) plan.epoch = std::max(plan.epoch, replica.epoch);
+  for (const auto& replica : server.replicas)
+    if (timeline_rank(replica.epoch) == 0) plan.epoch = std::max(plan.epoch, replica.epoch);
   return base::ok();
 }
 
@@ -131,6 +133,15 @@ base::Status require_servers(const model::Metadata& map, const model::Partition&
   return base::ok();
 }
 
+model::Epoch choose_epoch(const Evidence& evidence, const model::Metadata& map, const PlanOptions& options,
+                          const Plan& plan, bool may_lose) {
+  auto highest = first_epoch(timeline_of(map));
+  for (const auto& [assignment, replica] : evidence.replicas) highest = std::max(highest, replica.epoch);
+  const auto next = timeline_rank(highest) == 0 ? plan.epoch : model::Epoch{highest.value + kTimelineEpochMargin};
+  if (!may_lose || plan.format.format < model::kTimelineFormat) return next;
+  return first_epoch(model::next_timeline({next.value}, options.now, options.random));
+}
+
 base::Status plan_partitions(const Evidence& evidence, const PlanOptions& options, TablePlan& table, Plan& plan) {
   const auto& map = *table.file.map;
   const LogEnd log_end = [&](const model::Assignment& replica) -> std::optional<model::LogToken> {
@@ -139,15 +150,18 @@ base::Status plan_partitions(const Evidence& evidence, const PlanOptions& option
     if (held == evidence.replicas.end()) return model::LogToken{};
     return held->second.intact ? std::optional(held->second.end) : std::nullopt;
   };
+  bool may_lose = options.new_timeline || options.chosen.contains(map.txnid);
   for (const auto& partition : map.partitions) {
     TRY(require_servers(map, partition, plan));
     if (map.replication != model::Replication::quorum) continue;
     const auto choice = choose_voters(partition, log_end);
     table.voters[partition.region] = choice.voters;
+    may_lose = may_lose || choice.majority_lost;
     if (choice.majority_lost)
       plan.warnings.push_back("table " + map.name + " region " + to_string(partition.region) +
                               " has no majority of intact replicas; it may need zkctl recover");
   }
+  table.epoch = choose_epoch(evidence, map, options, plan, may_lose);
   return base::ok();
 }
 
@@ -173,7 +187,7 @@ base::Status choose_maps(const EvidenceByTable& evidence, const PlanOptions& opt
     TRY_ASSIGN(const auto file, choose_map(table, options));
     unused.erase(file.map->txnid);
     plan.tables.push_back({file, file.map->dropped, table.metadata_servers, {}});
-    plan.format.format = std::max(plan.format.format, file.map->format);
+    plan.format.format = std::max(plan.format.format, server_format(*file.map));
   }
   if (!unused.empty())
     return base::fail(base::Code::usage, "--choose: map " + to_string(*unused.begin()) + " is unknown or outdated");
@@ -199,6 +213,11 @@ base::Result<Plan> make_plan(const std::vector<Inventory>& inventories, const Pl
   plan.epoch.value += kEpochMargin;
   TRY(add_lost_servers(options, plan));
   TRY(choose_maps(evidence, options, plan));
+  if (options.new_timeline && plan.format.format < model::kTimelineFormat)
+    return base::fail(base::Code::invalid, "--new-timeline needs cluster format " +
+                                               std::to_string(model::kTimelineFormat) +
+                                               ", but these servers have format " + std::to_string(plan.format.format) +
+                                               "; rebuild without it");
   TRY(find_dropped(evidence, static_cast<size_t>(metadata_servers), options, plan));
   for (auto& table : plan.tables)
     if (!table.dropped) TRY(plan_partitions(evidence.at(table.file.map->table), options, table, plan));

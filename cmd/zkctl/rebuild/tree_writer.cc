@@ -34,7 +34,7 @@ void add_server_nodes(const coord::Layout& at, const Plan& plan, Ops& ops) {
   }
 }
 
-void add_table_nodes(const coord::Layout& at, const TablePlan& table, model::Epoch epoch, Ops& ops) {
+void add_table_nodes(const coord::Layout& at, const TablePlan& table, Ops& ops) {
   const auto& map = *table.file.map;
   if (table.dropped) {
     ops.emplace_back(OpCreate{at.dropped(map.table), coord::dropped_text({map.name, map.txnseq})});
@@ -47,7 +47,7 @@ void add_table_nodes(const coord::Layout& at, const TablePlan& table, model::Epo
   for (const auto& [region, node] : meta::region_nodes(map))
     ops.emplace_back(OpCreate{at.region(d, region), region_text(node)});
   for (const auto& [region, voters] : table.voters) {
-    const model::Government record{epoch, {}, voters, kWriterName, map.partitions.get(region)->min_txnseq};
+    const model::Government record{table.epoch, {}, voters, kWriterName, map.partitions.get(region)->min_txnseq};
     ops.emplace_back(OpCreate{at.government(d, region), coord::government_text(record)});
     ops.emplace_back(OpCreate{at.quorums(d, region), ""});
   }
@@ -117,7 +117,7 @@ base::Status write_tree(coord::SyncSession& session, const coord::Layout& at, co
   for (const auto& path : at.skeleton())
     if (path != at.root()) ops.emplace_back(OpCreate{path, ""});
   add_server_nodes(at, plan, ops);
-  for (const auto& table : plan.tables) add_table_nodes(at, table, plan.epoch, ops);
+  for (const auto& table : plan.tables) add_table_nodes(at, table, ops);
   for (auto next = ops.begin(); next != ops.end();) {
     Ops batch{coord::OpCheck{marker, version}};
     while (next != ops.end() && batch.size() < kOpsPerTransaction) batch.push_back(std::move(*next++));

@@ -14,6 +14,7 @@
 
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/quorum.h"
+#include "cmd/zkctl/recover/copies.h"
 #include "cmd/zkctl/recover/map_servers.h"
 #include "cmd/zkctl/recover/plan.h"
 #include "cmd/zkctl/recover/survey.h"
@@ -50,6 +51,7 @@ struct Finding {
 
   std::string name() const { return table + (region ? ", region " + to_string(*region) : ", map"); }
   bool changes() const { return step.action >= Action::copy; }
+  bool rolls_back() const { return step.leader_record || (step.action >= Action::force && step.loss != Loss::none); }
 };
 
 class Recovery {
@@ -64,6 +66,7 @@ class Recovery {
     TRY(round());
     const bool work = print_findings();
     if (breaks_transactions_) std::fprintf(stderr, "%s\n", kPartialTransactions);
+    if (std::ranges::any_of(findings_, &Finding::rolls_back)) warn_about_copies(tool_);
     if (!flags_.accept_loss) {
       report_obstacles();
       if (work)
@@ -226,20 +229,30 @@ class Recovery {
     }
     const bool busy = std::ranges::any_of(found, [](const Finding& f) { return f.step.action != Action::none; });
     if (apply_) {
-      if (const auto recorded = record_emptying(map, found); !recorded) {
-        note_failure({map.name, {}, "", {}, {}}, recorded.error());
+      const auto timeline = record_rollback(map, found);
+      if (!timeline) {
+        note_failure({map.name, {}, "", {}, {}}, timeline.error());
         return true;
       }
-      perform(found);
+      perform(found, *timeline);
     }
     findings_.insert(findings_.end(), found.begin(), found.end());
     return busy;
   }
 
-  // A push watch cannot tell from the new replica that the records it has delivered are gone.
-  base::Status record_emptying(const model::Metadata& map, const std::vector<Finding>& found) {
-    const auto empties = [](const Finding& f) { return f.step.action == Action::empty; };
-    if (map.replication != model::Replication::push || std::ranges::none_of(found, empties)) return base::ok();
+  // Returns the timeline on which the steps continue. Each round that can lose writes starts its own, because the
+  // lost servers may have taken writes on the timeline of an interrupted one.
+  base::Result<model::Timeline> record_rollback(const model::Metadata& map, const std::vector<Finding>& found) {
+    if (std::ranges::none_of(found, &Finding::rolls_back)) return timeline_of(map);
+    if (map.replication == model::Replication::push) TRY(end_push_watches(map));
+    model::Epoch highest;
+    for (const auto& f : found)
+      if (const auto& plan = f.step.leader_record) highest = std::max(highest, plan->epoch);
+    return zkctl::start_recovery_timeline(tool_, map, highest);
+  }
+
+  // For older clients and cluster formats, whose push cursors have no timeline.
+  base::Status end_push_watches(const model::Metadata& map) {
     TRY_ASSIGN(auto* session, tool_.coord());
     const auto add = [table = map.table, now_ms = tool_.loop().wall_ms()](coord::WatchHistory& history) {
       history.add_rollback(table, now_ms);
@@ -255,7 +268,7 @@ class Recovery {
   }
 
   // One transaction for many partitions. A refused one is halved, so that a conflict costs only its own partition.
-  void perform(std::span<Finding> found) {
+  void perform(std::span<Finding> found, model::Timeline timeline) {
     std::vector<model::Operation> operations;
     for (const auto& f : found) operations.insert(operations.end(), f.step.operations.begin(), f.step.operations.end());
     base::Status status = base::ok();
@@ -265,11 +278,12 @@ class Recovery {
       status = cluster_.commit(found.front().table, std::move(operations)).map([](auto) { return base::Nothing{}; });
     if (!status && found.size() > 1 &&
         (status.error().code == Code::conflict || status.error().code == Code::invalid)) {
-      perform(found.first(found.size() / 2));
-      return perform(found.subspan(found.size() / 2));
+      perform(found.first(found.size() / 2), timeline);
+      return perform(found.subspan(found.size() / 2), timeline);
     }
     for (auto& f : found) {
-      const auto done = f.step.leader_record ? zkctl::apply_recovery_plan(tool_, *f.step.leader_record) : status;
+      const auto done =
+          f.step.leader_record ? zkctl::apply_recovery_plan(tool_, *f.step.leader_record, timeline) : status;
       if (done || !f.changes()) continue;
       note_failure(f, done.error());
       f.step = {};

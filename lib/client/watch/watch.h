@@ -37,7 +37,7 @@ class Watch {
   Watch& operator=(const Watch&) = delete;
 
   // The next event, if one is buffered. An error is final:
-  //   feed_lost      the changes after the cursor are gone, or the cursor belongs to another table
+  //   feed_lost      the changes after the cursor are gone, or the cursor belongs to another table or timeline
   //   no_such_table  the table does not exist or was dropped
   //   invalid        a bad cursor or prefix, or a cluster that is not upgraded
   //   denied

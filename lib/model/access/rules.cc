@@ -27,7 +27,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({kAnyReader | kOperator | kServer}, {"servers", "tables"});
 
   add({kOperator | kServer}, {"status", "access.status", "partition.load", "sample", "storage.usage", "quorum.report",
-                              "list", "wake", "md.outcome", "md.discover"});
+                              "list", "wake", "md.outcome", "md.discover", "fence.list"});
   add({.roles = kOperator | kServer, .audited = true}, {"md.change", "repair.check"});
   add({.roles = kOperator, .audited = true},
       {"drain", "storage.purge", "storage.compact", "md.join", "md.leave", "hold", "release", "requeue"});

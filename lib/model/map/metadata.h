@@ -34,6 +34,7 @@ struct Metadata {
   TxnSeq txnseq;
   bool dropped = false;
   Region next_region;             // the lowest region number never used
+  // The first entry may hold the timeline instead (lib/model/timeline.h).
   std::vector<ChangeId> changes;  // of the last kChangeIdsMax transactions, newest last
   std::map<std::string, std::string> options;
   Partitions partitions;              // in key order

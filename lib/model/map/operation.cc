@@ -9,6 +9,7 @@
 #include "lib/model/restore_marker.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/validate.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::model {
 namespace detail {
@@ -54,7 +55,12 @@ base::Status apply(Draft& draft, const ops::CreateTable& op) {
   file.replication = op.replication;
   file.replicas = op.replicas;
   for (const auto& [name, value] : op.options) TRY(check_option_applies(op.replication, name, value));
-  file.options = op.options;
+  for (const auto& [name, value] : op.options) {
+    if (is_system_setting(name))
+      TRY(apply_system_setting(file, {name, value}));
+    else
+      file.options[name] = value;
+  }
   file.next_region = {1};
   std::vector<Partition> all;
   for (const auto& spec : op.partitions) {
@@ -89,6 +95,7 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 }
 
 base::Status apply(Draft& draft, const ops::SetOption& op) {
+  if (is_system_setting(op.name)) return apply_system_setting(draft.file, op);
   if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
   const bool has_no_default = op.name == "group" || op.name == kRestoringOption;
   if (op.value || !has_no_default) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
@@ -108,6 +115,7 @@ base::Result<Metadata> begin_draft(const Metadata* before, std::span<const Opera
     return refused("limits", "a transaction must have 1 to " + std::to_string(kOperationsMax) + " operations");
   if (context.txnid.none() || context.change.none())
     return refused("ids", "a transaction needs a transaction ID and a change ID");
+  if (is_reserved(context.change)) return refused("ids", "this change ID is reserved; use a random one");
   const bool creates = std::holds_alternative<ops::CreateTable>(operations.front());
   for (const auto& op : operations.subspan(1))
     if (std::holds_alternative<ops::CreateTable>(op))
@@ -136,26 +144,32 @@ base::Result<Draft> begin(const Metadata* before, std::span<const Operation> ope
 
 }  // namespace detail
 
-uint32_t format_needed(const Operation& operation) {
-  if (const auto* set = std::get_if<ops::SetOption>(&operation)) return option_format(set->name);
+// Old clients can use a table with a timeline, and a restored table once its marker is gone.
+static uint32_t option_format_for_clients(std::string_view name) {
+  return is_system_setting(name) || name == kRestoringOption ? kFormatMin : option_format(name);
+}
+
+static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(std::string_view)) {
+  if (const auto* set = std::get_if<ops::SetOption>(&operation)) return of_option(set->name);
   if (const auto* create = std::get_if<ops::CreateTable>(&operation)) {
     uint32_t format = create->keyspace == Keyspace::range ? 1 : 2;
     if (dimensions(create->keyspace) != 0) format = 4;
-    for (const auto& entry : create->options) format = std::max(format, option_format(entry.first));
+    for (const auto& entry : create->options) format = std::max(format, of_option(entry.first));
     return format;
   }
   return std::holds_alternative<ops::SetGoals>(operation) || std::holds_alternative<ops::StartMove>(operation) ? 2 : 1;
 }
 
+uint32_t format_needed(const Operation& operation) { return format_with(operation, option_format); }
+
 base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> operations, const ApplyContext& context) {
   TRY_ASSIGN(auto draft, detail::begin(base, operations, context));
   draft.file.txnid = context.txnid;
   draft.file.changes.push_back(context.change);
-  if (draft.file.changes.size() > kChangeIdsMax) draft.file.changes.erase(draft.file.changes.begin());
+  if (auto& ids = draft.file.changes; ids.size() > kChangeIdsMax)
+    ids.erase(ids.begin() + (is_reserved(ids.front()) ? 1 : 0));
   for (const auto& op : operations) {
-    // Old clients can use a restored table once its marker is gone.
-    if (const auto* set = std::get_if<ops::SetOption>(&op); set == nullptr || set->name != kRestoringOption)
-      draft.file.format = std::max(draft.file.format, format_needed(op));
+    draft.file.format = std::max(draft.file.format, format_with(op, option_format_for_clients));
     auto done = std::visit([&](const auto& x) { return detail::apply(draft, x); }, op);
     if (!done) return base::fail(std::move(done).error().wrap(operation_name(op)));
   }

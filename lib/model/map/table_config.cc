@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/expiry.h"
 #include "lib/model/restore_marker.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::model {
 namespace {
@@ -145,6 +146,8 @@ void set_current(TableConfig& config, const Metadata& file, std::string hash) {
   config.metadata_hash = std::move(hash);
   config.dropped = file.dropped;
   config.options = file.options;
+  if (const auto timeline = timeline_of(file); timeline.value != 0)
+    config.others[kTimelineSetting] = to_string(timeline);
 }
 
 bool is_member(const TableConfig& config, const ServerId& server) {
@@ -264,6 +267,7 @@ uint64_t number_option(const Metadata& metadata, std::string_view name) {
 }
 
 uint32_t option_format(std::string_view name) {
+  if (is_system_setting(name)) return kTimelineFormat;
   for (const auto& rule : kOptions)
     if (rule.name == name) return rule.format;
   return kFormatMin;

@@ -2,11 +2,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "lib/model/block.h"
 #include "lib/model/interval.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::model {
 
@@ -17,7 +19,9 @@ struct MarkTable {
   std::string name;
   TableUuid uuid;
   Interval keys{};  // routing keys
-  CANTLE_FIELDS(name, uuid, keys)
+  // The leaders must be on this timeline or a later one. Unset: the client does not know about timelines.
+  std::optional<Timeline> timeline{};
+  CANTLE_FIELDS(name, uuid, keys, timeline)
 };
 
 // The methods `mark` and `fence`.
@@ -38,7 +42,8 @@ struct MarkRange {
   uint64_t fence = 0;
   ServerId server{};
   uint64_t snapshot = 0;  // ScanCursor::kept on that server
-  CANTLE_FIELDS(table, keys, end, fence, server, snapshot)
+  Timeline timeline{};    // the same in all ranges of a table
+  CANTLE_FIELDS(table, keys, end, fence, server, snapshot, timeline)
 };
 
 struct Mark {

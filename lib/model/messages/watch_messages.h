@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "lib/model/horizon.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::model {
 
@@ -67,8 +68,9 @@ struct WatchRequest {
   std::string prefix;
   std::vector<WatchPosition> positions;
   uint32_t wait_ms = 0;
-  uint64_t id = 0;  // unless 0, ends the wait of the caller's earlier request with this ID
-  CANTLE_FIELDS(table, uuid, prefix, positions, wait_ms, id)
+  uint64_t id = 0;                     // unless 0, ends the wait of the caller's earlier request with this ID
+  std::optional<Timeline> timeline{};  // of the positions; unset: the server goes by their epochs
+  CANTLE_FIELDS(table, uuid, prefix, positions, wait_ms, id, timeline)
 };
 
 struct WatchChange {
@@ -90,7 +92,8 @@ struct WatchResult {
   std::optional<PartitionId> caught_up;    // the position is at the end of this partition's log
   std::optional<std::string> error, text;  // why this server cannot continue from the position
   std::optional<bool> final{};             // the error holds for every server
-  CANTLE_FIELDS(changes, position, caught_up, error, text, final)
+  std::optional<std::string> detail{};     // of the error
+  CANTLE_FIELDS(changes, position, caught_up, error, text, final, detail)
 };
 
 struct WatchReply {

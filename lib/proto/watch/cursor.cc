@@ -1,11 +1,13 @@
 #include "lib/proto/watch/cursor.h"
 
+#include <algorithm>
+
 #include "lib/base/bytes.h"
 
 namespace cantle::proto::watch {
 namespace {
 
-constexpr char kCursorFormat = 2;
+constexpr char kCursorFormat = 3, kFormatWithoutTimeline = 2;
 constexpr size_t kChecksumBytes = 4;
 constexpr uint64_t kElementsMax = uint64_t{1} << 17;
 
@@ -110,8 +112,10 @@ bool well_formed(const Cursor& cursor) {
 }  // namespace
 
 std::string format_cursor(const Cursor& cursor) {
-  CursorWriter writer{std::string(1, kCursorFormat)};
+  const bool has_timeline = cursor.timeline != model::Timeline{};
+  CursorWriter writer{std::string(1, has_timeline ? kCursorFormat : kFormatWithoutTimeline)};
   writer.put(cursor);
+  if (has_timeline) writer.put(cursor.timeline);
   base::put_u32_be(writer.out, base::crc32c(writer.out));
   return base::to_hex(writer.out);
 }
@@ -130,8 +134,32 @@ base::Result<Cursor> parse_cursor(std::string_view text) {
   CursorReader reader{body.substr(1), body[0]};
   Cursor cursor;
   reader.get(cursor);
+  if (reader.format > kFormatWithoutTimeline) reader.get(cursor.timeline);
   if (reader.bad || !reader.rest.empty() || !well_formed(cursor)) return invalid();
   return cursor;
+}
+
+bool is_on(const Cursor& cursor, model::Timeline timeline) {
+  if (cursor.timeline == timeline) return true;
+  // An older client stores no timeline.
+  return cursor.timeline == model::Timeline{} &&
+         std::ranges::all_of(cursor.positions, [&](const auto& p) { return model::is_on(p.epoch, timeline); });
+}
+
+bool diverged(const Cursor& cursor, const model::Mark& mark) {
+  const auto& positions = cursor.positions;
+  std::optional<model::Timeline> timeline;
+  for (const auto& range : mark.ranges) {
+    if (range.table != cursor.table) continue;
+    timeline = range.timeline;
+    auto p = std::partition_point(positions.begin(), positions.end(), [&](const auto& each) {
+      return !each.keys.end.empty() && each.keys.end <= range.keys.begin;
+    });
+    // Within one history, epochs never fall as LSNs grow.
+    for (; p != positions.end() && !p->keys.intersect(range.keys).empty(); ++p)
+      if (p->epoch.value != 0 && p->epoch < range.end.epoch && p->lsn >= range.end.lsn) return true;
+  }
+  return timeline && !is_on(cursor, *timeline);
 }
 
 }  // namespace cantle::proto::watch

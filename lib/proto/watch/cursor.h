@@ -4,6 +4,7 @@
 // cursors, so a change to the fields needs a new format byte.
 #pragma once
 
+#include "lib/model/messages/mark_messages.h"
 #include "lib/model/messages/watch_messages.h"
 
 namespace cantle::proto::watch {
@@ -12,6 +13,7 @@ struct Cursor {
   model::TableUuid table;
   std::string prefix;
   std::vector<model::WatchPosition> positions;  // adjacent, in key order, each with an LSN
+  model::Timeline timeline{};  // after the other fields, in format 3; timeline 0 is written in format 2
   CANTLE_FIELDS(table, prefix, positions)
   bool operator==(const Cursor&) const = default;
 };
@@ -20,5 +22,10 @@ constexpr size_t kCursorTextMax = size_t{16} << 20;
 
 std::string format_cursor(const Cursor& cursor);
 base::Result<Cursor> parse_cursor(std::string_view text);  // invalid
+
+// Whether a watch can continue from the cursor on this timeline.
+bool is_on(const Cursor& cursor, model::Timeline timeline);
+// Whether the mark proves that the cursor is not in the table's history. If it does, their LSNs are not comparable.
+bool diverged(const Cursor& cursor, const model::Mark& mark);
 
 }  // namespace cantle::proto::watch

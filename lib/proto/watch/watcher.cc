@@ -7,7 +7,6 @@
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
-#include "lib/proto/watch/cursor.h"
 
 namespace cantle::proto::watch {
 
@@ -33,6 +32,11 @@ model::Interval watched_keys(const model::Metadata& map, const std::string& pref
 
 bool is_final(Code code) {
   return code == Code::invalid || code == Code::malformed || code == Code::too_large || code == Code::denied;
+}
+
+base::Error with_advice(base::Error lost) {
+  lost.text += "; start a new watch with the current contents";
+  return lost;
 }
 
 // Extends `low` over `high` if both are at the same point of the same log.
@@ -75,6 +79,7 @@ base::Status Watcher::resume() {
     return base::fail(Code::invalid, "the cursor was created with the prefix '" + base::escape(from.prefix) +
                                          "'; use the same prefix or omit it");
   uuid_ = from.table;
+  timeline_ = from.timeline;
   options_.prefix = std::move(from.prefix);
   for (auto& position : from.positions) add_range(std::move(position));
   return base::ok();
@@ -103,11 +108,12 @@ bool Watcher::started() const {
          std::all_of(ranges_.begin(), ranges_.end(), [](const auto& r) { return r.second.position.lsn.has_value(); });
 }
 
-std::string Watcher::cursor() const {
-  if (!started()) return options_.from;
-  Cursor now{uuid_, options_.prefix, {}};
+std::string Watcher::cursor() const { return started() ? format_cursor(positions()) : options_.from; }
+
+Cursor Watcher::positions() const {
+  Cursor now{uuid_, options_.prefix, {}, timeline_};
   for (const auto& [begin, range] : ranges_) now.positions.push_back(range.position);
-  return format_cursor(now);
+  return now;
 }
 
 void Watcher::resync() {
@@ -131,10 +137,15 @@ void Watcher::on_map(const base::Result<MapPtr>& map, std::vector<model::ServerI
   } else if ((*map)->dropped || (map_ && (*map)->table != uuid_)) {
     error_ = {Code::no_such_table, "table " + table_ + " was dropped"};
   } else if (!uuid_.none() && (*map)->table != uuid_) {
-    error_ = {Code::feed_lost, "the cursor belongs to another table, or " + table_ +
-                                   " was dropped and created again; start a new watch with the current contents"};
-  } else {
-    if (!map_ || (*map)->txnseq > map_->txnseq) map_ = *map;
+    error_ = model::timeline_change("the cursor belongs to another table, or " + table_ +
+                                    " was dropped and created again; start a new watch with the current contents");
+  } else if (!map_ || (*map)->txnseq > map_->txnseq) {
+    if (map_ ? timeline_of(**map) != timeline_ : !is_on(positions(), timeline_of(**map))) {
+      error_ = with_advice(model::timeline_change().wrap("table " + table_));
+      return;
+    }
+    map_ = *map;
+    timeline_ = timeline_of(*map_);
     if (ranges_.empty()) start();
   }
 }
@@ -175,7 +186,7 @@ Effects Watcher::step(base::Instant now) {
   return effects;
 }
 
-model::WatchRequest Watcher::request() const { return {table_, uuid_, options_.prefix, {}, 0, id_}; }
+model::WatchRequest Watcher::request() const { return {table_, uuid_, options_.prefix, {}, 0, id_, timeline_}; }
 
 Send Watcher::begin_poll(const model::ServerId& server, std::vector<Range*> ranges, base::Instant now) {
   // The server fills its reply in order, so a busy range must not always come first.
@@ -206,6 +217,12 @@ void Watcher::on_reply(const model::ServerId& from, base::Result<model::WatchRep
   if (reply &&
       !std::equal(poll.ranges.begin(), poll.ranges.end(), reply->results.begin(), reply->results.end(), matches))
     reply = base::fail(Code::malformed, "the watch reply of server " + from.name + " does not match the request");
+  // A server can have blocks of the next timeline before it has the map.
+  const auto later = [this](const model::WatchResult& result) { return is_after(result.position.epoch, timeline_); };
+  if (reply && std::ranges::any_of(reply->results, later)) {
+    error_ = with_advice(model::timeline_change().wrap("table " + table_));
+    return;
+  }
   if (!reply && model::is_unknown_method(reply.error()))
     reply.error().text =
         "server " + from.name + " does not support watches; upgrade all servers, then run zkctl upgrade";
@@ -302,7 +319,8 @@ void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& 
   range.caught_up = result.caught_up;
   range.synced = range.synced || range.caught_up;
   if (!result.error) return;
-  const base::Error error{base::code_from_name(*result.error), result.text.value_or("")};
+  base::Error error{base::code_from_name(*result.error), result.text.value_or("")};
+  error.detail = result.detail.value_or("");
   if (!error_ && error.code == Code::feed_lost && result.final.value_or(false)) error_ = lost(range, error);
   failed(range, error, poll);
 }
@@ -346,7 +364,7 @@ void Watcher::failed(Range& range, const base::Error& error, const Poll& poll) {
 
   retry.tried.insert(range.server);
   retry.unreachable = retry.unreachable || !poll.reply;
-  if (error.code == Code::feed_lost) retry.lost = error;
+  if (error.code == Code::feed_lost && !(retry.lost && model::is_timeline_change(*retry.lost))) retry.lost = error;
   auto servers = candidates(range);
   if (const auto at = std::find(servers.begin(), servers.end(), range.server); at != servers.end())
     std::rotate(servers.begin(), at + 1, servers.end());
@@ -360,7 +378,9 @@ std::string Watcher::place(const Range& range) const {
 }
 
 base::Error Watcher::lost(const Range& range, const base::Error& cause) const {
-  return {Code::feed_lost, place(range) + cause.text + "; start a new watch with the current contents"};
+  auto error = with_advice(cause);
+  error.text.insert(0, place(range));
+  return error;
 }
 
 void Watcher::end_round(Range& range, const base::Error& error, base::Instant now) {

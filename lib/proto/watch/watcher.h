@@ -10,6 +10,7 @@
 //   * A position advances only as next() returns events, so cursor() neither skips nor repeats one.
 //   * A server has at most one poll, in flight or unconsumed.
 //   * No event is returned until every range has a starting LSN.
+//   * All events are from one timeline.
 #pragma once
 
 #include <deque>
@@ -19,6 +20,7 @@
 #include "lib/model/map/metadata.h"
 #include "lib/model/messages/watch_messages.h"
 #include "lib/model/watch_event.h"
+#include "lib/proto/watch/cursor.h"
 
 namespace cantle::proto::watch {
 
@@ -83,6 +85,7 @@ class Watcher {
   void start();
   Range& add_range(model::WatchPosition position);
   bool started() const;
+  Cursor positions() const;
   Send begin_poll(const model::ServerId& server, std::vector<Range*> ranges, base::Instant now);
   model::WatchRequest request() const;
 
@@ -103,6 +106,7 @@ class Watcher {
   const std::string table_;
   model::WatchOptions options_;
   model::TableUuid uuid_;
+  model::Timeline timeline_;
   std::optional<base::Error> error_;
 
   MapPtr map_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::proto {
 
@@ -148,10 +149,11 @@ void MetadataCommit::base_loaded(const MapPtr& map, Effects& out) {
   base_ = map;
   // First of all: it may be there already, and applied again it would be refused or, worse, accepted (S28).
   if (in_chain(*map)) return succeed({}, map->txnseq, true, out);
-  if (request_.since.value != 0 && map->txnseq.value > request_.since.value + model::kChangeIdsMax)
+  if (request_.since.value != 0 && map->txnseq.value > request_.since.value + model::change_ids_kept(*map))
     return reply(base::fail(base::Code::outcome_unknown,
-                            "cannot tell whether the change was committed: only the last 256 change IDs are kept; "
-                            "check the partition map before retrying"),
+                            "cannot tell whether the change was committed: only the last " +
+                                std::to_string(model::change_ids_kept(*map)) +
+                                " change IDs are kept; check the partition map before retrying"),
                  out);
   if (!request_.base.none() && request_.base != map->txnid) {
     base::Error error(base::Code::conflict, "the table is at txnseq " + to_string(map->txnseq) +

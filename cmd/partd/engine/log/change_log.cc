@@ -1,5 +1,6 @@
 #include "cmd/partd/engine/log/change_log.h"
 
+#include "lib/model/timeline.h"
 #include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/log_walk.h"
 
@@ -95,7 +96,7 @@ base::Result<ChangeLog::Span> ChangeLog::trace(const TenureRow& from, std::strin
   // Without the final epochs, truncated blocks cannot be told from committed ones.
   if (!span.live && row->quorum && span.epoch_at(row->applied.lsn) != row->applied.epoch) return not_retained(after);
   if (const auto own = span.epoch_at(after); after > span.after && epoch.value != 0 && own.value != 0 && own != epoch)
-    return base::fail(Code::feed_lost, "a recovery discarded the change at LSN " + to_string(after));
+    return base::fail(model::timeline_change("a recovery discarded the change at LSN " + to_string(after)));
   span.keys = std::move(keys);
   span.after = after;
   span.end = std::max(span.end, after);

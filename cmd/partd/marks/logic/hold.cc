@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "lib/model/fence.h"
+
 namespace cantle::proto::marks {
 
 using model::MarkStep;
@@ -31,11 +33,15 @@ base::Result<bool> Hold::check(const std::vector<std::optional<LeaderState>>& le
   for (size_t i = 0; i < ranges_.size(); i++) {
     const auto& leader = leaders[i];
     if (!leader) return base::fail(base::Code::unavailable, "a partition changed its leader, or is being split");
+    if (!is_on(leader->end.epoch, ranges_[i].timeline))
+      return base::fail(base::Code::unavailable, "a table is starting a new timeline");
     if (step_ == MarkStep::release && leader->end != ranges_[i].end)
       return base::fail(base::Code::unavailable, "a partition was written while the mark was taken");
     // The write that removes the lock would wait for the hold.
     if (step_ != MarkStep::quiet && leader->locked)
       return base::fail(base::Code::unavailable, "a transaction is still in progress");
+    if (fence_ != 0 && leader->fence != fence_ && leader->fence == model::effective_fence(fence_, true))
+      return base::fail(base::Code::unavailable, "the partition map still closes the table");
     ready = ready && !leader->locked && leader->fence >= fence_ && (step_ == MarkStep::quiet || leader->settled);
     ranges_[i].end = leader->end;
     ranges_[i].fence = leader->fence;

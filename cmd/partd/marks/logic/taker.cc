@@ -72,10 +72,13 @@ base::Status Taker::check_coverage() {
   auto range = ranges_.begin();
   for (const auto& table : tables_) {
     auto position = table.keys.begin;
+    const auto first = range;
     do {
       if (range == ranges_.end() || range->table != table.uuid || range->keys.begin != position)
         return base::fail(base::Code::unavailable,
                           "a partition of table " + table.name + " has no leader, or is being split or merged");
+      if (range->timeline != first->timeline)
+        return base::fail(base::Code::unavailable, "table " + table.name + " is starting a new timeline");
       position = (range++)->keys.end;
     } while (position != table.keys.end);
   }

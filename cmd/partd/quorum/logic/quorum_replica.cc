@@ -116,6 +116,7 @@ void QuorumReplica::lead(Instant now, const election::Lead& e, Out& out) {
   if (members_) leader_->prefer_snapshot(members_->by_snapshot);
   if (members_) leader_->feed(now, members_->fed, effects);
   leader_->begin(now, effects);
+  if (before_timeline()) effects.emplace_back(MetPromise{model::first_epoch(members_->timeline)});
   pass(now, effects, out);
 }
 
@@ -275,6 +276,7 @@ void QuorumReplica::members(Instant now, Members members, Out& out) {
     leader.use(now, pipeline_, effects);
     leader.prefer_snapshot(members_->by_snapshot);
     leader.feed(now, members_->fed, effects);
+    if (before_timeline()) effects.emplace_back(MetPromise{model::first_epoch(members_->timeline)});
   });
   reform_if_due(now, out);
   transfer_if_due(now, out);
@@ -668,7 +670,7 @@ base::Error QuorumReplica::not_leader() const {
 }
 
 base::Status QuorumReplica::may_write() const {
-  if (!leader_ || leader_->stopped()) return base::fail(not_leader());
+  if (!leader_ || leader_->stopped() || before_timeline()) return base::fail(not_leader());
   return base::ok();
 }
 

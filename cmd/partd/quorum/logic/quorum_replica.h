@@ -15,6 +15,7 @@
 //   call.
 //   * No message below the floor of the election changes anything; it is answered with the floor.
 //   * A read is allowed only while the lease holds and the epoch start is committed.
+//   * A leader whose epoch is before the table's timeline takes no writes, and renews its epoch.
 //   * A replica with a hole in its log votes, and takes no other part before the missing blocks have come from another
 //     one, or a snapshot has taken the log's place. One that was not whole is so again only when it has, by the word of
 //     a leader of its own new promise or a later one, all that was committed before that epoch: whatever it confirmed
@@ -179,7 +180,8 @@ class QuorumReplica {
   void members(base::Instant now, quorum::Members members, Out& out);
 
   // It leads, and its epoch start is committed.
-  bool serving() const { return leader_ && !leader_->stopped() && leader_->serving(); }
+  bool serving() const { return leader_ && !leader_->stopped() && leader_->serving() && !before_timeline(); }
+  bool starts_closed() const { return members_ && members_->starts_closed; }
   // When its leader last said how far the log is committed; of a leader with a lease: now.
   base::Instant word_at(base::Instant now) const { return may_read(now) ? now : word_at_; }
   // How far this copy shows its log, whose store shows it that far: behind a cut there are only starts of epochs, and
@@ -219,6 +221,7 @@ class QuorumReplica {
   // What is for the one who leads now, at that epoch if one is named: an answer may be a former one's.
   template <class Act>
   void at_leader(base::Instant now, Out& out, Act act, std::optional<model::Epoch> epoch = std::nullopt);
+  bool before_timeline() const { return members_ && model::is_before(leader_->epoch(), members_->timeline); }
   quorum::Leader* leading() { return leader_ && !leader_->stopped() ? leader_.get() : nullptr; }
 
   model::PartitionId partition_;

@@ -229,6 +229,8 @@ void QuorumTables::tell(Copy& c, const model::Metadata& map, const model::Partit
     if (voter.server == p.preferred_leader) m.preferred_leader = voter.assignment;
   // Of the map that last changed the partition: what changed elsewhere is no news here.
   m.txnseq = p.min_txnseq;
+  m.timeline = model::timeline_of(map);
+  m.starts_closed = model::starts_closed(map);
   if (c.members == m) return;
   c.members = m;
   out.emplace_back(Tell{c.held.partition, std::move(m)});

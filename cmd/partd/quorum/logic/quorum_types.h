@@ -17,6 +17,7 @@
 #include "lib/model/block.h"
 #include "lib/model/messages/pipe.h"
 #include "lib/model/messages/quorum_snapshot.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::proto::quorum {
 
@@ -61,6 +62,8 @@ struct Members {
   Pipeline pipeline = Pipeline::chain;
   model::AssignmentId preferred_leader{};  // one of `voters`, or none
   model::AssignmentId by_snapshot{};       // a new replica that should start from a snapshot, not from the log
+  model::Timeline timeline{};
+  bool starts_closed = false;
   bool operator==(const Members&) const = default;
 };
 
