@@ -83,6 +83,8 @@ void Process::run(const Fn& fn) {
   running_process = outer;
 }
 
+Process* Process::running() { return running_process; }
+
 void Process::observe_log(std::string_view event, LogFields fields) {
   Process* process = running_process;
   if (process == nullptr || !process->alive_) return;

@@ -73,6 +73,7 @@ class Process final : public base::Clock {
   using LogFields = std::initializer_list<base::Field>;
   // Called for each base::log() event of this process.
   void on_log(std::function<void(std::string_view event, LogFields)> fn) { on_log_ = std::move(fn); }
+  static Process* running();  // whose code runs now, or null
   // The base::LogObserver: passes an event to the running process and to the trace.
   static void observe_log(std::string_view event, LogFields fields);
 

@@ -32,6 +32,9 @@ class ToolHost {
   virtual std::unique_ptr<coord::Session> open_coordination(const std::string& url) = 0;
 };
 
+// The context of the loops that this thread creates from now on.
+LoopContext& new_loop_context();
+
 // Set it before the loop is used. Destroy the loop only after the process has died or the run has ended.
 inline LoopContext& context_of(io::Loop& loop) { return *reinterpret_cast<LoopContext*>(loop.raw()); }
 

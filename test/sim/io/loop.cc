@@ -1,5 +1,6 @@
 // io::Loop and io::Timer in simulated time.
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -9,10 +10,15 @@
 #include "lib/io/tls.h"
 #include "test/sim/io/context.h"
 
+cantle::sim::LoopContext& cantle::sim::new_loop_context() {
+  thread_local LoopContext context;
+  return context;
+}
+
 namespace cantle::io {
 
 struct Loop::Impl {
-  sim::LoopContext context;
+  sim::LoopContext context = sim::new_loop_context();
   std::vector<sim::Fn> deferred;
   std::vector<Flushable*> unflushed;
   bool ending_turn = false;
@@ -100,8 +106,12 @@ bool Loop::run_until(const std::function<bool()>& done, base::Instant deadline) 
   return impl_->context.tool->run_until(done, deadline);
 }
 
-// The libraries refer to these on behalf of command-line tools.
-Signal::Signal(Loop&, int, std::function<void()>) : state_(nullptr) { CHECK(state_ != nullptr); }
+// Only daemon::Supervisor calls these, and it is linked but not simulated.
+void Loop::run() { std::abort(); }
+void Loop::stop() { std::abort(); }
+
+// No signal ever arrives.
+Signal::Signal(Loop&, int, std::function<void()>) : state_(nullptr) {}
 Signal::~Signal() = default;
 
 }  // namespace cantle::io
