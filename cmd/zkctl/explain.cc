@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "cmd/zkctl/explain_fields.h"
+#include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
@@ -231,8 +232,9 @@ base::Result<int> tell_partition(Tool& tool, const Found& found, const std::stri
   story.say("Partition " + to_string(now->id) + " is region " + to_string(now->region) + " of table " +
             found.map->name + " and holds " + model::key_mapping(*found.map).describe(now->interval) + ".");
   const auto partds = ask_partds(tool, nodes, timeout);
-  const auto reach = reach_of(tool, *world.map, *now, nodes, partds);
-  add_partition_fields(tool, story.fields(), *world.map, *now, nodes, partds);
+  const bool fenced = is_fenced(ask_fences(tool, nodes, partds, timeout), *world.map);
+  const auto reach = with_fence(reach_of(tool, *world.map, *now, nodes, partds), fenced);
+  add_partition_fields(tool, story.fields(), *world.map, *now, nodes, partds, fenced);
   story.say(in_words(reach));
   story.say(what_state_allows(now->state) + " Requests routed with a map older than txnseq " +
             to_string(now->min_txnseq) + " are rejected.");
@@ -402,15 +404,16 @@ base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration 
 base::Status tell_reach(Tool& tool, Story& story, const model::Metadata& map, base::Duration timeout) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   const auto partds = ask_partds(tool, nodes, timeout);
+  const bool fenced = is_fenced(ask_fences(tool, nodes, partds, timeout), map);
   size_t whole = 0, none = 0;
   std::vector<std::string> lines;
   auto& json = story.fields().key("partitions").array();
   for (const auto& p : map.partitions) {
     if (tool.format() == daemon::Format::json) {
-      add_partition_fields(tool, json.object(), map, p, nodes, partds);
+      add_partition_fields(tool, json.object(), map, p, nodes, partds, fenced);
       json.end();
     }
-    const auto reach = reach_of(tool, map, p, nodes, partds);
+    const auto reach = with_fence(reach_of(tool, map, p, nodes, partds), fenced);
     whole += reach.reads == model::Level::all && reach.writes == model::Level::all;
     none += reach.none();
     if (!reach.why.empty())

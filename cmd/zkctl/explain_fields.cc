@@ -42,7 +42,7 @@ void add_replica_fields(daemon::Json& json, const model::StatusPartition& replic
 }  // namespace
 
 void add_partition_fields(Tool& tool, daemon::Json& json, const model::Metadata& map, const model::Partition& partition,
-                          const Nodes& nodes, const Partds& partds) {
+                          const Nodes& nodes, const Partds& partds, bool fenced) {
   const auto reach = reach_of(tool, map, partition, nodes, partds);
   const auto* leading = model::find_assignment(partition, reach.leader);
   const auto* leader = leading != nullptr ? reported_replica(partds, *leading) : nullptr;
@@ -50,7 +50,7 @@ void add_partition_fields(Tool& tool, daemon::Json& json, const model::Metadata&
   json.bytes("begin", partition.interval.begin).bytes("end", partition.interval.end);
   json.member("state", name_of(partition.state));
   json.member("readable", reach.reads >= model::Level::majority)
-      .member("writable", reach.writes >= model::Level::majority);
+      .member("writable", !fenced && reach.writes >= model::Level::majority);
   std::optional<uint64_t> epoch, max_lag;
   json.key("replicas").array();
   for (const auto& assignment : partition.assignments) {

@@ -8,7 +8,7 @@
 namespace cantle::zkctl {
 
 void add_partition_fields(Tool& tool, daemon::Json& json, const model::Metadata& map, const model::Partition& partition,
-                          const Nodes& nodes, const Partds& partds);
+                          const Nodes& nodes, const Partds& partds, bool fenced = false);
 void add_server_fields(daemon::Json& json, const model::StatusReply& status);
 void add_operation_fields(daemon::Json& json, const OpEntry& operation);
 

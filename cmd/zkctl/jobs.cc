@@ -53,7 +53,7 @@ void find_table_problem(Overview& o, TableSummary& table) {
     return o.problems.push_back(
         {"restore-incomplete", "", name, "table " + name + " is incomplete: its restore is running or was interrupted",
          "repeat the partc restore or zkctl table undrop command to finish it, or drop the table"});
-  if (table.fenced == 0) return;
+  if (!table.fenced) return;
   table.standby = std::ranges::any_of(o.jobs, [&](const auto& job) { return model::mirrors_into(job, name); });
   if (table.standby) return;
   o.problems.push_back(

@@ -24,7 +24,7 @@ struct TableSummary {
   std::set<model::ServerId> majority_needs;  // down, with a replica of a partition that has no majority
   std::set<model::ServerId> not_replaced;    // down, with a replica that no move is replacing
   std::set<model::ServerId> cut_off;         // with a replica
-  size_t fenced = 0;                         // partitions that refuse the writes of clients
+  bool fenced = false;                       // a partition refuses the writes of clients
   bool standby = false;                      // fenced, and a mirror job writes to it
 };
 

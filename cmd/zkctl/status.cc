@@ -1,6 +1,7 @@
 // status: the cluster at a glance, and what is wrong with it.
 #include <algorithm>
 
+#include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/page/status_page.h"
 #include "cmd/zkctl/poll.h"
@@ -106,11 +107,17 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   const auto denied = [](const auto& p) { return !p.second && p.second.error().code == base::Code::denied; };
   if (!o.partds.empty() && std::all_of(o.partds.begin(), o.partds.end(), denied))
     return base::fail(o.partds.begin()->second.error());
+  const auto fences = ask_fences(tool, o.nodes, o.partds, timeout);
+  // A missing list could hide a fence. A server that is not ready is reported anyway.
+  for (const auto& [id, list] : fences)
+    if (!list && list.error().code != base::Code::invalid && o.partds.at(id)->ready)
+      o.partds.at(id) = base::fail(list.error());
   o.tables = requests->tables;
   std::vector<MapPtr> maps;
   for (auto& t : o.tables) {
     if (!t.map) continue;
     look_at_partitions(tool, t, o.nodes, o.partds);
+    t.fenced = is_fenced(fences, *t.map);
     maps.push_back(t.map);
   }
   if (auto operations = operations_in(tool, maps)) o.operations = std::move(*operations);
@@ -250,7 +257,7 @@ const char* table_state(const TableSummary& t) {
   if (t.unavailable == n) return "unavailable";
   if (t.unavailable > 0) return "unavailable in part";
   if (t.short_of_majority > 0) return t.short_of_majority == n ? "no majority" : "no majority in part";
-  if (t.fenced > 0 && !t.standby) return t.fenced == n ? "fenced" : "fenced in part";
+  if (t.fenced && !t.standby) return "fenced";
   return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : t.standby ? "standby" : "healthy";
 }
 

@@ -32,6 +32,11 @@ constexpr Metric kCatalog[] = {
      "partd",
      "Unix time at which the job last lost changes; 0: never."},
     {"cantle_job_failing", gauge, {"name", "kind"}, "partd", "1 if the job's last report had an error."},
+    {"cantle_table_fenced",
+     gauge,
+     {"table", "mirrored"},
+     "partd",
+     "1 if this server refuses clients' writes to the table because of a fence."},
     // Requests
     {"cantle_request_duration_seconds",
      histogram,

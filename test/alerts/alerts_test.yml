@@ -424,3 +424,18 @@ tests:
             exp_annotations:
               summary: The archive job bad lost changes and had to copy a table again
               description: Keep the job running; partc archive --list shows the restorable periods.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_table_fenced{instance="p1",table="bad",mirrored="false"}', values: 1x90}
+      - {series: 'cantle_table_fenced{instance="p2",table="bad",mirrored="false"}', values: 0x90}
+      - {series: 'cantle_table_fenced{instance="p1",table="standby",mirrored="true"}', values: 1x90}
+      - {series: 'cantle_table_fenced{instance="p1",table="open",mirrored="false"}', values: 0x90}
+    alert_rule_test:
+      - alertname: CantleTableFenced
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {table: bad, severity: warning}
+            exp_annotations:
+              summary: Table bad refuses writes, and no mirror job keeps it current
+              description: This may be an old primary or an unfinished restore; zkctl status shows the fix.

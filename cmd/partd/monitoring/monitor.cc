@@ -1,5 +1,8 @@
 #include "cmd/partd/monitoring/monitor.h"
 
+#include <algorithm>
+
+#include "cmd/partd/marks/fenced_tables.h"
 #include "cmd/partd/service.h"
 #include "cmd/partd/serving.h"
 #include "lib/base/printable.h"
@@ -113,7 +116,12 @@ void Monitor::collect(metrics::Scrape& scrape) {
   scrape.add("cantle_journal_sync_duration_seconds", service_.executor().task_times(store::Lane::journal));
   scrape.add("cantle_index_write_duration_seconds", service_.executor().task_times(store::Lane::apply));
   if (service_.serving() == nullptr) return scrape.add("cantle_ready", false);
-  collect_status(scrape, service_.serving()->status(), service_.serving()->tables());
+  const auto status = service_.serving()->status();
+  collect_status(scrape, status, service_.serving()->tables());
+  const auto fenced = marks::fenced_tables(*service_.engine(), service_.serving()->tables()).tables;
+  for (const auto& table : status.tables)
+    scrape.add("cantle_table_fenced", std::ranges::count(fenced, table.uuid) > 0,
+               {table.name, jobs_->is_mirrored(table.name) ? "true" : "false"});
 }
 
 }  // namespace cantle::partd
