@@ -4,6 +4,7 @@
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/lock/run_locked.h"
 #include "cmd/partc/mirror/commands.h"
+#include "cmd/partc/reload.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/top/top.h"
 #include "cmd/partc/txn.h"
@@ -556,6 +557,12 @@ void add_bench_verb(Verbs& verbs, AllFlags& f) {
   bench->footer("example: partc bench put orders --connections 16 --in-flight 16 --duration 30s");
 }
 
+// Other commands end when their terminal hangs up.
+bool runs_unattended(const CLI::App& app, const AllFlags& f) {
+  if (app.got_subcommand("archive")) return !f.archive.list && !f.archive.verify;
+  return f.mirror.action == "run" || !f.backup.job.name.empty();
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -586,6 +593,7 @@ int main(int argc, char** argv) {
     };
     if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
       TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
+    const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
     return verbs.run();
   });
 }

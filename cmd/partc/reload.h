@@ -1,0 +1,22 @@
+// Makes SIGHUP reload the log level and the TLS files, as it does in the daemons.
+#pragma once
+
+#include <csignal>
+#include <memory>
+
+#include "cmd/partc/tool.h"
+#include "lib/base/log.h"
+#include "lib/io/signal.h"
+
+namespace cantle::partc {
+
+// The result must be destroyed before the body of daemon::run() returns.
+inline std::unique_ptr<io::Signal> reload_on_hangup(Tool& tool) {
+  return std::make_unique<io::Signal>(tool.loop(), SIGHUP, [&tool] {
+    if (const auto status = tool.flags().reload({}); !status)
+      return base::log(base::Level::error, "reload-refused", {{"error", status.error().text}});
+    base::log(base::Level::notice, "reloaded");
+  });
+}
+
+}  // namespace cantle::partc
