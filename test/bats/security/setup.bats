@@ -135,6 +135,9 @@ serves() {
   zkctl table create orders --replication quorum --replicas "$n" --timeout 2m
   partc put orders k v --timeout 2m
   zkctl roles status --timeout 1m
+  zkctl -c "site/hosts/$2/cantle.conf" jobs --expect backup:daily
+  partc -c "site/hosts/$2/cantle.conf" backup --all daily --job daily
+  zkctl jobs --json | jq -e '.state == "ok"'
   zkctl cert issue stranger --dir site/certs
   run -77 partc get orders k --tls-cert site/certs/stranger.pem --tls-key site/certs/stranger.key
 

@@ -2,6 +2,10 @@
 
 #include <sys/mman.h>
 
+#include <atomic>
+#include <cerrno>
+
+#include "lib/base/log.h"
 #include "lib/store/index/lmdb/lmdb_pages.h"
 
 namespace cantle::store {
@@ -37,7 +41,12 @@ const char* PageProbe::map_of(const char* value, size_t page_bytes) {
 
 bool PageProbe::resident(const char* address, size_t page_bytes) {
   unsigned char state = 0;
-  return ::mincore(page_start(address, page_bytes), page_bytes, &state) != 0 || (state & 1) != 0;
+  if (::mincore(page_start(address, page_bytes), page_bytes, &state) == 0) return (state & 1) != 0;
+  static std::atomic_flag warned;
+  if ((errno == EPERM || errno == ENOSYS) && !warned.test_and_set())
+    base::log(base::Level::warn, "mincore-unavailable",
+              {{"effect", "reads from disk delay all requests"}, {"fix", "allow mincore in the system call filter"}});
+  return true;
 }
 
 bool PageProbe::prefetch(const char* address, size_t page_bytes) {
