@@ -14,7 +14,9 @@ namespace {
 // The reserved change ID is this tag, a byte that is 1 if the table is closed, and the timeline.
 constexpr std::string_view kReservedTag = "history";
 // Leaves ranks for later timelines if a clock is far ahead.
-constexpr uint64_t kClockRankMax = UINT32_MAX - (uint64_t{1} << 24);
+constexpr uint64_t kClockRankMax = UINT32_MAX - (uint64_t{1} << 28);
+// Puts the versions of a timeline above those of 2^38 LSNs of its predecessor (shifted_lsn.h).
+constexpr uint64_t kRankStepMin = uint64_t{1} << 14;
 
 bool has_reserved_entry(const Metadata& map) { return !map.changes.empty() && is_reserved(map.changes.front()); }
 
@@ -38,7 +40,7 @@ Timeline parse_timeline(std::string_view text) {
 
 Timeline next_timeline(Timeline above, base::WallMs now, uint64_t random) {
   const uint64_t by_clock = std::clamp<uint64_t>(now / 1000, kTimelineRankMin, kClockRankMax);
-  const uint64_t rank = std::max(by_clock, uint64_t{timeline_rank(first_epoch(above))} + 1);
+  const uint64_t rank = std::max(by_clock, uint64_t{timeline_rank(first_epoch(above))} + kRankStepMin);
   // The upper half of the rank's epochs is left for elections.
   return {rank << kTimelineRankShift | random % (uint64_t{1} << (kTimelineRankShift - 1))};
 }

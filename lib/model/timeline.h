@@ -1,7 +1,7 @@
 // Timeline: one branch of a table's history. See cantle-recovery(7).
 //
 // A timeline is a 32-bit rank followed by 21 bits that start at a random value. The rank is the Unix time in seconds,
-// but at least one above its predecessor's. The number is also the lowest epoch in which a quorum partition accepts
+// but always well above its predecessor's. The number is also the lowest epoch in which a quorum partition accepts
 // writes, so every block and version has the rank of its timeline. Timeline 0 has the small epochs of a new table.
 //
 // A map stores its timeline in a reserved first entry of Metadata::changes. Older clients ignore that list, whereas

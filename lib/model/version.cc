@@ -3,7 +3,7 @@
 #include <cstring>
 
 #include "lib/base/bytes.h"
-#include "lib/model/timeline.h"
+#include "lib/model/shifted_lsn.h"
 
 namespace cantle::model {
 namespace {
@@ -43,20 +43,13 @@ base::Result<Version> Version::from_bytes(std::string_view raw) {
 
 Version quorum_version(Epoch epoch, Lsn lsn) {
   Version v;
-  if (const auto rank = timeline_rank(epoch); rank != 0) {
-    put(v.bytes.data() + 1, rank, 4);
-    put(v.bytes.data() + 5, lsn.value, 7);
-  } else {
-    put(v.bytes.data(), lsn.value, 8);
-  }
+  put(v.bytes.data(), shift_lsn(epoch, lsn).value, 8);
   put(v.bytes.data() + 12, epoch.value, 8);
   return v;
 }
 
 Epoch quorum_epoch(const Version& version) { return {get(version.bytes.data() + 12, 8)}; }
-Lsn quorum_lsn(const Version& version) {
-  return {timeline_rank(quorum_epoch(version)) != 0 ? get(version.bytes.data() + 5, 7) : get(version.bytes.data(), 8)};
-}
+Lsn quorum_lsn(const Version& version) { return unshift_lsn(quorum_epoch(version), {get(version.bytes.data(), 8)}); }
 
 std::string to_string(const Version& version) { return base::to_hex(version.view()); }
 

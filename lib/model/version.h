@@ -5,8 +5,7 @@
 //
 // In a quorum table it is the record's place in the log: u64 LSN, u32 zero, u64 epoch of its block. It grows along
 // the log, and on into the children of a split and the target of a merge, whose LSNs go on from there.
-// On a timeline other than 0 (timeline.h) it is u8 zero, u32 rank, u56 LSN, u64 epoch, so that it also grows when LSNs
-// start again. The zero keeps ms() in the past, because clients pass any version that they have seen to push tables.
+// The LSN is shifted (shifted_lsn.h), so that it also grows from one timeline to the next.
 #pragma once
 
 #include <array>

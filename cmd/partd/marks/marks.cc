@@ -6,6 +6,7 @@
 #include "lib/base/printable.h"
 #include "lib/model/access/policy.h"
 #include "lib/model/fence.h"
+#include "lib/model/shifted_lsn.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::marks {
@@ -18,6 +19,12 @@ constexpr uint32_t kStepGraceMs = 100;
 
 void answer(const rpc::Responder& responder, const base::Result<model::Mark>& mark) {
   mark ? responder.ok(wire::encode(*mark)) : responder.fail(mark.error());
+}
+
+base::Result<model::Mark> for_client(const model::MarkRequest& request, base::Result<model::Mark> mark) {
+  if (mark && !request.tables.front().timeline)
+    for (auto& range : mark->ranges) range.end.lsn = shift_lsn(range.end.epoch, range.end.lsn);
+  return mark;
 }
 
 base::Status check_request(const model::MarkRequest& request, const rpc::Caller& caller) {
@@ -35,6 +42,8 @@ base::Status check_request(const model::MarkRequest& request, const rpc::Caller&
       return base::fail(Code::invalid, "a fence applies to a whole table");
     if (table.keys.empty() || !names.insert(table.name).second)
       return base::fail(Code::invalid, "table " + base::excerpt(table.name) + " is named twice or has no keys");
+    if (table.timeline.has_value() != request.tables.front().timeline.has_value())
+      return base::fail(Code::invalid, "give a timeline for every table or for none");
   }
   return base::ok();
 }
@@ -90,11 +99,6 @@ base::Result<std::set<model::ServerId>> Marks::servers_of(const model::MarkReque
       return base::fail(Code::unavailable, "table " + base::excerpt(table.name) + " was dropped, or is not known yet");
     if (map->replication != model::Replication::quorum)
       return base::fail(Code::invalid, "marks are for quorum tables, and " + table.name + " is a push table");
-    // Such a client would misread the LSNs in the table's versions when it cuts a change feed at the mark.
-    if (!table.timeline && !request.snapshots && timeline_of(*map) != model::Timeline{})
-      return base::fail(Code::condition_failed,
-                        "table " + table.name +
-                            " has started a new timeline, which this client does not support; upgrade the client");
     for (const auto& partition : map->partitions)
       for (const auto& replica : partition.assignments) servers.insert(replica.server);
   }
@@ -108,7 +112,7 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
     const auto done = lifetime_.guard([this, taking, each](base::Result<model::Mark> reply) {
       if (taking->taker.result()) return;
       send(taking, taking->taker.on_reply(each, std::move(reply)));
-      if (const auto& result = taking->taker.result()) answer(taking->responder, *result);
+      if (const auto& result = taking->taker.result()) answer(taking->responder, for_client(taking->request, *result));
     });
     if (each.to == peers_.self())
       loop_.defer(lifetime_.guard([this, request, done] { holder_.step(request, done); }));

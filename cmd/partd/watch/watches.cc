@@ -2,6 +2,7 @@
 
 #include "cmd/partd/watch/range_reader.h"
 #include "lib/base/lifetime.h"
+#include "lib/model/shifted_lsn.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -36,6 +37,14 @@ model::Timeline requested_timeline(const model::WatchRequest& request, model::Ti
   return request.timeline.value_or(std::ranges::any_of(request.positions, earlier) ? model::Timeline{} : current);
 }
 
+void shift_lsns(model::WatchResult& result) {
+  auto& position = result.position;
+  if (position.source || !position.lsn) return;
+  position.lsn = shift_lsn(position.epoch, *position.lsn);
+  for (auto& change : result.changes)
+    if (change.lsn.value != 0) change.lsn = shift_lsn(quorum_epoch(change.version), change.lsn);
+}
+
 }  // namespace
 
 struct Watches::Impl : Parts {
@@ -46,6 +55,7 @@ struct Watches::Impl : Parts {
     watch::Page page;
     size_t next = 0;  // result to advance
     bool may_wait = false;
+    bool shifted = false;  // the client expects shifted LSNs
     base::Instant deadline{};
     std::optional<base::Instant> first_read;
     std::vector<watch::Feed*> feeds;  // while it waits: one per result
@@ -133,6 +143,9 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
   poll.deadline = loop.now() + std::chrono::milliseconds(std::min(request.wait_ms, model::kWatchWaitMaxMs));
   poll.page.map = std::move(map);
   poll.page.timeline = timeline;
+  poll.shifted = !request.timeline;
+  for (auto& position : request.positions)
+    if (position.lsn) position.lsn = unshift_lsn(position.epoch, *position.lsn);
   poll.page.prefix = std::move(request.prefix);
   poll.page.reply.results.reserve(request.positions.size());
   for (auto& position : request.positions) poll.page.reply.results.emplace_back().position = std::move(position);
@@ -214,6 +227,7 @@ void Watches::Impl::wake(uint64_t number) {
 void Watches::Impl::answer(Poll& poll) {
   for (auto& result : poll.page.reply.results) {
     event_count += result.changes.size();
+    if (poll.shifted) shift_lsns(result);
     if (auto& source = result.position.source; source && rollbacks.is_own(*source))
       rollbacks.stamp(*source, !result.changes.empty());
   }

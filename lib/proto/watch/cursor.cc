@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
+#include "lib/model/shifted_lsn.h"
 
 namespace cantle::proto::watch {
 namespace {
@@ -136,6 +137,9 @@ base::Result<Cursor> parse_cursor(std::string_view text) {
   reader.get(cursor);
   if (reader.format > kFormatWithoutTimeline) reader.get(cursor.timeline);
   if (reader.bad || !reader.rest.empty() || !well_formed(cursor)) return invalid();
+  for (auto& position : cursor.positions)
+    if (position.lsn && reader.format <= kFormatWithoutTimeline)
+      position.lsn = unshift_lsn(position.epoch, *position.lsn);
   return cursor;
 }
 
