@@ -544,6 +544,11 @@ void Conn::Core::release() {
 }
 
 std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHandler& handler) {
+  return connect(loop, address, handler, loop.tls());
+}
+
+std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHandler& handler,
+                                    const std::shared_ptr<Tls>& tls) {
   const auto core = std::make_shared<Core>(loop, address.kind);
   core->self = core;
   core->init();
@@ -552,8 +557,8 @@ std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHand
   core->peer = to_string(address);
   core->connecting = true;
   core->host = address.host;
-  core->tls_policy = loop.tls();
-  core->negotiating = address.kind == Address::Kind::tcp && loop.tls() && loop.tls()->mode() != Tls::Mode::allow;
+  core->tls_policy = tls;
+  core->negotiating = address.kind == Address::Kind::tcp && tls && tls->mode() != Tls::Mode::allow;
   core->connect_request.data = core.get();
   const auto done = [](uv_connect_t* r, int status) {
     auto& self = *static_cast<Core*>(r->data);

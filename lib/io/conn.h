@@ -60,6 +60,8 @@ class Conn {
  public:
   // Never fails at once: on_connected or on_closed follows from the loop.
   static std::unique_ptr<Conn> connect(Loop& loop, const Address& address, ConnHandler& handler);
+  static std::unique_ptr<Conn> connect(Loop& loop, const Address& address, ConnHandler& handler,
+                                       const std::shared_ptr<Tls>& tls);  // in place of the loop's settings
   // Takes over an accepted socket. Reading starts with start().
   Conn(Loop& loop, Address::Kind kind, int fd);
   Conn(Loop& loop, Address::Kind kind, int fd, std::shared_ptr<Tls> tls);  // in place of the loop's settings

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <system_error>
@@ -76,6 +77,7 @@ struct Loop::Impl {
   char read_buffer[kReadBuffer];
   std::vector<char> decrypt_buffer;
   std::optional<std::shared_ptr<Tls>> tls;
+  std::map<std::string, std::shared_ptr<Tls>, std::less<>> cluster_tls;
 
   std::optional<Timer> heartbeat;
   base::Duration gap_threshold{0}, longest_gap{0};
@@ -281,6 +283,15 @@ char* Loop::read_buffer() { return impl_->read_buffer; }
 void Loop::set_tls(std::shared_ptr<Tls> tls) { impl_->tls = std::move(tls); }
 // The default is read late, because some programs create their loop before they parse their flags.
 const std::shared_ptr<Tls>& Loop::tls() const { return impl_->tls ? *impl_->tls : default_tls(); }
+
+void Loop::set_tls_for(std::string_view cluster, std::shared_ptr<Tls> settings) {
+  impl_->cluster_tls[std::string(cluster)] = std::move(settings);
+}
+
+const std::shared_ptr<Tls>& Loop::tls_for(std::string_view cluster) const {
+  const auto found = impl_->cluster_tls.find(cluster);
+  return found != impl_->cluster_tls.end() ? found->second : tls();
+}
 
 char* Loop::decrypt_buffer() {
   impl_->decrypt_buffer.resize(kDecryptBuffer);

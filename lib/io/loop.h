@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string_view>
 
 #include "lib/base/random.h"
 #include "lib/base/time.h"
@@ -80,6 +81,9 @@ class Loop final : public base::Clock {
   // For the TCP connections made or accepted from now on; null: plaintext. Until set, default_tls().
   void set_tls(std::shared_ptr<Tls> tls);
   const std::shared_ptr<Tls>& tls() const;
+  // For a program that talks to clusters with different CAs. `cluster` is a UUID's bytes; the default is tls().
+  void set_tls_for(std::string_view cluster, std::shared_ptr<Tls> settings);
+  const std::shared_ptr<Tls>& tls_for(std::string_view cluster) const;
 
   // For Conn: asks for one flush() before the loop waits; forget() before the object dies.
   void flush_soon(Flushable& what);

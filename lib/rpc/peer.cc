@@ -195,13 +195,13 @@ void Peer::Core::begin(bool over_tcp) {
   stream = 0;
   connect_timer.start(options.connect_timeout);
   const io::Address tcp{.kind = io::Address::Kind::tcp, .host = address.host, .port = address.port, .path = {}};
-  conn = io::Conn::connect(loop, over_tcp ? tcp : address, *this);
+  conn = io::Conn::connect(loop, over_tcp ? tcp : address, *this, loop.tls_for(options.identity.cluster.view()));
 }
 
 // A Unix socket carries no certificate. ServerEntry::address() adds the server's TCP address for callers that need one.
 bool Peer::Core::could_use_certificate() const {
   if (address.kind != io::Address::Kind::local || address.host.empty() || conn->credentials().tls) return false;
-  const auto& tls = loop.tls();
+  const auto& tls = loop.tls_for(options.identity.cluster.view());
   return options.identity.token.empty() && !options.identity.token_only && tls && tls->has_certificate() &&
          tls->mode() != io::Tls::Mode::allow;
 }
