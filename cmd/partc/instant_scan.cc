@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/partc/catalog.h"
 #include "lib/client/marker.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/io/loop.h"
@@ -23,6 +24,9 @@ base::Result<std::unique_ptr<InstantScan>> InstantScan::open(client::Client& cli
   auto mark = client::Marker(client).take(wanted, timeout);
   if (!mark && model::is_unknown_method(mark.error())) return nullptr;
   TRY(mark);
+  if (marked_state(*mark, map->table).any_closed)
+    warn("warning: table " + map->name +
+         " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");
   return std::make_unique<InstantScan>(client, std::move(map), std::move(*mark), timeout);
 }
 

@@ -451,6 +451,15 @@ void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
   sub->footer("example: partc archive /backup/cantle --keep 14d --job archive");
 }
 
+void add_first_primary(CLI::App* sub, mirror::MirrorFlags& f) {
+  auto* from = sub->add_option("--from", f.from, "Coordination URL of the first primary, at the first start or if it changes");
+  sub->add_option("--from-cluster", f.from_cluster, "Its name (default: as --cluster)")->needs(from);
+  sub->add_option("--from-token-file", f.from_token_file, "Its token (default: as --token-file)")->needs(from);
+  auto* ca = sub->add_option("--from-tls-ca", f.from_tls_ca, "Its CA certificates (default: the --tls-* flags)")->needs(from);
+  auto* cert = sub->add_option("--from-tls-cert", f.from_tls_cert, "The certificate to present to it")->needs(ca);
+  cert->needs(sub->add_option("--from-tls-key", f.from_tls_key, "The private key of --from-tls-cert")->needs(cert));
+}
+
 void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
   auto* all = verbs.add("mirror", "Keep quorum tables current in a standby cluster", f, mirror::run_mirror);
   all->require_subcommand(1);
@@ -461,25 +470,27 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
     sub->footer("example: partc mirror " + name + " " + arguments);
     if (name != "open") sub->add_option("dir", f.directory, "The mirror's directory, at the standby site")->required();
     if (name != "status") add_timeout(sub, f, "30s");
+    if (name != "status" && name != "open") add_first_primary(sub, f);
     return sub;
   };
   const char* directory = "/var/lib/cantle/mirror";
   auto* run = add("run", "Copy the primary's tables to this cluster and follow their changes",
                   "/var/lib/cantle/mirror --from zk://east1:2181");
   run->add_option("table", f.tables, "Tables (default: all quorum tables, including later ones)");
-  auto* from = run->add_option("--from", f.from, "Coordination URL of the primary; needed at the first start");
-  run->add_option("--from-cluster", f.from_cluster, "The primary's name (default: as --cluster)")->needs(from);
-  run->add_option("--from-token-file", f.from_token_file, "The primary's token (default: as --token-file)")->needs(from);
   run->add_option("--interval", f.interval, "Time between instants")->capture_default_str();
   run->add_option("--replicas", f.replicas, "Replica count of new tables (default: as in the primary, if possible)")
       ->check(CLI::Range(1, 9));
   run->add_flag("--once", f.once, "Catch up, apply one instant and exit");
   add_job(run, f.job, "1m");
-  add("status", "Show the roles of the clusters and the lag", directory);
+  add("status", "Show the roles of the clusters, the lag and the promotable tables", directory);
   add("switchover", "Exchange primary and standby without losing a write", directory);
   add("failover", "Promote the standby without the primary, and report the loss", directory);
   add("failback", "After a failover, update the old primary and switch back to it", directory)
       ->add_flag("--no-switch", f.no_switch, "Leave the old primary as the standby");
+  auto* resync = add("resync", "Overwrite the standby's copies of stopped tables with the primary's",
+                     "/var/lib/cantle/mirror orders --accept-loss");
+  resync->add_option("table", f.tables, "Tables")->required();
+  resync->add_flag("--accept-loss", f.accept_loss, "Confirm that records which only the standby has will be deleted");
   auto* open = add("open", "Let clients write to standby tables as they are", "orders --accept-loss");
   open->add_option("table", f.tables, "Tables")->required();
   open->add_flag("--accept-loss", f.accept_loss, "Confirm that the tables may be incomplete or inconsistent");

@@ -46,6 +46,7 @@ Tool::~Tool() = default;
 io::Loop& Tool::loop() { return parts_->loop; }
 coord::SyncSession& Tool::coordination() { return *parts_->coord; }
 client::MdClient& Tool::metadata() { return *parts_->md; }
+const model::ClusterUuid& Tool::cluster_uuid() const { return parts_->identity.cluster; }
 
 base::Status Tool::use_endpoints(const std::vector<std::string>& endpoints, const std::string& cluster) {
   TRY_ASSIGN(parts_->addresses, client::parse_endpoints(endpoints));

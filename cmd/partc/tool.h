@@ -63,6 +63,7 @@ class Tool {
   // Available once require_coordination() has succeeded or, without endpoints, client().
   coord::SyncSession& coordination();
   client::MdClient& metadata();
+  const model::ClusterUuid& cluster_uuid() const;
 
  private:
   struct Parts;

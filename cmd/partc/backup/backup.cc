@@ -76,27 +76,23 @@ uint64_t newest_instant(const std::string& path) {
 // Scans the tables, and brings the quorum tables to one instant. The result lists only those.
 base::Result<Cut> read_tables(partc::Tool& tool, const std::vector<client::MapPtr>& maps, TableBackups& backups,
                               Capture& capture, uint64_t previous_ms, base::Duration timeout) {
-  base::Status marked = base::ok();
+  std::vector<std::string> names;
+  for (const auto& map : maps) names.push_back(map->name);
+  std::set<std::string> scanned;
+  const auto scan = [&](const client::MapPtr& map) {
+    scanned.insert(map->name);
+    return backups.at(map->name)->scan(tool);
+  };
+  auto marked = capture.read_all(tool, names, timeout, scan);
   // Marks need new servers, and watches an upgraded cluster.
-  const auto too_old = [&] { return !marked && marked.error().code == base::Code::invalid; };
-  for (const auto& map : maps) {
-    if (map->replication == model::Replication::quorum && !too_old())
-      marked = capture.follow(map, timeout).map([](bool) { return base::Nothing{}; });
-    if (!too_old()) TRY(marked);
-    TRY(backups.at(map->name)->scan(tool));
-    capture.include(map->name, {});
-  }
-  Cut cut{{.time_ms = tool.loop().wall_ms()}, {}, tool.loop().refresh_now()};
-  if (marked)
-    marked = client::retry_transient(tool.loop(), timeout, [&]() -> base::Status {
-      TRY_ASSIGN(cut, capture.cut(0));
-      return base::ok();
-    });
-  if (too_old())
+  if (!marked && marked.error().code == base::Code::invalid) {
+    for (const auto& map : maps)
+      if (!scanned.contains(map->name)) TRY(scan(map));
     tool.report(base::Code::invalid,
                 "warning: each partition was read at its own instant; upgrade all servers, then run zkctl upgrade");
-  else
-    TRY(marked);
+    marked = Cut{{.time_ms = tool.loop().wall_ms()}, {}, tool.loop().refresh_now()};
+  }
+  TRY_ASSIGN(auto cut, std::move(marked));
   cut.segment.time_ms = time_after(previous_ms, cut.segment.time_ms);
   for (size_t i = 0; i < cut.changes.size(); i++)
     TRY(backups.at(cut.segment.tables[i].name)->roll_forward(cut.changes[i], cut.segment.time_ms));

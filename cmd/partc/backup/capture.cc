@@ -1,34 +1,116 @@
 #include "cmd/partc/backup/capture.h"
 
 #include <algorithm>
+#include <set>
 
+#include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/logic/positions.h"
+#include "lib/client/rebalancer.h"
 #include "lib/io/loop.h"
-#include "lib/model/fence.h"
 #include "lib/model/restore_marker.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 
 // Short, because a scan that is in progress loses its snapshot if it is left idle.
 constexpr base::Duration kCutWait = std::chrono::seconds(2);
 constexpr base::Duration kTurnEvery = std::chrono::milliseconds(10);
+constexpr int kMarksPerCut = 3;
+
+static bool ends_feed(const base::Error& error) {
+  return error.code == base::Code::feed_lost || error.code == base::Code::no_such_table;
+}
+
+base::Result<Cut> Capture::read_all(partc::Tool& tool, std::vector<std::string> tables, base::Duration timeout,
+                                    const ReadTable& read) {
+  select(tool, std::move(tables));
+  TRY(client::retry_transient(tool.loop(), timeout, [this] { return refresh(); }));
+  const auto copy = [&](const client::MapPtr& map) -> base::Status {
+    const bool quorum = map->replication == model::Replication::quorum;
+    if (quorum) TRY(follow(map, timeout));
+    TRY(read(map));
+    quorum ? include(map->name, {}) : omit(map->table, omission::kPush);
+    return base::ok();
+  };
+  std::set<model::TableUuid> lost_before;
+  std::optional<Cut> result;
+  for (int round = 0; round < kCopyRoundsMax && !result; round++) {
+    for (const auto& name : missing()) TRY(with_table(name, copy));
+    TRY(client::retry_transient(tool.loop(), timeout, [&]() -> base::Status {
+      for (const auto& [table, error] : remove_lost())
+        if (!lost_before.insert(table).second) return base::fail(error);
+      if (!missing().empty()) return base::ok();
+      TRY_ASSIGN(result, cut(0));
+      return base::ok();
+    }));
+  }
+  if (!result) return base::fail(base::Code::unavailable, "tables are created faster than they can be read; retry");
+  std::erase_if(result->segment.omitted, [](const auto& table) { return table.second == omission::kPush; });
+  return std::move(*result);
+}
+
+void Capture::select(partc::Tool& tool, std::vector<std::string> tables) {
+  tool_ = &tool;
+  selected_ = std::move(tables);
+}
+
+base::Status Capture::refresh() {
+  TRY_ASSIGN(auto all, partc::read_catalog(*tool_, kCutWait));
+  listed_.clear();
+  unselected_.clear();
+  std::set<model::TableUuid> usable;
+  for (auto& [name, config] : all) {
+    if (!selected_.empty() && std::ranges::find(selected_, name) == selected_.end()) {
+      unselected_.push_back(name);
+      continue;
+    }
+    if (!config.options.contains(model::kRestoringOption)) usable.insert(config.table_uuid);
+    listed_.emplace(name, std::move(config));
+  }
+  std::erase_if(omitted_, [&](const auto& table) { return !usable.contains(table.first); });
+  if (std::erase_if(tables_, [&](const auto& table) { return !usable.contains(table.second.feed->map()->table); }) != 0)
+    cancel_cut();
+  return base::ok();
+}
+
+std::vector<std::string> Capture::missing() const {
+  std::vector<std::string> names;
+  for (const auto& [name, config] : listed_)
+    if (included(name) == nullptr && !omits(config.table_uuid) && !config.options.contains(model::kRestoringOption))
+      names.push_back(name);
+  return names;
+}
+
+base::Status Capture::with_table(const std::string& name, const ReadTable& use) {
+  const auto current = [&] {
+    const auto found = listed_.find(name);
+    const bool usable = found != listed_.end() && !found->second.options.contains(model::kRestoringOption);
+    return usable ? found->second.table_uuid : model::TableUuid{};
+  };
+  const auto uuid = current();
+  if (uuid.none()) return base::ok();
+  client_.loop().refresh_now();
+  const auto map = client::Rebalancer(tool_->coordination(), tool_->metadata()).map(name);
+  if (map && (*map)->table != uuid) return refresh();
+  auto status = map.and_then(use);
+  return !status && refresh() && current() != uuid ? base::ok() : status;
+}
 
 Capture::Table& Capture::add(const client::MapPtr& map, const std::string& cursor) {
   auto feed = std::make_unique<Feed>(client_, map, cursor, directory_, [this] { limit_memory(); });
   return tables_.insert_or_assign(map->name, Table{std::move(feed)}).first->second;
 }
 
-base::Result<bool> Capture::follow(const client::MapPtr& map, base::Duration timeout) {
+base::Status Capture::follow(const client::MapPtr& map, base::Duration timeout) {
   if (map->replication == model::Replication::push) {
     const auto* added = &add(map, "");
-    TRY(client::retry_transient(client_.loop(), timeout, [&] {
+    return client::retry_transient(client_.loop(), timeout, [&] {
       return wait([&](const Table& table) { return &table != added || table.feed->caught_up(); });
-    }));
-    return false;
+    });
   }
-  TRY_ASSIGN(const auto mark, marker_.take(client::mark_request({map}), timeout));
+  TRY_ASSIGN(const auto mark, partc::mark_table(*tool_, client_, map, timeout));
   add(map, proto::watch::format_cursor(proto::marks::cursor_at(mark, map->table)));
-  return std::any_of(mark.ranges.begin(), mark.ranges.end(), [](const auto& r) { return model::is_closed(r.fence); });
+  return base::ok();
 }
 
 void Capture::resume(const client::MapPtr& map, SegmentTable entry) {
@@ -45,24 +127,21 @@ void Capture::include(const std::string& name, SegmentTable entry) {
   entry.name = name;
   entry.uuid = table.feed->map()->table;
   entry.continues = table.entry && table.entry->continues;
+  omitted_.erase(entry.uuid);
   table.entry = std::move(entry);
 }
 
-void Capture::set_options(const model::Metadata& map) {
-  const auto found = tables_.find(map.name);
-  if (found == tables_.end() || !found->second.entry) return;
-  (found->second.entry->options = map.options).erase(model::kRestoringOption);
+void Capture::remove(const std::string& name) {
+  if (const auto node = tables_.extract(name); node && node.mapped().cutting) cancel_cut();
 }
 
-void Capture::remove(const std::string& name) { tables_.erase(name); }
-
-std::map<std::string, base::Error> Capture::remove_lost() {
-  std::map<std::string, base::Error> lost;
+std::map<model::TableUuid, base::Error> Capture::remove_lost() {
+  std::map<model::TableUuid, base::Error> lost;
   for (const auto& [name, table] : tables_)
-    if (const auto& s = table.feed->status();
-        !s && (s.error().code == base::Code::feed_lost || s.error().code == base::Code::no_such_table))
-      lost.emplace(name, s.error());
-  for (const auto& [name, error] : lost) remove(name);
+    if (const auto& status = table.feed->status(); !status && ends_feed(status.error()))
+      lost.emplace(table.feed->map()->table, status.error());
+  std::erase_if(tables_, [&](const auto& table) { return lost.contains(table.second.feed->map()->table); });
+  if (!lost.empty()) cancel_cut();
   return lost;
 }
 
@@ -79,10 +158,14 @@ std::vector<client::MapPtr> Capture::included_maps() const {
 }
 
 base::Result<Cut> Capture::cut(uint64_t number) {
-  if (!pending_ms_) TRY(begin_cut());
-  TRY(wait([](const Table& table) { return !table.cutting || table.feed->complete(); }));
-  Cut cut{{.number = number, .id = client_.loop().random().u64(), .time_ms = *pending_ms_}, {}, taken_};
-  pending_ms_.reset();
+  auto status = try_cut();
+  // A dropped table fails a mark.
+  if (const auto followed = tables_.size(); !status && refresh() && tables_.size() != followed) status = try_cut();
+  if (!status && ends_feed(status.error())) return base::fail(base::Code::unavailable, status.error().text);
+  TRY(status);
+  Cut cut{*std::exchange(pending_, std::nullopt), {}, taken_};
+  cut.segment.number = number;
+  cut.segment.id = client_.loop().random().u64();
   for (auto& [name, table] : tables_) {
     if (!table.cutting) continue;
     auto& entry = cut.segment.tables.emplace_back(*std::exchange(table.cutting, std::nullopt));
@@ -95,25 +178,69 @@ base::Result<Cut> Capture::cut(uint64_t number) {
   return cut;
 }
 
+void Capture::cancel_cut() {
+  pending_.reset();
+  for (auto& [name, table] : tables_)
+    if (std::exchange(table.cutting, std::nullopt)) table.feed->cancel_end();
+}
+
+base::Status Capture::try_cut() {
+  if (!pending_) TRY(begin_cut());
+  return wait([](const Table& table) { return !table.cutting || table.feed->complete(); });
+}
+
+base::Status Capture::require_all() const {
+  const auto names = missing();
+  return names.empty() ? base::ok() : base::fail(base::Code::unavailable, "table " + names[0] + " is not copied yet");
+}
+
+// The list of tables is read after the mark, so it has every table that a write before the mark can have touched.
+// Options that are equal before and after the mark are those of its instant.
+base::Result<model::Mark> Capture::take_mark() {
+  for (int attempts = kMarksPerCut; attempts > 0; attempts--) {
+    auto ordered = included_maps();
+    std::erase_if(ordered, [](const auto& map) { return map->replication != model::Replication::quorum; });
+    const auto before = listed_;
+    TRY_ASSIGN(auto mark, marker_.attempt(client::mark_request(ordered)));
+    taken_ = client_.loop().refresh_now();
+    TRY(refresh());
+    TRY(require_all());
+    const auto unchanged = [&](const auto& map) {
+      return included(map->name) != nullptr && listed_.at(map->name).options == before.at(map->name).options;
+    };
+    if (std::ranges::all_of(ordered, unchanged)) return mark;
+  }
+  return base::fail(base::Code::unavailable, "tables are being dropped or altered");
+}
+
 base::Status Capture::begin_cut() {
+  TRY(require_all());
   const auto unordered = [](const Table& table) { return table.entry && !table.feed->ordered(); };
   for (auto& [name, table] : tables_)
     if (unordered(table) && table.feed->caught_up()) table.feed->catch_up();
   TRY(wait([&](const Table& table) { return !unordered(table) || table.feed->caught_up(); }));
 
-  auto ordered = included_maps();
-  std::erase_if(ordered, [](const auto& map) { return map->replication != model::Replication::quorum; });
   for (auto& [name, table] : tables_) table.feed->pause(true);
-  const auto mark = marker_.attempt(client::mark_request(ordered));
+  const auto mark = take_mark();
   for (auto& [name, table] : tables_) {
-    if (mark) table.cutting = table.entry;
-    if (mark && table.entry)
-      unordered(table) ? table.feed->end_now() : table.feed->end_at(proto::marks::cursor_at(*mark, table.entry->uuid));
+    if (mark && table.entry) {
+      auto& entry = *table.entry;
+      const auto marked = partc::marked_state(*mark, entry.uuid);
+      entry.options = listed_.at(name).options;
+      entry.timeline = unordered(table) ? model::timeline_of(*table.feed->map()).value : marked.timeline.value;
+      entry.standby = marked.any_closed;
+      table.cutting = entry;
+      unordered(table) ? table.feed->end_now() : table.feed->end_at(*mark);
+    }
     table.feed->pause(false);
   }
   TRY(mark);
-  pending_ms_ = mark->time_ms;
-  taken_ = client_.loop().refresh_now();
+  auto& segment = pending_.emplace();
+  segment.time_ms = mark->time_ms;
+  segment.cluster = tool_->cluster_uuid();
+  for (const auto& [name, config] : listed_)
+    if (included(name) == nullptr)
+      segment.omitted[name] = omits(config.table_uuid) ? omitted_.at(config.table_uuid) : omission::kRestoring;
   return base::ok();
 }
 
@@ -122,7 +249,8 @@ base::Status Capture::wait(const std::function<bool(const Table&)>& ready) {
     return std::find_if(tables_.begin(), tables_.end(), [&](const auto& entry) { return !ready(entry.second); });
   };
   const auto failed = [&] {
-    return std::find_if(tables_.begin(), tables_.end(), [](const auto& entry) { return !entry.second.feed->status(); });
+    return std::find_if(tables_.begin(), tables_.end(),
+                        [&](const auto& entry) { return !ready(entry.second) && !entry.second.feed->status(); });
   };
   client_.loop().refresh_now();
   client_.loop().run_for(kCutWait, [&] { return late() == tables_.end() || failed() != tables_.end(); });

@@ -5,6 +5,7 @@
 #include "cmd/partc/backup/logic/positions.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/space/point.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 
@@ -17,7 +18,8 @@ Feed::Feed(client::Client& client, client::MapPtr map, const std::string& cursor
     : client_(client),
       map_(std::move(map)),
       directory_(std::move(scratch_directory)),
-      collected_(std::move(collected)) {
+      collected_(std::move(collected)),
+      begin_cursor_(cursor) {
   open(cursor);
 }
 
@@ -41,6 +43,7 @@ void Feed::collect() {
     if (!next || !*next) break;
     const auto& event = **next;
     caught_up_ = caught_up_ || event.type == model::WatchEvent::Type::synced;
+    confirmed_ = confirmed_ || caught_up_;
     if (!event.is_change()) continue;
     bytes += kEventBytes + event.key.size() + event.value.size();
     status_ = add(event);
@@ -65,7 +68,7 @@ base::Status Feed::add(const model::WatchEvent& event) {
 void Feed::check_end() {
   if (!end_ || complete_ || !status_) return;
   const auto position = proto::watch::parse_cursor(watch_->cursor());
-  complete_ = position && proto::marks::has_reached(*position, *end_);
+  complete_ = confirmed_ && position && proto::marks::has_reached(*position, *end_);
   // A long poll would not return for log records that change no key.
   if (!complete_ && caught_up_) catch_up();
 }
@@ -86,9 +89,19 @@ void Feed::catch_up() {
   timer_.start({});
 }
 
-void Feed::end_at(proto::watch::Cursor mark) {
-  end_cursor_ = proto::watch::format_cursor(mark);
-  end_ = std::move(mark);
+void Feed::end_at(const model::Mark& mark) {
+  for (const auto& text : {begin_cursor_, watch_->cursor()})
+    if (const auto position = proto::watch::parse_cursor(text); position && proto::watch::diverged(*position, mark))
+      status_ = base::fail(model::timeline_change("table " + map_->name + " is on a new timeline"));
+  end_ = proto::marks::cursor_at(mark, map_->table);
+  end_cursor_ = proto::watch::format_cursor(*end_);
+}
+
+void Feed::cancel_end() {
+  end_.reset();
+  complete_ = false;
+  if (status_) status_ = later_.for_each(std::bind_front(&ChangeSet::add, &changes_));
+  later_ = ChangeSet(directory_);
 }
 
 void Feed::end_now() {
@@ -99,6 +112,7 @@ void Feed::end_now() {
 Feed::Batch Feed::take() {
   end_.reset();
   complete_ = false;
+  begin_cursor_ = end_cursor_;
   return {std::exchange(changes_, std::exchange(later_, ChangeSet(directory_))), std::move(end_cursor_)};
 }
 

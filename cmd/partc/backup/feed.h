@@ -4,6 +4,7 @@
 #include "cmd/partc/backup/change_set.h"
 #include "lib/client/client.h"
 #include "lib/client/watch/watch.h"
+#include "lib/model/messages/mark_messages.h"
 #include "lib/proto/watch/cursor.h"
 
 namespace cantle::backup {
@@ -27,10 +28,12 @@ class Feed {
   void catch_up();
   bool caught_up() const { return caught_up_; }
 
-  // Keeps the changes after `mark` for the next batch.
-  void end_at(proto::watch::Cursor mark);
+  // Keeps the changes after `mark` for the next batch. Fails the feed if the mark is from another history.
+  void end_at(const model::Mark& mark);
   // For a push table: ends the batch with what has been collected.
   void end_now();
+  // Undoes end_at() or end_now().
+  void cancel_end();
   bool complete() const { return complete_; }
   struct Batch {
     ChangeSet changes;
@@ -52,9 +55,10 @@ class Feed {
   std::function<void()> collected_;
   ChangeSet changes_{directory_}, later_{directory_};
   std::optional<proto::watch::Cursor> end_;
-  std::string end_cursor_;
+  std::string begin_cursor_, end_cursor_;  // of the batch
   base::Status status_ = base::ok();
   bool paused_ = false, caught_up_ = false, complete_ = false, backlog_ = false;
+  bool confirmed_ = false;  // the servers have accepted the first cursor
   std::unique_ptr<client::Watch> watch_;
   io::Timer timer_{client_.loop(), [this] { collect(); }};
 };

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 
+#include "cmd/partc/backup/logic/omission.h"
 #include "lib/base/backoff.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
-#include "lib/model/restore_marker.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 
@@ -14,6 +15,13 @@ using base::Code;
 
 constexpr base::Duration kDiscoverEvery = std::chrono::seconds(5), kPollEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kRestartPauseMin = std::chrono::seconds(1), kRestartPauseMax = std::chrono::seconds(30);
+constexpr base::Duration kNewTableWait = std::chrono::minutes(1);
+
+// Servers of release 0.5 say so only in the text.
+static bool went_back(const base::Error& error) {
+  return model::is_timeline_change(error) || error.text.find("a recovery discarded") != std::string::npos ||
+         error.text.find("rolled back") != std::string::npos;
+}
 
 Follower::Follower(partc::Tool& source, client::Client& client, Destination& destination, partc::Job& job,
                    Options options)
@@ -21,62 +29,63 @@ Follower::Follower(partc::Tool& source, client::Client& client, Destination& des
       destination_(destination),
       job_(job),
       options_(std::move(options)),
-      capture_(client, options_.scratch_directory) {}
+      capture_(client, options_.scratch_directory),
+      incomplete_(destination.problem()) {
+  capture_.select(source, options_.tables);
+  if (!incomplete_) job_.set_problem(incomplete_.error().text);
+}
 
 base::Status Follower::resume(const Segment& last) {
-  for (const auto& table : last.tables) stored_.insert(table.name);
-  TRY_ASSIGN(const auto maps, discover());
-  for (const auto& map : maps)
-    if (const auto* entry = last.find(map->name);
-        entry != nullptr && entry->uuid == map->table && !entry->cursor.empty())
-      capture_.resume(map, *entry);
+  TRY(client::retry_transient(source_.loop(), options_.timeout, [this] { return capture_.refresh(); }));
+  for (const auto& entry : last.tables) {
+    stored_.insert(entry.uuid);
+    if (entry.cursor.empty()) continue;
+    TRY(capture_.with_table(entry.name, [&](const client::MapPtr& map) {
+      if (entry.uuid == map->table) capture_.resume(map, entry);
+      return base::ok();
+    }));
+  }
   return base::ok();
 }
 
-// A table that is being restored is left out until it is complete.
-base::Result<std::vector<client::MapPtr>> Follower::discover() {
-  source_.loop().refresh_now();
-  client::Rebalancer cluster(source_.coordination(), source_.metadata());
-  TRY_ASSIGN(const auto names, cluster.table_names());
-  const auto& wanted = options_.tables;
-  std::vector<client::MapPtr> maps;
-  for (const auto& name : names) {
-    // The caller may have no role on the others.
-    if (!wanted.empty() && std::find(wanted.begin(), wanted.end(), name) == wanted.end()) continue;
-    auto found = cluster.map(name);
-    if (!found && found.error().code != Code::no_such_table) return base::fail(found.error());
-    if (found && !(*found)->options.contains(model::kRestoringOption)) maps.push_back(std::move(*found));
-  }
-  for (const auto& followed : tables())
-    if (std::none_of(maps.begin(), maps.end(), [&](const auto& map) { return map->table == followed->table; }))
-      capture_.remove(followed->name);
-  return maps;
-}
-
 base::Status Follower::copy_tables() {
-  TRY_ASSIGN(const auto maps, discover());
+  failed_.clear();
   base::Status all = base::ok();
-  for (const auto& map : maps) {
-    auto status = destination_.needs_copy(*map, capture_.included(map->name)) ? copy(map) : base::ok();
+  auto wanted = capture_.listed();  // a copy, because cuts change the list
+  for (const auto& map : tables())
+    if (!destination_.needs_copy(*map, capture_.included(map->name))) wanted.erase(map->name);
+  for (const auto& [name, config] : wanted) {
+    auto status = capture_.with_table(name, std::bind_front(&Follower::copy, this));
     TRY(failure_);
-    capture_.set_options(*map);
     if (status) continue;
-    if (capture_.included(map->name) == nullptr) capture_.remove(map->name);
-    if (all) all = base::fail(std::move(status).error().wrap("table " + map->name));
+    failed_.insert(name);
+    if (capture_.included(name) == nullptr) {
+      capture_.remove(name);
+      if (!stored_.contains(config.table_uuid) && !client::is_transient(status.error()))
+        capture_.omit(config.table_uuid, omission::kFailed);
+    }
+    if (all) all = base::fail(std::move(status).error().wrap("table " + name));
+    TRY(tick());  // the failure may have taken long
   }
   return all;
 }
 
 base::Status Follower::copy(const client::MapPtr& map) {
-  const bool fresh = capture_.included(map->name) == nullptr;
-  // The destination must know that the old copy is unusable before it is changed.
-  if (fresh && stored_.contains(map->name)) TRY(store_instant());
-  if (fresh) {
-    TRY_ASSIGN(const bool standby, capture_.follow(map, options_.timeout));
-    if (standby && options_.skip_standbys) {
-      capture_.remove(map->name);
+  if (capture_.included(map->name) == nullptr) {
+    const auto lost = lost_.find(map->table);
+    TRY_ASSIGN(const auto reason, destination_.refusal(map, lost != lost_.end() && went_back(lost->second)));
+    if (!reason.empty()) {
+      capture_.omit(map->table, reason);
       return base::ok();
     }
+    if (capture_.omits(map->table)) capture_.omit(map->table, omission::kCopying);
+    if (lost != lost_.end()) {
+      source_.report(Code::feed_lost, "warning: changes of table " + map->name +
+                                          " are lost, so it is copied again: " + lost->second.text);
+      job_.gap();
+      lost_.erase(lost);
+    }
+    TRY(capture_.follow(map, options_.timeout));
   }
   const auto since = destination_.next_number();
   TRY_ASSIGN(auto entry, destination_.copy(map, [this] { return tick(); }));
@@ -85,50 +94,71 @@ base::Status Follower::copy(const client::MapPtr& map) {
   return base::ok();
 }
 
-base::Status Follower::cut() {
-  for (const auto& [table, error] : capture_.remove_lost()) {
-    if (error.code != Code::feed_lost) continue;
-    source_.report(error.code,
-                   "warning: changes of table " + table + " are lost, so it is copied again: " + error.text);
-    job_.gap();
+bool Follower::must_copy() const {
+  return std::ranges::any_of(capture_.missing(), [this](const auto& name) { return !failed_.contains(name); });
+}
+
+// True if the next instant has to wait for a copy.
+bool Follower::held() {
+  lost_.merge(capture_.remove_lost());
+  const auto now = source_.loop().refresh_now();
+  for (const auto& name : capture_.missing()) {
+    if (!held_since_) held_since_ = now;
+    const auto uuid = capture_.listed().at(name).table_uuid;
+    if (!stored_.contains(uuid) && now - *held_since_ >= kNewTableWait) capture_.omit(uuid, omission::kCopying);
   }
+  if (capture_.missing().empty()) held_since_.reset();
+  return held_since_.has_value();
+}
+
+base::Status Follower::cut() {
   auto cut = capture_.cut(destination_.next_number());
   if (!cut) {
-    const auto code = cut.error().code;
-    if (code == Code::feed_lost || code == Code::no_such_table) return base::fail(Code::unavailable, cut.error().text);
     if (!client::is_transient(cut.error())) failure_ = base::fail(cut.error());
     return base::fail(cut.error());
   }
-  if (cut->segment.tables.empty() && stored_.empty()) return base::ok();
+  auto& segment = cut->segment;
+  if (segment.tables.empty() && stored_.empty() && !options_.lists_all_tables) return base::ok();
+  stored_.clear();
+  for (const auto& table : segment.tables) stored_.insert(table.uuid);
+  if (options_.lists_all_tables)
+    for (const auto& name : capture_.unselected()) segment.omitted.emplace(name, omission::kUnselected);
   failure_ = destination_.store(*cut);
   TRY(failure_);
-  stored_.clear();
-  for (const auto& table : cut->segment.tables) stored_.insert(table.name);
-  job_.reached(cut->segment.time_ms, source_.loop().refresh_now() - cut->taken);
+  if (!stored_.empty()) job_.reached(segment.time_ms, source_.loop().refresh_now() - cut->taken);
+  incomplete_ = destination_.problem();
+  for (const auto& [name, reason] : segment.omitted)
+    if (incomplete_ && (reason == omission::kCopying || reason == omission::kFailed))
+      incomplete_ =
+          base::fail(Code::unavailable, "the newest instant lacks table " + name + ", which is not copied yet");
   return base::ok();
 }
 
 base::Status Follower::store_instant() {
-  // A pending cut has an earlier instant.
-  for (int cuts = capture_.cutting() ? 2 : 1; cuts > 0; cuts--) {
-    const auto status = client::retry_transient(source_.loop(), options_.timeout, [&]() -> base::Status {
-      if (failure_) failure_ = options_.poll();
-      auto attempt = failure_ ? cut() : failure_;
-      return failure_ ? attempt : base::ok();
-    });
-    TRY(failure_);
-    TRY(status);
-  }
-  return base::ok();
+  capture_.cancel_cut();
+  base::Status attempt = base::ok();
+  TRY(client::retry_transient(source_.loop(), options_.timeout, [&]() -> base::Status {
+    if (failure_) failure_ = options_.poll();
+    if (failure_) attempt = cut();
+    return failure_ && !held() ? attempt : base::ok();
+  }));
+  TRY(failure_);
+  return attempt;
 }
 
 base::Status Follower::catch_up() {
-  TRY(copy_tables());
-  TRY(store_instant());
-  // A lost feed shows only now.
-  const auto followed = stored_;
-  TRY(copy_tables());
-  return tables().size() == followed.size() ? base::ok() : store_instant();
+  TRY(client::retry_transient(source_.loop(), options_.timeout, [this] { return capture_.refresh(); }));
+  for (int round = 1;; round++) {
+    const auto copied = copy_tables();
+    TRY(failure_);
+    const auto stored = store_instant();
+    TRY(failure_);
+    // Lost feeds and new tables show only now.
+    if (!stored && must_copy() && round < kCopyRoundsMax) continue;
+    TRY(copied);
+    TRY(stored);
+    return incomplete_;
+  }
 }
 
 base::Status Follower::tick() {
@@ -139,8 +169,9 @@ base::Status Follower::tick() {
     failure_ = options_.poll();
   }
   if (failure_ && now >= cut_at_) {
-    const auto status = cut();
-    note("instant", status);
+    const auto status = held() ? base::ok() : cut();
+    note("instant", held() ? base::ok() : status);
+    note("incomplete", incomplete_);
     // A copy in progress gets at least half of the time.
     const auto done = source_.loop().refresh_now();
     cut_at_ = std::max(now + (status ? options_.interval : kPollEvery), done + std::min(done - now, kPollEvery));
@@ -150,18 +181,25 @@ base::Status Follower::tick() {
 
 base::Status Follower::run() {
   auto& loop = source_.loop();
-  for (base::Backoff backoff(2 * kDiscoverEvery, 10 * kRestartPauseMax);;) {
-    const auto copied = copy_tables();
+  for (base::Backoff backoff(kRestartPauseMin, 10 * kRestartPauseMax);;) {
+    const auto listed = capture_.refresh();
+    if (!listed && !client::is_transient(listed.error())) return base::fail(listed.error());
+    auto copied = listed ? copy_tables() : listed;
     TRY(failure_);
     if (!copied && (copied.error().code == Code::denied || copied.error().code == Code::invalid) && tables().empty())
       return copied;
-    note("tables", copied);
+    note("incomplete", incomplete_);
+    note("copies", copied);
     if (copied) backoff.reset();
-    const auto pause = copied ? kDiscoverEvery : backoff.next();
+    const auto pause = copied || !listed ? kDiscoverEvery : backoff.next();
     if (tables().size() != stored_.size()) cut_at_ = {};
     for (const auto until = loop.refresh_now() + pause; loop.refresh_now() < until;) {
       TRY(tick());
+      const auto maintained = destination_.maintain([this] { return tick(); });
+      TRY(failure_);
+      note("maintenance", maintained);
       loop.run_for(std::clamp<base::Duration>(cut_at_ - loop.refresh_now(), {}, kPollEvery), [] { return false; });
+      if (must_copy()) break;
     }
   }
 }
@@ -172,10 +210,10 @@ void Follower::note(const std::string& subject, const base::Status& status) {
     problems_.erase(subject);
   } else if (auto& known = problems_[subject]; known != status.error()) {
     known = status.error();
-    source_.report(known.code, "warning: " + known.text + "; retrying");
+    source_.report(known.code, "warning: " + known.text + (subject == "incomplete" ? "" : "; retrying"));
   }
   // A missed instant shows in the job's age.
-  const auto lasting = problems_.find("tables");
+  const auto lasting = std::ranges::find_if(problems_, [](const auto& problem) { return problem.first != "instant"; });
   job_.set_problem(lasting == problems_.end() ? "" : lasting->second.text);
 }
 

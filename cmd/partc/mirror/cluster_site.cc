@@ -1,12 +1,16 @@
 #include "cmd/partc/mirror/cluster_site.h"
 
+#include <csignal>
+
+#include "cmd/partc/catalog.h"
+#include "lib/client/copy/roles.h"
 #include "lib/client/rebalancer.h"
 #include "lib/io/loop.h"
+#include "lib/io/tls.h"
 #include "lib/model/fence.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
-
-std::string describe(const Site& site) { return site.cluster + " at " + site.coord; }
 
 ClusterSite::ClusterSite(partc::Tool& main, const Site& site) : flags_(main.flags()), tool_(flags_, main.loop()) {
   flags_.coord = site.coord;
@@ -22,15 +26,29 @@ base::Result<std::unique_ptr<ClusterSite>> ClusterSite::connect(partc::Tool& mai
   TRY_ASSIGN(const auto node, self->tool_.coordination().get(coord::Layout(site.cluster).format()));
   TRY_ASSIGN(const auto format, coord::parse_format(node.value));
   if (!site.uuid.none() && format.cluster != site.uuid)
-    return base::fail(base::Code::identity,
-                      "cluster " + describe(site) + " was created again; start a new mirror in another directory");
+    return base::fail(base::Code::identity, "cluster " + describe(site) +
+                                                " is not the one that this mirror was started with; correct the "
+                                                "address, or start a new mirror in another directory");
   if (format.format < model::kFenceFormat)
     return base::fail(base::Code::invalid, "a mirror needs cluster format " + std::to_string(model::kFenceFormat) +
                                                "; upgrade all servers of " + describe(site) +
                                                ", then run zkctl upgrade");
   self->uuid_ = format.cluster;
+  if (!site.tls_ca.empty()) TRY(self->use_tls(site));
   TRY_ASSIGN(self->client_, self->tool_.client());
   return self;
+}
+
+base::Status ClusterSite::use_tls(const Site& site) {
+  const io::TlsSettings settings{.ca = site.tls_ca, .cert = site.tls_cert, .key = site.tls_key};
+  auto loaded = io::Tls::load(settings);
+  if (!loaded) return base::fail(std::move(loaded).error().wrap("TLS files for cluster " + describe(site)));
+  tool_.loop().set_tls_for(uuid_.view(), *loaded);
+  reload_.emplace(tool_.loop(), SIGHUP, [this, settings, tls = *loaded] {
+    if (const auto status = tls->reload(settings); !status)
+      tool_.report(status.error().code, "warning: cannot reload the TLS files: " + status.error().text);
+  });
+  return base::ok();
 }
 
 base::Result<client::MapPtr> ClusterSite::find(const std::string& table) {
@@ -40,19 +58,36 @@ base::Result<client::MapPtr> ClusterSite::find(const std::string& table) {
   return map;
 }
 
-base::Result<std::vector<client::MapPtr>> ClusterSite::find(const std::set<std::string>& tables) {
+base::Result<std::vector<client::MapPtr>> ClusterSite::find(const std::set<std::string>& tables,
+                                                            base::Duration timeout) {
   std::vector<client::MapPtr> maps;
   for (const auto& table : tables) {
     TRY_ASSIGN(auto map, find(table));
-    if (map) maps.push_back(std::move(map));
+    if (map && map->replication == model::Replication::quorum && !map->options.contains(model::kRestoringOption))
+      maps.push_back(std::move(map));
   }
+  // Lost coordination data must not look like dropped tables.
+  if (maps.size() != tables.size()) TRY(partc::read_catalog(tool_, timeout));
   return maps;
 }
 
-base::Result<uint64_t> ClusterSite::fence(const std::vector<client::MapPtr>& tables, bool closed,
-                                          base::Duration timeout) {
-  TRY_ASSIGN(const auto mark, client::Marker(*client_).fence(tables, closed, timeout));
-  return mark.ranges.empty() ? 0 : mark.ranges.front().fence;
+base::Result<model::Mark> ClusterSite::mark(const std::vector<client::MapPtr>& tables, base::Duration timeout) {
+  return client::Marker(*client_).take(client::mark_request(tables), timeout);
+}
+
+base::Result<uint64_t> ClusterSite::close(const std::vector<client::MapPtr>& tables, base::Duration timeout) {
+  return timelines(timeout).close(*client_, tables);
+}
+
+base::Status ClusterSite::open(const std::vector<client::MapPtr>& tables, base::Duration timeout) {
+  return timelines(timeout).open(*client_, tables);
+}
+
+base::Status ClusterSite::require_roles(const std::set<std::string>& tables, base::Duration timeout) {
+  auto status =
+      client::require_roles(*client_, {.writes = {tables.begin(), tables.end()}, .is_operator = true}, timeout);
+  if (status) return status;
+  return base::fail(std::move(status).error().wrap("cluster " + describe({flags_.coord, flags_.cluster})));
 }
 
 }  // namespace cantle::mirror

@@ -4,6 +4,8 @@
 #include "cmd/partc/mirror/state.h"
 #include "cmd/partc/tool.h"
 #include "lib/client/marker.h"
+#include "lib/client/timelines.h"
+#include "lib/io/signal.h"
 
 namespace cantle::mirror {
 
@@ -18,18 +20,24 @@ class ClusterSite {
   const model::ClusterUuid& uuid() const { return uuid_; }
   // Null if there is no such table.
   base::Result<client::MapPtr> find(const std::string& table);
-  // Leaves out the tables that do not exist.
-  base::Result<std::vector<client::MapPtr>> find(const std::set<std::string>& tables);
+  // Only the quorum tables that exist and are not being restored.
+  base::Result<std::vector<client::MapPtr>> find(const std::set<std::string>& tables, base::Duration timeout);
+  base::Result<model::Mark> mark(const std::vector<client::MapPtr>& tables, base::Duration timeout);
   // Returns the new fence.
-  base::Result<uint64_t> fence(const std::vector<client::MapPtr>& tables, bool closed, base::Duration timeout);
+  base::Result<uint64_t> close(const std::vector<client::MapPtr>& tables, base::Duration timeout);
+  base::Status open(const std::vector<client::MapPtr>& tables, base::Duration timeout);
+  client::Timelines timelines(base::Duration timeout) { return {tool_.coordination(), tool_.metadata(), timeout}; }
+  // Checks the roles that a change of primary needs.
+  base::Status require_roles(const std::set<std::string>& tables, base::Duration timeout);
 
  private:
+  base::Status use_tls(const Site& site);
+
   daemon::GlobalFlags flags_;
   partc::Tool tool_;
   client::Client* client_ = nullptr;
   model::ClusterUuid uuid_;
+  std::optional<io::Signal> reload_;
 };
-
-std::string describe(const Site& site);
 
 }  // namespace cantle::mirror

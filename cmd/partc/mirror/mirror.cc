@@ -1,8 +1,9 @@
 #include <filesystem>
 
-#include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/steps.h"
+#include "cmd/partc/storage/location.h"
 #include "lib/base/ownership.h"
+#include "lib/client/copy/roles.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 
@@ -17,14 +18,22 @@ std::string absolute_path(const std::string& path) {
   return path.empty() ? path : std::filesystem::absolute(path, ignored).string();
 }
 
-Site first_site(const partc::Tool& tool, const MirrorFlags& flags) {
-  return {flags.from, flags.from_cluster.empty() ? tool.flags().cluster : flags.from_cluster,
-          absolute_path(flags.from_token_file.empty() ? tool.flags().token_file : flags.from_token_file)};
+// Replaces the settings that the --from flags give.
+Site with_from_flags(Site site, const MirrorFlags& flags) {
+  if (!flags.from.empty()) site.coord = flags.from;
+  if (!flags.from_cluster.empty()) site.cluster = flags.from_cluster;
+  if (!flags.from_token_file.empty()) site.token_file = absolute_path(flags.from_token_file);
+  if (flags.from_tls_ca.empty()) return site;
+  site.tls_ca = absolute_path(flags.from_tls_ca);
+  site.tls_cert = absolute_path(flags.from_tls_cert);
+  site.tls_key = absolute_path(flags.from_tls_key);
+  return site;
 }
 
 base::Status create_mirror(partc::Tool& tool, const MirrorFlags& flags, MirrorDirectory& directory) {
   TRY_ASSIGN(const auto coord, daemon::need_coord(tool.flags()));
-  State state{{first_site(tool, flags), Site{coord, tool.flags().cluster, absolute_path(tool.flags().token_file)}}};
+  const Site own{coord, tool.flags().cluster, absolute_path(tool.flags().token_file)};
+  State state{{with_from_flags(own, flags), own}};
   state.selected = {flags.tables.begin(), flags.tables.end()};
   TRY_ASSIGN(const auto primary, ClusterSite::connect(tool, state.sites[0]));
   TRY_ASSIGN(const auto standby, ClusterSite::connect(tool, state.sites[1]));
@@ -42,50 +51,50 @@ base::Status create_mirror(partc::Tool& tool, const MirrorFlags& flags, MirrorDi
   return directory.exists() ? base::ok() : directory.save(std::move(state));
 }
 
-// The flags of the first start may be repeated, as in a service. The list of tables may change.
-base::Status update_mirror(const MirrorFlags& flags, MirrorDirectory& directory) {
+// The flags of the first start may be repeated, as in a service. New addresses and credentials are stored once the
+// same cluster has answered at that address.
+base::Status update_mirror(partc::Tool& tool, const MirrorFlags& flags, MirrorDirectory& directory) {
   auto state = directory.state();
-  if (!flags.from.empty() && flags.from != state.sites[0].coord)
-    return base::fail(base::Code::usage, flags.directory + " was started with --from " + state.sites[0].coord +
-                                             "; use another directory for another mirror");
-  if (!flags.tables.empty()) state.selected = {flags.tables.begin(), flags.tables.end()};
+  const bool run = flags.action == "run";
+  if (const auto first = with_from_flags(state.sites[0], flags); first != state.sites[0]) {
+    const auto reached = ClusterSite::connect(tool, first);
+    if (reached)
+      state.sites[0] = first;
+    else if (reached.error().code == base::Code::identity)
+      return base::fail(base::Code::usage, reached.error().text);
+    else if (flags.action == "failover" || (run && !flags.once))
+      tool.report(reached.error().code, "warning: using the stored --from settings: " + reached.error().text);
+    else
+      return base::fail(reached.error());
+  }
+  // --coord often comes from a configuration file, so it may name any cluster.
+  if (const auto& coord = tool.flags().coord; !coord.empty() && coord != state.sites[0].coord) {
+    auto second = state.sites[1];
+    second.coord = coord;
+    if (run && !flags.from.empty() && !tool.flags().token_file.empty())
+      second.token_file = absolute_path(tool.flags().token_file);
+    if (second != state.sites[1] && ClusterSite::connect(tool, second)) state.sites[1] = second;
+  }
+  if (run && !flags.tables.empty()) state.selected = {flags.tables.begin(), flags.tables.end()};
   return directory.save(std::move(state));
-}
-
-base::Status print_status(partc::Tool& tool, const MirrorDirectory& directory, const Steps::Report& more) {
-  const auto& state = directory.state();
-  TRY_ASSIGN(const auto last, directory.segment(state.primary()));
-  const auto instant_ms = last ? last->segment().time_ms : 0;
-  const auto known = [&](const daemon::Cell& cell) { return last ? cell : daemon::Missing{}; };
-  Steps::Report members{{"primary", describe(state.sites[state.primary()])},
-                        {"standby", describe(state.sites[state.standby()])},
-                        {"phase", to_string(state.roles.phase)},
-                        {"tables", last ? last->segment().tables.size() : 0},
-                        {"instant", known(backup::instant_text(instant_ms))},
-                        {"lag_ms", known(std::max(tool.loop().wall_ms(), instant_ms) - instant_ms)}};
-  members.insert(members.end(), more.begin(), more.end());
-  daemon::print_object(tool.flags().format, members);
-  return base::ok();
 }
 
 base::Status follow(partc::Tool& tool, const MirrorFlags& flags, const Steps::Times& times) {
   TRY_ASSIGN(auto job, partc::Job::open(flags.job, "mirror"));
-  for (const auto& table : flags.tables) TRY(model::validate_table_name(table));
   if (MirrorDirectory first(flags.directory); !first.exists())
     TRY(flags.from.empty() ? first.load() : create_mirror(tool, flags, first));
   const auto session = [&]() -> base::Status {
     MirrorDirectory directory(flags.directory);
     TRY(directory.lock_to_run(tool.loop()));
     TRY(directory.load());
-    TRY(update_mirror(flags, directory));
+    TRY(update_mirror(tool, flags, directory));
     Steps steps(tool, flags, times, directory, job);
     const auto status = steps.run(Command::run);
     if (!status && status.error().code == base::Code::cancelled && !flags.once) return base::ok();
-    job.set_problem(status ? "" : status.error().text);
-    steps.report_job();
-    TRY(status);
+    TRY(steps.finish_job(status));
     return print_status(tool, directory, {});
   };
+  const base::OwnershipScope owner(flags.directory);
   return flags.once ? session() : backup::keep_running(tool, session);
 }
 
@@ -98,8 +107,16 @@ base::Status open_tables(partc::Tool& tool, const MirrorFlags& flags, base::Dura
   for (const auto& table : flags.tables) {
     TRY_ASSIGN(maps.emplace_back(), client::Rebalancer(tool.coordination(), tool.metadata()).map(table));
   }
-  TRY(client::Marker(*client).fence(maps, false, timeout));
-  return base::ok();
+  TRY(client::require_roles(*client, {.is_operator = true}, timeout));
+  client::Timelines timelines(tool.coordination(), tool.metadata(), timeout);
+  // This is a promotion, unless the table is open already.
+  for (auto& map : maps) {
+    if (map->replication != model::Replication::quorum) continue;
+    TRY_ASSIGN(const auto mark, partc::mark_table(tool, *client, map, timeout));
+    if (partc::marked_state(mark, map->table).any_open) continue;
+    TRY_ASSIGN(map, timelines.start(*map, model::timeline_of(*map)));
+  }
+  return timelines.open(*client, maps);
 }
 
 }  // namespace
@@ -108,6 +125,10 @@ base::Result<int> run_mirror(partc::Tool& tool, const MirrorFlags& flags) {
   Steps::Times times;
   TRY_ASSIGN(times.interval, backup::parse_interval(flags.interval));
   TRY_ASSIGN(times.timeout, daemon::parse_duration(flags.timeout));
+  for (const auto& table : flags.tables) TRY(model::validate_table_name(table));
+  if (flags.action != "open") TRY(storage::require_local(flags.directory, "the mirror directory"));
+  if (flags.action == "resync" && !flags.accept_loss)
+    return base::fail(daemon::unsafe("records that only the standby has will be deleted", "--accept-loss"));
   if (flags.action == "run" || flags.action == "open") {
     TRY(flags.action == "run" ? follow(tool, flags, times) : open_tables(tool, flags, times.timeout));
     return daemon::kExitDone;
@@ -121,8 +142,10 @@ base::Result<int> run_mirror(partc::Tool& tool, const MirrorFlags& flags) {
     // The running mirror may first have to give up on a cluster that does not answer.
     TRY(directory.lock_for_command(tool.loop(), times.timeout + std::chrono::minutes(1)));
     TRY(directory.load());
+    TRY(update_mirror(tool, flags, directory));
     TRY(steps.run(flags.action == "switchover" ? Command::switchover
                   : flags.action == "failover" ? Command::failover
+                  : flags.action == "resync"   ? Command::resync
                   : flags.no_switch            ? Command::rejoin
                                                : Command::failback));
   }

@@ -2,107 +2,319 @@
 
 #include <algorithm>
 
+#include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/target.h"
+#include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
+#include "lib/client/copy/batch_writer.h"
 #include "lib/client/rebalancer.h"
-#include "lib/model/fence.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
 
-base::Result<backup::Segment> Standby::recover() {
-  TRY_ASSIGN(const auto reader, directory_.segment(directory_.state().primary()));
-  if (!reader) return backup::Segment{};
-  auto segment = reader->segment();
-  TRY_ASSIGN(const auto maps, still_fenced(segment));
-  TRY_ASSIGN(const auto fence, site_.fence(maps, true, timeout_));
+namespace why = backup::omission;
+using proto::mirror::Source;
+
+constexpr base::Duration kVerifyEvery = std::chrono::seconds(2);
+
+// These depend on a site's servers and network, or cannot be changed.
+static bool is_site_option(std::string_view name) {
+  return name.starts_with("group") || name.starts_with("move_") || name == "placement" || name == "pipeline" ||
+         name == "hash";
+}
+
+base::Status Standby::recover() {
+  auto state = directory_.state();
+  TRY_ASSIGN(const auto reader, directory_.segment(state.primary()));
+  if (!reader) return base::ok();
+  last_ = reader->segment();
+  auto names = state.tables;
+  for (const auto& entry : last_.tables) names.insert(entry.name);
+  TRY_ASSIGN(const auto existing, site_.find(names, options_.timeout));
+  const auto promotable = coverage_of(last_).promotable;
+  auto maps = existing;
+  std::erase_if(maps, [&](const auto& map) { return !promotable.contains(map->name); });
+  TRY_ASSIGN(const auto mark, site_.mark(maps, options_.timeout));
+  std::map<std::string, Copy> copies;
+  for (const auto& map : existing)
+    copies[map->name] = promotable.contains(map->name) ? classify(*map, mark) : Copy::partial;
+
+  std::erase_if(maps, [&](const auto& map) { return copies[map->name] != Copy::complete; });
+  TRY_ASSIGN(const auto fence, site_.close(maps, options_.timeout));
   for (const auto& map : maps) {
     targets_[map->name] = {map, fence};
-    TRY(apply(map->name, [&](const backup::RecordSink& sink) {
-      return reader->for_each_change(*reader->segment().find(map->name), sink);
-    }));
+    const auto& entry = *reader->segment().find(map->name);
+    TRY(apply(entry, [&](const backup::RecordSink& sink) { return reader->for_each_change(entry, sink); }));
   }
-  for (auto& table : segment.tables)
-    if (!targets_.contains(table.name)) table.cursor.clear();
+
+  auto segment = last_;
+  for (auto& entry : segment.tables) {
+    const auto found = copies[entry.name];
+    if (!is_promotable(entry) || found == Copy::complete) continue;
+    entry.base_id.clear();
+    segment.omitted[entry.name] = found == Copy::opened ? why::kOpened : why::kCopying;
+  }
+  const auto gone = [&](const auto& name) { return copies[name] != Copy::complete && copies[name] != Copy::partial; };
+  std::erase_if(segment.tables, [&](const auto& entry) { return gone(entry.name); });
+  std::erase_if(state.tables, gone);
+  // Segments of release 0.5 do not name the tables that were being copied.
+  for (const auto& name : state.tables)
+    if (segment.cluster.none() && segment.find(name) == nullptr) segment.omitted.emplace(name, why::kCopying);
+  TRY(directory_.save(std::move(state)));
+  return segment == last_ ? base::ok() : rewrite(std::move(segment));
+}
+
+backup::Segment Standby::resume_point() const {
+  auto segment = last_;
+  std::erase_if(segment.tables, [](const auto& entry) { return entry.base_id.empty() || !entry.stopped.empty(); });
+  for (auto& entry : segment.tables)
+    if (options_.approved.contains(entry.name)) entry.cursor.clear();
   return segment;
 }
 
-base::Result<std::vector<client::MapPtr>> Standby::still_fenced(const backup::Segment& segment) {
-  auto state = directory_.state();
+std::vector<std::string> Standby::tables() const {
+  auto names = directory_.state().tables;
+  std::erase_if(names, [this](const auto& name) {
+    const auto* entry = last_.find(name);
+    return entry != nullptr && !proto::mirror::is_loss(entry->stopped);
+  });
+  return {names.begin(), names.end()};
+}
+
+// Calls an empty table foreign too.
+Standby::Copy Standby::classify(const model::Metadata& map, const model::Mark& mark) const {
+  const auto marked = partc::marked_state(mark, map.table);
+  if (marked.any_opened) return Copy::opened;
+  if (marked.any_open) return Copy::foreign;
+  const auto* entry = last_.find(map.name);
+  const bool owned = directory_.state().tables.contains(map.name);
+  if (entry != nullptr && entry->base_id == copy_id(map.table, marked.timeline.value) &&
+      (owned || !entry->stopped.empty()))
+    return Copy::complete;
+  const bool replaced = entry != nullptr && !entry->base_id.empty() && !entry->base_id.starts_with(map.table.view());
+  return owned && !replaced ? Copy::partial : Copy::foreign;
+}
+
+base::Result<Standby::Copy> Standby::inspect(const std::string& table) {
+  TRY_ASSIGN(const auto map, site_.find(table));
+  if (!map) return Copy::none;
+  if (map->replication != model::Replication::quorum || map->options.contains(model::kRestoringOption))
+    return Copy::foreign;
+  TRY_ASSIGN(const auto mark, partc::mark_table(site_.tool(), site_.client(), map, options_.timeout));
+  if (const auto found = classify(*map, mark); found != Copy::foreign) return found;
+  TRY_ASSIGN(const bool empty, is_empty(site_.client(), *map, options_.timeout));
+  return empty ? Copy::none : Copy::foreign;
+}
+
+base::Result<model::Mark> Standby::verify() {
+  const auto changed = [](const std::string& table) {
+    return base::fail(base::Code::diverged, "table " + table + " was dropped, opened or rolled back in the standby");
+  };
   std::vector<client::MapPtr> maps;
-  for (const auto& table : segment.tables) {
-    TRY_ASSIGN(auto map, site_.find(table.name));
-    if (map && map->table.view() == table.base_id && state.tables.contains(table.name))
-      maps.push_back(std::move(map));
-    else
-      state.tables.erase(table.name);
-  }
-  if (!maps.empty()) {
-    TRY_ASSIGN(const auto mark, client::Marker(site_.client()).take(client::mark_request(maps), timeout_));
-    std::erase_if(maps, [&](const auto& map) {
-      const auto open = [&](const auto& range) { return range.table == map->table && !model::is_closed(range.fence); };
-      return std::any_of(mark.ranges.begin(), mark.ranges.end(), open) && state.tables.erase(map->name) != 0;
-    });
-  }
-  TRY(directory_.save(std::move(state)));
-  return maps;
+  for (const auto& entry : last_.tables)
+    if (const auto target = targets_.find(entry.name); is_promotable(entry) && target != targets_.end())
+      maps.push_back(target->second.map);
+  client::Marker marker(site_.client());
+  model::Mark mark;
+  TRY(client::retry_transient(site_.tool().loop(), options_.timeout, [&]() -> base::Status {
+    TRY_ASSIGN(const auto catalog, partc::read_catalog(site_.tool(), options_.timeout));
+    for (const auto& map : maps)
+      if (const auto found = catalog.find(map->name); found == catalog.end() || found->second.table_uuid != map->table)
+        return changed(map->name);
+    TRY_ASSIGN(mark, marker.attempt(client::mark_request(maps)));
+    return base::ok();
+  }));
+  for (const auto& map : maps)
+    if (classify(*map, mark) != Copy::complete) return changed(map->name);
+  verify_at_ = site_.tool().loop().refresh_now() + kVerifyEvery;
+  return mark;
 }
 
-bool Standby::needs_copy(const model::Metadata& map, const backup::SegmentTable* base) {
-  if (map.replication == model::Replication::quorum) return base == nullptr;
-  if (skipped_.insert(map.name).second)
-    site_.tool().report(base::Code::invalid, "warning: push table " + map.name + " is not mirrored; use partc archive");
-  return false;
+base::Result<std::string> Standby::refusal(const client::MapPtr& map, bool went_back) {
+  const auto* entry = last_.find(map->name);
+  proto::mirror::TableFacts facts{.push = map->replication == model::Replication::push,
+                                  .approved = options_.approved.contains(map->name)};
+  if (entry != nullptr)
+    facts.source = entry->uuid != map->table                       ? Source::recreated
+                   : went_back || entry->stopped == why::kTimeline ? Source::diverged
+                                                                   : Source::same;
+  if (entry != nullptr || !facts.push) {
+    TRY_ASSIGN(facts.copy, inspect(map->name));
+  }
+  // A stopped table may have no leader.
+  if (const auto reason = decide(facts).reason; !facts.push && reason != why::kTimeline && reason != why::kRecreated) {
+    TRY_ASSIGN(const auto mark, partc::mark_table(primary_->tool(), primary_->client(), map, options_.timeout));
+    const auto marked = partc::marked_state(mark, map->table);
+    facts.fenced = marked.any_closed;
+    timelines_[map->name] = marked.timeline.value;
+    if (entry != nullptr && facts.source == Source::same && !continues(*entry, mark)) facts.source = Source::diverged;
+  }
+  const std::string reason(decide(facts).reason);
+  if (facts_.insert_or_assign(map->name, facts).second && reason == why::kPush)
+    site_.tool().report(base::Code::invalid,
+                        "warning: push table " + map->name + " is not mirrored; use partc archive");
+  return reason;
 }
 
-// Creates the standby's table, or accepts one that is empty or that this mirror has written before.
-base::Result<client::MapPtr> Standby::adopt(const model::Metadata& source) {
-  auto& tool = site_.tool();
-  client::Rebalancer cluster(tool.coordination(), tool.metadata());
-  auto state = directory_.state();
+// Creates the standby's table if necessary, fences it and returns its copy_id().
+base::Result<std::string> Standby::adopt(const model::Metadata& source) {
   TRY_ASSIGN(auto map, site_.find(source.name));
-  if (!map || !state.tables.contains(source.name)) {
-    TRY_ASSIGN(const auto servers, cluster.servers());
-    const auto usable = std::count_if(servers.begin(), servers.end(), [](const auto& s) { return s.receives(); });
+  if (!map) {
     backup::RestoreFlags flags;
-    if (!map) flags.replicas = replicas_ != 0 ? replicas_ : std::min(source.replicas, static_cast<uint32_t>(usable));
+    flags.replicas = options_.replicas;
     backup::Manifest definition;
     backup::describe_table(source, definition);
-    auto prepared = backup::prepare_target(tool, source.name, definition, flags, timeout_);
-    if (!prepared && map && prepared.error().code == base::Code::exists)
-      prepared.error().text = "the standby has other records under this name; drop its table";
-    TRY(prepared);
-    TRY_ASSIGN(map, cluster.map(source.name));
+    model::ops::CreateTable closed;
+    closed.name = source.name;
+    TRY(site_.timelines(options_.timeout).prepare_copy(closed, model::timeline_of(source)));
+    TRY(backup::prepare_target(site_.tool(), source.name, definition, flags, options_.timeout,
+                               {.fit_replicas = true, .options = closed.options}));
+    TRY_ASSIGN(map, client::Rebalancer(site_.tool().coordination(), site_.tool().metadata()).map(source.name));
   }
-  if (map->replication != source.replication || map->keyspace != source.keyspace ||
-      &model::key_mapping(*map) != &model::key_mapping(source))
-    return base::fail(base::Code::exists, "the standby's table has another keyspace or replication mode; drop it");
+  auto state = directory_.state();
+  const auto drop = "; drop it in cluster " + describe(state.sites[state.standby()]);
+  if (!same_kind(*map, source))
+    return base::fail(base::Code::exists, "the standby's table has another keyspace or replication mode" + drop);
+  if (map->options.contains(model::kRestoringOption))
+    return base::fail(base::Code::exists, "the standby's table is being restored" + drop);
+  TRY_ASSIGN(const auto fence, site_.close({map}, options_.timeout));
+  if (facts_.at(source.name).copy == Copy::none) {
+    TRY_ASSIGN(const bool empty, is_empty(site_.client(), *map, options_.timeout));
+    if (!empty) TRY(site_.open({map}, options_.timeout));
+    if (!empty) return base::fail(base::Code::exists, "a client has just written to the standby's table" + drop);
+  }
   state.tables.insert(source.name);
   TRY(directory_.save(std::move(state)));
-  return map;
+  targets_[source.name] = {map, fence};
+  TRY_ASSIGN(const auto mark, site_.mark({map}, options_.timeout));
+  return copy_id(map->table, partc::marked_state(mark, map->table).timeline.value);
 }
 
 base::Result<backup::SegmentTable> Standby::copy(const client::MapPtr& map, const backup::Tick& tick) {
-  TRY_ASSIGN(const auto target, adopt(*map));
-  TRY_ASSIGN(const auto fence, site_.fence({target}, true, timeout_));
-  client::BatchWriter writer(site_.client(), map->name, model::key_mapping(*map), timeout_, fence);
-  TRY(sync_table(*primary_, site_.client(), *map, writer, timeout_, tick));
-  targets_[map->name] = {target, fence};
-  return backup::SegmentTable{.base_id = std::string(target->table.view())};
+  staged_.erase(map->name);
+  const bool stage = decide(facts_.at(map->name)).action == proto::mirror::Action::resync;
+  // The entry no longer describes a table that is overwritten in place.
+  if (auto segment = last_;
+      !stage && std::erase_if(segment.tables, [&](const auto& e) { return e.name == map->name; }) != 0) {
+    segment.omitted[map->name] = why::kCopying;
+    TRY(rewrite(std::move(segment)));
+  }
+  TRY_ASSIGN(auto id, adopt(*map));
+  const auto compare = [&](const backup::RecordSink& sink) {
+    return find_differences(primary_->client(), site_.client(), *map, sink, options_.timeout, tick);
+  };
+  if (stage) {
+    backup::ChangeSet differences(directory_.path());
+    TRY(compare(std::bind_front(&backup::ChangeSet::add, &differences)));
+    TRY(differences.spill());
+    staged_.emplace(map->name, std::move(differences));
+  } else {
+    TRY(write(map->name, compare));
+  }
+  return backup::SegmentTable{.base_id = std::move(id)};
 }
 
-base::Status Standby::store(backup::Cut& cut) {
+// Replaces the stored segment, whose changes have been applied.
+base::Status Standby::rewrite(backup::Segment segment) {
+  for (auto& entry : segment.tables) entry.bytes = entry.crc = 0;
+  backup::Cut cut{std::move(segment), {}};
   TRY(backup::write_segment(directory_.segment_path(directory_.state().primary()), cut));
-  for (size_t i = 0; i < cut.changes.size(); i++)
-    TRY(apply(cut.segment.tables[i].name, std::bind_front(&backup::ChangeSet::for_each, &cut.changes[i])));
+  last_ = std::move(cut.segment);
   return base::ok();
 }
 
-base::Status Standby::apply(const std::string& table,
-                            const std::function<base::Status(const backup::RecordSink&)>& changes) {
+base::Status Standby::store(backup::Cut& cut) {
+  const auto followed = cut.changes.size();
+  for (size_t i = 0; i < followed; i++) {
+    const auto& entry = cut.segment.tables[i];
+    if (auto staged = staged_.extract(entry.name)) {
+      if (entry.timeline != timelines_.at(entry.name))
+        return base::fail(base::Code::unavailable, "table " + entry.name + " changed its timeline during a resync");
+      TRY(cut.changes[i].for_each(std::bind_front(&backup::ChangeSet::add, &staged.mapped())));
+      cut.changes[i] = std::move(staged.mapped());
+    }
+  }
+  TRY(carry_over(cut));
+  auto state = directory_.state();
+  TRY(backup::write_segment(directory_.segment_path(state.primary()), cut));
+  last_ = cut.segment;
+  // A later table of the same name has no claim to the standby's.
+  std::erase_if(state.tables, [&](const auto& name) { return !last_.find(name) && !last_.omitted.contains(name); });
+  TRY(directory_.save(std::move(state)));
+  base::Status applied = base::ok();
+  for (size_t i = 0; i < followed && applied; i++)
+    applied = apply(last_.tables[i], std::bind_front(&backup::ChangeSet::for_each, &cut.changes[i]));
+  // A changed table is the better explanation of a refused write.
+  if (applied ? site_.tool().loop().refresh_now() >= verify_at_ : !client::is_transient(applied.error())) TRY(verify());
+  return applied;
+}
+
+// Adds the entries of the last segment that the cut lacks.
+base::Status Standby::carry_over(backup::Cut& cut) {
+  for (auto entry : last_.tables) {
+    if (cut.segment.find(entry.name) != nullptr) continue;
+    TRY_ASSIGN(const auto source, source_of(entry, cut.segment));
+    if (const auto omitted = cut.segment.omitted.find(entry.name);
+        omitted != cut.segment.omitted.end() && (omitted->second == why::kOpened || omitted->second == why::kForeign))
+      continue;
+    if (entry.stopped.empty()) entry.stopped_ms = last_.time_ms;
+    if (const auto reason = proto::mirror::decide({source, Copy::complete}).reason; !reason.empty())
+      entry.stopped = reason;
+    else if (entry.stopped.empty())
+      entry.stopped = cut.segment.omitted.at(entry.name);
+    cut.segment.tables.push_back(std::move(entry));
+    cut.changes.emplace_back(directory_.path());
+  }
+  return base::ok();
+}
+
+base::Result<Source> Standby::source_of(const backup::SegmentTable& entry, const backup::Segment& next) {
+  if (const auto omitted = next.omitted.find(entry.name); omitted != next.omitted.end())
+    return omitted->second == why::kUnselected  ? Source::unselected
+           : omitted->second == why::kRecreated ? Source::recreated
+           : omitted->second == why::kTimeline  ? Source::diverged
+                                                : Source::same;
+  if (entry.stopped == why::kDropped) return Source::dropped;
+  TRY_ASSIGN(const bool dropped, partc::was_dropped(primary_->tool(), entry.uuid));
+  return dropped ? Source::dropped : Source::vanished;
+}
+
+base::Status Standby::problem() const {
+  const auto coverage = coverage_of(last_);
+  const auto& standby = directory_.state().sites[directory_.state().standby()];
+  for (const auto& [table, stop] : coverage.stopped)
+    TRY(needs_decision(table, stop.reason, standby, directory_.path()));
+  for (const auto& [table, reason] : coverage.not_mirrored)
+    TRY(needs_decision(table, reason, standby, directory_.path()));
+  for (const auto& [table, reason] : coverage.not_mirrored)
+    if (reason == why::kCopying)
+      return base::fail(base::Code::unavailable, "table " + table + " cannot be promoted until it is copied");
+  return base::ok();
+}
+
+base::Status Standby::write(const std::string& table, const Changes& changes) {
   const auto& target = targets_.at(table);
-  client::BatchWriter writer(site_.client(), table, model::key_mapping(*target.map), timeout_, target.fence);
+  client::BatchWriter writer(site_.client(), table, model::key_mapping(*target.map), options_.timeout, target.fence);
   TRY(changes(std::bind_front(&client::BatchWriter::add, &writer)));
   return writer.finish();
+}
+
+base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& changes) {
+  TRY(write(entry.name, changes));
+  if (last_.cluster.none()) return base::ok();  // release 0.5 did not always store the options
+  auto& map = targets_.at(entry.name).map;
+  std::vector<model::Operation> operations;
+  for (const auto& [name, value] : entry.options)
+    if (!is_site_option(name) && model::option(*map, name) != value)
+      operations.emplace_back(model::ops::SetOption{name, value});
+  for (const auto& [name, value] : map->options)
+    if (!is_site_option(name) && !entry.options.contains(name))
+      operations.emplace_back(model::ops::SetOption{name, std::nullopt});
+  if (operations.empty()) return base::ok();
+  client::Rebalancer cluster(site_.tool().coordination(), site_.tool().metadata());
+  TRY(cluster.commit(entry.name, std::move(operations)));
+  TRY_ASSIGN(map, cluster.map(entry.name));
+  return base::ok();
 }
 
 }  // namespace cantle::mirror

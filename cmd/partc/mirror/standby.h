@@ -1,47 +1,73 @@
 // Standby: applies a primary's changes to fenced tables.
 //
 // A segment is stored before it is applied, and replaced only afterwards. Applying the stored segment again therefore
-// always brings its tables to its instant.
+// always brings its tables to its instant. A complete copy changes in no other way. The entry of a table that is no
+// longer followed passes from segment to segment, as the record of where its copy came from.
 #pragma once
 
 #include "cmd/partc/backup/follower.h"
 #include "cmd/partc/mirror/cluster_site.h"
+#include "cmd/partc/mirror/logic/table_rule.h"
 #include "cmd/partc/mirror/mirror_directory.h"
 
 namespace cantle::mirror {
 
 class Standby final : public backup::Destination {
  public:
-  Standby(ClusterSite& site, MirrorDirectory& directory, uint32_t replicas, base::Duration timeout)
-      : site_(site), directory_(directory), replicas_(replicas), timeout_(timeout) {}
+  struct Options {
+    uint32_t replicas = 0;
+    base::Duration timeout{};
+    std::set<std::string> approved{};  // tables whose copies may be discarded
+  };
+  Standby(ClusterSite& site, MirrorDirectory& directory, Options options)
+      : site_(site), directory_(directory), options_(std::move(options)) {}
 
-  // Fences off earlier mirrors, applies the stored segment and returns it. Tables that have since been dropped or
-  // opened have no cursor in the result.
-  base::Result<backup::Segment> recover();
-  // Needed for copy().
-  void set_primary(client::Client& primary) { primary_ = &primary; }
+  // Fences off earlier mirrors, applies the stored segment, and records which copies were since dropped, opened or
+  // rolled back.
+  base::Status recover();
+  const backup::Segment& last() const { return last_; }
+  // The entries of last() from which a follower continues.
+  backup::Segment resume_point() const;
+  // Fails if a promotable copy was dropped, opened or rolled back. Otherwise returns a mark of them.
+  base::Result<model::Mark> verify();
+  // The tables that the mirror keeps fenced.
+  std::vector<std::string> tables() const;
 
+  // Needed for the calls below.
+  void set_primary(ClusterSite& primary) { primary_ = &primary; }
   uint64_t next_number() const override { return 1; }
-  bool needs_copy(const model::Metadata& map, const backup::SegmentTable* base) override;
+  bool needs_copy(const model::Metadata&, const backup::SegmentTable* base) override { return base == nullptr; }
+  base::Result<std::string> refusal(const client::MapPtr& map, bool went_back) override;
   base::Result<backup::SegmentTable> copy(const client::MapPtr& map, const backup::Tick& tick) override;
   base::Status store(backup::Cut& cut) override;
+  base::Status problem() const override;
 
  private:
+  using Copy = proto::mirror::Copy;
+  using Changes = std::function<base::Status(const backup::RecordSink&)>;
   struct Target {
     client::MapPtr map;
     uint64_t fence = 0;
   };
-  base::Result<std::vector<client::MapPtr>> still_fenced(const backup::Segment& segment);
-  base::Result<client::MapPtr> adopt(const model::Metadata& source);
-  base::Status apply(const std::string& table, const std::function<base::Status(const backup::RecordSink&)>& changes);
+  Copy classify(const model::Metadata& map, const model::Mark& mark) const;
+  base::Result<Copy> inspect(const std::string& table);
+  base::Result<std::string> adopt(const model::Metadata& source);
+  base::Status rewrite(backup::Segment segment);
+  base::Status carry_over(backup::Cut& cut);
+  base::Result<proto::mirror::Source> source_of(const backup::SegmentTable& entry, const backup::Segment& next);
+  base::Status write(const std::string& table, const Changes& changes);
+  base::Status apply(const backup::SegmentTable& entry, const Changes& changes);
 
   ClusterSite& site_;
   MirrorDirectory& directory_;
-  uint32_t replicas_;
-  base::Duration timeout_;
-  client::Client* primary_ = nullptr;
+  Options options_;
+  ClusterSite* primary_ = nullptr;
+  backup::Segment last_;
   std::map<std::string, Target> targets_;
-  std::set<std::string> skipped_;
+  std::map<std::string, proto::mirror::TableFacts> facts_;  // from the last refusal() of each table
+  std::map<std::string, uint64_t> timelines_;               // of the primary's tables, likewise
+  std::map<std::string, backup::ChangeSet> staged_;         // differences that wait for an instant
+  base::Instant verify_at_{};
 };
 
 }  // namespace cantle::mirror

@@ -29,6 +29,8 @@ base::Result<std::set<std::string>> split_names(std::string_view text) {
 
 }  // namespace
 
+std::string describe(const Site& site) { return site.cluster + " at " + site.coord; }
+
 std::string state_text(const State& state) {
   coord::Lines lines;
   lines.add("cantle-mirror", kStateFormat);
@@ -37,9 +39,13 @@ std::string state_text(const State& state) {
     const std::string prefix = kSitePrefixes[i];
     lines.add(prefix + "coord", base::escape(site.coord)).add(prefix + "cluster", base::escape(site.cluster));
     lines.add(prefix + "token_file", base::escape(site.token_file)).add(prefix + "uuid", to_string(site.uuid));
+    lines.add(prefix + "tls_ca", base::escape(site.tls_ca)).add(prefix + "tls_cert", base::escape(site.tls_cert));
+    lines.add(prefix + "tls_key", base::escape(site.tls_key));
   }
   lines.add("generation", state.roles.generation).add("phase", to_string(state.roles.phase));
   lines.add("selected", join_names(state.selected)).add("tables", join_names(state.tables));
+  lines.add("failback_to", state.roles.failback_to).add("unreported", uint64_t{state.roles.unreported});
+  lines.add("old_primary_fenced", uint64_t{state.old_primary_fenced}).add("lost_records", state.lost_records);
   return backup::with_checksum(lines.text());
 }
 
@@ -57,11 +63,19 @@ base::Result<State> parse_state(std::string_view text) {
     TRY_ASSIGN(site.cluster, base::unescape(lines.get(prefix + "cluster")));
     TRY_ASSIGN(site.token_file, base::unescape(lines.get(prefix + "token_file")));
     TRY_ASSIGN(site.uuid, model::parse_id<model::ClusterUuid>(lines.get(prefix + "uuid")));
+    TRY_ASSIGN(site.tls_ca, base::unescape(lines.get(prefix + "tls_ca")));
+    TRY_ASSIGN(site.tls_cert, base::unescape(lines.get(prefix + "tls_cert")));
+    TRY_ASSIGN(site.tls_key, base::unescape(lines.get(prefix + "tls_key")));
   }
   TRY_ASSIGN(state.roles.generation, lines.need_number("generation"));
   TRY_ASSIGN(state.roles.phase, proto::mirror::parse_phase(lines.get("phase")));
   TRY_ASSIGN(state.selected, split_names(lines.get("selected")));
   TRY_ASSIGN(state.tables, split_names(lines.get("tables")));
+  if (lines.get("failback_to").empty()) return state;  // written by release 0.5
+  TRY_ASSIGN(state.roles.failback_to, lines.need_number("failback_to"));
+  TRY_ASSIGN(state.lost_records, lines.need_number("lost_records"));
+  state.roles.unreported = lines.get("unreported") == "1";
+  state.old_primary_fenced = lines.get("old_primary_fenced") == "1";
   return state;
 }
 

@@ -2,52 +2,66 @@
 
 #include <algorithm>
 
+#include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/backup/time_text.h"
+#include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
+#include "lib/model/fence.h"
+#include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
 
 using base::Code;
+using proto::mirror::Command;
+using proto::mirror::Phase;
 using proto::mirror::Step;
 
-constexpr base::Duration kIsolateTimeout = std::chrono::seconds(5), kWaitPoll = std::chrono::milliseconds(100);
+constexpr base::Duration kIsolateTimeout = std::chrono::seconds(5), kIsolateEvery = std::chrono::seconds(1);
+constexpr base::Duration kWaitPoll = std::chrono::milliseconds(100);
 
-base::Status Steps::run(proto::mirror::Command command) {
-  TRY_ASSIGN(const auto steps, proto::mirror::plan(command, directory_.state().roles.phase));
+base::Status Steps::run(Command command) {
+  TRY_ASSIGN(const auto steps, proto::mirror::plan(command, directory_.state().roles));
+  if (steps.empty()) tool_.report(Code::conflict, "warning: an earlier command has already changed the roles");
+  if (command == Command::resync) approved_ = {flags_.tables.begin(), flags_.tables.end()};
+  bool checked = command == Command::resync;
   for (const auto step : steps) {
+    if ((step == Step::catch_up || step == Step::rejoin) && !std::exchange(checked, true)) TRY(check(step));
     auto status = perform(step);
     if (status) continue;
     // The state is read again, because a failed write may still have changed the roles.
-    if (step == Step::hand_over && directory_.load() &&
-        directory_.state().roles.phase == proto::mirror::Phase::switching)
+    if (step == Step::hand_over && directory_.load() && directory_.state().roles.phase == Phase::switching)
       status.error().text += perform(Step::open) ? "; the switchover was undone"
                                                  : "; the primary may refuse writes until the command is repeated";
     return status;
   }
-  return base::ok();
+  auto state = directory_.state();
+  if (command == Command::failback || command == Command::rejoin)
+    report_.emplace_back("lost_records", state.lost_records);
+  if (command == Command::switchover || command == Command::failback)
+    if (const auto last = directory_.segment(state.standby()); last && *last)
+      report_uncovered(tool_, (*last)->segment());
+  state.roles = after(state.roles, command);
+  return directory_.save(std::move(state));
 }
 
 base::Status Steps::perform(Step step) {
-  auto next = directory_.state();
   switch (step) {
     case Step::follow:
     case Step::catch_up:
       TRY(start_following());
-      TRY(step == Step::catch_up || flags_.once ? follower_->catch_up() : follower_->run());
-      return base::ok();
+      return step == Step::catch_up || flags_.once ? follower_->catch_up() : follower_->run();
     case Step::wait: return wait();
-    case Step::announce:
-      next.tables.clear();
-      for (const auto& map : follower_->tables()) next.tables.insert(map->name);
-      if (next.tables.empty()) return base::fail(Code::not_found, "the primary has no quorum table to switch over");
-      break;
+    case Step::announce: TRY(require_complete()); break;
     case Step::hand_over: TRY(hand_over()); break;
-    case Step::promote: TRY(promote(next)); break;
-    case Step::open: TRY(set_fence(next.primary(), false, times_.timeout)); break;
+    case Step::promote: TRY(promote()); break;
+    case Step::open: TRY(open()); break;
     case Step::isolate: return isolate();
     case Step::rejoin: TRY(rejoin()); break;
   }
+  auto next = directory_.state();
+  if (step == Step::announce || step == Step::promote) next.tables = coverage_of(standby_->last()).promotable;
+  if (step == Step::promote) next.old_primary_fenced = false;
   next.roles = after(next.roles, step);
   return directory_.save(std::move(next));
 }
@@ -59,23 +73,66 @@ base::Result<ClusterSite*> Steps::site(size_t index) {
   return sites_[index].get();
 }
 
-void Steps::report_job() {
+base::Status Steps::finish_job(const base::Status& result) {
+  if (standby_) job_.set_standby(sites_[directory_.state().standby()]->tool(), standby_->tables());
+  job_.set_problem(result ? "" : result.error().text);
+  auto status = result;
   for (const auto& connected : sites_)
-    if (connected) job_.report(connected->tool());
+    if (auto reported = connected ? job_.finish(connected->tool(), result) : result; status) status = reported;
+  return status;
+}
+
+// The preconditions of a switchover or failback. It changes nothing.
+base::Status Steps::check(Step first) {
+  const auto& state = directory_.state();
+  TRY_ASSIGN(auto* primary, site(state.primary()));
+  TRY_ASSIGN(auto* standby, site(state.standby()));
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(primary->tool(), times_.timeout));
+  std::set<std::string> tables;
+  for (const auto& [name, config] : catalog) {
+    if (config.replication != model::Replication::quorum || (!state.selected.empty() && !state.selected.contains(name)))
+      continue;
+    if (config.options.contains(model::kRestoringOption) && !flags_.no_switch)
+      return base::fail(Code::conflict, "table " + name + " is being restored in the primary; finish that, or drop it");
+    tables.insert(name);
+  }
+  for (auto* cluster : {primary, standby}) TRY(cluster->require_roles(tables, times_.timeout));
+  if (first != Step::rejoin) return base::ok();
+  Standby old(*standby, directory_, {.timeout = times_.timeout});
+  old.set_primary(*primary);
+  TRY_ASSIGN(const auto maps, primary->find(tables, times_.timeout));
+  for (const auto& map : maps) {
+    TRY_ASSIGN(const auto target, standby->find(map->name));
+    TRY_ASSIGN(const auto reason, state.tables.contains(map->name) ? std::string() : old.refusal(map, false));
+    if (reason.empty() ? target && !same_kind(*target, *map) : proto::mirror::is_loss(reason))
+      return base::fail(Code::exists, "the old primary has another table named " + map->name +
+                                          "; back it up, drop it in cluster " + describe(state.sites[state.standby()]) +
+                                          " and repeat the failback");
+  }
+  return base::ok();
 }
 
 base::Status Steps::start_following() {
   const auto& state = directory_.state();
   TRY_ASSIGN(auto* standby, site(state.standby()));
-  standby_.emplace(*standby, directory_, flags_.replicas, times_.timeout);
-  auto last = standby_->recover();
-  if (!last && last.error().code == Code::corrupt) last.error().text += "; remove it to copy the tables again";
-  TRY(last);
+  standby_.emplace(*standby, directory_, Standby::Options{flags_.replicas, times_.timeout, approved_});
+  auto recovered = standby_->recover();
+  if (!recovered && recovered.error().code == Code::corrupt)
+    recovered.error().text += "; remove it to copy the tables again";
+  TRY(recovered);
   TRY(directory_.poll());
   TRY_ASSIGN(auto* primary, site(state.primary()));
-  standby_->set_primary(primary->client());
-  const auto poll = [this, primary, standby] {
+  standby_->set_primary(*primary);
+  for (const auto& table : approved_) {
+    TRY_ASSIGN(const auto found, primary->find({table}, times_.timeout));
+    if (found.empty() || (!state.selected.empty() && !state.selected.contains(table)))
+      return base::fail(Code::no_such_table, "the primary has no complete quorum table " + table +
+                                                 " in this mirror; see partc mirror status");
+  }
+  const auto poll = [this, primary, standby]() -> base::Status {
+    job_.set_standby(standby->tool(), standby_->tables());
     job_.report_if_due({&primary->tool(), &standby->tool()});
+    TRY(job_.check());
     return directory_.poll();
   };
   follower_.emplace(primary->tool(), primary->client(), *standby_, job_,
@@ -85,100 +142,172 @@ base::Status Steps::start_following() {
                                               directory_.path(),
                                               true,
                                               poll});
-  return follower_->resume(*last);
+  return follower_->resume(standby_->resume_point());
 }
 
+// After a failover: fences the old primary whenever it accepts writes, and tells both clusters.
 base::Status Steps::wait() {
-  const std::string text = "the mirror is stopped after a failover; run partc mirror failback " + directory_.path();
-  if (flags_.once) return base::fail(Code::conflict, text);
-  tool_.report(Code::conflict, text);
-  job_.set_problem(text);
-  if (!flags_.job.name.empty() && site(directory_.state().primary())) report_job();
-  for (;; tool_.loop().run_for(kWaitPoll, [] { return false; })) TRY(directory_.poll());
+  auto& loop = tool_.loop();
+  const auto& state = directory_.state();
+  for (std::string printed;;) {
+    const bool answers = fence_old_primary(kIsolateTimeout).has_value();
+    const auto text = "the mirror is stopped after a failover, and the old primary " +
+                      describe(state.sites[state.standby()]) +
+                      (state.old_primary_fenced ? " is fenced" : " may still accept writes") +
+                      "; run partc mirror failback " + directory_.path();
+    if (!flags_.job.name.empty() && site(state.primary())) job_.set_standby(sites_[state.primary()]->tool(), {});
+    if (flags_.once) return base::fail(Code::conflict, text);
+    if (std::exchange(printed, text) != text) tool_.report(Code::conflict, text);
+    TRY(directory_.poll());
+    (void)finish_job(base::fail(Code::conflict, text));
+    if (!answers) sites_[state.standby()].reset();
+    const auto until = loop.refresh_now() + (answers ? kIsolateTimeout : kIsolateEvery);
+    for (; loop.refresh_now() < until; loop.run_for(kWaitPoll, [] { return false; })) TRY(directory_.poll());
+  }
 }
 
-base::Status Steps::set_fence(size_t index, bool closed, base::Duration timeout) {
-  TRY_ASSIGN(auto* cluster, site(index));
-  TRY_ASSIGN(const auto maps, cluster->find(directory_.state().tables));
-  TRY(cluster->fence(maps, closed, timeout));
+// Fails unless the last instant has every table that can be mirrored.
+base::Status Steps::require_complete() {
+  const auto coverage = coverage_of(standby_->last());
+  auto behind = coverage.not_mirrored;
+  for (const auto& [table, stop] : coverage.stopped) behind[table] = stop.reason;
+  for (const auto& [table, reason] : behind)
+    if (proto::mirror::is_loss(reason))
+      return base::fail(Code::conflict, "table " + table + " cannot be switched over: " + explain(reason));
+  if (coverage.promotable.empty()) return base::fail(Code::not_found, "the primary has no quorum table to switch over");
   return base::ok();
 }
 
-// Ends with a segment for the other direction, from which the old primary continues without a copy.
 base::Status Steps::hand_over() {
-  const auto& state = directory_.state();
-  TRY(set_fence(state.primary(), true, times_.timeout));
+  const auto tables = directory_.state().tables;
+  TRY(sites_[directory_.state().primary()]->close(follower_->tables(), times_.timeout));
   TRY(follower_->store_instant());
-  const auto sources = follower_->tables();
+  TRY(require_complete());
+  if (coverage_of(standby_->last()).promotable != tables)
+    return base::fail(Code::unavailable, "a table was dropped meanwhile; retry");
+  return write_reverse(true);
+}
+
+base::Status Steps::promote() {
+  const auto& state = directory_.state();
+  TRY_ASSIGN(auto* standby, site(state.standby()));
+  TRY(standby->require_roles(state.tables, times_.timeout));
+  TRY(standby_.emplace(*standby, directory_, Standby::Options{.timeout = times_.timeout}).recover());
+  if (coverage_of(standby_->last()).promotable.empty())
+    return base::fail(Code::conflict, "the standby has no complete table; partc mirror open accepts partial copies");
+  return write_reverse(false);
+}
+
+// Writes the first segment of the other direction, with the timelines that open() will start. If the old primary's
+// tables are `complete`, they continue from it without a copy.
+base::Status Steps::write_reverse(bool complete) {
+  const auto& state = directory_.state();
   auto& standby = *sites_[state.standby()];
-  TRY_ASSIGN(const auto targets, standby.find(state.tables));
-  if (sources.size() != state.tables.size() || targets.size() != sources.size())
-    return base::fail(Code::unavailable, "a table was dropped or has to be copied again; retry");
-  TRY_ASSIGN(const auto mark, client::Marker(standby.client()).take(client::mark_request(targets), times_.timeout));
-  backup::Cut reverse{{.number = 1, .time_ms = mark.time_ms}, {}};
-  for (size_t i = 0; i < targets.size(); i++)
-    reverse.segment.tables.push_back(
-        {.name = targets[i]->name,
-         .uuid = targets[i]->table,
-         .base_id = std::string(sources[i]->table.view()),
-         .cursor = proto::watch::format_cursor(proto::marks::cursor_at(mark, targets[i]->table))});
+  TRY_ASSIGN(const auto maps, standby.find(coverage_of(standby_->last()).promotable, times_.timeout));
+  TRY_ASSIGN(const auto mark, standby_->verify());
+  TRY_ASSIGN(const bool has_timelines, standby.timelines(times_.timeout).supported());
+  if (!has_timelines)
+    tool_.report(Code::invalid, "warning: versions and lock tokens can go backwards until zkctl upgrade has run in " +
+                                    describe(state.sites[state.standby()]));
+  backup::Cut reverse{{.number = 1, .time_ms = mark.time_ms, .cluster = standby.uuid()}, {}};
+  for (const auto& map : maps) {
+    const auto& source = *standby_->last().find(map->name);
+    auto cursor = proto::marks::cursor_at(mark, map->table);
+    if (has_timelines)
+      cursor.timeline = model::next_timeline(std::max(cursor.timeline, model::Timeline{source.timeline}), mark.time_ms,
+                                             tool_.loop().random().u64());
+    reverse.segment.tables.push_back({.name = map->name,
+                                      .uuid = map->table,
+                                      .options = source.options,
+                                      .base_id = complete ? copy_id(source.uuid, source.timeline) : "",
+                                      .cursor = proto::watch::format_cursor(cursor),
+                                      .timeline = cursor.timeline.value});
+  }
   return backup::write_segment(directory_.segment_path(state.standby()), reverse);
 }
 
-base::Status Steps::promote(State& next) {
-  TRY_ASSIGN(auto* standby, site(next.standby()));
-  TRY_ASSIGN(auto last, Standby(*standby, directory_, 0, times_.timeout).recover());
-  std::erase_if(last.tables, [](const auto& table) { return table.cursor.empty(); });
-  if (last.tables.empty())
-    return base::fail(Code::conflict, "the standby has no complete table; partc mirror open accepts partial copies");
-  for (const auto& table : next.tables) {
-    if (last.find(table) != nullptr) continue;
-    tool_.report(Code::conflict, "table " + table + " is not promoted: it was being copied, or was dropped or opened");
-    partial_ = true;
+base::Status Steps::open() {
+  const auto& state = directory_.state();
+  TRY_ASSIGN(auto* primary, site(state.primary()));
+  TRY_ASSIGN(auto maps, primary->find(state.tables, times_.timeout));
+  if (state.roles.phase == Phase::switching) {
+    auto opened = primary->open(maps, times_.timeout);
+    if (opened || opened.error().code != Code::denied) return opened;
+    // A switchover that was not allowed to fence has nothing to undo.
+    TRY_ASSIGN(const auto mark, primary->mark(maps, times_.timeout));
+    return std::ranges::any_of(mark.ranges, model::is_closed, &model::MarkRange::fence) ? opened : base::ok();
   }
-  std::erase_if(next.tables, [&](const auto& table) { return last.find(table) == nullptr; });
-  return backup::remove_file(directory_.segment_path(next.standby()));
+  TRY_ASSIGN(const auto reverse, directory_.segment(state.primary()));
+  for (auto& map : maps) {
+    const auto* entry = reverse ? reverse->segment().find(map->name) : nullptr;
+    if (entry == nullptr || entry->uuid != map->table || entry->timeline == 0) continue;
+    TRY_ASSIGN(map, primary->timelines(times_.timeout).start_at(*map, model::Timeline{entry->timeline}));
+  }
+  return primary->open(maps, times_.timeout);
+}
+
+// Each table is fenced on its own if necessary, because one without a leader must not leave the others open.
+base::Status Steps::fence_old_primary(base::Duration timeout) {
+  auto state = directory_.state();
+  TRY_ASSIGN(auto* old, site(state.standby()));
+  TRY_ASSIGN(const auto maps, old->find(state.tables, timeout));
+  const auto close = [&](const std::vector<client::MapPtr>& tables, base::Duration limit) -> base::Status {
+    TRY_ASSIGN(const auto mark, old->mark(tables, limit));
+    if (!std::ranges::all_of(mark.ranges, model::is_closed, &model::MarkRange::fence)) TRY(old->close(tables, timeout));
+    return base::ok();
+  };
+  if (auto all = close(maps, timeout); !all) {
+    const auto until = tool_.loop().refresh_now() + timeout;
+    for (const auto& map : maps)
+      if (maps.size() > 1 && tool_.loop().refresh_now() < until) (void)close({map}, kWaitPoll);
+    return all;
+  }
+  state.old_primary_fenced = true;
+  return directory_.save(std::move(state));
 }
 
 base::Status Steps::isolate() {
-  const auto old = directory_.state().standby();
-  if (const auto last = directory_.segment(old); last && *last) {
-    const auto instant_ms = (*last)->segment().time_ms;
+  TRY_ASSIGN(const auto last, directory_.segment(directory_.state().standby()));
+  if (last) {
+    partial_ = report_uncovered(tool_, last->segment());
+    const auto instant_ms = coverage_of(last->segment()).oldest_ms;
     const auto mark = site(directory_.state().primary()).and_then([](ClusterSite* promoted) {
-      return client::Marker(promoted->client()).take({}, kIsolateTimeout);
+      return promoted->mark({}, kIsolateTimeout);
     });
     const auto now_ms = mark ? mark->time_ms : tool_.loop().wall_ms();
     report_.emplace_back("writes_lost_after", backup::instant_text(instant_ms));
     report_.emplace_back("loss_window_ms", std::max(now_ms, instant_ms) - instant_ms);
   }
-  const auto fenced = set_fence(old, true, kIsolateTimeout);
-  report_.emplace_back("old_primary_fenced", fenced.has_value());
-  if (!fenced)
-    tool_.report(
-        fenced.error().code,
-        "warning: the old primary may still accept writes, so keep clients away from it: " + fenced.error().text);
+  if (const auto fenced = fence_old_primary(kIsolateTimeout); !fenced && !directory_.state().old_primary_fenced)
+    tool_.report(fenced.error().code,
+                 "warning: the old primary may accept writes until partc mirror run can fence it, so keep clients away "
+                 "from it: " +
+                     fenced.error().text);
   return base::ok();
 }
 
 base::Status Steps::rejoin() {
-  const auto& state = directory_.state();
-  TRY(set_fence(state.standby(), true, times_.timeout));
-  auto& old = *sites_[state.standby()];
+  auto state = directory_.state();
+  TRY_ASSIGN(auto* old, site(state.standby()));
   TRY_ASSIGN(const auto last, directory_.segment(state.standby()));
-  TRY_ASSIGN(const auto maps, old.find(state.tables));
-  uint64_t total = 0;
+  TRY_ASSIGN(const auto maps, old->find(state.tables, times_.timeout));
+  TRY(old->close(maps, times_.timeout));
+  TRY_ASSIGN(const auto mark, old->mark(maps, times_.timeout));
+  state.old_primary_fenced = true;
+  state.lost_records = 0;
   for (const auto& map : maps) {
     const auto* entry = last ? last->segment().find(map->name) : nullptr;
+    // In another history, any record may be one that the new primary lacks.
+    const bool known = entry != nullptr && entry->stopped != backup::omission::kTimeline && continues(*entry, mark);
     const auto path =
         directory_.path() + "/lost-" + std::to_string(state.roles.generation) + "-" + map->name + ".jsonl";
     TRY_ASSIGN(const auto records,
-               export_changed(old.client(), *map, entry != nullptr ? entry->cursor : "", path, times_.timeout));
+               export_changed(old->client(), *map, known ? entry->cursor : "", path, times_.timeout));
     if (records != 0)
       tool_.report(Code::diverged, "saved " + std::to_string(records) + " records that the failover lost in " + path);
-    total += records;
+    state.lost_records += records;
   }
-  report_.emplace_back("lost_records", total);
-  return base::ok();
+  return directory_.save(std::move(state));
 }
 
 }  // namespace cantle::mirror

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cmd/partc/mirror/commands.h"
+#include "cmd/partc/mirror/report.h"
 #include "cmd/partc/mirror/standby.h"
 
 namespace cantle::mirror {
@@ -11,27 +12,30 @@ class Steps {
   struct Times {
     base::Duration interval{}, timeout{};
   };
-  using Report = std::vector<std::pair<std::string, daemon::Cell>>;
 
   // The directory is locked and loaded.
   Steps(partc::Tool& tool, const MirrorFlags& flags, const Times& times, MirrorDirectory& directory, partc::Job& job)
       : tool_(tool), flags_(flags), times_(times), directory_(directory), job_(job) {}
 
   base::Status run(proto::mirror::Command command);
-  // Sends the job's state to the clusters that are connected.
-  void report_job();
+  // Sends the job's state to the clusters that are connected. Returns `result`, or else a failure to report.
+  base::Status finish_job(const base::Status& result);
   const Report& report() const { return report_; }
-  // A failover left out a table.
+  // A failover left out a table, or promoted one at an older instant.
   bool partial() const { return partial_; }
 
  private:
   base::Status perform(proto::mirror::Step step);
   base::Result<ClusterSite*> site(size_t index);
+  base::Status check(proto::mirror::Step first);
   base::Status start_following();
   base::Status wait();
+  base::Status require_complete();
   base::Status hand_over();
-  base::Status promote(State& next);
-  base::Status set_fence(size_t index, bool closed, base::Duration timeout);
+  base::Status promote();
+  base::Status write_reverse(bool complete);
+  base::Status open();
+  base::Status fence_old_primary(base::Duration timeout);
   base::Status isolate();
   base::Status rejoin();
 
@@ -43,6 +47,7 @@ class Steps {
   std::array<std::unique_ptr<ClusterSite>, 2> sites_;
   std::optional<Standby> standby_;
   std::optional<backup::Follower> follower_;
+  std::set<std::string> approved_;  // for a resync
   Report report_;
   bool partial_ = false;
 };

@@ -6,6 +6,7 @@
 #include "cmd/partc/formats/format.h"
 #include "lib/daemon/output_file.h"
 #include "lib/io/loop.h"
+#include "lib/model/key_mapping.h"
 
 namespace cantle::mirror {
 namespace {
@@ -52,19 +53,33 @@ class TableRows {
 
 }  // namespace
 
-base::Status sync_table(client::Client& source, client::Client& target, const model::Metadata& map,
-                        client::BatchWriter& writer, base::Duration timeout, const backup::Tick& tick) {
+bool same_kind(const model::Metadata& a, const model::Metadata& b) {
+  return a.replication == b.replication && a.keyspace == b.keyspace && &model::key_mapping(a) == &model::key_mapping(b);
+}
+
+bool continues(const backup::SegmentTable& entry, const model::Mark& mark) {
+  const auto cursor = proto::watch::parse_cursor(entry.cursor);
+  return cursor && !proto::watch::diverged(*cursor, mark);
+}
+
+base::Result<bool> is_empty(client::Client& client, const model::Metadata& map, base::Duration timeout) {
+  TableRows rows(client, map, timeout);
+  TRY(rows.next());
+  return rows.done();
+}
+
+base::Status find_differences(client::Client& source, client::Client& target, const model::Metadata& map,
+                              const backup::RecordSink& sink, base::Duration timeout, const backup::Tick& tick) {
   TableRows wanted(source, map, timeout), found(target, map, timeout);
   TRY(wanted.next());
   TRY(found.next());
-  const auto write = [&](const client::RecordView& change) { return writer.add(change); };
   while (!wanted.done() || !found.done()) {
-    TRY_ASSIGN(const auto consumed, client::write_difference(wanted.record(), found.record(), write));
+    TRY_ASSIGN(const auto consumed, client::write_difference(wanted.record(), found.record(), sink));
     if (consumed.wanted) TRY(wanted.next());
     if (consumed.found) TRY(found.next());
     TRY(tick());
   }
-  return writer.finish();
+  return base::ok();
 }
 
 base::Result<uint64_t> export_changed(client::Client& client, const model::Metadata& map, const std::string& cursor,

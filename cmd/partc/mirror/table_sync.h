@@ -2,14 +2,19 @@
 #pragma once
 
 #include "cmd/partc/backup/capture.h"
-#include "lib/client/copy/batch_writer.h"
 
 namespace cantle::mirror {
 
-// Makes the table in `target` equal to the one in `source`, by comparing them in key order and writing the differences.
-// Both have the keyspace of `map`.
-base::Status sync_table(client::Client& source, client::Client& target, const model::Metadata& map,
-                        client::BatchWriter& writer, base::Duration timeout, const backup::Tick& tick);
+// True if records can be copied and compared between the tables.
+bool same_kind(const model::Metadata& a, const model::Metadata& b);
+// True if the marked state of the entry's table descends from the entry's.
+bool continues(const backup::SegmentTable& entry, const model::Mark& mark);
+base::Result<bool> is_empty(client::Client& client, const model::Metadata& map, base::Duration timeout);
+
+// Passes to `sink`, in key order, the changes that make the table in `target` equal to the one in `source`. Both have
+// the keyspace of `map`.
+base::Status find_differences(client::Client& source, client::Client& target, const model::Metadata& map,
+                              const backup::RecordSink& sink, base::Duration timeout, const backup::Tick& tick);
 
 // Writes the records that changed after `cursor` as JSON lines, and returns their number. With none, it writes no file.
 base::Result<uint64_t> export_changed(client::Client& client, const model::Metadata& map, const std::string& cursor,

@@ -14,9 +14,11 @@ auto range_of(const watch::Cursor& cursor, std::string_view key) {
 
 watch::Cursor cursor_at(const model::Mark& mark, const model::TableUuid& table) {
   watch::Cursor cursor{table, "", {}};
-  for (const auto& range : mark.ranges)
-    if (range.table == table)
-      cursor.positions.push_back({range.keys, range.end.lsn, range.end.epoch, {}, {}, range.end.crc});
+  for (const auto& range : mark.ranges) {
+    if (range.table != table) continue;
+    cursor.timeline = range.timeline;
+    cursor.positions.push_back({range.keys, range.end.lsn, range.end.epoch, {}, {}, range.end.crc});
+  }
   return cursor;
 }
 

@@ -16,9 +16,10 @@ base::Result<Phase> parse_phase(std::string_view name) {
   return base::fail(base::Code::invalid, "unknown phase " + base::excerpt(name) + "; use a newer partc");
 }
 
+bool failed_over(Phase phase) { return phase == Phase::promoting || phase == Phase::detached; }
+
 base::Result<std::vector<Step>> plan(Command command, Phase phase) {
   using enum Step;
-  const bool failed_over = phase == Phase::promoting || phase == Phase::detached;
   std::vector<Step> steps;
   // An interrupted switchover is undone before the roles change, and completed afterwards.
   if (phase != Phase::following && phase != Phase::detached) steps.push_back(open);
@@ -27,29 +28,48 @@ base::Result<std::vector<Step>> plan(Command command, Phase phase) {
     return steps;
   };
   switch (command) {
-    case Command::run: return then({failed_over ? wait : follow});
-    case Command::failover: return failed_over ? then({isolate}) : std::vector{promote, open, isolate};
+    case Command::run: return then({failed_over(phase) ? wait : follow});
+    case Command::failover: return failed_over(phase) ? then({isolate}) : std::vector{promote, open, isolate};
     case Command::switchover:
-      if (failed_over)
+    case Command::resync:
+      if (failed_over(phase))
         return base::fail(base::Code::conflict, "the standby is stale after a failover; use partc mirror failback");
+      if (command == Command::resync) return then({catch_up});
       return phase == Phase::opening ? steps : then({catch_up, announce, hand_over, open});
     case Command::failback:
     case Command::rejoin: break;
   }
-  if (!failed_over)
+  if (!failed_over(phase))
     return base::fail(base::Code::conflict, "there is no failover to undo; use partc mirror switchover");
   return command == Command::rejoin ? then({rejoin, catch_up}) : then({rejoin, catch_up, announce, hand_over, open});
 }
 
+base::Result<std::vector<Step>> plan(Command command, const Roles& roles) {
+  if (failed_over(roles.phase)) return plan(command, roles.phase);
+  const bool back = command == Command::failback;
+  if ((back || command == Command::rejoin) && roles.failback_to > roles.generation)
+    return plan(back ? Command::switchover : Command::resync, roles.phase);
+  const bool changed = back ? roles.failback_to != 0 && roles.failback_to == roles.generation
+                            : command == Command::switchover && roles.unreported;
+  if (!changed) return plan(command, roles.phase);
+  return roles.phase == Phase::following ? std::vector<Step>() : std::vector{Step::open};
+}
+
 Roles after(Roles roles, Step step) {
   switch (step) {
-    case Step::announce: return {roles.generation, Phase::switching};
-    case Step::hand_over: return {roles.generation + 1, Phase::opening};
+    case Step::announce: roles.phase = Phase::switching; break;
+    case Step::hand_over: return {roles.generation + 1, Phase::opening, roles.failback_to, true};
     case Step::promote: return {roles.generation + 1, Phase::promoting};
-    case Step::open: return {roles.generation, roles.phase == Phase::promoting ? Phase::detached : Phase::following};
-    case Step::rejoin: return {roles.generation, Phase::following};
-    default: return roles;
+    case Step::open: roles.phase = roles.phase == Phase::promoting ? Phase::detached : Phase::following; break;
+    case Step::rejoin: return {roles.generation, Phase::following, roles.generation + 1};
+    default: break;
   }
+  return roles;
+}
+
+Roles after(Roles roles, Command command) {
+  if (command == Command::switchover || command == Command::failback) roles.unreported = false;
+  return roles;
 }
 
 }  // namespace cantle::proto::mirror

@@ -23,14 +23,17 @@ enum class Phase : uint8_t {
 };
 std::string_view to_string(Phase phase);
 base::Result<Phase> parse_phase(std::string_view name);
+bool failed_over(Phase phase);
 
 struct Roles {
   uint64_t generation = 0;  // counts the changes of roles
   Phase phase = Phase::following;
+  uint64_t failback_to = 0;  // the generation in which the last failback ends; 0: none has begun since the failover
+  bool unreported = false;   // a switchover changed the roles, but its command did not finish
   friend bool operator==(const Roles&, const Roles&) = default;
 };
 
-enum class Command : uint8_t { run, switchover, failover, failback, rejoin };
+enum class Command : uint8_t { run, switchover, failover, failback, rejoin, resync };
 enum class Step : uint8_t {
   follow,     // until another command interrupts it
   wait,       // likewise
@@ -45,6 +48,10 @@ enum class Step : uint8_t {
 
 // conflict: the command does not apply in this phase.
 base::Result<std::vector<Step>> plan(Command command, Phase phase);
+// The same, except that a repeated switchover or failback only finishes the earlier one.
+base::Result<std::vector<Step>> plan(Command command, const Roles& roles);
 Roles after(Roles roles, Step step);
+// To be stored once all steps of the command have succeeded.
+Roles after(Roles roles, Command command);
 
 }  // namespace cantle::proto::mirror

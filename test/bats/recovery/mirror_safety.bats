@@ -1,0 +1,200 @@
+#!/usr/bin/env bats
+# What partc mirror does when tables, addresses or histories change, from east (the default) to west.
+load ../../lib/cluster
+load ../../lib/recovery
+
+setup_file() {
+  export BATS_NO_PARALLELIZE_WITHIN_FILE=true
+  CLUSTER_DIR=$BATS_FILE_TMPDIR/west
+  cluster_up --servers 2 --mdservers 1
+  export WEST=$CANTLE_COORD
+  export CLUSTER_DIR=$BATS_FILE_TMPDIR/east
+  cluster_up --servers 3 --mdservers 1
+  export EAST=$CANTLE_COORD
+}
+teardown_file() {
+  CLUSTER_DIR=$BATS_FILE_TMPDIR/west cluster_down
+  cluster_down
+}
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() {
+  stop_background
+  cluster_diagnose
+  drop_tables
+  west drop_tables
+}
+
+west() { CANTLE_COORD=$WEST CLUSTER_DIR=$BATS_FILE_TMPDIR/west "$@"; }
+table() { zkctl table create --replication quorum --replicas 1 --servers p1 "$@"; }
+once() { west partc mirror run dir --from "$EAST" --once "$@"; }
+start_mirror() { west background mirror.log partc mirror run dir --from "$EAST" "$@"; }
+shows() { partc mirror status dir --json | jq -e "$1"; }
+keys() { partc scan "$1" -o name | xargs; }
+status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
+
+@test "a recreated table stops until a resync, which also replaces its options" {
+  table t --option ttl=1d
+  zkctl table create other --replication quorum # three replicas, for a standby of two servers
+  partc put t old v
+  once
+  zkctl table drop t --accept-loss
+  table t
+  partc put t new v
+  partc put other k v
+  run -4 once
+  assert_output --partial 'partc mirror resync dir t --accept-loss'
+  assert_equal "$(west keys t) $(west keys other)" 'old k'
+  shows '.promotable == ["other", "t"] and .stopped[0].reason == "recreated"'
+  run -4 partc mirror switchover dir
+  run -5 partc mirror resync dir t
+  partc mirror resync dir t --accept-loss
+  partc mirror switchover dir
+  west partc put t permanent v
+  assert_equal "$(west contents t | jq -c '[.[0], .[3]]' | xargs)" '[new,null] [permanent,null]'
+}
+
+@test "a failover names what it lacks, and a refused failback changes nothing and can be repeated" {
+  table t
+  table gone
+  zkctl table create events --replication push
+  once
+  zkctl table drop gone --accept-loss
+  once
+  table late
+  partc put late east v
+  run -0 partc mirror failover dir
+  assert_output --partial 'table events is not promoted: it is a push table'
+  assert_output --partial 'table gone is not promoted: it was dropped'
+  west table late
+  west partc put late west v
+  run -4 partc mirror failback dir
+  assert_output --partial "drop it in cluster cantle at $EAST"
+  shows '.phase == "detached"'
+  zkctl table drop late --accept-loss
+  partc mirror failback dir --no-switch
+  partc mirror failback dir
+  partc mirror failback dir
+  shows '.generation == 2'
+  partc put late again v
+  assert_equal "$(keys late)" 'again west'
+}
+
+# bats test_tags=full
+@test "a resync that cannot store its differences leaves the standby promotable" {
+  table t
+  partc put t old v
+  once
+  zkctl table drop t --accept-loss
+  table t
+  head -c 1500000 /dev/urandom | base64 -w 1000 | nl -w 1 | partc load t --format tsv --no-header
+  run -4 once
+  run ! bash -c 'trap "" XFSZ; ulimit -f 1024; exec partc mirror resync dir t --accept-loss'
+  assert_output --partial 'a temporary file in dir'
+  run -2 partc mirror failover dir
+  assert_equal "$(west keys t)" old
+}
+
+# bats test_tags=full
+@test "a mirror follows its clusters to new addresses, but no other cluster" {
+  table t
+  ln -s "${EAST#file://}" old-east
+  ln -s "${WEST#file://}" old-west
+  partc mirror run dir --from "file://$PWD/old-east" --coord "file://$PWD/old-west" --once
+  ln -sfn "${WEST#file://}" old-east
+  run -78 partc mirror run dir --once
+  run -64 partc mirror run dir --from "$WEST" --once
+  rm old-east old-west
+  partc put t k v
+  once
+  partc mirror switchover dir
+  assert_equal "$(west keys t)" k
+}
+
+# bats test_tags=full
+@test "versions grow through switchovers, and neither direction needs a copy" {
+  version() { partc put t k v && partc get t k --json | jq -r .version >>versions; }
+  table t
+  for _ in 1 2 3 4 5; do version; done
+  once
+  partc mirror switchover dir
+  west version
+  run -0 partc mirror switchover dir
+  refute_output --partial warning
+  version
+  LC_ALL=C sort -cu versions
+}
+
+# bats test_tags=full
+@test "a running mirror copies a table that the standby dropped, and leaves an opened one" {
+  table dropped
+  table opened
+  partc put dropped k v
+  once
+  start_mirror --job changed
+  west zkctl table drop dropped --accept-loss
+  wait_for 60 west partc get dropped k
+  wait_for 60 shows '.tables == 2'
+  west partc mirror open opened --accept-loss
+  west partc put opened mine v
+  partc put opened theirs v
+  wait_for 60 west status_says 'stopped for table opened'
+  partc put dropped later v
+  wait_for 60 west partc get dropped later
+  shows '.not_mirrored == [{table: "opened", reason: "opened"}]'
+  assert_equal "$(west keys opened)" mine
+}
+
+# bats test_tags=full
+@test "no instant has half of a transaction with a new table" {
+  table a
+  start_mirror --interval 100ms
+  wait_for 60 shows '.tables == 1'
+  table b
+  printf '{"put": {"table": "%s", "key": "k", "value": "v"}}\n' a b | partc txn
+  wait_for 60 west partc get a k
+  crash "$SPAWN_PID"
+  partc mirror failover dir
+  assert_equal "$(west partc get b k)" v
+}
+
+# bats test_tags=full
+@test "a backup or scan of a standby does not claim to be consistent" {
+  table t
+  once
+  west partc backup --all all --json | jq -e '.consistent == false'
+  run -0 west partc scan t --consistent
+  assert_output --partial 'table t is a standby'
+}
+
+# bats test_tags=full
+@test "a running mirror fences an old primary that returns" {
+  table t
+  once
+  server kill p1
+  partc mirror failover dir --json | jq -e '.old_primary_fenced == false'
+  start_mirror --job returned
+  server start p1
+  wait_for 60 shows .old_primary_fenced
+  run -75 partc put t k v
+  wait_for 60 status_says 'is fenced; run partc mirror failback'
+}
+
+# bats test_tags=full
+@test "after a forced recovery, the standby keeps the lost records and a failback saves the new ones" {
+  zkctl table create t --replication quorum --replicas 1 --servers p3
+  table other
+  partc put t old v
+  start_mirror
+  wait_for 60 shows '.tables == 2'
+  server kill p3
+  zkctl wait node:p3:gone
+  zkctl recover --accept-loss
+  partc put t new v --timeout 60s
+  partc put other k v
+  wait_for 60 west partc get other k
+  run -2 --separate-stderr partc mirror failover dir --json
+  jq -e '.stopped == [{table: "t", reason: "timeline", instant: .writes_lost_after}]' <<<"$output"
+  partc mirror failback dir
+  assert_equal "$(keys t) $(jq -r .key dir/lost-1-t.jsonl)" 'old new'
+  server start p3
+}
