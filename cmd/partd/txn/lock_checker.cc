@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "lib/base/log.h"
 
 namespace cantle::partd::txn {
 
@@ -37,6 +38,12 @@ void LockChecker::check(const Id& id, Watched& watched, const std::vector<model:
                 watched.busy = false;
                 watched.check_at = loop_.now() + kLockCheckAfter;
                 if (status ? status->pending : status.error().code != base::Code::no_such_table) return;
+                if (!status)
+                  base::log(base::Level::warn, "txn-discarded",
+                            {{"transaction", to_string(attempt)},
+                             {"table", watched.table},
+                             {"locks", std::to_string(locks.size())},
+                             {"dropped_table", watched.home.table}});
                 std::vector<model::TxnKey> committed, aborted;
                 for (const auto& lock : locks)
                   (status && std::ranges::count(status->locks, lock) != 0 ? committed : aborted).push_back(lock);

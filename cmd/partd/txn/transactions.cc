@@ -7,6 +7,28 @@
 
 namespace cantle::partd {
 
+namespace {
+
+void list_at_risk(const store::TxnEntries& entries, const quorum::Replica& r, const std::string& table,
+                  model::TxnDrainReply& reply) {
+  const auto add = [&](const model::TxnAtRisk& one) {
+    if (reply.at_risk.size() < model::kTxnAtRiskMax)
+      reply.at_risk.push_back(one);
+    else
+      reply.unlisted++;
+  };
+  entries.each_lock(r.partition, {}, [&](const std::string& key, const model::TxnEntry& lock) {
+    if (lock.kind == model::TxnEntryKind::write_lock && (r.name == table || lock.home.table == table))
+      add({lock.attempt, {r.name, r.table, key}, false});
+  });
+  entries.each_decision(r.partition, [&](const std::string&, const model::TxnEntry& decision) {
+    for (const auto& lock : decision.locks)
+      if (r.name == table || lock.table == table) add({decision.attempt, lock, true});
+  });
+}
+
+}  // namespace
+
 Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables,
                            ParkedRequests& parked, Quorum& quorum)
     : loop_(loop),
@@ -40,6 +62,8 @@ void Transactions::serve_drain(const rpc::Call& call, const rpc::Responder& resp
           quorum_.writes.judge(*r).uncommitted_txns().empty())
         reply.led.push_back(partition);
   }
+  for (const auto& [partition, r] : quorum_.replicas.all())
+    list_at_risk(engine_.txn_entries(), *r, request->table, reply);
   responder.ok(wire::encode(reply));
 }
 

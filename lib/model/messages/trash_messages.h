@@ -18,8 +18,9 @@ struct TrashedReplica {
   AssignmentId assignment{};
   Interval interval{};
   LogPoint applied{};
-  bool intact = true;  // false: it was known to lack records
-  CANTLE_FIELDS(partition, assignment, interval, applied, intact)
+  bool intact = true;      // false: it was known to lack records
+  bool unapplied = false;  // its log had blocks past `applied`, which it did not know to be committed
+  CANTLE_FIELDS(partition, assignment, interval, applied, intact, unapplied)
 };
 
 struct TrashListRequest {
@@ -39,7 +40,9 @@ struct TrashReadRequest {
   PartitionId partition{};
   AssignmentId assignment{};
   Interval interval{};
-  CANTLE_FIELDS(table, table_uuid, partition, assignment, interval)
+  bool txns = false;    // read the locks and decisions of transactions in place of the records
+  std::string after{};  // with `txns`: the previous reply's `next`
+  CANTLE_FIELDS(table, table_uuid, partition, assignment, interval, txns, after)
 };
 struct TrashedRecord {
   std::string key{};  // a routing key
@@ -52,7 +55,8 @@ struct TrashedRecord {
 struct TrashReadReply {
   std::vector<TrashedRecord> records{};
   std::string next{};  // where the following page begins; empty: the interval is complete
-  CANTLE_FIELDS(records, next)
+  bool txns = false;   // the values are those of txn_put records; an older server ignores the request's field
+  CANTLE_FIELDS(records, next, txns)
 };
 
 }  // namespace cantle::model

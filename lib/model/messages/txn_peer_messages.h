@@ -54,10 +54,20 @@ struct TxnDrainRequest {
   std::string table{};
   CANTLE_FIELDS(table)
 };
+// A lock that the drop would discard: it is in the table, or its home partition is.
+struct TxnAtRisk {
+  AttemptId attempt{};
+  TxnKey lock{};
+  bool committed = false;  // false: this server does not know the outcome
+  CANTLE_FIELDS(attempt, lock, committed)
+};
+constexpr size_t kTxnAtRiskMax = 500;
 struct TxnDrainReply {
   uint64_t unfinished = 0;         // committed locks and decisions
   std::vector<PartitionId> led{};  // the server has their lease, and no uncommitted locks or decisions
-  CANTLE_FIELDS(unfinished, led)
+  std::vector<TxnAtRisk> at_risk{};
+  uint64_t unlisted = 0;  // beyond kTxnAtRiskMax
+  CANTLE_FIELDS(unfinished, led, at_risk, unlisted)
 };
 
 }  // namespace cantle::model
