@@ -534,6 +534,8 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
       ->check(CLI::IsMember({"push", "quorum"}));
   restore->add_flag("--verify", f.restore.verify, "Compare the restored table with the backup");
+  restore->add_flag("--check", f.restore.check, "Only check that the backup or instant is intact; needs no cluster")
+      ->excludes("--verify", "--as", "--replicas", "--replication");
   restore->add_flag("--progress", f.restore.progress, "Show progress even if stderr is not a terminal");
   add_timeout(restore, f.restore, "60s");
   restore->footer("--timeout applies to each request.\nexample: partc restore /backup/orders --as orders_copy");

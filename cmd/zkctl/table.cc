@@ -7,9 +7,11 @@
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/txn_drain.h"
+#include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
+#include "lib/client/timelines.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
@@ -338,7 +340,8 @@ base::Status enough_metadata_servers(Tool& tool) {
   return base::ok();
 }
 
-base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool quiet = false) {
+base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool quiet = false,
+                             const std::vector<model::Operation>& more = {}) {
   if (auto valid = model::validate_table_name(flags.name); !valid) return fail(Code::usage, valid.error().text);
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto metadata_servers, parse_servers(flags.metadata_servers));
@@ -350,11 +353,15 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool qui
     daemon::print_object(tool.format(), {{"table", flags.name}, {"servers", join(servers)}});
     return daemon::kExitDone;
   }
+  TRY_ASSIGN(auto* session, tool.coord());
+  TRY_ASSIGN(auto* md, tool.md());
+  TRY(client::Timelines(*session, *md, timeout).prepare_new(op));
   client::ChangeSpec spec;
   spec.table = flags.name;
   spec.operations = {op};
   if (op.keyspace == model::Keyspace::hash && op.replication == model::Replication::quorum)
     spec.operations.emplace_back(prefer_first_servers(op));
+  spec.operations.insert(spec.operations.end(), more.begin(), more.end());
   spec.metadata_servers = metadata_servers;
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   if (!quiet)
@@ -392,12 +399,15 @@ base::Result<int> use_existing(Tool& tool, const TableCreateFlags& flags, const 
 
 }  // namespace
 
-base::Status create_quietly(Tool& tool, const TableCreateFlags& flags) {
-  TRY(create_new(tool, flags, true));
+base::Status create_quietly(Tool& tool, const TableCreateFlags& flags, const std::vector<model::Operation>& more) {
+  TRY(create_new(tool, flags, true, more));
   return base::ok();
 }
 
 base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
+  for (const auto& word : flags.options)
+    if (const auto name = word.substr(0, word.find('=')); model::is_system_setting(name))
+      return fail(Code::invalid, "unknown table option " + name + "; see zkctl table show");
   auto created = create_new(tool, flags);
   if (created || !flags.if_not_exists) return created;
   if (created.error().code != Code::exists && created.error().code != Code::conflict) return created;
@@ -486,6 +496,7 @@ std::string metadata_json(const model::Metadata& m, const model::TableConfig& co
   j.member("prev_hash", base::to_hex(m.prev_hash))
       .member("hash", base::to_hex(config.metadata_hash))
       .member("dropped", m.dropped);
+  j.member("timeline", model::timeline_of(m).value);
   j.key("metadata_servers").array();
   for (const auto& id : config.metadata_servers) j.text(id.name);
   j.end().key("options").object();
@@ -582,6 +593,7 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
         (rule.name != model::kRestoringOption || map->options.contains(model::kRestoringOption)) &&
         (!rule.name.starts_with(route::kGroupOption) || map->options.contains(route::kGroupOption)))
       members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
+  members.emplace_back("timeline", model::timeline_of(*map).value);
   daemon::print_object(tool.format(), members);
   return daemon::kExitDone;
 }
@@ -595,6 +607,8 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
     TRY_ASSIGN(op.value, stored_value(flags.option, flags.value));
     TRY(model::validate_option(flags.option, *op.value));
   }
+  if (flags.fallback && flags.option == model::kRestoringOption)
+    TRY(undrop::accept_incomplete(tool, flags.name, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   daemon::print_object(tool.format(), {{"table", flags.name},
@@ -614,12 +628,14 @@ base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   spec.table = flags.name;
   spec.operations = {model::ops::DropTable{true}};
   auto dropped = tool.change(std::move(spec), timeout);
-  if (dropped || dropped.error().code == Code::outcome_unknown) warn_unless_drained(tool, flags.name, drained_until);
+  const bool drained =
+      (dropped || dropped.error().code == Code::outcome_unknown) && confirm_drained(tool, flags.name, drained_until);
   TRY_ASSIGN(const auto reply, std::move(dropped));
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"uuid", to_string(reply.table_uuid)},
                                        {"state", "dropped"},
-                                       {"txnseq", reply.txnseq.value}});
+                                       {"txnseq", reply.txnseq.value},
+                                       {"transactions_finished", drained}});
   return daemon::kExitDone;
 }
 

@@ -114,8 +114,8 @@ base::Result<int> fsck(Tool& tool, const FsckFlags& flags);
 base::Result<int> explain(Tool& tool, const ExplainFlags& flags);
 base::Result<int> arrivals(Tool& tool, const NoFlags& flags);
 
-// As table_create, but prints nothing.
-base::Status create_quietly(Tool& tool, const TableCreateFlags& flags);
+// As table_create, but prints nothing, and commits `more` in the same transaction.
+base::Status create_quietly(Tool& tool, const TableCreateFlags& flags, const std::vector<model::Operation>& more);
 base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags);
 base::Result<int> table_list(Tool& tool, const NoFlags& flags);
 base::Result<int> table_show(Tool& tool, const TableFlags& flags);

@@ -1,4 +1,4 @@
-// The table option that marks a table as incomplete while partc restore fills it, and lets that restore resume.
+// The table option that marks a table as incomplete while a restore or undrop fills it, and lets that command resume.
 #pragma once
 
 #include <charconv>
@@ -12,7 +12,7 @@ namespace cantle::model {
 constexpr const char* kRestoringOption = "restoring";
 constexpr uint32_t kRestoringFormat = 5;
 
-// Written as "TIME-SOURCE-RECORDS".
+// Written as "TIME-SOURCE-RECORDS". lib/client/copy/logic/fill_stage.h defines the high bits of the last two.
 struct RestoreMarker {
   uint64_t time_ms = 0;  // of the state that is being restored
   uint64_t source = 0;   // a checksum of the backup's identity and the prefix

@@ -59,8 +59,20 @@ lock_undecided() {
   run -69 partc get solo k --timeout 1s
   run -0 zkctl table drop q --accept-loss
   assert_output --partial 'warning: cannot confirm that the transactions of table q have finished'
+  assert_output --regexp "transaction 0102.* may have committed, and may lose its write to key 'k' of table solo"
   run -3 get solo k
+  grep 'txn-discarded transaction=0102' "$CLUSTER_DIR/run/p4.log"
   txn incr solo k
+}
+
+@test "undrop names the writes of unfinished transactions, and needs --accept-loss" {
+  lock_undecided
+  zkctl table drop solo --accept-loss --json | jq -e '.transactions_finished == false'
+  run -5 zkctl table undrop solo
+  assert_output --partial "may have committed in table q, but its put of 'pending' to key 'k' is not restored"
+  run -3 zkctl table show solo
+  server start p2 p3
+  zkctl table undrop solo --accept-loss --json | jq -e '.records == 1 and .unresolved == 1'
 }
 
 # bats test_tags=slow

@@ -1,6 +1,7 @@
 #include <array>
 #include <bit>
 #include <list>
+#include <optional>
 #include <utility>
 
 #include "cmd/partc/backup/meter.h"
@@ -8,7 +9,8 @@
 #include "cmd/partc/backup/target.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/bulk/pages.h"
-#include "lib/client/copy/batch_writer.h"
+#include "lib/client/await.h"
+#include "lib/client/copy/table_fill.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -16,8 +18,6 @@
 
 namespace cantle::backup {
 namespace {
-
-constexpr base::Duration kSaveProgressEvery = std::chrono::seconds(5);
 
 // A sum over records, which does not depend on their order: that differs between keyspaces.
 // Records are grouped by their remaining lifetime, so that those that may expire during the restore can be left out.
@@ -27,13 +27,20 @@ class Digest {
   void add(std::string_view key, std::string_view value, base::WallMs expires_ms) {
     auto bytes = std::to_string(key.size()).append(":").append(key).append(value);
     base::put_u64_be(bytes, expires_ms);
-    sums_[group_of(expires_ms != 0 ? expires_ms : UINT64_MAX)] += base::hash128(bytes);
+    const auto group = group_of(expires_ms != 0 ? expires_ms : UINT64_MAX);
+    sums_[group] += base::hash128(bytes);
+    counts_[group]++;
   }
-  bool matches(const Digest& other, base::WallMs now) const {
-    for (size_t group = group_of(now + kClockMarginMs) + 1; group < sums_.size(); group++)
-      if (sums_[group] != other.sums_[group]) return false;
-    return true;
+  // The number of records that were compared, or nothing if they differ.
+  std::optional<uint64_t> compare(const Digest& other, base::WallMs now) const {
+    uint64_t compared = 0;
+    for (size_t group = group_of(now + kClockMarginMs) + 1; group < sums_.size(); group++) {
+      if (sums_[group] != other.sums_[group]) return std::nullopt;
+      compared += counts_[group];
+    }
+    return compared;
   }
+  base::WallMs start() const { return start_; }
 
  private:
   static constexpr uint64_t kClockMarginMs = 10000;
@@ -43,6 +50,7 @@ class Digest {
 
   base::WallMs start_;
   std::array<base::Hash128, 65> sums_{};
+  std::array<uint64_t, 65> counts_{};
 };
 
 base::Result<Digest> table_digest(const client::PageSource& pages, const std::string& table, Meter meter,
@@ -58,7 +66,28 @@ base::Result<Digest> table_digest(const client::PageSource& pages, const std::st
   return digest;
 }
 
-// The restore of one table. Call its steps in order.
+uint32_t command_checksum(const RestoreFlags& flags) {
+  auto text = flags.directory + "\n" + flags.table + "\n" + flags.at.value_or("") + "\n" + flags.prefix.value_or("") +
+              "\n" + std::to_string(flags.number);
+  for (const auto& table : flags.tables) text.append("\n").append(table);
+  return base::crc32c(text);
+}
+
+// The instant that an interrupted run of the same command chose. By now, the source may have a later one.
+base::Result<uint64_t> interrupted_instant(partc::Tool& tool, const RestoreFlags& flags, base::Duration timeout) {
+  TRY(tool.require_coordination("restore"));
+  auto& md = tool.metadata();
+  TRY_ASSIGN(const auto names, client::Rebalancer(tool.coordination(), md).table_names());
+  for (const auto& name : names) {
+    const auto config = client::await<model::TableConfig>(md.loop(), timeout + partc::kSlack,
+                                                          [&](const auto& done) { md.config(name, timeout, done); });
+    if (!config || config->dropped) continue;
+    const auto marker = client::restore_marker(config->options);
+    if (marker && client::fill::command_of(*marker) == command_checksum(flags)) return marker->time_ms;
+  }
+  return 0;
+}
+
 class TableRestore {
  public:
   TableRestore(partc::Tool& tool, const RestoreFlags& flags, RestoreSource source, base::Duration timeout)
@@ -66,111 +95,80 @@ class TableRestore {
         flags_(flags),
         source_(std::move(source)),
         timeout_(timeout),
-        table_(flags.table.empty() ? source_.manifest.table.name : flags.table),
-        marker_{source_.instant_ms, base::crc32c(source_.manifest.id + source_.prefix), 0} {}
+        table_(flags.table.empty() ? source_.manifest.table.name : flags.table) {}
 
-  base::Status check_source() {
+  // Counts expired records by this host's clock.
+  base::Result<client::FillCounts> check_source() {
     if (!source_.prefix.empty() && model::dimensions(source_.manifest.table.keyspace) != 0)
       return base::fail(base::Code::usage, "--prefix cannot be used with spatial table " + source_.manifest.table.name);
-    const auto& mapping = model::key_mapping(source_.manifest.table);
     Meter meter(flags_.progress, "checked", source_.changes.empty() ? source_.manifest.records : 0);
+    client::FillCounts counts;
+    const auto now = tool_.loop().wall_ms();
     const auto status = source_.for_each([&](const Record& record) {
       meter.count();
-      records_++;
-      if (flags_.verify) expected_.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
+      counts.add(record, now);
       return base::ok();
     });
-    if (status) return status;
+    total_ = counts.records + counts.expired;
+    if (status) return counts;
     return base::fail(status.error().code,
                       status.error().text + "; nothing was restored; use another copy or an earlier --backup or --at");
   }
 
-  // Refuses a table that has other records, before any table is created.
-  base::Status check_target() {
-    TRY_ASSIGN(const bool exists, table_exists(tool_.metadata(), table_, timeout_));
-    if (!exists) return base::ok();
-    TRY_ASSIGN(const auto map, cluster().map(table_));
-    const auto option = map->options.find(model::kRestoringOption);
-    const auto found = option == map->options.end() ? std::nullopt : model::parse_restore_marker(option->second);
-    if (!found) return prepare_target(tool_, table_, source_.manifest, flags_, timeout_);
-    if (found->time_ms != marker_.time_ms || found->source != marker_.source)
-      return base::fail(base::Code::exists,
-                        "table " + table_ + " holds part of another restore; drop it, or repeat that restore" +
-                            (found->time_ms != 0 ? " with --at " + instant_text(found->time_ms) : ""));
-    marker_ = *found;
-    marked_ = true;
-    tool_.report(base::Code::exists,
-                 "resuming the restore of table " + table_ + " after " + std::to_string(marker_.records) + " records");
-    return base::ok();
+  client::FillSource fill_source(const client::TableFill& fill) {
+    const auto data = base::crc32c(source_.manifest.id + source_.prefix);
+    client::FillSource result{
+        .table = table_,
+        .identity = {source_.instant_ms, client::fill::marker_source(command_checksum(flags_), data), 0},
+        .timeline = {source_.manifest.timeline},
+        .mapping = &model::key_mapping(source_.manifest.table)};
+    result.check = [this] { return check_target(tool_, table_, source_.manifest, flags_, timeout_); };
+    result.create = [this](const client::FillCreation& creation) {
+      return prepare_target(tool_, table_, source_.manifest, flags_, timeout_,
+                            {.options = creation.options, .operations = creation.operations});
+    };
+    result.read = [this, &fill](const RecordSink& sink) { return read(sink, fill.now_ms()); };
+    if (flags_.verify) result.verify = [this, &fill] { return verify(fill); };
+    return result;
   }
 
-  base::Status prepare() {
-    if (marked_) return base::ok();
-    TRY(prepare_target(tool_, table_, source_.manifest, flags_, timeout_));
-    TRY_ASSIGN(const auto node, tool_.coordination().get(coord::Layout(tool_.flags().cluster).format()));
-    TRY_ASSIGN(const auto format, coord::parse_format(node.value));
-    if (format.format < model::kRestoringFormat) return base::ok();
-    const auto status = set_marker(to_string(marker_));
-    marked_ = status.has_value();
-    // A writer without the operator role can still fill an existing table.
-    return marked_ || status.error().code == base::Code::denied ? base::ok() : status;
-  }
-
-  base::Status write() {
-    const auto status = write_records();
-    if (status) return status;
-    return base::fail(status.error().code,
-                      status.error().text + "; table " + table_ + " is incomplete: " +
-                          (marked_ ? "repeat the command to resume" : "drop it and restore again"));
-  }
-
-  base::Status complete() { return marked_ ? set_marker(std::nullopt) : base::ok(); }
-
-  // False if --verify finds a difference.
-  base::Result<bool> report() {
-    if (flags_.verify) {
-      TRY_ASSIGN(auto* client, tool_.client());
-      TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout_), table_,
-                                                Meter(flags_.progress, "compared", records_), empty_));
-      if (!found.matches(expected_, tool_.loop().wall_ms())) {
-        tool_.report(base::Code::diverged, "table " + table_ + " differs from the backup; check for other writers");
-        return false;
-      }
-    }
+  void print(const client::FillCounts& counts) const {
+    if (flags_.verify && verified_ < counts.records)
+      tool_.report(base::Code::not_found, "warning: " + std::to_string(counts.records - verified_) +
+                                              " of the records of table " + table_ + " were not verified, because " +
+                                              (compared_ ? "they expire soon" : "an earlier run may have opened it"));
     const auto instant = source_.instant_ms != 0 ? daemon::Cell(instant_text(source_.instant_ms)) : daemon::Missing{};
-    daemon::print_object(
-        tool_.flags().format,
-        {{"table", table_}, {"backup", source_.manifest.number}, {"records", records_}, {"instant", instant}});
-    return true;
+    daemon::print_object(tool_.flags().format,
+                         {{"table", table_},
+                          {"backup", source_.manifest.number},
+                          {"records", counts.records},
+                          {"instant", instant},
+                          {"expired", counts.expired},
+                          {"verified", flags_.verify ? daemon::Cell(verified_) : daemon::Missing{}}});
   }
 
  private:
-  client::Rebalancer cluster() { return {tool_.coordination(), tool_.metadata()}; }
-
-  base::Status set_marker(std::optional<std::string> value) {
-    TRY(cluster().commit(table_, {model::ops::SetOption{model::kRestoringOption, std::move(value)}}));
-    return base::ok();
+  base::Status read(const RecordSink& sink, base::WallMs now) {
+    const auto& mapping = model::key_mapping(source_.manifest.table);
+    Meter meter(flags_.progress, "restored", total_);
+    expected_ = Digest(now);
+    return source_.for_each([&](const Record& record) {
+      meter.count();
+      if (flags_.verify) expected_.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
+      return sink(record);
+    });
   }
 
-  base::Status write_records() {
+  base::Status verify(const client::TableFill& fill) {
     TRY_ASSIGN(auto* client, tool_.client());
-    client::BatchWriter writer(*client, table_, model::key_mapping(source_.manifest.table), timeout_);
-    Meter meter(flags_.progress, "restored", records_);
-    uint64_t position = 0;
-    auto save_at = tool_.loop().refresh_now() + kSaveProgressEvery;
-    const auto restore_record = [&](const Record& record) -> base::Status {
-      meter.count();
-      if (++position <= marker_.records) return base::ok();
-      TRY(writer.add(record));
-      if (!marked_ || tool_.loop().now() < save_at) return base::ok();
-      TRY(writer.finish());
-      marker_.records = position;
-      (void)set_marker(to_string(marker_));  // after a failure, a resumed restore repeats more records
-      save_at = tool_.loop().refresh_now() + kSaveProgressEvery;
-      return base::ok();
-    };
-    TRY(source_.for_each(restore_record));
-    return writer.finish();
+    TRY_ASSIGN(const auto found, table_digest(client::pages_of(*client, timeout_), table_,
+                                              Meter(flags_.progress, "compared", total_), Digest(expected_.start())));
+    const auto same = found.compare(expected_, fill.now_ms());
+    if (!same)
+      return base::fail(base::Code::diverged, "table " + table_ + " differs from the backup; check for other writers");
+    compared_ = true;
+    verified_ = *same;
+    return base::ok();
   }
 
   partc::Tool& tool_;
@@ -178,12 +176,22 @@ class TableRestore {
   RestoreSource source_;
   base::Duration timeout_;
   std::string table_;
-  model::RestoreMarker marker_;
-  bool marked_ = false;
-  uint64_t records_ = 0;
-  const Digest empty_{base::SystemClock().wall_ms()};
-  Digest expected_ = empty_;
+  uint64_t total_ = 0, verified_ = 0;
+  bool compared_ = false;
+  Digest expected_{0};
 };
+
+base::Result<std::vector<client::FillCounts>> fill_tables(partc::Tool& tool, std::list<TableRestore>& tables,
+                                                          base::Duration timeout) {
+  tool.loop().refresh_now();  // checking the sources may have taken long
+  TRY_ASSIGN(auto* client, tool.client());
+  client::TableFill fill(tool.coordination(), tool.metadata(), *client, timeout,
+                         [&](base::Code code, const std::string& text) { tool.report(code, text); });
+  std::vector<client::FillSource> sources;
+  sources.reserve(tables.size());
+  for (auto& table : tables) sources.push_back(table.fill_source(fill));
+  return fill.run(std::move(sources));
+}
 
 }  // namespace
 
@@ -191,20 +199,27 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   if (const auto valid = model::validate_table_name(flags.table); !valid && !flags.table.empty())
     return base::fail(base::Code::usage, "--as: " + valid.error().text);
-  TRY_ASSIGN(auto sources, open_sources(tool, flags));
+  auto selection = flags;
+  base::Result<uint64_t> earlier = uint64_t{0};
+  if (!flags.check) earlier = interrupted_instant(tool, flags, timeout);
+  if (earlier && *earlier != 0 && flags.number == 0) selection.at = instant_text(*earlier);
+  TRY_ASSIGN(auto sources, open_sources(tool, selection));
+  if (!earlier) return base::fail(earlier.error());
+
   std::list<TableRestore> tables;
-  for (auto& source : sources) TRY(tables.emplace_back(tool, flags, std::move(source), timeout).check_source());
-  tool.loop().refresh_now();  // the check may have taken long
-  TRY(tool.require_coordination("restore"));
-  for (const auto step :
-       {&TableRestore::check_target, &TableRestore::prepare, &TableRestore::write, &TableRestore::complete})
-    for (auto& table : tables) TRY((table.*step)());
-  bool same = true;
-  for (auto& table : tables) {
-    TRY_ASSIGN(const bool matches, table.report());
-    same = same && matches;
+  base::Result<std::vector<client::FillCounts>> counts;
+  for (auto& source : sources) {
+    TRY_ASSIGN(counts->emplace_back(), tables.emplace_back(tool, flags, std::move(source), timeout).check_source());
   }
-  return same ? daemon::kExitDone : daemon::kExitFindings;
+  if (!flags.check) counts = fill_tables(tool, tables, timeout);
+  if (!counts && counts.error().code != base::Code::diverged) return base::fail(counts.error());
+  if (!counts) {
+    tool.report(base::Code::diverged, counts.error().text);
+    return daemon::kExitFindings;
+  }
+  auto count = counts->begin();
+  for (const auto& table : tables) table.print(*count++);
+  return daemon::kExitDone;
 }
 
 }  // namespace cantle::backup

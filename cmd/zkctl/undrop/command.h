@@ -16,4 +16,7 @@ struct UndropFlags {
 
 base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags);
 
+// Opens a table that a restore or undrop left incomplete.
+base::Status accept_incomplete(Tool& tool, const std::string& table, base::Duration timeout);
+
 }  // namespace cantle::zkctl::undrop

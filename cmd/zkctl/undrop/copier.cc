@@ -38,9 +38,11 @@ class TrashCursor {
 
 }  // namespace
 
-base::Result<model::TrashReadReply> Copier::read(const Source& source, const model::Interval& interval) {
-  const model::TrashReadRequest request{dropped_.name, dropped_.table, source.replica.partition,
-                                        source.replica.assignment, interval};
+base::Result<model::TrashReadReply> Copier::read(const Source& source, model::TrashReadRequest request) {
+  request.table = dropped_.name;
+  request.table_uuid = dropped_.table;
+  request.partition = source.replica.partition;
+  request.assignment = source.replica.assignment;
   auto page = client::await<model::TrashReadReply>(tool_.loop(), timeout_ + kCopySlack, [&](const auto& done) {
     client_.call(source.server, "trash.read", wire::encode(request), timeout_,
                  [done](const base::Result<std::string_view>& reply) {
@@ -55,7 +57,7 @@ base::Result<model::TrashReadReply> Copier::read(const Source& source, const mod
 base::Result<Copier::Page> Copier::read_page(Range& range) {
   Page page;
   for (auto source = range.sources.begin(); source != range.sources.end();) {
-    auto reply = read(*source, range.interval);
+    auto reply = read(*source, {.interval = range.interval});
     if (!reply && range.sources.size() <= range.needed) return base::fail(reply.error());
     if (!reply) {
       std::fprintf(stderr, "zkctl: warning: %s; using the other replicas\n",
@@ -74,20 +76,42 @@ base::Result<Copier::Page> Copier::read_page(Range& range) {
   return page;
 }
 
-base::Status Copier::copy(Range range, Target& target) {
-  auto writer = target.writer(model::key_mapping(dropped_));
+base::Result<bool> Copier::entries_of(const Source& source, const model::Interval& interval,
+                                      std::vector<TrashedEntry>& entries) {
+  std::string after;
+  do {
+    TRY_ASSIGN(const auto reply, read(source, {.interval = interval, .txns = true, .after = after}));
+    if (!reply.txns) return false;
+    for (const auto& row : reply.records) {
+      TRY_ASSIGN(auto entry, model::decode_txn_entry(
+                                 {model::Op::txn_put, row.key, row.value, row.version, 0, 0, 0, row.expires_ms}));
+      entries.push_back({row.key, std::move(entry)});
+    }
+    after = reply.next;
+  } while (!after.empty());
+  return true;
+}
+
+// The sources of a quorum range are at the same log position, so any one is enough.
+base::Result<bool> Copier::read_entries(const Range& range, std::vector<TrashedEntry>& entries) {
+  base::Result<bool> listed = true;
+  const auto before = entries.size();
+  for (const auto& source : range.sources) {
+    listed = entries_of(source, range.interval, entries);
+    if (listed && *listed) break;
+    entries.resize(before);
+  }
+  return listed;
+}
+
+base::Status Copier::copy(Range range, const client::RecordSink& sink) {
   const auto not_older = [](const auto& a, const auto& b) { return a.version >= b.version; };
-  const auto write = [&](const client::RecordView& record) {
-    records_++;
-    return writer.add(record);
-  };
   do {
     if (tool_.interrupted()) return base::fail(base::Code::cancelled, "interrupted");
     TRY_ASSIGN(auto page, read_page(range));
     std::vector<TrashCursor> cursors(page.replies.begin(), page.replies.end());
     for (auto& cursor : cursors) TRY(cursor.next());
-    TRY(client::merge_live(cursors, not_older, write));
-    TRY(writer.finish());
+    TRY(client::merge_live(cursors, not_older, sink));
     range.interval.begin = std::move(page.next);
   } while (!range.interval.begin.empty());
   return base::ok();

@@ -1,4 +1,4 @@
-// Copier: copies key ranges from the trash into a table, one page at a time.
+// Copier: reads key ranges from the trash, one page at a time.
 #pragma once
 
 #include <string>
@@ -6,8 +6,9 @@
 
 #include "cmd/zkctl/tool.h"
 #include "cmd/zkctl/undrop/sources.h"
-#include "cmd/zkctl/undrop/target.h"
+#include "cmd/zkctl/undrop/unfinished.h"
 #include "lib/client/client.h"
+#include "lib/client/copy/record_stream.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::zkctl::undrop {
@@ -18,11 +19,15 @@ class Copier {
   Copier(Tool& tool, client::Client& client, const model::Metadata& dropped, base::Duration timeout)
       : tool_(tool), client_(client), dropped_(dropped), timeout_(timeout) {}
 
-  base::Result<model::TrashReadReply> read(const Source& source, const model::Interval& interval);
-  base::Status copy(Range range, Target& target);
-  uint64_t records() const { return records_; }
+  // Adds the range's locks and decisions. False: its servers are too old to list them.
+  base::Result<bool> read_entries(const Range& range, std::vector<TrashedEntry>& entries);
+  // Passes the live records to `sink`.
+  base::Status copy(Range range, const client::RecordSink& sink);
 
  private:
+  base::Result<model::TrashReadReply> read(const Source& source, model::TrashReadRequest request);
+  base::Result<bool> entries_of(const Source& source, const model::Interval& interval,
+                                std::vector<TrashedEntry>& entries);
   struct Page {
     std::vector<model::TrashReadReply> replies{};
     std::string next{};  // empty: the range is complete
@@ -34,7 +39,6 @@ class Copier {
   client::Client& client_;
   const model::Metadata& dropped_;
   const base::Duration timeout_;
-  uint64_t records_ = 0;
 };
 
 }  // namespace cantle::zkctl::undrop

@@ -26,6 +26,8 @@ void choose_in_range(Range& range, const FinalReplicas& final_replicas, model::R
     range.coverage = sources.size() >= total      ? Coverage::all
                      : sources.size() >= majority ? Coverage::majority
                                                   : Coverage::minority;
+    const auto unapplied = std::ranges::count_if(sources, [](const Source& s) { return s.replica.unapplied; });
+    range.unapplied = static_cast<size_t>(unapplied) >= majority;
     if (replication == model::Replication::push) range.needed = std::min(majority, sources.size());
   }
   if (replication == model::Replication::push) return;

@@ -32,6 +32,7 @@ struct Range {
   std::vector<Source> sources{};  // the newest version of each key among them counts
   size_t needed = 0;              // of the sources, if some cannot be read
   Coverage coverage = Coverage::none;
+  bool unapplied = false;  // a majority had log blocks that they did not apply, and which may have been acknowledged
 };
 
 // The ranges are in order and cover all keys.

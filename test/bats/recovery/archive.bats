@@ -209,6 +209,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_output --partial 'part of another restore'
   # As if it had come further.
   marker=$(zkctl table show copy | awk '$1 == "restoring" { print $2 }')
+  zkctl table set copy restoring --default
   head -n 100 input | partc load copy --format tsv
   zkctl table set copy restoring "${marker%-*}-100"
   run -0 partc restore dir --as copy --verify

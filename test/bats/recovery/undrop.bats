@@ -2,10 +2,17 @@
 # zkctl table undrop, and the procedure for a dropped table in cantle-operations(7).
 # bats file_tags=san
 load ../../lib/cluster
+load ../../lib/interrupt
 
-setup_file() { cluster_up --servers 4 --mdservers 1 --roles; }
+setup_file() {
+  cluster_up --servers 4 --mdservers 1 --roles
+  zkctl token create mover --operator --writer mine >"$BATS_FILE_TMPDIR/mover.token"
+  zkctl token create looker --operator --reader halted >"$BATS_FILE_TMPDIR/looker.token"
+  server reload
+  wait_for 60 zkctl roles status --token-file "$BATS_FILE_TMPDIR/looker.token"
+}
 teardown_file() { cluster_down; }
-setup() { cd "$BATS_TEST_TMPDIR" || return; }
+setup() { cd "$BATS_TEST_TMPDIR" && cp "$BATS_FILE_TMPDIR"/*.token .; }
 teardown() {
   cluster_diagnose
   if [ -n "${MOUNTED:-}" ]; then cluster_down && umount "$MOUNTED"; fi
@@ -102,29 +109,31 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   partc put secret k v
   uuid=$(zkctl table show secret --json | jq -r .uuid)
   drop secret
-  zkctl token create mover --operator --writer mine >mover.token
-  server reload
-  wait_for 60 zkctl roles status --token-file mover.token
   run -77 zkctl table undrop secret --as mine --token-file mover.token
   run -3 zkctl table show mine
   /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../../lib/role_checks.py" trash "$CLUSTER_DIR/run/p1.sock" "$uuid"
 }
 
 # bats test_tags=full
-@test "an unfinished table is reported and refuses other writers, and the printed command starts again" {
-  zkctl table create halted --replication quorum
+@test "an unfinished table is reported and refuses other writers, and the same command finishes it" {
+  zkctl table create halted --replication quorum --servers p1,p2,p3
   partc put halted k old
+  verified halted
   uuid=$(zkctl table show halted --json | jq -r .uuid)
   drop halted
-  zkctl token create looker --operator --reader halted >looker.token
-  server reload
-  wait_for 60 zkctl roles status --token-file looker.token
+  for server in p1 p2 p3; do wait_for 60 trashed_on halted "$server"; done
   run -77 zkctl table undrop halted --token-file looker.token --timeout 2m
-  assert_output --partial "drop it, then run zkctl table undrop $uuid --as halted"
+  assert_output --partial 'writer role'
+  run -3 zkctl table show halted
+  leave_closed() {
+    drop halted || true
+    interrupt_after 1 zkctl table undrop "$uuid" --as halted && is_incomplete halted | grep -e '-0"$'
+  }
+  wait_for 120 leave_closed
+  wait_for 60 partc count halted
   run -2 zkctl status -x
   assert_output --partial 'table halted is incomplete'
   run -75 partc put halted k new
-  drop halted
   zkctl table undrop "$uuid" --as halted --timeout 2m
   assert_equal "$(partc get halted k)" old
   partc put halted k new

@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "cmd/zkctl/undrop/sources.h"
+#include "cmd/zkctl/undrop/unfinished.h"
 
 namespace cantle::zkctl::undrop {
 namespace {
@@ -57,6 +58,38 @@ TEST(Undrop, rates_each_range_by_its_intact_final_replicas) {
                     trashed(9, {"f", "t"})}),
             "-f 12 majority 2; f-m 4 minority 1; m-t 9 outdated 1; t-  none 0");
   EXPECT_EQ(chosen(kQuorum, {{1}}, {}), "-  none 0");
+}
+
+TEST(Undrop, unapplied_blocks_matter_only_on_a_majority) {
+  coord::DroppedTable table;
+  std::vector trash{trashed(1, {}), trashed(2, {}), trashed(3, {})};
+  table.definition.emplace().replication = model::Replication::quorum;
+  auto& tags = table.partitions.emplace_back();
+  for (const auto& source : trash) tags.push_back(coord::replica_tag(source.replica.assignment));
+  trash[0].replica.unapplied = true;
+  EXPECT_FALSE(choose_sources(table, trash).front().unapplied);
+  trash[2].replica.unapplied = true;
+  EXPECT_TRUE(choose_sources(table, trash).front().unapplied);
+}
+
+TEST(Undrop, a_write_lock_is_restored_only_with_its_decision) {
+  using Kind = model::TxnEntryKind;
+  model::TableUuid own, other;
+  own.bytes[0] = 1;
+  other.bytes[0] = 2;
+  model::AttemptId later;
+  later.bytes[0] = 1;
+  const auto result = resolve_entries(
+      own, {{"a", {.kind = Kind::write_lock, .value = "paid"}},
+            {"b", {.kind = Kind::write_lock, .attempt = later}},
+            {"c", {.kind = Kind::shared_lock}},
+            {"home", {.kind = Kind::decision, .locks = {{"t", own, "a"}, {"t", own, "b"}, {"u", other, "x"}}}}});
+  ASSERT_EQ(result.committed.size(), 1U);
+  EXPECT_EQ(result.committed.at("a").value, "paid");
+  ASSERT_EQ(result.unresolved.size(), 1U);
+  EXPECT_EQ(result.unresolved.front().key, "b");
+  ASSERT_EQ(result.partial.size(), 1U);
+  EXPECT_EQ(result.partial.front().entry.locks, (std::vector<model::TxnKey>{{"u", other, "x"}}));
 }
 
 }  // namespace
