@@ -28,6 +28,12 @@ std::filesystem::path follow_links(std::filesystem::path path) {
   return path;
 }
 
+// NFS and FUSE file systems can report a failed write only in close(2). They do so for a duplicate too.
+bool closes_cleanly(int fd) {
+  const int duplicate = ::fcntl(fd, F_DUPFD_CLOEXEC, 0);
+  return duplicate >= 0 && ::close(duplicate) == 0;
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<OutputFile>> OutputFile::open(const std::string& path, unsigned mode) {
@@ -67,21 +73,26 @@ OutputFile::~OutputFile() {
 }
 
 base::Status OutputFile::commit() {
-  if (target_.empty()) return base::ok();
+  if (target_.empty())
+    return closes_cleanly(fd_) ? base::ok() : base::fail(base::errno_error("cannot write the output", errno));
   const auto failure = [&] { return base::fail(base::errno_error("cannot replace " + target_, errno)); };
-  if (::fsync(fd_) != 0) return failure();
+  if (::fsync(fd_) != 0 || !closes_cleanly(fd_)) return failure();
   const auto self = "/proc/self/fd/" + std::to_string(fd_);
   if (!temporary_exists_ && ::linkat(AT_FDCWD, self.c_str(), AT_FDCWD, temporary_.c_str(), AT_SYMLINK_FOLLOW) != 0)
     return failure();
   temporary_exists_ = true;
   if (std::rename(temporary_.c_str(), target_.c_str()) != 0) return failure();
   temporary_exists_ = false;
-  base::Status status = base::ok();
-  if (const int directory = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); directory >= 0) {
-    if (::fsync(directory) != 0 && errno != EINVAL) status = failure();
-    ::close(directory);
-  }
   target_.clear();
+  return sync_directory(directory_);
+}
+
+base::Status sync_directory(const std::string& path) {
+  const auto failure = [&] { return base::fail(base::errno_error("cannot sync directory " + path, errno)); };
+  const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return errno == EACCES ? base::ok() : failure();
+  base::Status status = ::fsync(fd) == 0 || errno == EINVAL ? base::ok() : failure();
+  ::close(fd);
   return status;
 }
 

@@ -22,7 +22,8 @@ class OutputFile {
   OutputFile& operator=(const OutputFile&) = delete;
 
   int fd() const { return fd_; }
-  // Syncs the data and moves it into place. Later writes extend the visible file; later commits do nothing.
+  // Syncs the data and moves it into place. Later writes extend the visible file; later commits only report
+  // delayed write errors.
   base::Status commit();
 
  private:
@@ -35,5 +36,7 @@ class OutputFile {
 };
 
 base::Status replace_file(const std::string& path, std::string_view content, unsigned mode = 0644);
+// Does nothing if the directory is not readable, or if its file system cannot sync directories.
+base::Status sync_directory(const std::string& path);
 
 }  // namespace cantle::daemon
