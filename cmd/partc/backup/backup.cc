@@ -1,4 +1,7 @@
-#include "cmd/partc/archive/archive.h"
+#include "cmd/partc/archive/archive_list.h"
+#include "cmd/partc/archive/audit.h"
+#include "cmd/partc/archive/prune.h"
+#include "cmd/partc/backup/capture.h"
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
@@ -18,15 +21,21 @@ daemon::Cell instant_cell(const Manifest& manifest) {
   return manifest.instant_ms != 0 ? daemon::Cell(instant_text(manifest.instant_ms)) : daemon::Missing{};
 }
 
-base::Result<int> verify_directory(partc::Tool& tool, const std::string& path, bool progress) {
-  if (Archive::exists(path)) return list_archive(tool, path, true);
-  TRY_ASSIGN(const auto directory, Directory::open(path));
+// True if it holds only whole transactions, at one instant.
+bool is_consistent(const Manifest& manifest) { return manifest.instant_ms != 0 && !manifest.standby; }
+
+base::Result<int> verify_directory(partc::Tool& tool, const BackupFlags& flags) {
+  TRY_ASSIGN(const auto folder, open_storage(tool, flags.table, flags.timeout));
+  TRY_ASSIGN(const auto archive, Archive::find(folder));
+  if (archive) return list_archive(tool, *archive, true);
+  TRY_ASSIGN(const auto directory, Directory::open(folder));
   daemon::Printer out(tool.flags().format,
                       {"backup", "table", "kind", "started", "records", "bytes", "state", "instant"});
   bool intact = true;
   for (const auto number : directory.backups()) {
     const auto m = directory.manifest(number);
-    const auto status = m.and_then([&](const Manifest& found) { return verify_backup(directory, found, progress); });
+    const auto status =
+        m.and_then([&](const Manifest& found) { return verify_backup(directory, found, flags.progress); });
     if (!status) {
       tool.report(status.error().code, "backup " + std::to_string(number) + ": " + status.error().text);
       intact = false;
@@ -49,68 +58,6 @@ base::Result<model::Level> backup_level(const BackupFlags& flags, const model::M
   return level;
 }
 
-base::Result<std::vector<client::MapPtr>> choose_tables(partc::Tool& tool, const BackupFlags& flags) {
-  client::Rebalancer cluster(tool.coordination(), tool.metadata());
-  if (!flags.all) return cluster.map(flags.table).map([](const auto& map) { return std::vector{map}; });
-  TRY_ASSIGN(auto maps, cluster.maps());
-  std::erase_if(maps, [&](const auto& map) {
-    if (!map->options.contains(model::kRestoringOption)) return false;
-    tool.report(base::Code::conflict, "warning: skipping table " + map->name + ", whose restore is incomplete");
-    return true;
-  });
-  return maps;
-}
-
-// 0 if the directory has no readable instant.
-uint64_t newest_instant(const std::string& path) {
-  if (const auto archive = Archive::open(path)) {
-    const auto last = archive->segment(archive->newest());
-    return last ? last->segment().time_ms : 0;
-  }
-  const auto directory = Directory::open(path);
-  if (!directory || directory->backups().empty()) return 0;
-  const auto last = directory->manifest(*directory->backups().rbegin());
-  return last ? last->instant_ms : 0;
-}
-
-// Scans the tables, and brings the quorum tables to one instant. The result lists only those.
-base::Result<Cut> read_tables(partc::Tool& tool, const std::vector<client::MapPtr>& maps, TableBackups& backups,
-                              Capture& capture, uint64_t previous_ms, base::Duration timeout) {
-  std::vector<std::string> names;
-  for (const auto& map : maps) names.push_back(map->name);
-  std::set<std::string> scanned;
-  const auto scan = [&](const client::MapPtr& map) {
-    scanned.insert(map->name);
-    return backups.at(map->name)->scan(tool);
-  };
-  auto marked = capture.read_all(tool, names, timeout, scan);
-  // Marks need new servers, and watches an upgraded cluster.
-  if (!marked && marked.error().code == base::Code::invalid) {
-    for (const auto& map : maps)
-      if (!scanned.contains(map->name)) TRY(scan(map));
-    tool.report(base::Code::invalid,
-                "warning: each partition was read at its own instant; upgrade all servers, then run zkctl upgrade");
-    marked = Cut{{.time_ms = tool.loop().wall_ms()}, {}, tool.loop().refresh_now()};
-  }
-  TRY_ASSIGN(auto cut, std::move(marked));
-  cut.segment.time_ms = time_after(previous_ms, cut.segment.time_ms);
-  for (size_t i = 0; i < cut.changes.size(); i++)
-    TRY(backups.at(cut.segment.tables[i].name)->roll_forward(cut.changes[i], cut.segment.time_ms));
-  return cut;
-}
-
-// Records which backups belong together.
-base::Status append_set(Archive& archive, const TableBackups& backups, const Segment& marked) {
-  Cut set{{.number = archive.newest() + 1, .id = base::SystemRandom().u64(), .time_ms = marked.time_ms}, {}};
-  for (const auto& [name, backup] : backups) {
-    const auto& m = backup->manifest();
-    const auto* position = marked.find(name);
-    set.segment.tables.push_back({name, m.table.table, m.table.options, m.number, m.id, set.segment.number, false,
-                                  position != nullptr ? position->cursor : ""});
-  }
-  return archive.append(set);
-}
-
 void report_backups(partc::Tool& tool, const TableBackups& backups, bool as_list) {
   const std::vector<std::string> columns{"backup",  "table", "kind",       "records", "puts",
                                          "deletes", "bytes", "consistent", "instant"};
@@ -118,61 +65,176 @@ void report_backups(partc::Tool& tool, const TableBackups& backups, bool as_list
   if (as_list) list.emplace(tool.flags().format, columns);
   for (const auto& [name, backup] : backups) {
     const auto& m = backup->manifest();
-    const std::vector<daemon::Cell> cells{m.number,  name,         kind_of(m),        m.records,      m.puts,
-                                          m.deletes, m.data.bytes, m.instant_ms != 0, instant_cell(m)};
+    const std::vector<daemon::Cell> cells{m.number,  name,         kind_of(m),       m.records,      m.puts,
+                                          m.deletes, m.data.bytes, is_consistent(m), instant_cell(m)};
     std::vector<std::pair<std::string, daemon::Cell>> members;
     for (size_t i = 0; i < cells.size(); i++) members.emplace_back(columns[i], cells[i]);
     list ? list->row(cells) : daemon::print_object(tool.flags().format, members);
   }
 }
 
+// One run of partc backup, for one table or all.
+class BackupRun {
+ public:
+  BackupRun(partc::Tool& tool, client::Client& client, const BackupFlags& flags, StoragePtr folder,
+            base::Duration timeout)
+      : tool_(tool), client_(client), flags_(flags), folder_(std::move(folder)), timeout_(timeout) {}
+
+  base::Status take(partc::Job& job) {
+    TRY(open_tables());
+    TRY_ASSIGN(auto cut, read_tables());
+    if (!flags_.all && backups_.empty())
+      return base::fail(base::Code::no_such_table, "table " + flags_.table + " was dropped while it was being read");
+    const auto previous_ms = archive_ ? archive_->newest_time_ms() : backups_.begin()->second->previous_instant_ms();
+    cut.segment.time_ms = time_after(previous_ms, cut.segment.time_ms);
+    for (size_t i = 0; i < cut.changes.size(); i++) {
+      const auto& table = cut.segment.tables[i];
+      if (table.standby) tool_.report(base::Code::read_only, standby_warning(table.name));
+      TRY(backups_.at(table.name)->roll_forward(cut.changes[i], cut.segment.time_ms, table.standby));
+    }
+    for (const auto& [name, backup] : backups_) TRY(backup->commit(flags_.verify));
+    if (archive_) TRY(append_set(*archive_, cut.segment));
+    report_backups(tool_, backups_, flags_.all);
+    backups_.clear();
+    job.reached(cut.segment.time_ms, tool_.loop().refresh_now() - cut.taken);
+    return base::ok();
+  }
+
+  base::Status remove_older(base::Duration keep) {
+    if (!archive_) return base::ok();
+    auto& archive = *archive_;
+    const auto verify = [&](const auto&) { return flags_.verify ? base::ok() : Audit(archive).run(); };
+    const auto notify = [&](const std::string& text) { tool_.report(base::Code::exists, text); };
+    return prune(archive, {keep_since(archive.newest_time_ms(), keep), verify, notify});
+  }
+
+ private:
+  // Checks every directory before any table is read.
+  base::Status open_tables() {
+    client::Rebalancer tables(tool_.coordination(), tool_.metadata());
+    TRY_ASSIGN(const auto names, flags_.all ? tables.table_names() : std::vector{flags_.table});
+    std::vector<client::MapPtr> maps;
+    for (const auto& name : names) {
+      const auto map = tables.map(name);
+      if (!map && flags_.all && map.error().code == base::Code::no_such_table) continue;
+      TRY(map);
+      if (!(*map)->options.contains(model::kRestoringOption))
+        maps.push_back(*map);
+      else if (!flags_.all)
+        return base::fail(base::Code::conflict, "the restore of table " + name + " is incomplete; finish it first");
+    }
+    if (flags_.all) {
+      TRY_ASSIGN(archive_, Archive::open_for_writing(folder_, tool_.cluster_uuid()));
+    }
+    for (const auto& map : maps) TRY(open_table(map));
+    return base::ok();
+  }
+
+  base::Status open_table(const client::MapPtr& map) {
+    TRY_ASSIGN(const auto level, backup_level(flags_, *map));
+    const TableBackup::Options options{.cluster = tool_.cluster_uuid(),
+                                       .in_archive = flags_.all,
+                                       .full = flags_.full,
+                                       .progress = flags_.progress,
+                                       .level = level,
+                                       .timeout = timeout_};
+    backups_.erase(map->name);
+    TRY_ASSIGN(auto backup, TableBackup::open(map, flags_.all ? folder_->folder(map->name) : folder_, options));
+    backups_.emplace(map->name, std::move(backup));
+    tool_.loop().refresh_now();
+    return base::ok();
+  }
+
+  base::Status read_table(const client::MapPtr& map) {
+    const auto found = backups_.find(map->name);
+    if (found == backups_.end() || !is_same_history(found->second->manifest(), *map)) TRY(open_table(map));
+    return backups_.at(map->name)->scan(tool_);
+  }
+
+  // Leaves the backups of the tables that exist at the instant. The result lists only the quorum tables.
+  base::Result<Cut> read_tables() {
+    std::optional<Capture> capture(std::in_place, client_, folder_->scratch_directory());
+    bool read_failed = false;
+    const auto read = [&](const client::MapPtr& map) {
+      auto status = read_table(map);
+      read_failed = !status;
+      return status;
+    };
+    auto cut = capture->read_all(tool_, flags_.all ? storage::Names{} : storage::Names{flags_.table}, timeout_, read);
+    const auto listed = capture->listed();
+    capture.reset();
+    // Marks need new servers, and watches an upgraded cluster.
+    if (!cut && cut.error().code == base::Code::invalid && !read_failed) return read_without_mark();
+    if (!cut) return cut;
+    const auto& omitted = cut->segment.omitted;
+    for (const auto& [name, reason] : omitted)
+      if (listed.contains(name))
+        tool_.report(base::Code::conflict, "warning: skipping table " + name + ", whose restore is incomplete");
+    std::erase_if(backups_, [&](const auto& b) { return !listed.contains(b.first) || omitted.contains(b.first); });
+    for (const auto& [name, backup] : backups_) backup->set_options(listed.at(name).options);
+    return cut;
+  }
+
+  base::Result<Cut> read_without_mark() {
+    for (const auto& [name, backup] : backups_)
+      if (!backup->scanned()) TRY(backup->scan(tool_));
+    tool_.report(base::Code::invalid,
+                 "warning: each partition was read at its own instant; upgrade all servers, then run zkctl upgrade");
+    return Cut{{.time_ms = tool_.loop().wall_ms()}, {}, tool_.loop().refresh_now()};
+  }
+
+  // Records which backups belong together.
+  base::Status append_set(Archive& archive, const Segment& marked) {
+    const auto number = archive.newest() + 1;
+    Cut set{{.number = number, .id = base::SystemRandom().u64(), .time_ms = marked.time_ms, .omitted = marked.omitted},
+            {}};
+    for (const auto& [name, backup] : backups_) {
+      const auto& m = backup->manifest();
+      const auto* position = marked.find(name);
+      set.segment.tables.push_back({.name = name,
+                                    .uuid = m.table.table,
+                                    .options = m.table.options,
+                                    .backup = m.number,
+                                    .base_id = m.id,
+                                    .since = number,
+                                    .cursor = position != nullptr ? position->cursor : "",
+                                    .timeline = m.timeline,
+                                    .standby = m.standby});
+    }
+    if (const auto doubt = archive.identity_warning(set.segment)) tool_.report(base::Code::conflict, *doubt);
+    return archive.append(set);
+  }
+
+  partc::Tool& tool_;
+  client::Client& client_;
+  const BackupFlags& flags_;
+  StoragePtr folder_;
+  base::Duration timeout_;
+  std::optional<Archive> archive_;
+  TableBackups backups_;
+};
+
 base::Status take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
-  const auto& path = flags.all ? flags.table : flags.directory;
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto keep, flags.keep.empty() ? base::Duration{} : daemon::parse_duration(flags.keep));
+  TRY_ASSIGN(const auto folder, open_storage(tool, flags.all ? flags.table : flags.directory, flags.timeout));
+  TRY(tool.require_coordination("backup"));
   TRY_ASSIGN(auto* client, tool.client());
-  TRY_ASSIGN(const auto maps, choose_tables(tool, flags));
-  std::optional<Archive> archive;
-  if (flags.all) {
-    TRY_ASSIGN(archive, Archive::open_for_writing(path));
-  } else if (Archive::exists(path)) {
-    return base::fail(base::Code::conflict, path + " holds an archive of several tables; use another directory");
-  }
-  TableBackups backups;
-  std::optional<Capture> capture(std::in_place, *client, path);
-  for (const auto& map : maps) {
-    TRY_ASSIGN(const auto level, backup_level(flags, *map));
-    TRY_ASSIGN(backups[map->name],
-               TableBackup::open(map, archive ? archive->table_path(map->name) : path,
-                                 {.full = flags.full, .progress = flags.progress, .level = level, .timeout = timeout}));
-  }
-  TRY_ASSIGN(const auto cut, read_tables(tool, maps, backups, *capture, newest_instant(path), timeout));
-  capture.reset();
-  for (const auto& [name, backup] : backups) {
-    if (flags.verify) TRY(backup->verify());
-    TRY(backup->commit());
-  }
-  if (archive) TRY(append_set(*archive, backups, cut.segment));
-  report_backups(tool, backups, flags.all);
-  job.reached(cut.segment.time_ms, tool.loop().refresh_now() - cut.taken);
-  if (!archive || flags.keep.empty()) return base::ok();
-  return archive->prune(keep_since(cut.segment.time_ms, keep));
+  BackupRun run(tool, *client, flags, folder, timeout);
+  TRY(run.take(job));
+  return flags.keep.empty() ? base::ok() : run.remove_older(keep);
 }
 
 }  // namespace
 
 base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags) {
   if (flags.directory.empty() && !flags.all && flags.verify && !flags.full && flags.level.empty())
-    return verify_directory(tool, flags.table, flags.progress);
+    return verify_directory(tool, flags);
   if (flags.directory.empty() != flags.all)
     return base::fail(base::Code::usage,
                       "use partc backup TABLE DIR, partc backup --all DIR, or partc backup --verify DIR");
   TRY_ASSIGN(auto job, partc::Job::open(flags.job, "backup"));
-  TRY(tool.require_coordination("backup"));
-  const auto status = take_backup(tool, flags, job);
-  job.set_problem(status ? "" : status.error().text);
-  job.report(tool);
-  TRY(status);
+  TRY(job.finish(tool, take_backup(tool, flags, job)));
   return daemon::kExitDone;
 }
 

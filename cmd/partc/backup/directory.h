@@ -1,6 +1,7 @@
 // Directory: the numbered backups of one table. A backup exists once its manifest does, and is never modified.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -12,34 +13,51 @@ namespace cantle::backup {
 class Directory {
  public:
   // not_found: it holds no complete backup.
-  static base::Result<Directory> open(const std::string& path);
+  static base::Result<Directory> open(const StoragePtr& folder);
   // Creates the directory if necessary and locks out other writers.
-  static base::Result<Directory> open_for_writing(const std::string& path);
+  static base::Result<Directory> open_for_writing(const StoragePtr& folder);
 
-  const std::string& path() const { return path_; }
+  const std::string& path() const { return folder_->path(); }
   const std::set<uint64_t>& backups() const { return backups_; }
   uint64_t newest() const { return backups_.empty() ? 0 : *backups_.rbegin(); }
   // Also counts data files that have no manifest.
-  uint64_t highest_number() const { return highest_; }
+  uint64_t highest_number() const { return std::max(newest(), data_.empty() ? 0 : *data_.rbegin()); }
   std::string data_path(uint64_t number) const;
   std::string manifest_path(uint64_t number) const;
+  // Fails unless both files of the backup were listed.
+  base::Status require_files(uint64_t number) const;
 
   base::Result<Manifest> manifest(uint64_t number) const;
+  // Returns the numbers of the backups that `last` needs, newest first. Their files stay open until another chain is
+  // opened, so they are downloaded once and survive pruning.
+  base::Result<std::vector<uint64_t>> open_chain(const Manifest& last) const;
   // `files` has later changes, newest first.
-  base::Result<ChainReader> read(const Manifest& manifest, std::vector<DataReader> files = {}) const;
+  base::Result<ChainReader> read(const Manifest& last, std::vector<DataReader> files = {}) const;
   // Reads and checks every byte that a restore would use, and passes the records to `sink`.
-  base::Status verify(const Manifest& manifest, const RecordSink& sink) const;
-  // Removes the backups below `number` that no other backup builds on.
-  base::Status remove_below(uint64_t number) const;
+  base::Status verify(const Manifest& last, const RecordSink& sink) const;
+
+  // Writes the data file of `next` and sets its counts. The caller commits the upload, and then the manifest.
+  using Fill = std::function<base::Status(ChainWriter&)>;
+  base::Result<std::unique_ptr<storage::Upload>> write_data(Manifest& next, ChainReader previous, const Fill& fill);
+  base::Status commit(const Manifest& next);
+  base::Status remove_data(uint64_t number);
+  // The backups below `number` that no other backup builds on, newest first.
+  base::Result<std::vector<uint64_t>> unused_below(uint64_t number) const;
+  base::Status remove(const std::vector<uint64_t>& numbers);
 
  private:
-  explicit Directory(std::string path) : path_(std::move(path)) {}
-  base::Status list();
+  struct Link {
+    std::string id, base_id;
+    uint64_t base = 0;
+    DataReader data;
+  };
+  Directory(StoragePtr folder, const storage::Names& names);
+  base::Result<Link> open_link(const Manifest& backup) const;
 
-  std::string path_;
-  Descriptor lock_;
-  std::set<uint64_t> backups_;
-  uint64_t highest_ = 0;
+  StoragePtr folder_;
+  storage::Storage::Lock lock_;
+  std::set<uint64_t> backups_, data_;
+  mutable std::map<uint64_t, Link> chain_;
 };
 
 }  // namespace cantle::backup

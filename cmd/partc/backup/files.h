@@ -1,38 +1,40 @@
 // File access shared by backups, archives and mirrors.
 #pragma once
 
-#include <memory>
 #include <set>
 #include <string>
 
 #include "cmd/partc/backup/data_file.h"
+#include "cmd/partc/storage/storage.h"
+
+namespace cantle::partc {
+class Tool;
+}
 
 namespace cantle::backup {
 
-// As in a data directory. Manifests have keys too: the partition boundaries.
-constexpr unsigned kBackupFileMode = 0640;
+using storage::Descriptor;
+using storage::file_reader;
+using storage::file_writer;
+using storage::is_damage;
+using storage::kBackupFileMode;
+using storage::lock_directory;
+using storage::lock_file;
+using storage::make_directory;
+using storage::open_descriptor;
+using storage::open_scratch_file;
+using storage::read_file;
+using storage::remove_file;
+using storage::StoragePtr;
 
-using Descriptor = std::shared_ptr<const int>;
-
-base::Result<Descriptor> open_descriptor(const std::string& path, int flags);
-// An unnamed file in `directory`, which disappears with its last descriptor.
-base::Result<Descriptor> open_scratch_file(const std::string& directory);
-DataReader::ReadAt file_reader(const Descriptor& fd, const std::string& path);
-base::Result<DataReader::ReadAt> file_reader(const std::string& path);
-DataWriter::WriteAt file_writer(int fd, const std::string& path);
-// At most `limit` bytes.
-base::Result<std::string> read_file(const std::string& path, size_t limit);
-
-base::Status make_directory(const std::string& path);
-// Creates the file if necessary. conflict: another process holds the lock.
-base::Result<Descriptor> lock_file(const std::string& path);
-// Creates the directory if necessary and locks out other writers.
-base::Result<Descriptor> lock_directory(const std::string& path);
+// For the DIR and --timeout arguments. It does not access the storage yet.
+base::Result<StoragePtr> open_storage(partc::Tool& tool, const std::string& location, const std::string& timeout);
 
 // Such as "000012.zst".
-std::string numbered_path(const std::string& directory, uint64_t number, std::string_view suffix);
-base::Result<std::set<uint64_t>> list_numbered(const std::string& directory, std::string_view suffix);
-// A missing file is no error.
-base::Status remove_file(const std::string& path);
+std::string numbered_name(uint64_t number, std::string_view suffix);
+std::set<uint64_t> numbers_in(const storage::Names& names, std::string_view suffix);
+
+// conflict: `stored` is known and is another cluster.
+base::Status require_cluster(const std::string& path, const model::ClusterUuid& stored, const model::ClusterUuid& own);
 
 }  // namespace cantle::backup

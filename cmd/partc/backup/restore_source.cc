@@ -1,15 +1,15 @@
 #include "cmd/partc/backup/restore_source.h"
 
+#include <unistd.h>
+
 #include <algorithm>
-#include <cstdlib>
-#include <filesystem>
 
 #include "cmd/partc/archive/archive.h"
+#include "cmd/partc/archive/pin.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/base/printable.h"
 #include "lib/client/marker.h"
 #include "lib/daemon/duration.h"
-#include "lib/model/key_mapping.h"
 #include "lib/route/group.h"
 
 namespace cantle::backup {
@@ -21,7 +21,7 @@ using Sources = std::vector<RestoreSource>;
 base::Result<uint64_t> resolve_time(partc::Tool& tool, const RestoreFlags& flags) {
   const auto& text = *flags.at;
   TRY_ASSIGN(const auto time_ms, parse_time(text, base::SystemClock().wall_ms()));
-  if (!is_relative_time(text)) return time_ms;
+  if (!is_relative_time(text) || flags.check) return time_ms;
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY(tool.require_coordination("restore"));
   TRY_ASSIGN(auto* client, tool.client());
@@ -44,121 +44,179 @@ base::Result<Manifest> choose_backup(partc::Tool& tool, const Directory& directo
                                                "; list them with partc backup --verify, and pass --backup");
 }
 
-// The last segment at or before the time that has all requested tables.
-base::Result<Segment> choose_segment(partc::Tool& tool, const Archive& archive, const RestoreFlags& flags,
-                                     std::optional<uint64_t> at_ms) {
-  std::optional<base::Error> unreadable;  // a segment that may be the right one
-  std::optional<Segment> later;
-  for (auto it = archive.numbers().rbegin(); it != archive.numbers().rend(); ++it) {
-    if (it != archive.numbers().rbegin() && !archive.numbers().contains(*it + 1))
-      unreadable = archive.segment(*it + 1).error();
-    const auto reader = archive.segment(*it);
-    if (!reader) unreadable = reader.error();
-    if (!reader) continue;
-    const auto& segment = reader->segment();
-    const auto has = [&](const std::string& name) { return segment.find(name) != nullptr; };
-    if (segment.time_ms > at_ms.value_or(UINT64_MAX)) unreadable.reset();
-    if (segment.time_ms > at_ms.value_or(UINT64_MAX) || segment.tables.empty() ||
-        !std::all_of(flags.tables.begin(), flags.tables.end(), has)) {
-      later = segment;
-      continue;
+base::Result<RestoreSource> open_backup(partc::Tool& tool, Directory directory, Manifest manifest,
+                                        const std::string& prefix) {
+  if (const auto chain = directory.open_chain(manifest); !chain)
+    return base::fail(chain.error().code,
+                      chain.error().text + "; nothing was restored; use another copy or an earlier --backup or --at");
+  if (manifest.standby) tool.report(base::Code::read_only, standby_warning(manifest.table.name));
+  if (manifest.in_archive && manifest.instant_ms == 0 && manifest.table.replication == model::Replication::quorum)
+    tool.report(base::Code::invalid, "warning: " + directory.path() +
+                                         " is not consistent by itself; restore from the archive that contains it");
+  const auto instant_ms = manifest.instant_ms;
+  return RestoreSource{std::move(directory), std::move(manifest), {}, instant_ms, prefix};
+}
+
+// Finds and opens the instant of an archive that the flags select.
+class InstantChooser {
+ public:
+  InstantChooser(partc::Tool& tool, const Archive& archive, const RestoreFlags& flags, std::optional<uint64_t> at_ms)
+      : tool_(tool), archive_(archive), flags_(flags), at_ms_(at_ms) {}
+
+  base::Result<Sources> open(const std::string& prefix) {
+    if (flags_.number != 0)
+      return base::fail(base::Code::usage, "--backup is for the directory of one table; use --at with an archive");
+    TRY_ASSIGN(const auto segment, choose_segment());
+    TRY_ASSIGN(auto saved, open_final(segment, prefix));
+    if (!saved.empty()) return saved;
+    if (!segment)
+      return base::fail(base::Code::not_found, archive_.path() + " has no instant" +
+                                                   (at_ms_ ? " at or before " + instant_text(*at_ms_) : "") +
+                                                   (flags_.tables.empty() ? "" : " with these tables") +
+                                                   "; list the restorable times with partc archive --list");
+    if (flags_.tables.empty()) warn_of_other_tables(*segment);
+    auto tables = segment->tables;
+    std::erase_if(tables, [&](const SegmentTable& table) {
+      return !flags_.tables.empty() && std::ranges::count(flags_.tables, table.name) == 0;
+    });
+    if (tables.size() > 1 && !flags_.table.empty())
+      return base::fail(base::Code::usage, "--as needs one table, and the archive has " +
+                                               std::to_string(tables.size()) + "; choose one with --table");
+    // The primary of a group gives the others their layout.
+    std::sort(tables.begin(), tables.end(), [](const auto& a, const auto& b) {
+      return route::group_member(a.name, a.options) < route::group_member(b.name, b.options);
+    });
+    const auto held = pin(*segment);
+    auto sources = load_tables(archive_, *segment, tables, prefix);
+    if (!sources) return base::fail(sources.error().code, sources.error().text + "; nothing was restored");
+    for (auto& source : *sources) {
+      source.pin = held;
+      warn_of_limits(*segment, source.manifest);
     }
-    if (unreadable && segment.time_ms != at_ms)
-      return base::fail(unreadable->code, unreadable->text + "; nothing was restored; the instant before it is --at " +
-                                              instant_text(segment.time_ms));
-    for (const auto& table : segment.tables) {
-      const auto* next = later ? later->find(table.name) : nullptr;
-      const bool wanted = flags.tables.empty() || std::count(flags.tables.begin(), flags.tables.end(), table.name) != 0;
-      if (wanted && (later || at_ms) && segment.time_ms != at_ms && (next == nullptr || !next->continues))
-        tool.report(base::Code::not_found, "warning: the archive has no changes of table " + table.name +
-                                               " right after " + instant_text(segment.time_ms));
+    return sources;
+  }
+
+ private:
+  void warn(const std::string& text) const { tool_.report(base::Code::not_found, "warning: " + text); }
+
+  bool matches(const Segment& segment) const {
+    return segment.time_ms <= at_ms_.value_or(UINT64_MAX) && !segment.tables.empty() &&
+           std::ranges::all_of(flags_.tables, [&](const auto& name) { return segment.find(name) != nullptr; });
+  }
+
+  // The last segment at or before the time that has all requested tables.
+  base::Result<std::optional<Segment>> choose_segment() {
+    std::optional<base::Error> unreadable;  // a segment that may be the right one
+    for (auto number = archive_.newest(); number != 0; number = archive_.before(number)) {
+      if (number != archive_.newest() && !archive_.numbers().contains(number + 1))
+        unreadable = archive_.segment(number + 1).error();
+      const auto reader = archive_.segment(number);
+      if (!reader && !is_damage(reader.error()) && archive_.folder()->remote()) return base::fail(reader.error());
+      if (!reader) unreadable = reader.error();
+      if (!reader) continue;
+      const auto& segment = reader->segment();
+      if (segment.time_ms > at_ms_.value_or(UINT64_MAX)) unreadable.reset();
+      if (!matches(segment)) {
+        number = later_.emplace(first_mismatch(segment)).number;
+        continue;
+      }
+      if (unreadable && segment.time_ms != at_ms_)
+        return base::fail(unreadable->code, unreadable->text +
+                                                "; nothing was restored; the instant before it is --at " +
+                                                instant_text(segment.time_ms));
+      return segment;
     }
+    if (unreadable) return base::fail(*unreadable);
+    return std::nullopt;
+  }
+
+  // Bisects the segment's run, starting with its beginning. The caller meets an unreadable segment again if it matters.
+  Segment first_mismatch(Segment segment) const {
+    for (auto low = archive_.run_start(segment), probe = low; low < segment.number; probe = (low + segment.number) / 2)
+      if (const auto reader = archive_.segment(probe); reader && !matches(reader->segment()))
+        segment = reader->segment();
+      else
+        low = probe + 1;
     return segment;
   }
-  if (unreadable) return base::fail(*unreadable);
-  return base::fail(base::Code::not_found, archive.path() + " has no instant" +
-                                               (at_ms ? " at or before " + instant_text(*at_ms) : "") +
-                                               (flags.tables.empty() ? "" : " with these tables") +
-                                               "; list the restorable times with partc archive --list");
-}
 
-base::Result<std::vector<DataReader>> read_changes(const Archive& archive, const Segment& last,
-                                                   const SegmentTable& table, const RestoreSource& source) {
-  const char* scratch = std::getenv("TMPDIR");
-  ChangeSet changes(scratch != nullptr && *scratch != '\0' ? scratch : "/var/tmp");
-  const auto& mapping = model::key_mapping(source.manifest.table);
-  if (table.since < *archive.numbers().begin())
-    return base::fail(base::Code::not_found,
-                      archive.segment_path(table.since) + " was pruned or is missing; see partc archive --list");
-  uint64_t previous_id = 0;
-  for (auto number = table.since; number <= last.number; number++) {
-    TRY_ASSIGN(const auto reader, archive.segment(number));
-    const auto* entry = reader.segment().find(table.name);
-    if (entry == nullptr || entry->uuid != table.uuid ||
-        (number > table.since && reader.segment().previous_id != previous_id))
-      return base::fail(base::Code::corrupt, archive.segment_path(number) + " does not continue the segment before it");
-    previous_id = reader.segment().id;
-    TRY(reader.for_each_change(*entry, [&](const Record& record) {
-      return mapping.user_key(record.key).starts_with(source.prefix) ? changes.add(record) : base::ok();
-    }));
+  // The final backups of the requested tables, if they stand in for a pruned instant.
+  base::Result<Sources> open_final(const std::optional<Segment>& segment, const std::string& prefix) {
+    const std::set<std::string> wanted(flags_.tables.begin(), flags_.tables.end());
+    if (wanted.size() > 1 && !flags_.table.empty()) return Sources{};
+    std::map<uint64_t, std::vector<FinalBackup>, std::greater<>> by_segment;
+    for (const auto& saved : archive_.final_backups())
+      if (wanted.contains(saved.table) && (!segment || segment->number <= saved.segment))
+        by_segment[saved.segment].push_back(saved);
+    for (const auto& [number, backups] : by_segment) {
+      Sources sources;
+      for (const auto& saved : backups) {
+        auto found = archive_.open_final(saved);
+        if (!found && found.error().code == base::Code::not_found) break;
+        TRY(found);
+        const auto instant_ms = found->manifest.instant_ms;
+        if (at_ms_ && at_ms_ != instant_ms && (!segment || segment->number != number)) break;
+        if (at_ms_ != instant_ms) warn("table " + saved.table + " was last archived at " + instant_text(instant_ms));
+        TRY_ASSIGN(auto source, open_backup(tool_, std::move(found->directory), std::move(found->manifest), prefix));
+        sources.push_back(std::move(source));
+      }
+      if (sources.size() == wanted.size()) return sources;
+    }
+    return Sources{};
   }
-  return changes.files();
-}
 
-void warn_of_other_tables(partc::Tool& tool, const Archive& archive, const Segment& segment) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(archive.path(), error), end; !error && it != end; it.increment(error))
-    if (const auto name = it->path().filename().string();
-        model::validate_table_name(name) && segment.find(name) == nullptr && Directory::open(archive.table_path(name)))
-      tool.report(base::Code::not_found, "warning: table " + name + " did not exist or was not yet copied at " +
-                                             instant_text(segment.time_ms) + "; restore it with --table");
-}
-
-base::Result<Sources> open_archive(partc::Tool& tool, const RestoreFlags& flags, std::optional<uint64_t> at_ms,
-                                   const std::string& prefix) {
-  if (flags.number != 0)
-    return base::fail(base::Code::usage, "--backup is for the directory of one table; use --at with an archive");
-  TRY_ASSIGN(const auto archive, Archive::open(flags.directory));
-  TRY_ASSIGN(const auto segment, choose_segment(tool, archive, flags, at_ms));
-  if (flags.tables.empty()) warn_of_other_tables(tool, archive, segment);
-  auto tables = segment.tables;
-  std::erase_if(tables, [&](const SegmentTable& table) {
-    return !flags.tables.empty() && std::count(flags.tables.begin(), flags.tables.end(), table.name) == 0;
-  });
-  if (tables.size() > 1 && !flags.table.empty())
-    return base::fail(base::Code::usage, "--as needs one table, and the archive has " + std::to_string(tables.size()) +
-                                             "; choose one with --table");
-  // The primary of a group gives the others their layout.
-  std::sort(tables.begin(), tables.end(), [](const auto& a, const auto& b) {
-    return route::group_member(a.name, a.options) < route::group_member(b.name, b.options);
-  });
-  Sources sources;
-  for (const auto& table : tables) {
-    const auto status = archive.base_of(table).and_then([&](Archive::Base base) -> base::Status {
-      base.manifest.table.options = table.options;
-      RestoreSource source{std::move(base.directory), std::move(base.manifest), {}, segment.time_ms, prefix};
-      TRY_ASSIGN(source.changes, read_changes(archive, segment, table, source));
-      sources.push_back(std::move(source));
-      return base::ok();
-    });
-    if (!status) return base::fail(status.error().code, status.error().text + "; nothing was restored");
+  // A restore must also work from read-only or full storage. It opens its files before it changes anything.
+  Pin pin(const Segment& segment) const {
+    const auto& folder = archive_.folder();
+    if (flags_.check || (!folder->remote() && ::access(folder->path().c_str(), W_OK) != 0)) return nullptr;
+    const auto notify = [tool = &tool_](const base::Error& error) {
+      tool->report(error.code, "warning: " + error.text);
+    };
+    return pin_instant(folder, segment.time_ms, notify);
   }
-  return sources;
-}
+
+  void warn_of_other_tables(const Segment& segment) const {
+    for (const auto& [name, reason] : segment.omitted) warn(omission_text(name, reason, segment.time_ms));
+    std::set<std::string> others;
+    for (const auto& saved : archive_.final_backups()) others.insert(saved.table);
+    for (const auto& name : archive_.other_names()) {
+      if (!model::validate_table_name(name) || segment.find(name) != nullptr) continue;
+      const auto directory = Directory::open(archive_.folder()->folder(name));
+      if (directory) others.insert(name);
+      if (!directory && !is_damage(directory.error())) warn(directory.error().text);
+    }
+    for (const auto& name : others)
+      if (segment.find(name) == nullptr && !segment.omitted.contains(name))
+        warn("table " + name + " did not exist or was not yet copied at " + instant_text(segment.time_ms) +
+             "; restore it with --table");
+  }
+
+  void warn_of_limits(const Segment& segment, const Manifest& manifest) const {
+    const auto& name = manifest.table.name;
+    if (manifest.standby) tool_.report(base::Code::read_only, standby_warning(name));
+    // JSON output has the field `consistent` instead.
+    if (manifest.table.replication == model::Replication::push && tool_.flags().format != daemon::Format::json)
+      warn("table " + name + " is a push table, so its partitions are not at one instant");
+    if (segment.time_ms == at_ms_ || (!later_ && !at_ms_)) return;
+    const auto* next = later_ ? later_->find(name) : nullptr;
+    if (!later_ || next == nullptr || !next->continues)
+      warn("the archive has no changes of table " + name + " right after " + instant_text(segment.time_ms));
+    else if (next->bytes != 0 && at_ms_ && (is_outage(segment, later_->time_ms) || is_overdue(segment, *at_ms_)))
+      warn("the archive has an outage from " + instant_text(segment.time_ms) + " to " + instant_text(later_->time_ms) +
+           ", in which table " + name + " changed; using the state at its start");
+  }
+
+  partc::Tool& tool_;
+  const Archive& archive_;
+  const RestoreFlags& flags_;
+  std::optional<uint64_t> at_ms_;
+  std::optional<Segment> later_;  // the readable segment after the chosen one
+};
 
 }  // namespace
 
-base::Status RestoreSource::for_each(const RecordSink& sink) const {
-  const auto& mapping = model::key_mapping(manifest.table);
-  const auto select = [&](const Record& record) {
-    return mapping.user_key(record.key).starts_with(prefix) ? sink(record) : base::ok();
-  };
-  if (changes.empty()) return directory.verify(manifest, select);
-  TRY_ASSIGN(auto chain, directory.read(manifest, changes));
-  return chain.for_each(select);
-}
-
 base::Result<Sources> open_sources(partc::Tool& tool, const RestoreFlags& flags) {
+  TRY_ASSIGN(const auto folder, open_storage(tool, flags.directory, flags.timeout));
   std::optional<uint64_t> at_ms;
   if (flags.at) {
     TRY_ASSIGN(at_ms, resolve_time(tool, flags));
@@ -166,15 +224,16 @@ base::Result<Sources> open_sources(partc::Tool& tool, const RestoreFlags& flags)
   TRY_ASSIGN(const auto prefix, partc::parse_key(flags.prefix.value_or(""), flags));
   if (flags.prefix && prefix.empty())
     return base::fail(base::Code::usage, "--prefix is empty; omit it to restore all records");
-  if (Archive::exists(flags.directory)) return open_archive(tool, flags, at_ms, prefix);
-  TRY_ASSIGN(auto directory, Directory::open(flags.directory));
+  TRY_ASSIGN(const auto archive, Archive::find(folder));
+  if (archive) return InstantChooser(tool, *archive, flags, at_ms).open(prefix);
+  TRY_ASSIGN(auto directory, Directory::open(folder));
   TRY_ASSIGN(auto manifest, choose_backup(tool, directory, flags, at_ms));
   for (const auto& table : flags.tables)
     if (table != manifest.table.name)
       return base::fail(base::Code::not_found,
                         flags.directory + " holds table " + manifest.table.name + ", not " + base::excerpt(table));
-  const auto instant_ms = manifest.instant_ms;
-  return Sources{{std::move(directory), std::move(manifest), {}, instant_ms, prefix}};
+  TRY_ASSIGN(auto source, open_backup(tool, std::move(directory), std::move(manifest), prefix));
+  return Sources{std::move(source)};
 }
 
 }  // namespace cantle::backup

@@ -1,25 +1,27 @@
 #include "cmd/partc/backup/segment_file.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 
-#include <cerrno>
+#include <filesystem>
 
 #include "cmd/partc/backup/files.h"
-#include "lib/daemon/output_file.h"
 
 namespace cantle::backup {
 
 base::Result<SegmentReader> open_segment(const std::string& path) {
   TRY_ASSIGN(const auto fd, open_descriptor(path, O_RDONLY));
-  struct stat file {};
-  if (::fstat(*fd, &file) != 0) return base::fail(base::errno_error("cannot read " + path, errno));
-  return SegmentReader::open(path, file_reader(fd, path), static_cast<uint64_t>(file.st_size));
+  TRY_ASSIGN(const auto file, storage::file_object(fd, path));
+  return SegmentReader::open(path, file.read, file.size);
 }
 
 base::Status write_segment(const std::string& path, Cut& cut) {
-  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, kBackupFileMode));
-  const auto write = file_writer(file->fd(), path);
+  const std::filesystem::path file(path);
+  return write_segment(*storage::open_local(file.has_parent_path() ? file.parent_path() : "."), file.filename(), cut);
+}
+
+base::Status write_segment(storage::Storage& folder, const std::string& name, Cut& cut) {
+  TRY_ASSIGN(const auto upload, folder.put(name));
+  const auto write = upload->writer();
   uint64_t start = 0;
   for (size_t i = 0; i < cut.changes.size(); i++) {
     DataWriter out([&](uint64_t offset, std::string_view bytes) { return write(start + offset, bytes); });
@@ -29,8 +31,9 @@ base::Status write_segment(const std::string& path, Cut& cut) {
     cut.segment.tables[i].crc = out.written().crc;
     start += out.written().bytes;
   }
-  TRY(write(start, segment_trailer(cut.segment)));
-  return file->commit();
+  const auto trailer = segment_trailer(cut.segment);
+  TRY(write(start, trailer));
+  return upload->commit(start + trailer.size());
 }
 
 }  // namespace cantle::backup

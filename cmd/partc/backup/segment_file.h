@@ -4,6 +4,10 @@
 #include "cmd/partc/backup/change_set.h"
 #include "cmd/partc/backup/segment.h"
 
+namespace cantle::storage {
+class Storage;
+}
+
 namespace cantle::backup {
 
 // A segment that is not stored yet.
@@ -16,5 +20,6 @@ struct Cut {
 base::Result<SegmentReader> open_segment(const std::string& path);
 // Replaces the file atomically, and sets the sizes and checksums in the segment.
 base::Status write_segment(const std::string& path, Cut& cut);
+base::Status write_segment(storage::Storage& folder, const std::string& name, Cut& cut);
 
 }  // namespace cantle::backup

@@ -1,83 +1,90 @@
 #include "cmd/partc/backup/table_backup.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
-
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_reader.h"
-#include "lib/daemon/output_file.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 
-base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress, const Tick& tick) {
+bool is_same_history(const Manifest& manifest, const model::Metadata& map) {
+  return manifest.table.table == map.table && manifest.timeline == model::timeline_of(map).value;
+}
+
+base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress) {
   Meter meter(progress, "checked", manifest.records);
   return directory.verify(manifest, [&](const Record&) {
     meter.count();
-    return tick();
+    return base::ok();
   });
 }
 
-base::Result<std::unique_ptr<TableBackup>> TableBackup::open(client::MapPtr map, const std::string& path,
-                                                             Options options) {
-  TRY_ASSIGN(auto directory, Directory::open_for_writing(path));
-  auto backup = std::make_unique<TableBackup>(std::move(map), std::move(directory), std::move(options));
+base::Result<std::unique_ptr<TableBackup>> TableBackup::open(client::MapPtr map, const StoragePtr& folder,
+                                                             const Options& options) {
+  TRY_ASSIGN(auto directory, Directory::open_for_writing(folder));
+  auto backup = std::make_unique<TableBackup>(std::move(map), folder, std::move(directory), options);
   TRY(backup->choose_base());
   return backup;
 }
 
-TableBackup::TableBackup(client::MapPtr map, Directory directory, Options options)
-    : map_(std::move(map)), directory_(std::move(directory)), options_(std::move(options)) {
+TableBackup::TableBackup(client::MapPtr map, StoragePtr folder, Directory directory, const Options& options)
+    : map_(std::move(map)), folder_(std::move(folder)), directory_(std::move(directory)), options_(options) {
   base::SystemRandom random;
   manifest_.number = directory_.highest_number() + 1;
   manifest_.id = model::Id128<Manifest>::draw(random).view();
   manifest_.started_ms = base::SystemClock().wall_ms();
+  manifest_.cluster = options_.cluster;
+  manifest_.timeline = model::timeline_of(*map_).value;
+  manifest_.in_archive = options_.in_archive;
   describe_table(*map_, manifest_);
   if (options_.level == model::Level::unspecified)
     options_.level =
         model::default_write_level(*map_) == model::Level::one ? model::Level::all : model::Level::majority;
 }
 
+// An error is already being reported, and a data file without a manifest is not a backup.
 TableBackup::~TableBackup() {
-  if (!committed_) (void)remove_file(directory_.data_path(manifest_.number));
+  if (orphan_) (void)directory_.remove_data(manifest_.number);
+}
+
+base::Status TableBackup::check_owner(const Manifest& earlier) const {
+  if (earlier.table.name != map_->name)
+    return base::fail(base::Code::conflict, directory_.path() + " holds backups of table " + earlier.table.name +
+                                                "; use one directory per table");
+  // On a remote, the archive's writer locks only the folder above.
+  if (earlier.in_archive && !options_.in_archive && folder_->remote())
+    return base::fail(base::Code::conflict, directory_.path() + " is part of an archive; use another directory");
+  return require_cluster(directory_.path(), earlier.cluster, options_.cluster);
 }
 
 base::Status TableBackup::choose_base() {
   if (directory_.newest() == 0) return base::ok();
-  const auto last = directory_.manifest(directory_.newest());
-  if (last && last->table.name != map_->name)
-    return base::fail(base::Code::conflict, directory_.path() + " holds backups of table " + last->table.name +
-                                                "; use one directory per table");
-  if (options_.full || (last && last->table.table != map_->table)) return base::ok();
-  const auto intact =
-      last.and_then([&](const Manifest& m) { return verify_backup(directory_, m, options_.progress, options_.tick); });
+  auto number = directory_.backups().rbegin();
+  const auto last = directory_.manifest(*number);
+  auto readable = last;
+  const auto unusable = [&] {
+    return !readable && (is_damage(readable.error()) || readable.error().code == base::Code::invalid);
+  };
+  while (unusable() && ++number != directory_.backups().rend()) readable = directory_.manifest(*number);
+  if (!unusable()) {
+    TRY(readable);
+    TRY(check_owner(*readable));
+    previous_instant_ms_ = readable->instant_ms;
+  }
+  if (options_.full || (last && !is_same_history(*last, *map_))) return base::ok();
+  const auto intact = last.and_then([&](const Manifest& m) { return verify_backup(directory_, m, options_.progress); });
   if (!intact)
     return base::fail(intact.error().code, intact.error().text + "; pass --full to take an independent backup");
-  TRY_ASSIGN(const auto chain, directory_.read(*last));
-  if (chain.length() == kChainMax) return base::ok();
+  TRY_ASSIGN(const auto chain, directory_.open_chain(*last));
+  if (chain.size() == kChainMax) return base::ok();
+  base_ = *last;
   manifest_.base = last->number;
   manifest_.base_id = last->id;
   return base::ok();
 }
 
-base::Status TableBackup::write_data(const std::function<base::Status(ChainWriter&)>& fill) {
-  ChainReader previous;
-  if (manifest_.base != 0) {
-    TRY_ASSIGN(const auto last, directory_.manifest(manifest_.base));
-    TRY_ASSIGN(previous, directory_.read(last));
-  }
-  const auto path = directory_.data_path(manifest_.number);
-  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, kBackupFileMode));
-  ChainWriter writer(std::move(previous), DataWriter(file_writer(file->fd(), path)));
-  TRY(fill(writer));
-  TRY(writer.finish(manifest_));
-  if (::ftruncate(file->fd(), static_cast<off_t>(manifest_.data.bytes)) != 0)
-    return base::fail(base::errno_error("cannot write " + path, errno));
-  TRY(file->commit());
-  ::posix_fadvise(file->fd(), 0, 0, POSIX_FADV_DONTNEED);  // makes --verify read from the disk
-  return base::ok();
+base::Result<ChainReader> TableBackup::read_base(std::vector<DataReader> files) const {
+  return base_ ? directory_.read(*base_, std::move(files)) : ChainReader::open(std::move(files));
 }
 
 base::Status TableBackup::scan(partc::Tool& tool) {
@@ -91,7 +98,7 @@ base::Status TableBackup::scan(partc::Tool& tool) {
       meter.count();
       if (!versions) record.version = {};
       TRY(writer.add(record));
-      return options_.tick();
+      return folder_->tick();
     };
     while (!table.done()) {
       const auto checkpoint = writer;
@@ -102,7 +109,8 @@ base::Status TableBackup::scan(partc::Tool& tool) {
     }
     return base::ok();
   };
-  TRY(write_data(read_all));
+  TRY_ASSIGN(auto previous, read_base({}));
+  TRY_ASSIGN(upload_, directory_.write_data(manifest_, std::move(previous), read_all));
   manifest_.consistent = table.consistent();
   for (const auto& server : table.skipped_servers())
     tool.report(base::Code::unavailable,
@@ -115,19 +123,34 @@ base::Status TableBackup::scan(partc::Tool& tool) {
   return base::ok();
 }
 
-base::Status TableBackup::roll_forward(const ChangeSet& changes, uint64_t instant_ms) {
+base::Status TableBackup::roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby) {
   manifest_.instant_ms = instant_ms;
+  manifest_.standby = standby;
   if (changes.empty()) return base::ok();
   TRY_ASSIGN(auto files, changes.files());
-  TRY_ASSIGN(auto records, directory_.read(manifest_, std::move(files)));
-  return write_data([&](ChainWriter& writer) { return records.for_each(std::bind_front(&ChainWriter::add, &writer)); });
+  orphan_ = true;
+  TRY_ASSIGN(const auto data, upload_->read_back(manifest_.data.bytes));
+  upload_.reset();
+  files.emplace_back(directory_.data_path(manifest_.number), data.read, manifest_.data);
+  TRY_ASSIGN(auto records, read_base(std::move(files)));
+  const auto merge = [&](ChainWriter& writer) {
+    return records.for_each([&](const Record& record) -> base::Status {
+      TRY(writer.add(record));
+      return folder_->tick();
+    });
+  };
+  TRY_ASSIGN(auto previous, read_base({}));
+  TRY_ASSIGN(upload_, directory_.write_data(manifest_, std::move(previous), merge));
+  return base::ok();
 }
 
-base::Status TableBackup::verify() const { return verify_backup(directory_, manifest_, options_.progress); }
-
-base::Status TableBackup::commit() {
-  committed_ = true;  // the manifest may be in place even after an error
-  return daemon::replace_file(directory_.manifest_path(manifest_.number), manifest_text(manifest_), kBackupFileMode);
+base::Status TableBackup::commit(bool verify) {
+  orphan_ = true;
+  TRY(upload_->commit(manifest_.data.bytes));
+  upload_.reset();
+  if (verify) TRY(verify_backup(directory_, manifest_, options_.progress));
+  orphan_ = false;  // the manifest may be in place even after an error
+  return directory_.commit(manifest_);
 }
 
 }  // namespace cantle::backup

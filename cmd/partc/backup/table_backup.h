@@ -1,7 +1,7 @@
 // TableBackup: one backup of one table, while it is being made. It exists for readers once it is committed.
 #pragma once
 
-#include "cmd/partc/backup/capture.h"
+#include "cmd/partc/backup/change_set.h"
 #include "cmd/partc/backup/directory.h"
 #include "cmd/partc/tool.h"
 
@@ -10,39 +10,52 @@ namespace cantle::backup {
 class TableBackup {
  public:
   struct Options {
-    bool full = false, progress = false;
+    model::ClusterUuid cluster{};
+    bool in_archive = false, full = false, progress = false;
     bool versions = false;  // store the versions of a push table's records
     model::Level level = model::Level::unspecified;
     base::Duration timeout{};
-    Tick tick = base::ok;
   };
 
   // Locks the directory and checks the backup that the new one builds on.
-  static base::Result<std::unique_ptr<TableBackup>> open(client::MapPtr map, const std::string& path, Options options);
-  TableBackup(client::MapPtr map, Directory directory, Options options);
+  static base::Result<std::unique_ptr<TableBackup>> open(client::MapPtr map, const StoragePtr& folder,
+                                                         const Options& options);
+  TableBackup(client::MapPtr map, StoragePtr folder, Directory directory, const Options& options);
   ~TableBackup();
   TableBackup(const TableBackup&) = delete;
   TableBackup& operator=(const TableBackup&) = delete;
 
   base::Status scan(partc::Tool& tool);
+  bool scanned() const { return upload_ != nullptr; }
   // Applies the changes from before the scan up to a later instant.
-  base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms);
-  base::Status verify() const;
-  base::Status commit();
+  base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby);
+  void set_options(const std::map<std::string, std::string>& options) { manifest_.table.options = options; }
+  // With `verify`, reads the stored data back first.
+  base::Status commit(bool verify);
+
   const Manifest& manifest() const { return manifest_; }
+  // Of the newest earlier backup; 0 if unknown.
+  uint64_t previous_instant_ms() const { return previous_instant_ms_; }
 
  private:
   base::Status choose_base();
-  base::Status write_data(const std::function<base::Status(ChainWriter&)>& fill);
+  base::Status check_owner(const Manifest& earlier) const;
+  // `files` on top of the base, if there is one.
+  base::Result<ChainReader> read_base(std::vector<DataReader> files) const;
 
   client::MapPtr map_;
+  StoragePtr folder_;
   Directory directory_;
   Options options_;
   Manifest manifest_;
-  bool committed_ = false;
+  std::optional<Manifest> base_;
+  uint64_t previous_instant_ms_ = 0;
+  std::unique_ptr<storage::Upload> upload_;
+  bool orphan_ = false;  // the data file may be stored, and the manifest is not
 };
 
-base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress,
-                           const Tick& tick = base::ok);
+// True if the backup is of this table on its current timeline.
+bool is_same_history(const Manifest& manifest, const model::Metadata& map);
+base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress);
 
 }  // namespace cantle::backup

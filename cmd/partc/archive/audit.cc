@@ -1,0 +1,67 @@
+#include "cmd/partc/archive/audit.h"
+
+#include <algorithm>
+
+namespace cantle::backup {
+
+base::Status Audit::run() {
+  TRY_ASSIGN(const auto last, archive_.last());
+  std::erase_if(tables_, [&](const auto& known) {
+    const auto* table = last.find(known.first);
+    return table == nullptr || table->base_id != known.second.base_id;
+  });
+  for (const auto& table : last.tables) tables_.try_emplace(table.name, Checked{table.base_id});
+
+  // The newest segment may be replaced during the listing. It is read below.
+  TRY_ASSIGN(const auto names, archive_.folder()->list());
+  const auto present = numbers_in(names, kSegmentSuffix);
+  auto missing = last.number - 1;
+  while (present.contains(missing)) missing--;
+
+  std::vector<SegmentTable> unread;
+  for (const auto& table : last.tables) {
+    auto& checked = tables_.at(table.name);
+    if (table.since <= missing)
+      checked.status = base::fail(base::Code::not_found, archive_.segment_path(missing) + " is missing");
+    if (!checked.status) continue;
+    auto status = check_base(table, checked);
+    if (!status && !is_damage(status.error())) return status;
+    checked.status = status;
+    if (status) unread.emplace_back(table).since = std::max(table.since, checked.through);
+  }
+  auto read = archive_.for_each_change(last, unread, [](size_t, const Record&) { return base::ok(); });
+  if (!read && !is_damage(read.error())) return read;
+  for (const auto& table : unread) {
+    tables_.at(table.name).status = read;
+    tables_.at(table.name).through = last.number;
+  }
+  for (const auto& [name, checked] : tables_)
+    if (!checked.status)
+      return base::fail(base::Code::corrupt,
+                        "the newest instant of table " + name + " cannot be restored: " + checked.status.error().text);
+  return base::ok();
+}
+
+base::Status Audit::check_base(const SegmentTable& table, Checked& checked) const {
+  TRY_ASSIGN(const auto found, archive_.base_of(table));
+  if (checked.chain.empty()) {
+    TRY(found.directory.verify(found.manifest, [](const Record&) { return base::ok(); }));
+    TRY_ASSIGN(checked.chain, found.directory.open_chain(found.manifest));
+  }
+  for (const auto number : checked.chain) TRY(found.directory.require_files(number));
+  return archive_.folder()->tick();
+}
+
+bool Audit::has_new_base() const {
+  return archive_.last() && std::ranges::any_of(archive_.last()->tables, [&](const SegmentTable& table) {
+           const auto known = tables_.find(table.name);
+           return known == tables_.end() || known->second.base_id != table.base_id;
+         });
+}
+
+bool Audit::is_damaged(const SegmentTable& table) const {
+  const auto known = tables_.find(table.name);
+  return known != tables_.end() && known->second.base_id == table.base_id && !known->second.status;
+}
+
+}  // namespace cantle::backup

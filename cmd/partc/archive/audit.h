@@ -1,0 +1,36 @@
+// Audit: checks for an archive's writer that the newest instant can be restored.
+//
+// It reads each base and segment back once, and afterwards checks only that they still exist.
+#pragma once
+
+#include "cmd/partc/archive/archive.h"
+
+namespace cantle::backup {
+
+class Audit {
+ public:
+  explicit Audit(const Archive& archive) : archive_(archive) {}
+
+  // Fails as long as the newest segment has a damaged table.
+  base::Status run();
+  // True if the newest segment has a base that run() has not seen.
+  bool has_new_base() const;
+  // Only a new base repairs such a table.
+  bool is_damaged(const SegmentTable& table) const;
+  // Makes the next run read the table's files again.
+  void forget(const std::string& table) { tables_.erase(table); }
+
+ private:
+  struct Checked {
+    std::string base_id{};
+    std::vector<uint64_t> chain{};  // empty: not read yet
+    uint64_t through = 0;           // the last segment that was read
+    base::Status status = base::ok();
+  };
+  base::Status check_base(const SegmentTable& table, Checked& checked) const;
+
+  const Archive& archive_;
+  std::map<std::string, Checked> tables_;
+};
+
+}  // namespace cantle::backup

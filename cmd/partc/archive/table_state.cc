@@ -1,0 +1,55 @@
+#include "cmd/partc/archive/table_state.h"
+
+#include <algorithm>
+
+#include "cmd/partc/archive/archive.h"
+#include "lib/model/key_mapping.h"
+
+namespace cantle::backup {
+
+base::Status TableState::for_each(const RecordSink& sink) const {
+  const auto& mapping = model::key_mapping(manifest.table);
+  const auto select = [&](const Record& record) {
+    return mapping.user_key(record.key).starts_with(prefix) ? sink(record) : base::ok();
+  };
+  if (changes.empty()) return directory.verify(manifest, select);
+  TRY_ASSIGN(auto chain, directory.read(manifest, changes));
+  return chain.for_each(select);
+}
+
+base::Result<std::vector<TableState>> load_tables(const Archive& archive, const Segment& segment,
+                                                  const std::vector<SegmentTable>& tables, const std::string& prefix) {
+  std::vector<TableState> states;
+  std::vector<const model::KeyMapping*> mappings;
+  for (const auto& table : tables) {
+    if (table.since < archive.oldest())
+      return base::fail(base::Code::not_found,
+                        archive.segment_path(table.since) + " was pruned or is missing; see partc archive --list");
+    TRY_ASSIGN(auto found, archive.base_of(table));
+    TRY(found.directory.open_chain(found.manifest));
+    found.manifest.table.options = table.options;
+    found.manifest.standby = table.standby;
+    mappings.push_back(&model::key_mapping(found.manifest.table));
+    states.push_back(
+        {std::move(found.directory), std::move(found.manifest), {}, segment.time_ms, prefix, !table.cursor.empty()});
+  }
+  std::vector<ChangeSet> changes(tables.size(), ChangeSet(storage::temporary_directory()));
+  size_t memory = 0;
+  const auto collect = [&](size_t i, const Record& record) -> base::Status {
+    if (!mappings[i]->user_key(record.key).starts_with(prefix)) return base::ok();
+    memory -= changes[i].memory();
+    TRY(changes[i].add(record));
+    memory += changes[i].memory();
+    if (memory < kChangeMemory) return base::ok();
+    auto& largest = *std::ranges::max_element(changes, {}, &ChangeSet::memory);
+    memory -= largest.memory();
+    return largest.spill();
+  };
+  TRY(archive.for_each_change(segment, tables, collect));
+  for (size_t i = 0; i < states.size(); i++) {
+    TRY_ASSIGN(states[i].changes, changes[i].files());
+  }
+  return states;
+}
+
+}  // namespace cantle::backup
