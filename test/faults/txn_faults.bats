@@ -28,6 +28,7 @@ txn_fails_with() { ops "${@:2}" | partc txn --timeout 2s 2>&1 | grep -E "$1"; }
 get() { partc get "$@" --timeout 60s; }
 uuid() { zkctl table show "$1" --json | jq -r .uuid; }
 peer() { /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../lib/txn_peer.py" "$1" "$CLUSTER_DIR/run/p4.sock" "${@:2}"; }
+trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
 clock_is_wrong() { zkctl cat nodes/active/p4 | grep '^clock: wrong'; }
 # Leaves q without a majority, and key k of solo locked by an undecided transaction of q.
 lock_undecided() {
@@ -131,4 +132,42 @@ lock_undecided() {
       get $table ttl --json | jq -e --argjson now "$(now_ms)" '.expires_ms - $now | . > 3000000 and . < 3700000'
     done
   done
+}
+
+@test "undrop restores a committed write whose lock and decision are both in the trash" {
+  locked() { partc status --server p2 | jq -e '.counts | if type == "array" then from_entries else . end | .txn_locks == 1'; }
+  # p4 delays the commit until p2 has been killed with the lock.
+  commit_without_p2() {
+    running p2 || server start p2
+    get t z && server kill --signal STOP p4 || return
+    spawn log partc txn transfer --timeout 10s
+    wait_for 10 locked && server kill p2
+    server kill --signal CONT p4
+    wait "$SPAWN_PID" && not_running p2
+  }
+  zkctl table create t --replication quorum --replicas 1 --servers p1
+  partc put t z 0
+  splitter split t 1 --at m --high p2 --timeout 120s
+  ops incr t a incr t z incr solo n >transfer
+  wait_for 120 commit_without_p2
+  server stop p1
+  server start p2
+  wait_for 60 locked
+  zkctl table drop t --accept-loss
+  wait_for 60 trashed_on t p2
+  server start p1
+  wait_for 60 trashed_on t p1
+  run -0 zkctl table undrop t
+  assert_output --partial "has committed, and may have lost its write to key 'n' of table solo"
+  assert_equal "$(get t z)" "$(get t a)"
+}
+
+@test "undrop restores a write that was acknowledged just before all replicas crashed, or warns" {
+  partc put q last v
+  server kill p1 p2 p3
+  zkctl table drop q --accept-loss
+  server start p1 p2 p3
+  for name in p1 p2 p3; do wait_for 60 trashed_on q "$name"; done
+  run -0 zkctl table undrop q --accept-loss
+  get q last || assert_output --partial 'may be missing'
 }
