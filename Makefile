@@ -24,14 +24,14 @@ BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper
   liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
-TEST_DEPS := tzdata libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
+TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
   redis-server redis-tools python3-redis python3-django-redis util-linux-extra
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
-PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio rocksdb-tools
+PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio rocksdb-tools rclone
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -272,7 +272,7 @@ build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
 SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),20,100) 'bats:san,!timed' timed:san)
 bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
-	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery; do \
+	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery remote_storage; do \
 	  CANTLE_BIN=$(B)/bin test/bench/$$script.sh || status=$$?; done; exit $$status
 bench-peers: peers-deps ## the figures of quorum tables beside etcd's and Redis's, which it installs, starts and stops
 	+@$(BUILD) programs $(B)/test/peers
@@ -287,6 +287,7 @@ FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib
 FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc cmd/zkctl/recover/logic/quorum_recovery.cc lib/proto/quorum/quorum_log.cc
 FUZZ_SOURCES += lib/proto/watch/cursor.cc $(wildcard cmd/partd/engine/*.cc cmd/partd/engine/*/*.cc)
 FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc segment.cc time_text.cc) cmd/partc/mirror/state.cc cmd/partc/mirror/logic/plan.cc
+FUZZ_SOURCES += $(addprefix cmd/partc/storage/,location.cc rclone_log.cc)
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/data/value.cc
 FUZZ_OBJ := build/fuzz/obj

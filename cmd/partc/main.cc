@@ -437,7 +437,7 @@ void add_job(CLI::App* sub, JobFlags& f, const char* max_age) {
 
 void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
   auto* sub = verbs.add("archive", "Store changes continuously, for restore --at", f, backup::run_archive);
-  sub->add_option("dir", f.directory, "Archive directory")->required();
+  sub->add_option("dir", f.directory, "Archive directory, or rclone:REMOTE:PATH")->required();
   auto* tables = sub->add_option("table", f.tables, "Tables (default: all, including later ones)");
   sub->add_option("--interval", f.interval, "Time between restorable instants")->capture_default_str();
   sub->add_option("--backup-every", f.backup_every, "Time between the backups that a restore starts from")
@@ -499,7 +499,7 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
 void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   auto* save = verbs.add("backup", "Back up one table or all to a directory, online", f.backup, backup::run_backup);
   add_table(save, f.backup);
-  save->add_option("dir", f.backup.directory, "Backup directory; later backups in it are incremental");
+  save->add_option("dir", f.backup.directory, "Directory or rclone:REMOTE:PATH; later backups are incremental");
   auto* all = save->add_flag("--all", f.backup.all, "Back up every table at the same instant; give only DIR");
   save->add_option("--keep", f.backup.keep, "With --all: remove backups that are not needed to go back this far")
       ->needs(all);
@@ -512,10 +512,11 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   save->add_flag("--progress", f.backup.progress, "Show progress even if stderr is not a terminal");
   add_timeout(save, f.backup, "60s");
   save->footer(
-      "--timeout applies to the retries of each partition.\nexample: partc backup orders /backup/orders --verify");
+      "--timeout applies to the retries of each partition, and to a remote that makes no progress.\n"
+      "example: partc backup orders /backup/orders --verify");
 
   auto* restore = verbs.add("restore", "Restore a backup or an archived time into new or empty tables", f.restore, backup::run_restore);
-  restore->add_option("dir", f.restore.directory, "Backup or archive directory")->required();
+  restore->add_option("dir", f.restore.directory, "Backup or archive directory, or rclone:REMOTE:PATH")->required();
   restore->add_option("--as", f.restore.table, "Table name (default: as in the backup)");
   restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")
       ->check(CLI::Range(1, INT32_MAX));

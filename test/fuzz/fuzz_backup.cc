@@ -6,6 +6,8 @@
 #include "cmd/partc/backup/segment.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/state.h"
+#include "cmd/partc/storage/location.h"
+#include "cmd/partc/storage/rclone_log.h"
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 
@@ -60,5 +62,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CHECK(mirror::parse_state(state_text(*state)) == state);
   if (const auto time = backup::parse_time(input, UINT32_MAX))
     CHECK(backup::parse_time(backup::instant_text(*time), 0) == time);
+  CHECK(storage::rclone_message(input).find('\n') == std::string::npos);
+  if (const auto location = storage::parse_location("rclone:" + input))
+    CHECK(location->remote && location->path.find_first_of(",=") > location->path.find(':'));
   return 0;
 }

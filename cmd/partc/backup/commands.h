@@ -22,7 +22,6 @@ struct ArchiveFlags : partc::CommonFlags {
   partc::JobFlags job{};
 };
 base::Result<int> run_archive(partc::Tool& tool, const ArchiveFlags& flags);
-base::Result<int> list_archive(partc::Tool& tool, const std::string& path, bool verify);
 
 struct RestoreFlags : partc::CommonFlags {
   std::string directory, replication;

@@ -21,7 +21,9 @@ fill() {
 }
 # Stores an instant in the archive `dir` and prints it.
 checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
-archived_past() { partc archive dir --list --json | jq -es --arg time "$1" 'length >= 2 and all(.to > $time)'; }
+archived_past() {
+  partc archive dir --list --json | jq -es --arg time "$1" 'group_by(.table) | length >= 2 and all(.[-1].to > $time)'
+}
 utc_now() { date -u +%FT%T.%3NZ; }
 
 @test "a consistent scan shows all partitions as they were when it began" {
