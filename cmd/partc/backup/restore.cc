@@ -143,6 +143,7 @@ class TableRestore {
                           {"backup", source_.manifest.number},
                           {"records", counts.records},
                           {"instant", instant},
+                          {"consistent", source_.consistent()},
                           {"expired", counts.expired},
                           {"verified", flags_.verify ? daemon::Cell(verified_) : daemon::Missing{}}});
   }

@@ -102,7 +102,7 @@ leave_closed() {
 
 @test "--check needs no cluster, and finds damage" {
   check() { env -u CANTLE_COORD partc restore --check "$@"; }
-  check all --at now --json | jq -es 'map([.table, .records]) == [["a", 50], ["b", 50]]'
+  check all --at now --json | jq -es 'map([.table, .records, .consistent]) == [["a", 50, true], ["b", 50, false]]'
   cp -r all damaged
   truncate -s -1 damaged/b/*.zst
   run ! check damaged
