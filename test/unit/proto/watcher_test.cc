@@ -14,7 +14,6 @@ class WatcherTest : public testing::Test {
  protected:
   WatcherTest() {
     base::SeededRandom random(1);
-    auto map = std::make_shared<model::Metadata>();
     map->table = model::TableUuid::draw(random);
     map->replication = model::Replication::quorum;
     for (const uint32_t n : {1U, 2U}) {
@@ -50,6 +49,7 @@ class WatcherTest : public testing::Test {
     polls = watcher.step(now).polls;
   }
 
+  std::shared_ptr<model::Metadata> map = std::make_shared<model::Metadata>();
   base::Instant now{};
   Watcher watcher{1, "t", {}};
   std::vector<Send> polls;
@@ -116,6 +116,29 @@ TEST_F(WatcherTest, a_push_cursor_within_a_reply_has_the_journal_position_of_the
   EXPECT_EQ(next(), Type::put);
   EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.at(0).source.value().points,
             (std::vector<model::WatchPoint>{{{3}, UINT64_MAX, 9}}));
+}
+
+TEST_F(WatcherTest, a_map_with_another_timeline_ends_running_and_resumed_watches) {
+  sync();
+  Watcher resumed(2, "t", {.from = watcher.cursor()});
+  const auto later = std::make_shared<model::Metadata>(*map);
+  later->txnseq = map->txnseq.next();
+  model::set_timeline(*later, model::next_timeline({}, 0, 0));
+  for (auto* each : {&watcher, &resumed}) {
+    each->on_map(later, {}, now);
+    const auto event = each->next();
+    ASSERT_FALSE(event);
+    EXPECT_TRUE(model::is_timeline_change(event.error()));
+  }
+}
+
+TEST_F(WatcherTest, changes_of_a_later_timeline_are_not_delivered) {
+  sync();
+  polls.at(0).request.positions.at(0).epoch = first_epoch(model::next_timeline({}, 0, 0));
+  answer(polls.at(0), 7, 2);
+  const auto event = watcher.next();
+  ASSERT_FALSE(event);
+  EXPECT_TRUE(model::is_timeline_change(event.error()));
 }
 
 TEST(WatchCursor, format_1_is_still_read) {
