@@ -45,7 +45,11 @@ base::Status Stream::write(std::string_view bytes) {
 
 base::Status Stream::flush() {
   TRY(drain());
-  return file_ ? file_->commit() : base::ok();
+  if (file_) return file_->commit();
+  // NFS and FUSE file systems can report a failed write only in close(2).
+  const int duplicate = ::dup(fd_);
+  if (duplicate >= 0 && ::close(duplicate) == 0) return base::ok();
+  return base::fail(base::errno_error("cannot write the output", errno));
 }
 
 base::Status Stream::drain() {
