@@ -136,7 +136,7 @@ base::Result<Archive::Base> Archive::base_of(const SegmentTable& table) const {
 
 base::Result<Archive::Base> Archive::open_final(const FinalBackup& saved) const {
   TRY_ASSIGN(auto directory, Directory::open(folder_->folder(saved.folder_name())));
-  TRY_ASSIGN(auto manifest, directory.manifest(*directory.backups().begin()));
+  TRY_ASSIGN(auto manifest, directory.manifest(directory.newest()));
   return Base{std::move(directory), std::move(manifest)};
 }
 

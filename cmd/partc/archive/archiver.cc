@@ -16,7 +16,7 @@ namespace cantle::backup {
 namespace {
 
 constexpr base::Duration kPruneEvery = std::chrono::hours(1), kMaintenancePause = std::chrono::seconds(1);
-constexpr int kInstantsPerAudit = 30;
+constexpr int kInstantsPerAudit = 30, kInterruptionsMax = 3;
 
 struct ArchiveTimes {
   base::Duration interval{}, backup_every{}, keep{}, timeout{};
@@ -84,17 +84,25 @@ class Archiver final : public Destination {
   // Waits for an instant that names every new base, because pruning knows only the stored segments.
   base::Status maintain(const Tick& tick) override {
     if (stored_ && *stored_ >= copied_) {
-      archive_.folder()->set_tick(tick);
-      if (now() >= auditing_.due || audit_.has_new_base()) (void)check();
-      if (auditing_.status && now() >= pruning_.due) (void)remove_old();
+      // `cancelled` asks to make way for a copy. Frequent copies must not put this work off forever.
+      archive_.folder()->set_tick([&] {
+        auto status = tick();
+        if (status || status.error().code != base::Code::cancelled) return status;
+        interrupted_ = interruptions_ < kInterruptionsMax;
+        return interrupted_ ? status : base::ok();
+      });
+      if (audit_.has_new_base()) auditing_.due = {};
+      if (now() >= auditing_.due) (void)check();
+      if (auditing_.status && !interrupted_ && now() >= pruning_.due) (void)remove_old();
       archive_.folder()->set_tick({});
+      interruptions_ = std::exchange(interrupted_, false) ? interruptions_ + 1 : 0;
     }
     return auditing_.status ? pruning_.status : auditing_.status;
   }
 
   base::Status check() {
     auto status = audit_.run();
-    auditing_.finish(status, now(), kInstantsPerAudit * times_.interval);
+    if (!interrupted_) auditing_.finish(status, now(), kInstantsPerAudit * times_.interval);
     return status;
   }
 
@@ -105,7 +113,7 @@ class Archiver final : public Destination {
     };
     const auto notify = [this](const std::string& text) { tool_.report(base::Code::exists, text); };
     auto status = prune(archive_, {keep_since(cluster_time_ms_, times_.keep), verify, notify});
-    pruning_.finish(status, now(), std::min(kPruneEvery, times_.keep / 4));
+    if (!interrupted_) pruning_.finish(status, now(), std::min(kPruneEvery, times_.keep / 4));
     return status;
   }
 
@@ -155,7 +163,8 @@ class Archiver final : public Destination {
   PeriodicTask auditing_, pruning_;
   std::map<std::string, KnownBase> bases_;  // by table
   uint64_t cluster_time_ms_ = archive_.newest_time_ms();
-  bool warned_of_standby_ = false;
+  bool warned_of_standby_ = false, interrupted_ = false;
+  int interruptions_ = 0;  // consecutive
   base::Instant copied_{};
   std::optional<base::Instant> stored_;
 };

@@ -29,13 +29,9 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
   const auto ignore = [](const Record&) { return base::ok(); };
   const auto not_saved = [](const base::Error& error) { return base::Error(base::Code::io_error, error.text); };
   TRY_ASSIGN(auto directory, Directory::open_for_writing(folder).map_error(not_saved));
-  if (directory.newest() != 0)
-    return directory.manifest(directory.newest())
-        .and_then([&](const Manifest& saved) { return directory.verify(saved, ignore); })
-        .map_error(not_saved);
   base::SystemRandom random;
   auto manifest = state.manifest;
-  manifest.number = 1;
+  manifest.number = directory.newest() + 1;
   manifest.base = 0;
   manifest.id = model::Id128<Manifest>::draw(random).view();
   manifest.instant_ms = state.instant_ms;
@@ -55,6 +51,10 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
 // Succeeds if this state is intact and will survive the pruning.
 base::Status keep_state(const Archive& archive, const FinalBackup& wanted, uint64_t first_segment,
                         const PruneOptions& options) {
+  auto saved = archive.open_final(wanted).and_then([](const Archive::Base& found) {
+    return found.directory.verify(found.manifest, [](const Record&) { return base::ok(); });
+  });
+  if (saved || !is_damage(saved.error())) return saved;
   TRY_ASSIGN(const auto reader, archive.segment(wanted.segment));
   const auto* table = reader.segment().find(wanted.table);
   if (table == nullptr) return base::fail(base::Code::io_error, archive.segment_path(wanted.segment) + " has changed");
