@@ -8,12 +8,23 @@ export DEBIAN_FRONTEND=noninteractive
 as_service() { runuser -u cantle -- "$@"; }
 property() { systemctl show --value -p "$2" "$1"; }
 eventually() { timeout 90 bash -c "until $1; do sleep 0.2; done"; }
+# override UNIT LINE...: what systemctl edit would write.
+override() { printf '%s\n' '[Service]' "${@:2}" | install -D -m 644 /dev/stdin "/etc/systemd/system/$1.d/override.conf"; }
 
-apt-get -qq install --no-install-recommends ./*.deb openssl
+apt-get -qq install --no-install-recommends ./*.deb openssl rclone
 ldconfig -p | grep libcantle.so.0
 [ "$(ldd -r /usr/lib/*/libcantle.so | grep -cE 'not found|undefined')" = 0 ]
 echo "ok: the packages install"
 
+cp -a /etc/cantle shipped
+# shellcheck source=test/deb/secure_install.sh
+source ./secure_install.sh
+rm -r /etc/cantle /var/lib/cantle/*
+cp -a shipped /etc/cantle
+
+# From here on, a system call outside the filter ends the process, so that a silent fallback fails the test.
+for unit in $(dpkg -L cantle | grep -oP '[a-z@-]+\.service$'); do override "$unit" SystemCallErrorNumber=kill; done
+systemctl daemon-reload
 ./example_config.sh /etc/cantle 127.0.0.1
 chgrp cantle /etc/cantle/*
 # The examples describe one server per host, so the other two need their own addresses and index.
@@ -58,8 +69,7 @@ printf '%s\n' CANTLE_{LISTEN,ADVERTISE}=127.0.0.1:7414 CANTLE_METRICS_LISTEN=127
 systemctl start --no-block partd@p4
 eventually 'journalctl -u partd@p4 | grep ReadWritePaths'
 systemctl stop partd@p4
-mkdir /etc/systemd/system/partd@p4.service.d
-printf '[Service]\nReadWritePaths=/srv/index\n' >/etc/systemd/system/partd@p4.service.d/override.conf
+override partd@p4.service ReadWritePaths=/srv/index
 systemctl daemon-reload
 systemctl start partd@p4
 echo "ok: an index outside the sandbox fails with advice that works"
@@ -67,7 +77,9 @@ echo "ok: an index outside the sandbox fails with advice that works"
 pid=$(property partd@p1 MainPID)
 dpkg -i cantle_*.deb
 [ "$(property partd@p1 MainPID)" = "$pid" ]
+systemctl start partc-backup@daily.timer
 dpkg --purge cantle libcantle-dev libcantle0
+[ "$(property partc-backup@daily.timer ActiveState)" = inactive ]
 eventually '! pgrep -u cantle'
 [ -s /var/lib/cantle-index/p1/data.mdb ]
 echo "ok: an upgrade restarts nothing; a purge stops the servers and keeps their data"
