@@ -242,6 +242,13 @@ groups:
           summary: "The {{ $labels.kind }} job {{ $labels.name }} is failing"
           description: "zkctl status shows the error."
 
+      - alert: CantleJobGap
+        expr: time() - max without (instance) (cantle_job_gap_timestamp_seconds > 0) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} job {{ $labels.name }} lost changes and had to copy a table again"
+          description: "Keep the job running; partc archive --list shows the restorable periods."
+
       - alert: CantleTableFenced
         expr: max without (instance, mirrored) (cantle_table_fenced{mirrored="false"}) > 0
         for: 5m
@@ -249,10 +256,3 @@ groups:
         annotations:
           summary: "Table {{ $labels.table }} refuses writes, and no mirror job keeps it current"
           description: "This may be an old primary or an unfinished restore; zkctl status shows the fix."
-
-      - alert: CantleJobGap
-        expr: time() - max without (instance) (cantle_job_gap_timestamp_seconds > 0) < 86400
-        labels: {severity: warning}
-        annotations:
-          summary: "The {{ $labels.kind }} job {{ $labels.name }} lost changes and had to copy a table again"
-          description: "Keep the job running; partc archive --list shows the restorable periods."
