@@ -16,7 +16,10 @@ west() { CANTLE_CONFIG=$PWD/west/admin.conf "$@"; }
 on_host() { CANTLE_CONFIG=$PWD/$1/hosts/127.0.0.1/cantle.conf "${@:2}"; }
 job_is() { zkctl jobs --json | jq -es --arg job "$1" --arg state "$2" 'any(.job == $job and .state == $state)'; }
 table_is() { zkctl status --json | jq -e --arg state "$1" '.tables[0].state == $state'; }
-metric() { curl -sf --noproxy '*' "http://$(grep -oP 'metrics address=\K\S+' "$1-partd.log")/metrics" | grep -E "$2"; }
+metric() {
+  curl -sf --noproxy '*' --cacert "$1/certs/ca.pem" --cert "$1/certs/admin.pem" --key "$1/certs/admin.key" \
+    "https://$(grep -oP 'metrics address=\K\S+' "$1-partd.log")/metrics" | grep -E "$2"
+}
 
 write_site() {
   env -u CANTLE_CONFIG zkctl setup "$1" 127.0.0.1 --coord "file://$PWD/$1/coord" --user "$UID" \
