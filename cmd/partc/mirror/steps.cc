@@ -246,22 +246,15 @@ base::Status Steps::open() {
   return primary->open(maps, times_.timeout);
 }
 
-// Each table is fenced on its own if necessary, because one without a leader must not leave the others open.
 base::Status Steps::fence_old_primary(base::Duration timeout) {
   auto state = directory_.state();
   TRY_ASSIGN(auto* old, site(state.standby()));
   TRY_ASSIGN(const auto maps, old->find(state.tables, timeout));
-  const auto close = [&](const std::vector<client::MapPtr>& tables, base::Duration limit) -> base::Status {
-    TRY_ASSIGN(const auto mark, old->mark(tables, limit));
-    if (!std::ranges::all_of(mark.ranges, model::is_closed, &model::MarkRange::fence)) TRY(old->close(tables, timeout));
-    return base::ok();
-  };
-  if (auto all = close(maps, timeout); !all) {
-    const auto until = tool_.loop().refresh_now() + timeout;
-    for (const auto& map : maps)
-      if (maps.size() > 1 && tool_.loop().refresh_now() < until) (void)close({map}, kWaitPoll);
-    return all;
+  if (state.old_primary_fenced) {
+    TRY_ASSIGN(const auto mark, old->mark(maps, timeout));
+    if (std::ranges::all_of(mark.ranges, model::is_closed, &model::MarkRange::fence)) return base::ok();
   }
+  TRY(old->close(maps, timeout));
   state.old_primary_fenced = true;
   return directory_.save(std::move(state));
 }

@@ -19,6 +19,7 @@ teardown_file() {
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
 teardown() {
   stop_background
+  if [ -d own ]; then CLUSTER_DIR=$PWD/own cluster_down; fi
   cluster_diagnose
   drop_tables
   west drop_tables
@@ -30,6 +31,7 @@ once() { west partc mirror run dir --from "$EAST" --once "$@"; }
 start_mirror() { west background mirror.log partc mirror run dir --from "$EAST" "$@"; }
 shows() { partc mirror status dir --json | jq -e "$1"; }
 keys() { partc scan "$1" -o name | xargs; }
+own() { (CLUSTER_DIR=$PWD/own && cluster_env && "$@"); }
 status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 
 @test "a recreated table stops until a resync, which also replaces its options" {
@@ -177,6 +179,34 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   wait_for 60 shows .old_primary_fenced
   run -75 partc put t k v
   wait_for 60 status_says 'is fenced; run partc mirror failback'
+}
+
+# bats test_tags=full
+@test "a switchover without the writer role changes nothing" {
+  cantle-local --dir own up --servers 1 --mdservers 1 --roles
+  own table t
+  (umask 077 && own zkctl token create limited --reader '*' --operator >token)
+  own cantle-local reload
+  west partc mirror run dir --from "file://$PWD/own/coord" --from-token-file token --once
+  cp dir/mirror before
+  run -77 partc mirror switchover dir
+  assert_output --regexp 'own/coord.*writer role'
+  cmp before dir/mirror
+  own partc put t k v
+}
+
+# bats test_tags=full
+@test "a table that is missing from restored coordination data stays promotable" {
+  cantle-local --dir own up --servers 1 --mdservers 1
+  cp -a own/coord earlier
+  own table t
+  own partc put t k v
+  west partc mirror run dir --from "file://$PWD/own/coord" --once
+  run -4 partc mirror run dir --from "file://$PWD/earlier" --once
+  shows '.stopped[0].reason == "vanished"'
+  run -2 partc mirror failover dir
+  west partc put t new v
+  assert_equal "$(west keys t)" 'k new'
 }
 
 # bats test_tags=full
