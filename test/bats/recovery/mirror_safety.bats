@@ -27,7 +27,7 @@ teardown() {
 
 west() { CANTLE_COORD=$WEST CLUSTER_DIR=$BATS_FILE_TMPDIR/west "$@"; }
 table() { zkctl table create --replication quorum --replicas 1 --servers p1 "$@"; }
-once() { west partc mirror run dir --from "$EAST" --once "$@"; }
+once() { west partc mirror run dir --from "$EAST" --once; }
 start_mirror() { west background mirror.log partc mirror run dir --from "$EAST" "$@"; }
 shows() { partc mirror status dir --json | jq -e "$1"; }
 keys() { partc scan "$1" -o name | xargs; }
@@ -185,9 +185,9 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 @test "a switchover without the writer role changes nothing" {
   cantle-local --dir own up --servers 1 --mdservers 1 --roles
   own table t
-  (umask 077 && own zkctl token create limited --reader '*' --operator >token)
+  (umask 077 && own zkctl token create limited --reader '*' --operator >secret)
   own cantle-local reload
-  west partc mirror run dir --from "file://$PWD/own/coord" --from-token-file token --once
+  west partc mirror run dir --from "file://$PWD/own/coord" --from-token-file secret --once
   cp dir/mirror before
   run -77 partc mirror switchover dir
   assert_output --regexp 'own/coord.*writer role'
