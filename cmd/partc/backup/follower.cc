@@ -195,9 +195,12 @@ base::Status Follower::run() {
     if (tables().size() != stored_.size()) cut_at_ = {};
     for (const auto until = loop.refresh_now() + pause; loop.refresh_now() < until;) {
       TRY(tick());
-      const auto maintained = destination_.maintain([this] { return tick(); });
+      const auto maintained = destination_.maintain([this]() -> base::Status {
+        TRY(tick());
+        return held_since_ && must_copy() ? base::fail(Code::cancelled, "a table has to be copied first") : base::ok();
+      });
       TRY(failure_);
-      note("maintenance", maintained);
+      if (maintained || maintained.error().code != Code::cancelled) note("maintenance", maintained);
       loop.run_for(std::clamp<base::Duration>(cut_at_ - loop.refresh_now(), {}, kPollEvery), [] { return false; });
       if (must_copy()) break;
     }

@@ -202,6 +202,9 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   own table t
   own partc put t k v
   west partc mirror run dir --from "file://$PWD/own/coord" --once
+  background p9.log partd run --coord "file://$PWD/earlier" --id p9 --data-dir p9 --socket "$PWD/p9.sock" \
+    --listen "127.0.0.1:$(free_port)"
+  zkctl wait node:p9:ready --coord "file://$PWD/earlier"
   run -4 partc mirror run dir --from "file://$PWD/earlier" --once
   shows '.stopped[0].reason == "vanished"'
   run -2 partc mirror failover dir
