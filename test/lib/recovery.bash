@@ -47,3 +47,10 @@ unit_command() {
   sed -n "s|%i|$2|g; s|%S|$PWD|g; s| \$PARTC_ARGS||; s|^ExecStart=@PREFIX@/bin/||p" \
     "$TEST_LIB/../../systemd/$1@.service"
 }
+
+# set_restore_progress TABLE MARKER RECORDS: stores progress as on_timeline() in lib/client/copy/logic/fill_stage.h does.
+set_restore_progress() {
+  local timeline
+  timeline=$(zkctl table show "$1" --json | jq -e .timeline)
+  zkctl table set "$1" restoring "${2%-*}-$(printf %u $((timeline * 0x9e3779b97f4a7c15 & 0x3fffff << 40 | $3)))"
+}

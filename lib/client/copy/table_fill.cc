@@ -67,7 +67,8 @@ base::Status TableFill::accept(const std::string& name) {
 
 fill::Observed TableFill::Table::observed() const {
   if (!map) return {source.identity};
-  return {source.identity, map->table, restore_marker(map->options)};
+  return {source.identity, map->table, restore_marker(map->options), model::timeline_of(*map),
+          model::starts_closed(*map)};
 }
 
 std::vector<fill::Observed> TableFill::observed() const {
@@ -83,8 +84,16 @@ base::Status TableFill::refresh(Table& table) {
   if (!map) return !table.map && map.error().code == base::Code::no_such_table ? base::ok() : base::fail(map.error());
   if (table.map && table.map->table != (*map)->table)
     return base::fail(base::Code::no_such_table, "table " + table.source.table + " was dropped and created again");
+  if (!table.map) table.timeline = model::timeline_of(**map);
   table.map = std::move(*map);
   return base::ok();
+}
+
+base::Status TableFill::require_same_timeline(Table& table) {
+  TRY(refresh(table));
+  if (model::timeline_of(*table.map) == table.timeline) return base::ok();
+  return base::fail(base::Code::conflict, "table " + table.source.table +
+                                              " started a new timeline during the copy and may have lost records");
 }
 
 base::Status TableFill::inspect() {
@@ -123,6 +132,11 @@ base::Status TableFill::check(const Table& table) {
                       "table " + name + " holds part of another restore or undrop; drop it, or repeat that command" +
                           (time_ms != 0 ? at : ""));
   }
+  if (table.stage == fill::Stage::filled && fill::rolled_back(table.observed()))
+    return base::fail(base::Code::exists, "table " + name +
+                                              " was opened and recovered since the copy, and may lack records; drop it "
+                                              "and repeat the command, or keep it with zkctl table set " +
+                                              name + " restoring --default");
   if (table.stage > fill::Stage::foreign) return base::ok();
   TRY(table.source.check());
   if (!table.map) return base::ok();
@@ -145,6 +159,7 @@ base::Status TableFill::change_all() {
     TRY(close(table));
   }
   for (auto& table : tables_) TRY(write(table));
+  for (auto& table : tables_) TRY(require_same_timeline(table));
   return marks_tables_ ? open_all() : base::ok();
 }
 
@@ -160,6 +175,7 @@ base::Status TableFill::create(Table& table) {
     creation.operations.emplace_back(model::ops::SetOption{model::kRestoringOption, to_string(marker)});
   TRY(table.source.create(creation));
   TRY_ASSIGN(table.map, Rebalancer(coord_, md_).map(table.source.table));
+  table.timeline = model::timeline_of(*table.map);
   table.stage = fill::stage_of(table.observed());
   return table.stage == fill::Stage::foreign ? check(table) : base::ok();
 }
@@ -175,14 +191,17 @@ base::Status TableFill::close(Table& table) {
     if (table.stage == fill::Stage::unmarked) TRY(timelines_.open(client_, {table.map}));
     return base::fail(base::Code::conflict, "another command has finished the copy into table " + table.source.table);
   }
+  table.written = fill::records_written(table.observed());
   const bool claimed = table.stage == fill::Stage::claimed;
+  table.timeline = model::timeline_of(*table.map);
   if (claimed) TRY(confirm_empty(table));
   if (claimed || model::timeline_of(*table.map) == model::Timeline{}) {
     TRY_ASSIGN(table.map, timelines_.start(*table.map, table.source.timeline));
+    table.timeline = model::timeline_of(*table.map);
     // The new fence returns only when the leaders are on the new timeline.
     TRY_ASSIGN(table.fence, timelines_.close(client_, {table.map}));
   }
-  return claimed ? set_progress(table, 0) : base::ok();
+  return set_progress(table, table.written);
 }
 
 base::Status TableFill::confirm_empty(Table& table) {
@@ -202,7 +221,7 @@ base::Status TableFill::write(Table& table) {
   BatchWriter writer(client_, source.table, *source.mapping, timeout_, table.fence, source.limits);
   const bool filled = table.stage >= fill::Stage::filled;
   const bool saves = marks_tables_ && source.resume == FillResume::skip;
-  const uint64_t written = table.resumed ? table.observed().marker.value_or(model::RestoreMarker{}).records : 0;
+  const uint64_t written = table.resumed ? table.written : 0;
   if (table.resumed && !filled) {
     report_(base::Code::exists,
             "resuming the restore of table " + source.table + " after " + std::to_string(written) + " records");
@@ -256,7 +275,7 @@ base::Status TableFill::open_all() {
 
 base::Status TableFill::set_progress(Table& table, uint64_t records) {
   auto marker = table.source.identity;
-  marker.records = records;
+  marker.records = fill::on_timeline(records, table.timeline);
   return set_marker(table, marker);
 }
 
@@ -265,7 +284,7 @@ base::Status TableFill::set_marker(Table& table, const std::optional<model::Rest
   model::ops::SetOption option{model::kRestoringOption, std::nullopt};
   if (marker) option.value = to_string(*marker);
   const auto attempt = [&]() -> base::Status {
-    TRY(refresh(table));
+    TRY(require_same_timeline(table));
     if (model::option(*table.map, model::kRestoringOption) == option.value.value_or("")) return base::ok();
     if (fill::stage_of(table.observed()) != table.stage)
       return base::fail(base::Code::conflict, "another command has taken over table " + table.source.table);

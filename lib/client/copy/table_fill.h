@@ -79,10 +79,13 @@ class TableFill {
     bool resumed = false;
     uint64_t fence = 0;
     FillCounts counts{};
+    model::Timeline timeline{};  // on which this run fills it
+    uint64_t written = 0;        // by earlier runs
     fill::Observed observed() const;
   };
   std::vector<fill::Observed> observed() const;
   base::Status refresh(Table& table);
+  base::Status require_same_timeline(Table& table);
   base::Status inspect();
   base::Status check(const Table& table);
   base::Status change_all();

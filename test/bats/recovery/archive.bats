@@ -213,7 +213,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   marker=$(zkctl table show copy | awk '$1 == "restoring" { print $2 }')
   zkctl table set copy restoring --default
   head -n 100 input | partc load copy --format tsv
-  zkctl table set copy restoring "${marker%-*}-100"
+  set_restore_progress copy "$marker" 100
   run -0 partc restore dir --as copy --verify
   assert_output --partial 'after 100 records'
   run -1 has_finding restore-incomplete

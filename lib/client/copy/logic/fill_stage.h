@@ -3,6 +3,7 @@
 // RestoreMarker::records is kClaimed until the closed table is known to be empty, then counts the records written, and
 // is finally filled_token(). No table is opened until all have that token, and markers are removed last. The token
 // identifies the set of tables, so any remaining marker proves that the tables without one are complete.
+// A count or token also has a 22-bit hash of the table's timeline, because a recovery can lose the records behind it.
 #pragma once
 
 #include <algorithm>
@@ -14,10 +15,18 @@
 #include "lib/base/bytes.h"
 #include "lib/model/ids.h"
 #include "lib/model/restore_marker.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::client::fill {
 
 constexpr uint64_t kClaimed = uint64_t{1} << 62, kFilled = uint64_t{1} << 63;
+constexpr uint64_t kCountMask = (uint64_t{1} << 40) - 1, kTimelineMask = (kClaimed - 1) & ~kCountMask;
+
+// Timeline 0 sets no bits, as in the markers of release 0.5.
+constexpr uint64_t on_timeline(uint64_t records, model::Timeline timeline) {
+  if (records == 0 || records == kClaimed) return records;
+  return (records & ~kTimelineMask) | ((timeline.value * 0x9e3779b97f4a7c15U) & kTimelineMask);
+}
 
 // RestoreMarker::source has a checksum of the command's arguments above that of the data's identity.
 constexpr uint64_t marker_source(uint32_t command, uint32_t data) { return uint64_t{command} << 32 | data; }
@@ -40,26 +49,37 @@ struct Observed {
   model::RestoreMarker wanted{};
   model::TableUuid table{};  // none: it does not exist
   std::optional<model::RestoreMarker> marker{};
+  model::Timeline timeline{};
+  bool closed = false;  // in the map
 };
+
+inline bool rolled_back(const Observed& one) {
+  return one.marker && one.marker->records != on_timeline(one.marker->records, one.timeline);
+}
+
+// How many records a resumed run may skip.
+inline uint64_t records_written(const Observed& one) {
+  return one.marker && one.marker->records < kClaimed && !rolled_back(one) ? one.marker->records & kCountMask : 0;
+}
 
 inline uint64_t filled_token(const std::vector<Observed>& tables) {
   uint64_t sum = 0;
   for (const auto& each : tables) sum += base::hash128(each.table.view()).low;
-  return kFilled | sum;
+  return kFilled | (sum & kCountMask);
 }
 
 inline Stage stage_of(const Observed& one) {
   if (one.table.none()) return Stage::missing;
   if (!one.marker) return Stage::unmarked;
   if (!same_data(*one.marker, one.wanted)) return Stage::foreign;
-  if (one.marker->records >= kFilled) return Stage::filled;
+  if (one.marker->records >= kFilled) return one.closed && rolled_back(one) ? Stage::filling : Stage::filled;
   return one.marker->records == kClaimed ? Stage::claimed : Stage::filling;
 }
 
 inline std::vector<Stage> stages_of(const std::vector<Observed>& tables) {
   const auto token = filled_token(tables);
   const bool all_filled = std::ranges::any_of(tables, [&](const Observed& each) {
-    return each.marker && each.marker->records == token && stage_of(each) == Stage::filled;
+    return each.marker && (each.marker->records & ~kTimelineMask) == token && stage_of(each) == Stage::filled;
   });
   std::vector<Stage> stages;
   stages.reserve(tables.size());
