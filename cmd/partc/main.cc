@@ -483,7 +483,8 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
   run->add_flag("--once", f.once, "Catch up, apply one instant and exit");
   add_job(run, f.job, "1m");
   add("status", "Show the roles of the clusters, the lag and the promotable tables", directory);
-  add("switchover", "Exchange primary and standby without losing a write", directory);
+  add("switchover", "Exchange primary and standby without losing a write", "/var/lib/cantle/mirror --to zk://west1:2181")
+      ->add_option("--to", f.to, "Coordination URL of the new primary; makes the command safe to repeat");
   add("failover", "Promote the standby without the primary, and report the loss", directory);
   add("failback", "After a failover, update the old primary and switch back to it", directory)
       ->add_flag("--no-switch", f.no_switch, "Leave the old primary as the standby");

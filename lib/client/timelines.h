@@ -9,9 +9,13 @@
 #include "lib/client/client.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/coord/sync_session.h"
+#include "lib/model/messages/mark_messages.h"
 #include "lib/model/timeline.h"
 
 namespace cantle::client {
+
+// A closed fence just above the closed fence `observed`, so that model::next_fence(observed, ...) outranks it.
+constexpr uint64_t renewed_fence(uint64_t observed, uint64_t random) { return observed + 2 * (1 + random % 4096); }
 
 class Timelines {
  public:
@@ -34,6 +38,9 @@ class Timelines {
   // Returns the fence for BatchWriter, or 0 if the cluster format cannot close these tables. Below format 6, they must
   // have the same replication mode.
   base::Result<uint64_t> close(Client& client, const std::vector<MapPtr>& tables);
+  // Replaces the fence of a quorum table that is closed in `observed`. If the table was opened since, it stays open and
+  // the call fails.
+  base::Result<uint64_t> renew_fence(Client& client, const MapPtr& table, const model::Mark& observed);
   // A quorum table opens only when all its leaders are on its timeline.
   base::Status open(Client& client, const std::vector<MapPtr>& tables);
 

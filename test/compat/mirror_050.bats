@@ -56,3 +56,17 @@ teardown() { cluster_diagnose; }
   run -4 partc mirror run dir --once
   assert_equal "$(west partc count c)" 100
 }
+
+# bats test_tags=full
+@test "a failback saves records at LSNs that a recovery reused" {
+  server start p2
+  table d --servers p2
+  for key in a b c; do partc put d "$key" v; done
+  old_mirror d
+  server kill p2
+  old zkctl wait node:p2:gone
+  old zkctl recover --accept-loss
+  for key in {1..10}; do partc put d "$key" v --timeout 60s; done
+  partc mirror failover dir
+  partc mirror failback dir --json | jq -e '.lost_records == 10'
+}

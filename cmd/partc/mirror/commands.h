@@ -15,6 +15,7 @@ struct MirrorFlags : partc::CommonFlags {
   uint32_t replicas = 0;  // 0: as in the primary, if the standby has enough servers
   bool once = false, no_switch = false, accept_loss = false;
   partc::JobFlags job{};
+  std::string to{};  // the target of a switchover; empty: the standby
 };
 base::Result<int> run_mirror(partc::Tool& tool, const MirrorFlags& flags);
 

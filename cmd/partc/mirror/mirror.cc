@@ -12,6 +12,9 @@ namespace {
 
 using proto::mirror::Command;
 
+// `mirror open` cannot ask the primary for its timeline, so it skips this many that the primary may have started.
+constexpr int kTimelinesSkipped = 16;
+
 // Later commands may run in another directory.
 std::string absolute_path(const std::string& path) {
   std::error_code ignored;
@@ -114,7 +117,9 @@ base::Status open_tables(partc::Tool& tool, const MirrorFlags& flags, base::Dura
     if (map->replication != model::Replication::quorum) continue;
     TRY_ASSIGN(const auto mark, partc::mark_table(tool, *client, map, timeout));
     if (partc::marked_state(mark, map->table).any_open) continue;
-    TRY_ASSIGN(map, timelines.start(*map, model::timeline_of(*map)));
+    auto above = model::timeline_of(*map);
+    for (int i = 0; i < kTimelinesSkipped; i++) above = model::next_timeline(above, mark.time_ms, 0);
+    TRY_ASSIGN(map, timelines.start(*map, above));
   }
   return timelines.open(*client, maps);
 }

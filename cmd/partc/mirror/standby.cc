@@ -15,8 +15,6 @@ namespace cantle::mirror {
 namespace why = backup::omission;
 using proto::mirror::Source;
 
-constexpr base::Duration kVerifyEvery = std::chrono::seconds(2);
-
 // These depend on a site's servers and network, or cannot be changed.
 static bool is_site_option(std::string_view name) {
   return name.starts_with("group") || name.starts_with("move_") || name == "placement" || name == "pipeline" ||
@@ -37,11 +35,11 @@ base::Status Standby::recover() {
   TRY_ASSIGN(const auto mark, site_.mark(maps, options_.timeout));
   std::map<std::string, Copy> copies;
   for (const auto& map : existing)
-    copies[map->name] = promotable.contains(map->name) ? classify(*map, mark) : Copy::partial;
+    copies[map->name] = promotable.contains(map->name) ? classify(*map, mark, last_) : Copy::partial;
 
   std::erase_if(maps, [&](const auto& map) { return copies[map->name] != Copy::complete; });
-  TRY_ASSIGN(const auto fence, site_.close(maps, options_.timeout));
   for (const auto& map : maps) {
+    TRY_ASSIGN(const auto fence, site_.timelines(options_.timeout).renew_fence(site_.client(), map, mark));
     targets_[map->name] = {map, fence};
     const auto& entry = *reader->segment().find(map->name);
     TRY(apply(entry, [&](const backup::RecordSink& sink) { return reader->for_each_change(entry, sink); }));
@@ -82,11 +80,12 @@ std::vector<std::string> Standby::tables() const {
 }
 
 // Calls an empty table foreign too.
-Standby::Copy Standby::classify(const model::Metadata& map, const model::Mark& mark) const {
+Standby::Copy Standby::classify(const model::Metadata& map, const model::Mark& mark,
+                                const backup::Segment& segment) const {
   const auto marked = partc::marked_state(mark, map.table);
   if (marked.any_opened) return Copy::opened;
   if (marked.any_open) return Copy::foreign;
-  const auto* entry = last_.find(map.name);
+  const auto* entry = segment.find(map.name);
   const bool owned = directory_.state().tables.contains(map.name);
   if (entry != nullptr && entry->base_id == copy_id(map.table, marked.timeline.value) &&
       (owned || !entry->stopped.empty()))
@@ -101,17 +100,17 @@ base::Result<Standby::Copy> Standby::inspect(const std::string& table) {
   if (map->replication != model::Replication::quorum || map->options.contains(model::kRestoringOption))
     return Copy::foreign;
   TRY_ASSIGN(const auto mark, partc::mark_table(site_.tool(), site_.client(), map, options_.timeout));
-  if (const auto found = classify(*map, mark); found != Copy::foreign) return found;
+  if (const auto found = classify(*map, mark, last_); found != Copy::foreign) return found;
   TRY_ASSIGN(const bool empty, is_empty(site_.client(), *map, options_.timeout));
   return empty ? Copy::none : Copy::foreign;
 }
 
-base::Result<model::Mark> Standby::verify() {
+base::Result<model::Mark> Standby::verify(const backup::Segment& segment) {
   const auto changed = [](const std::string& table) {
     return base::fail(base::Code::diverged, "table " + table + " was dropped, opened or rolled back in the standby");
   };
   std::vector<client::MapPtr> maps;
-  for (const auto& entry : last_.tables)
+  for (const auto& entry : segment.tables)
     if (const auto target = targets_.find(entry.name); is_promotable(entry) && target != targets_.end())
       maps.push_back(target->second.map);
   client::Marker marker(site_.client());
@@ -125,8 +124,7 @@ base::Result<model::Mark> Standby::verify() {
     return base::ok();
   }));
   for (const auto& map : maps)
-    if (classify(*map, mark) != Copy::complete) return changed(map->name);
-  verify_at_ = site_.tool().loop().refresh_now() + kVerifyEvery;
+    if (classify(*map, mark, segment) != Copy::complete) return changed(map->name);
   return mark;
 }
 
@@ -156,8 +154,24 @@ base::Result<std::string> Standby::refusal(const client::MapPtr& map, bool went_
   return reason;
 }
 
+// Returns a new fence. Closes an open table only if it was found empty or may be discarded.
+base::Result<uint64_t> Standby::take_over(const client::MapPtr& map) {
+  const auto& facts = facts_.at(map->name);
+  if (facts.approved) return site_.close({map}, options_.timeout);
+  TRY_ASSIGN(const auto mark, site_.mark({map}, options_.timeout));
+  const auto marked = partc::marked_state(mark, map->table);
+  if (!marked.any_open) return site_.timelines(options_.timeout).renew_fence(site_.client(), map, mark);
+  if (facts.copy != Copy::none || marked.any_opened)
+    return base::fail(base::Code::unavailable, "table " + map->name + " has just been opened in the standby");
+  // After a crash, records that a client wrote before the fence must not count as a partial copy.
+  auto state = directory_.state();
+  state.tables.erase(map->name);
+  TRY(directory_.save(std::move(state)));
+  return site_.close({map}, options_.timeout);
+}
+
 // Creates the standby's table if necessary, fences it and returns its copy_id().
-base::Result<std::string> Standby::adopt(const model::Metadata& source) {
+base::Result<std::string> Standby::adopt(const model::Metadata& source, bool in_place) {
   TRY_ASSIGN(auto map, site_.find(source.name));
   if (!map) {
     backup::RestoreFlags flags;
@@ -177,14 +191,19 @@ base::Result<std::string> Standby::adopt(const model::Metadata& source) {
     return base::fail(base::Code::exists, "the standby's table has another keyspace or replication mode" + drop);
   if (map->options.contains(model::kRestoringOption))
     return base::fail(base::Code::exists, "the standby's table is being restored" + drop);
-  TRY_ASSIGN(const auto fence, site_.close({map}, options_.timeout));
+  TRY_ASSIGN(const auto fence, take_over(map));
   if (facts_.at(source.name).copy == Copy::none) {
     TRY_ASSIGN(const bool empty, is_empty(site_.client(), *map, options_.timeout));
     if (!empty) TRY(site_.open({map}, options_.timeout));
     if (!empty) return base::fail(base::Code::exists, "a client has just written to the standby's table" + drop);
   }
   state.tables.insert(source.name);
+  state.unpromoted.erase(map->table);
   TRY(directory_.save(std::move(state)));
+  // A complete copy keeps its timeline, which is part of its identity.
+  if (in_place && model::timeline_of(*map) < model::timeline_of(source)) {
+    TRY_ASSIGN(map, site_.timelines(options_.timeout).start(*map, model::timeline_of(source)));
+  }
   targets_[source.name] = {map, fence};
   TRY_ASSIGN(const auto mark, site_.mark({map}, options_.timeout));
   return copy_id(map->table, partc::marked_state(mark, map->table).timeline.value);
@@ -199,7 +218,7 @@ base::Result<backup::SegmentTable> Standby::copy(const client::MapPtr& map, cons
     segment.omitted[map->name] = why::kCopying;
     TRY(rewrite(std::move(segment)));
   }
-  TRY_ASSIGN(auto id, adopt(*map));
+  TRY_ASSIGN(auto id, adopt(*map, !stage));
   const auto compare = [&](const backup::RecordSink& sink) {
     return find_differences(primary_->client(), site_.client(), *map, sink, options_.timeout, tick);
   };
@@ -235,6 +254,7 @@ base::Status Standby::store(backup::Cut& cut) {
     }
   }
   TRY(carry_over(cut));
+  TRY(verify(cut.segment));
   auto state = directory_.state();
   TRY(backup::write_segment(directory_.segment_path(state.primary()), cut));
   last_ = cut.segment;
@@ -245,7 +265,7 @@ base::Status Standby::store(backup::Cut& cut) {
   for (size_t i = 0; i < followed && applied; i++)
     applied = apply(last_.tables[i], std::bind_front(&backup::ChangeSet::for_each, &cut.changes[i]));
   // A changed table is the better explanation of a refused write.
-  if (applied ? site_.tool().loop().refresh_now() >= verify_at_ : !client::is_transient(applied.error())) TRY(verify());
+  if (!applied && !client::is_transient(applied.error())) TRY(verify(last_));
   return applied;
 }
 

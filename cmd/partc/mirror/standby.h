@@ -29,7 +29,7 @@ class Standby final : public backup::Destination {
   // The entries of last() from which a follower continues.
   backup::Segment resume_point() const;
   // Fails if a promotable copy was dropped, opened or rolled back. Otherwise returns a mark of them.
-  base::Result<model::Mark> verify();
+  base::Result<model::Mark> verify(const backup::Segment& segment);
   // The tables that the mirror keeps fenced.
   std::vector<std::string> tables() const;
 
@@ -49,9 +49,10 @@ class Standby final : public backup::Destination {
     client::MapPtr map;
     uint64_t fence = 0;
   };
-  Copy classify(const model::Metadata& map, const model::Mark& mark) const;
+  Copy classify(const model::Metadata& map, const model::Mark& mark, const backup::Segment& segment) const;
   base::Result<Copy> inspect(const std::string& table);
-  base::Result<std::string> adopt(const model::Metadata& source);
+  base::Result<std::string> adopt(const model::Metadata& source, bool in_place);
+  base::Result<uint64_t> take_over(const client::MapPtr& map);
   base::Status rewrite(backup::Segment segment);
   base::Status carry_over(backup::Cut& cut);
   base::Result<proto::mirror::Source> source_of(const backup::SegmentTable& entry, const backup::Segment& next);
@@ -67,7 +68,6 @@ class Standby final : public backup::Destination {
   std::map<std::string, proto::mirror::TableFacts> facts_;  // from the last refusal() of each table
   std::map<std::string, uint64_t> timelines_;               // of the primary's tables, likewise
   std::map<std::string, backup::ChangeSet> staged_;         // differences that wait for an instant
-  base::Instant verify_at_{};
 };
 
 }  // namespace cantle::mirror

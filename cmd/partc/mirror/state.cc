@@ -1,5 +1,7 @@
 #include "cmd/partc/mirror/state.h"
 
+#include <sstream>
+
 #include "cmd/partc/backup/manifest.h"
 #include "lib/base/bytes.h"
 #include "lib/coord/layout.h"
@@ -46,6 +48,9 @@ std::string state_text(const State& state) {
   lines.add("selected", join_names(state.selected)).add("tables", join_names(state.tables));
   lines.add("failback_to", state.roles.failback_to).add("unreported", uint64_t{state.roles.unreported});
   lines.add("old_primary_fenced", uint64_t{state.old_primary_fenced}).add("lost_records", state.lost_records);
+  std::set<std::string> unpromoted;
+  for (const auto& table : state.unpromoted) unpromoted.insert(to_string(table));
+  lines.add("switched_ms", state.switched_ms).add("unpromoted", join_names(unpromoted));
   return backup::with_checksum(lines.text());
 }
 
@@ -76,6 +81,13 @@ base::Result<State> parse_state(std::string_view text) {
   TRY_ASSIGN(state.lost_records, lines.need_number("lost_records"));
   state.roles.unreported = lines.get("unreported") == "1";
   state.old_primary_fenced = lines.get("old_primary_fenced") == "1";
+  if (lines.get("switched_ms").empty()) return state;
+  TRY_ASSIGN(state.switched_ms, lines.need_number("switched_ms"));
+  std::istringstream unpromoted{std::string(lines.get("unpromoted"))};
+  for (std::string word; unpromoted >> word;) {
+    TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(word));
+    state.unpromoted.insert(table);
+  }
   return state;
 }
 

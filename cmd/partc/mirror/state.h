@@ -27,6 +27,9 @@ struct State {
   std::set<std::string> tables{};
   bool old_primary_fenced = false;  // since the last failover
   uint64_t lost_records = 0;        // that the last failback saved
+  uint64_t switched_ms = 0;         // when an unreported switchover last made progress
+  // Tables of the old primary that a failover fenced but did not promote.
+  std::set<model::TableUuid> unpromoted{};
   friend bool operator==(const State&, const State&) = default;
 
   size_t primary() const { return roles.generation % 2; }

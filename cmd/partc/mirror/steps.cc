@@ -21,8 +21,9 @@ constexpr base::Duration kIsolateTimeout = std::chrono::seconds(5), kIsolateEver
 constexpr base::Duration kWaitPoll = std::chrono::milliseconds(100);
 
 base::Status Steps::run(Command command) {
-  TRY_ASSIGN(const auto steps, proto::mirror::plan(command, directory_.state().roles));
-  if (steps.empty()) tool_.report(Code::conflict, "warning: an earlier command has already changed the roles");
+  TRY_ASSIGN(const auto steps, plan(command));
+  if (steps.empty() && flags_.to.empty())
+    tool_.report(Code::conflict, "warning: an earlier command has already changed the roles");
   if (command == Command::resync) approved_ = {flags_.tables.begin(), flags_.tables.end()};
   bool checked = command == Command::resync;
   for (const auto step : steps) {
@@ -45,6 +46,19 @@ base::Status Steps::run(Command command) {
   return directory_.save(std::move(state));
 }
 
+base::Result<std::vector<Step>> Steps::plan(Command command) const {
+  const auto& state = directory_.state();
+  if (flags_.to.empty())
+    return proto::mirror::plan(command, expire_repeat(state.roles, state.switched_ms, tool_.loop().wall_ms()));
+  const auto is_target = [&](size_t i) {
+    return flags_.to == state.sites[i].coord || flags_.to == describe(state.sites[i]);
+  };
+  if (is_target(0) == is_target(1))
+    return base::fail(Code::usage, "--to must name one cluster of this mirror: '" + describe(state.sites[0]) +
+                                       "' or '" + describe(state.sites[1]) + "'");
+  return plan_switchover(state.roles.phase, is_target(state.primary()));
+}
+
 base::Status Steps::perform(Step step) {
   switch (step) {
     case Step::follow:
@@ -63,6 +77,7 @@ base::Status Steps::perform(Step step) {
   if (step == Step::announce || step == Step::promote) next.tables = coverage_of(standby_->last()).promotable;
   if (step == Step::promote) next.old_primary_fenced = false;
   next.roles = after(next.roles, step);
+  if (next.roles.unreported) next.switched_ms = tool_.loop().wall_ms();
   return directory_.save(std::move(next));
 }
 
@@ -204,7 +219,7 @@ base::Status Steps::write_reverse(bool complete) {
   const auto& state = directory_.state();
   auto& standby = *sites_[state.standby()];
   TRY_ASSIGN(const auto maps, standby.find(coverage_of(standby_->last()).promotable, times_.timeout));
-  TRY_ASSIGN(const auto mark, standby_->verify());
+  TRY_ASSIGN(const auto mark, standby_->verify(standby_->last()));
   TRY_ASSIGN(const bool has_timelines, standby.timelines(times_.timeout).supported());
   if (!has_timelines)
     tool_.report(Code::invalid, "warning: versions and lock tokens can go backwards until zkctl upgrade has run in " +
@@ -243,20 +258,85 @@ base::Status Steps::open() {
     if (entry == nullptr || entry->uuid != map->table || entry->timeline == 0) continue;
     TRY_ASSIGN(map, primary->timelines(times_.timeout).start_at(*map, model::Timeline{entry->timeline}));
   }
-  return primary->open(maps, times_.timeout);
+  TRY(primary->open(maps, times_.timeout));
+  return open_unpromoted(*primary);
+}
+
+base::Status Steps::open_unpromoted(ClusterSite& primary) {
+  auto state = directory_.state();
+  if (state.unpromoted.empty()) return base::ok();
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(primary.tool(), times_.timeout));
+  std::set<std::string> names;
+  for (const auto& [name, config] : catalog) {
+    if (state.unpromoted.erase(config.table_uuid) == 0) continue;
+    names.insert(name);
+    tool_.report(Code::conflict,
+                 "warning: reopening table " + name + ", which may hold parts of transactions that the failover lost");
+  }
+  TRY_ASSIGN(const auto maps, primary.find(names, times_.timeout));
+  TRY(primary.open(maps, times_.timeout));
+  return directory_.save(std::move(state));
+}
+
+// The promoted tables, and those that the mirror should have covered. Records and reports the latter.
+base::Result<std::vector<client::MapPtr>> Steps::tables_to_fence(ClusterSite& old, base::Duration timeout) {
+  auto state = directory_.state();
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(old.tool(), timeout));
+  auto names = state.tables;
+  for (const auto& [name, config] : catalog)
+    if (state.selected.empty() || state.selected.contains(name)) names.insert(name);
+  TRY_ASSIGN(const auto found, old.find(names, timeout));
+  TRY_ASSIGN(const auto last, directory_.segment(state.standby()));
+  auto reasons = last ? last->segment().omitted : std::map<std::string, std::string>();
+  const auto belongs_to_other_mirror = [&](const client::MapPtr& map) {
+    if (model::starts_closed(*map) || reasons[map->name] == backup::omission::kStandby) return true;
+    const auto mark = old.mark({map}, kIsolateEvery);
+    return mark && partc::marked_state(*mark, map->table).any_closed;
+  };
+  const auto earlier = std::exchange(state.unpromoted, {});
+  std::vector<client::MapPtr> maps;
+  for (const auto& map : found) {
+    if (!state.tables.contains(map->name)) {
+      if (!earlier.contains(map->table)) {
+        if (belongs_to_other_mirror(map)) continue;
+        state.old_primary_fenced = false;
+      }
+      state.unpromoted.insert(map->table);
+      if (named_.insert(map->table).second)
+        tool_.report(Code::conflict,
+                     "warning: table " + map->name +
+                         " of the old primary was not promoted; fencing it until that cluster is the primary again");
+    }
+    maps.push_back(map);
+  }
+  TRY(directory_.save(std::move(state)));
+  return maps;
 }
 
 base::Status Steps::fence_old_primary(base::Duration timeout) {
+  TRY_ASSIGN(auto* old, site(directory_.state().standby()));
+  TRY_ASSIGN(const auto maps, tables_to_fence(*old, timeout));
+  TRY_ASSIGN(const bool in_map, old->timelines(timeout).supported());
   auto state = directory_.state();
-  TRY_ASSIGN(auto* old, site(state.standby()));
-  TRY_ASSIGN(const auto maps, old->find(state.tables, timeout));
-  if (state.old_primary_fenced) {
-    TRY_ASSIGN(const auto mark, old->mark(maps, timeout));
-    if (std::ranges::all_of(mark.ranges, model::is_closed, &model::MarkRange::fence)) return base::ok();
+  // A mark needs every leader, whereas closing a map needs none.
+  if (state.old_primary_fenced &&
+      (!in_map || std::ranges::all_of(maps, [](const auto& map) { return model::starts_closed(*map); }))) {
+    const auto mark = old->mark(maps, timeout);
+    if (!mark && in_map) return base::fail(mark.error());
+    if (mark && std::ranges::all_of(mark->ranges, model::is_closed, &model::MarkRange::fence)) return base::ok();
   }
-  TRY(old->close(maps, timeout));
-  state.old_primary_fenced = true;
-  return directory_.save(std::move(state));
+  const auto closed = old->close(maps, timeout);
+  state.old_primary_fenced = closed.has_value();
+  TRY(directory_.save(std::move(state)));
+  if (closed) return base::ok();
+  // Format 5 can still fence each table that has all its leaders.
+  if (!in_map && maps.size() > 1) {
+    for (const auto& map : maps) {
+      TRY(directory_.poll());
+      (void)old->close({map}, kIsolateEvery);
+    }
+  }
+  return base::fail(closed.error());
 }
 
 base::Status Steps::isolate() {
@@ -280,13 +360,13 @@ base::Status Steps::isolate() {
 }
 
 base::Status Steps::rejoin() {
+  TRY(fence_old_primary(times_.timeout));
   auto state = directory_.state();
   TRY_ASSIGN(auto* old, site(state.standby()));
   TRY_ASSIGN(const auto last, directory_.segment(state.standby()));
   TRY_ASSIGN(const auto maps, old->find(state.tables, times_.timeout));
   TRY(old->close(maps, times_.timeout));
   TRY_ASSIGN(const auto mark, old->mark(maps, times_.timeout));
-  state.old_primary_fenced = true;
   state.lost_records = 0;
   for (const auto& map : maps) {
     const auto* entry = last ? last->segment().find(map->name) : nullptr;

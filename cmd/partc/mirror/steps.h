@@ -25,6 +25,7 @@ class Steps {
   bool partial() const { return partial_; }
 
  private:
+  base::Result<std::vector<proto::mirror::Step>> plan(proto::mirror::Command command) const;
   base::Status perform(proto::mirror::Step step);
   base::Result<ClusterSite*> site(size_t index);
   base::Status check(proto::mirror::Step first);
@@ -35,6 +36,8 @@ class Steps {
   base::Status promote();
   base::Status write_reverse(bool complete);
   base::Status open();
+  base::Status open_unpromoted(ClusterSite& primary);
+  base::Result<std::vector<client::MapPtr>> tables_to_fence(ClusterSite& old, base::Duration timeout);
   base::Status fence_old_primary(base::Duration timeout);
   base::Status isolate();
   base::Status rejoin();
@@ -47,7 +50,8 @@ class Steps {
   std::array<std::unique_ptr<ClusterSite>, 2> sites_;
   std::optional<Standby> standby_;
   std::optional<backup::Follower> follower_;
-  std::set<std::string> approved_;  // for a resync
+  std::set<std::string> approved_;    // for a resync
+  std::set<model::TableUuid> named_;  // unpromoted tables that have had their warning
   Report report_;
   bool partial_ = false;
 };

@@ -1,5 +1,7 @@
 #include "cmd/partc/mirror/table_sync.h"
 
+#include <algorithm>
+
 #include "cmd/partc/backup/files.h"
 #include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/bulk/pages.h"
@@ -51,6 +53,14 @@ class TableRows {
   client::RecordView record_;
 };
 
+// Without timelines, a recovered partition reuses LSNs, but in a later epoch.
+bool was_mirrored(const proto::watch::Cursor& mark, std::string_view key, const model::Version& version) {
+  const auto range = std::ranges::partition_point(
+      mark.positions, [&](const auto& p) { return !p.keys.end.empty() && p.keys.end <= key; });
+  return proto::marks::includes(mark, key, version) &&
+         (range->epoch.value == 0 || model::quorum_epoch(version) <= range->epoch);
+}
+
 }  // namespace
 
 bool same_kind(const model::Metadata& a, const model::Metadata& b) {
@@ -94,7 +104,7 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
     TRY(rows.next());
     if (rows.done()) break;
     const auto& row = rows.row();
-    if (known && proto::marks::includes(*mark, rows.record()->key, row.version)) continue;
+    if (known && was_mirrored(*mark, rows.record()->key, row.version)) continue;
     std::string line;
     client::write_entry(client::Format::jsonl, row.key, row.value, &line, model::dimensions(map.keyspace),
                         row.expires_ms.value_or(0));

@@ -231,3 +231,60 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   assert_equal "$(keys t) $(jq -r .key dir/lost-1-t.jsonl)" 'old new'
   server start p3
 }
+
+# bats test_tags=full
+@test "switchover --to can be repeated, and tokens grow when the demoted cluster is opened" {
+  token() { partc lock t lock -- printenv CANTLE_LOCK_TOKEN >>tokens; }
+  table t
+  once
+  run -64 partc mirror switchover dir --to file:///other
+  partc mirror switchover dir --to "$EAST" --json | jq -e '.generation == 0'
+  for _ in 1 2; do partc mirror switchover dir --to "$WEST" --json | jq -e '.generation == 1'; done
+  west token
+  partc mirror open t --accept-loss
+  token
+  LC_ALL=C sort -cu tokens
+}
+
+# bats test_tags=full
+@test "unpromoted tables are named and fenced until the failback, even while a partition has no leader" {
+  table t
+  zkctl table create leaderless --replication quorum --replicas 1 --servers p2
+  once
+  table late
+  partc put late k v
+  run -0 partc mirror failover dir
+  assert_output --partial 'table late of the old primary was not promoted'
+  run -75 partc put late k v
+  partc mirror open t --accept-loss
+  server kill p2
+  run -4 once
+  wait_for 60 fails_with READ_ONLY partc put t k v --json
+  server start p2
+  run -0 partc mirror failback dir
+  assert_output --partial 'reopening table late'
+  partc put late new v
+  assert_equal "$(keys late)" 'k new'
+}
+
+# bats test_tags=full
+@test "a table that is opened while a mirror starts keeps its writes" {
+  local name audit size deadline
+  cantle-local --dir own up --servers 1 --mdservers 1 --roles
+  for name in a b c t; do table "$name"; done
+  own partc mirror run dir --from "$EAST" --once
+  partc put t k theirs
+  partc mirror run dir --once
+  audit=$(own printenv CANTLE_AUDIT_LOG)
+  size=$(stat -c %s "$audit") deadline=$((SECONDS + 60))
+  background mirror.log partc mirror run dir
+  # The first audited request is the fence of table a, which follows the inspection of all tables.
+  while (($(stat -c %s "$audit") == size)); do ((SECONDS < deadline)); done
+  kill -STOP "$SPAWN_PID"
+  own partc mirror open t --accept-loss
+  own partc put t k mine
+  kill -CONT "$SPAWN_PID"
+  wait_for 60 shows '.not_mirrored == [{table: "t", reason: "opened"}]'
+  own partc put t other v
+  assert_equal "$(own partc get t k)" mine
+}

@@ -69,5 +69,26 @@ TEST(MirrorState, keeps_tls_files_and_the_progress_of_a_failback) {
   EXPECT_EQ(cantle::mirror::parse_state(state_text(state)).value(), state);
 }
 
+TEST(MirrorPlan, an_interrupted_switchover_is_repeated_only_for_ten_minutes) {
+  const auto roles = after(after(Roles{}, Step::hand_over), Step::open);
+  const auto steps_at = [&](uint64_t now_ms) {
+    return plan(Command::switchover, expire_repeat(roles, 1'000'000, now_ms)).value();
+  };
+  EXPECT_TRUE(steps_at(1'600'000).empty());
+  EXPECT_FALSE(steps_at(1'600'001).empty());
+  EXPECT_FALSE(steps_at(0).empty());
+}
+
+TEST(MirrorPlan, a_switchover_with_a_target_ends_there_from_any_phase) {
+  for (const auto phase : {Phase::following, Phase::switching, Phase::opening})
+    for (const bool to_primary : {false, true}) {
+      Roles roles{0, phase};
+      const auto steps = plan_switchover(phase, to_primary).value();
+      for (const auto step : steps) roles = after(roles, step);
+      EXPECT_EQ(roles.generation, to_primary ? 0U : 1U);
+      EXPECT_EQ(roles.phase, Phase::following);
+    }
+}
+
 }  // namespace
 }  // namespace cantle::proto::mirror

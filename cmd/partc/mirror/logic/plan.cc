@@ -1,5 +1,6 @@
 #include "cmd/partc/mirror/logic/plan.h"
 
+#include <algorithm>
 #include <array>
 
 #include "lib/base/printable.h"
@@ -55,9 +56,20 @@ base::Result<std::vector<Step>> plan(Command command, const Roles& roles) {
   return roles.phase == Phase::following ? std::vector<Step>() : std::vector{Step::open};
 }
 
+base::Result<std::vector<Step>> plan_switchover(Phase phase, bool to_primary) {
+  if (to_primary) return plan(Command::switchover, Roles{.phase = phase, .unreported = true});
+  return plan(Command::switchover, phase == Phase::opening ? Phase::switching : phase);
+}
+
+Roles expire_repeat(Roles roles, uint64_t switched_ms, uint64_t now_ms) {
+  constexpr uint64_t kRepeatWindowMs = 600'000;
+  if (std::max(switched_ms, now_ms) - std::min(switched_ms, now_ms) > kRepeatWindowMs) roles.unreported = false;
+  return roles;
+}
+
 Roles after(Roles roles, Step step) {
   switch (step) {
-    case Step::announce: roles.phase = Phase::switching; break;
+    case Step::announce: return {roles.generation, Phase::switching, roles.failback_to};
     case Step::hand_over: return {roles.generation + 1, Phase::opening, roles.failback_to, true};
     case Step::promote: return {roles.generation + 1, Phase::promoting};
     case Step::open: roles.phase = roles.phase == Phase::promoting ? Phase::detached : Phase::following; break;

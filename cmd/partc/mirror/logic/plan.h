@@ -50,6 +50,10 @@ enum class Step : uint8_t {
 base::Result<std::vector<Step>> plan(Command command, Phase phase);
 // The same, except that a repeated switchover or failback only finishes the earlier one.
 base::Result<std::vector<Step>> plan(Command command, const Roles& roles);
+// A switchover to a named cluster, which may be the primary already.
+base::Result<std::vector<Step>> plan_switchover(Phase phase, bool to_primary);
+// Clears `unreported` once a switchover no longer counts as a repeat of the one at `switched_ms`.
+Roles expire_repeat(Roles roles, uint64_t switched_ms, uint64_t now_ms);
 Roles after(Roles roles, Step step);
 // To be stored once all steps of the command have succeeded.
 Roles after(Roles roles, Command command);
