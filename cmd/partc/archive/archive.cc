@@ -244,15 +244,14 @@ base::Status Archive::append(Cut& cut) {
   return base::ok();
 }
 
-base::Status Archive::remove_segments_below(uint64_t number) {
-  while (oldest() != 0 && oldest() < number) {
-    const auto end = std::min(number, oldest() + kRemoveBatch);
+base::Status Archive::remove_segments(const std::vector<uint64_t>& unused) {
+  for (size_t start = 0; start < unused.size(); start += kRemoveBatch) {
+    const auto end = std::min(unused.size(), start + kRemoveBatch);
     storage::Names names;
-    for (auto it = numbers_.begin(); it != numbers_.end() && *it < end; ++it)
-      names.push_back(numbered_name(*it, kSegmentSuffix));
+    for (auto i = start; i < end; i++) names.push_back(numbered_name(unused[i], kSegmentSuffix));
     TRY(folder_->tick());
     TRY(folder_->remove(names));
-    numbers_.erase(numbers_.begin(), numbers_.lower_bound(end));
+    for (auto i = start; i < end; i++) numbers_.erase(unused[i]);
   }
   return base::ok();
 }

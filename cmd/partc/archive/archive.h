@@ -70,7 +70,7 @@ class Archive {
   // The cut must have the number newest() + 1. While nothing changes, a local archive replaces the newest segment
   // instead. The time is adjusted by time_after(). After an error, the archive must be opened again.
   base::Status append(Cut& cut);
-  base::Status remove_segments_below(uint64_t number);
+  base::Status remove_segments(const std::vector<uint64_t>& unused);
 
  private:
   Archive(StoragePtr root, storage::Names names);

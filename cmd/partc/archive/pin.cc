@@ -24,8 +24,7 @@ Pin pin_instant(const storage::StoragePtr& archive, uint64_t time_ms,
           }};
 }
 
-base::Result<uint64_t> earliest_pin(storage::Storage& archive) {
-  TRY_ASSIGN(const auto names, archive.list());
+base::Result<uint64_t> earliest_pin(storage::Storage& archive, const storage::Names& names) {
   const uint64_t now_ms = base::SystemClock().wall_ms();
   uint64_t earliest = UINT64_MAX;
   storage::Names expired;

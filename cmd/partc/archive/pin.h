@@ -11,7 +11,7 @@ using Pin = std::shared_ptr<const void>;
 // Holds while the result exists. Errors go to `warn`.
 Pin pin_instant(const storage::StoragePtr& archive, uint64_t time_ms,
                 const std::function<void(const base::Error&)>& warn);
-// The earliest pinned time, or UINT64_MAX. Removes expired pins.
-base::Result<uint64_t> earliest_pin(storage::Storage& archive);
+// The earliest time that the listed `names` pin, or UINT64_MAX. Removes expired pins.
+base::Result<uint64_t> earliest_pin(storage::Storage& archive, const storage::Names& names);
 
 }  // namespace cantle::backup

@@ -91,6 +91,7 @@ class InstantChooser {
     if (!sources) return base::fail(sources.error().code, sources.error().text + "; nothing was restored");
     for (auto& source : *sources) {
       source.pin = held;
+      source.instant_ms = instant_of(*segment);
       warn_of_limits(*segment, source.manifest);
     }
     return sources;
@@ -128,6 +129,17 @@ class InstantChooser {
     }
     if (unreadable) return base::fail(*unreadable);
     return std::nullopt;
+  }
+
+  // While nothing changes, every time is an instant. The requested one may be that of an interrupted restore, whose
+  // segment the archiver has replaced since.
+  uint64_t instant_of(const Segment& segment) const {
+    const auto unchanged = [](const SegmentTable& before, const SegmentTable& after) {
+      return after.continues && after.bytes == 0 && after.base_id == before.base_id && after.options == before.options;
+    };
+    const bool idle = later_ && later_->previous_id == segment.id && later_->omitted == segment.omitted &&
+                      std::ranges::equal(segment.tables, later_->tables, unchanged);
+    return idle ? at_ms_.value_or(segment.time_ms) : segment.time_ms;
   }
 
   // Bisects the segment's run, starting with its beginning. The caller meets an unreadable segment again if it matters.

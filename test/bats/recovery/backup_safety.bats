@@ -52,6 +52,26 @@ checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
 }
 
 # bats test_tags=full
+@test "a killed restore resumes after an idle archiver has replaced its segment" {
+  local instant
+  drain() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/p1.sock" drain "{\"on\": $1}"; }
+  checkpoint t
+  instant=$(checkpoint t)
+  zkctl table create copy --replication push --replicas 1
+  wait_for 30 partc count copy
+  drain true
+  background restore.log partc restore dir --as copy
+  wait_for 60 has_finding restore-incomplete
+  crash "$SPAWN_PID"
+  drain false
+  checkpoint t
+  assert_not_exists dir/000003.segment
+  run -0 partc restore dir --as copy --at "$instant" --verify
+  assert_output --partial resuming
+  assert_output --partial "$instant"
+}
+
+# bats test_tags=full
 @test "a running archiver reports and repairs a lost segment" {
   background archive.log partc archive dir t --interval 100ms --job log
   wait_for 60 test -e dir/000002.segment

@@ -167,6 +167,52 @@ TEST(Prune, keeps_an_earlier_state_of_a_dropped_table_if_its_last_is_damaged) {
   EXPECT_TRUE(world.restores("t", 1));
 }
 
+// Table "gone" ends at instant 2, and "t" has a new base in each of five instants.
+void drop_a_table(TestArchive& world) {
+  world.back_up("gone", false);
+  for (int number = 1; number <= 5; number++) {
+    if (number == 3) world.tables.erase("gone");
+    world.back_up("t", false);
+    world.store();
+  }
+}
+
+TEST(Prune, frees_a_full_disk_without_losing_a_state_that_it_cannot_save_yet) {
+  for (const bool stays_full : {false, true}) {
+    TestArchive world;
+    drop_a_table(world);
+    bool full = true;
+    storage::fault_hook = [&](std::string_view call, const auto&) -> base::Status {
+      if (call == "delete") full = stays_full;
+      return call == "put" && full ? base::fail(base::Code::no_space, "full") : base::ok();
+    };
+    EXPECT_NE(world.prune_at(5).has_value(), stays_full);
+    storage::fault_hook = nullptr;
+    EXPECT_FALSE(std::filesystem::exists(world.path + "/t/000001.zst") || world.archive->numbers().contains(3));
+    EXPECT_TRUE(world.restores("gone", 2));
+    ASSERT_TRUE(world.prune_at(5));
+    EXPECT_EQ(world.archive->oldest(), 5U);
+    EXPECT_TRUE(world.restores("gone", 2) && world.restores("t", 5));
+  }
+}
+
+TEST(Prune, removes_the_backups_of_a_dropped_table_after_any_interruption) {
+  for (int deletes = 0;; deletes++) {
+    TestArchive world;
+    drop_a_table(world);
+    storage::fault_hook = [left = deletes](std::string_view call, const auto&) mutable -> base::Status {
+      return call == "delete" && left-- <= 0 ? base::fail(base::Code::io_error, "killed") : base::ok();
+    };
+    if (world.prune_at(5)) break;
+    storage::fault_hook = nullptr;
+    world.reopen();
+    ASSERT_TRUE(world.prune_at(5));
+    for (const char* file : {"/gone/000001.zst", "/.pruning-gone"})
+      EXPECT_FALSE(std::filesystem::exists(world.path + file)) << file << " after " << deletes;
+    EXPECT_TRUE(world.restores("gone", 2));
+  }
+}
+
 TEST(Prune, reads_only_the_ends_of_a_run_and_lets_instants_continue) {
   TestArchive world;
   for (int i = 0; i <= 200; i++) {

@@ -16,8 +16,7 @@ void Retention::add(uint64_t segment, uint64_t time_ms, const std::vector<Table>
 }
 
 Retention::Plan Retention::plan(uint64_t oldest_segment) const {
-  if (!reached_ || first_segment_ <= oldest_segment) return {};
-  Plan result{first_segment_};
+  Plan result{reached_ && first_segment_ > oldest_segment ? first_segment_ : 0};
   // A backup above every one that the segments name may be waiting for its first segment.
   for (const auto& [history, states] : histories_) {
     auto& first = result.first_backup[history.first];
@@ -27,10 +26,10 @@ Retention::Plan Retention::plan(uint64_t oldest_segment) const {
     auto& first = result.first_backup[history.first];
     Ended ended{history.first, {}};
     for (const auto& state : states) {
-      if (state.since >= first_segment_) first = std::min(first, state.backup);
+      if (state.since >= result.first_segment) first = std::min(first, state.backup);
       if (state.since >= oldest_segment) ended.states.push_back(state);
     }
-    if (states.front().segment != newest_ && !ended.states.empty() && ended.states.back().since < first_segment_)
+    if (states.front().segment != newest_ && !ended.states.empty() && ended.states.back().since < result.first_segment)
       result.ended.push_back(std::move(ended));
   }
   return result;

@@ -31,7 +31,7 @@ class Retention {
   };
   struct Plan {
     uint64_t first_segment = 0;                      // 0: remove nothing
-    std::map<std::string, uint64_t> first_backup{};  // by table
+    std::map<std::string, uint64_t> first_backup{};  // for every table that a segment names
     std::vector<Ended> ended{};
   };
 
