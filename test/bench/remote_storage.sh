@@ -76,7 +76,8 @@ longest_gaps() {
     folder=$remote/log dir=rclone:$remote/log
     if [ -z "${REMOTE:-}" ]; then
       mv "$seed" "$work/objects/bench/log"
-      kill -HUP "$REMOTE_PID" # drops its directory cache
+      stop "$REMOTE_PID"
+      serve_remote "$work" sftp # rclone limits the rate of WebDAV requests
     else
       rclone move "$seed" "$folder" --transfers 16
     fi
@@ -106,8 +107,6 @@ remote=${REMOTE:-store:bench}
 rclone mkdir "$remote"
 up --servers 1
 ((mib == 0)) || compare_backups
-# rclone limits WebDAV to 100 requests per second.
-[ -n "${REMOTE:-}" ] || { stop "$REMOTE_PID" && serve_remote "$work" sftp; }
 zkctl table create log --replication quorum --replicas 1 >/dev/null
 for kind in ${KINDS-local remote}; do longest_gaps "$kind"; done
 exit "$missed"

@@ -4,7 +4,7 @@
 REMOTE_PASSWORD=not-for-logs
 
 # serve_remote DIR webdav|sftp: serves DIR/objects, and defines the remotes `store` and `secret`, which is encrypted.
-# Sets REMOTE_PID. After changing the objects directly, send it SIGHUP to drop its cache.
+# Sets REMOTE_PID. The server caches directories, so change the objects only through it.
 serve_remote() {
   local port obscured deadline=$((SECONDS + 60))
   mkdir -p "$1/objects"

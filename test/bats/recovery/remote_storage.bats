@@ -115,11 +115,11 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
 }
 
 # bats test_tags=full
-@test "listing and restoring do not start a process for each segment" {
-  partc archive "$OBJECTS/many" orders --once
-  "$TEST_LIB/segments.py" extend "$OBJECTS/many" 300
-  kill -HUP "$REMOTE_PID"
-  wait_for 20 rclone lsf store:many
+@test "listing and restoring over SFTP do not start a process for each segment" {
+  partc archive objects/many orders --once
+  "$TEST_LIB/segments.py" extend objects/many 300
+  serve_remote "$PWD" sftp
+  STARTED+=("$REMOTE_PID")
   record_calls
   partc archive rclone:store:many --list --json | jq -es 'length == 1 and .[0].instants == 300'
   partc restore rclone:store:many --as copy --at '5m ago'
