@@ -305,8 +305,7 @@ std::string who() {
   return std::string(host) + ":" + std::to_string(::getpid());
 }
 
-base::Status write_government(Tool& tool, model::RecoveryPlan plan, const Seen& seen, model::Timeline timeline) {
-  plan.epoch = std::max(plan.epoch, first_epoch(timeline));
+base::Status swap_government(Tool& tool, const model::RecoveryPlan& plan, const Seen& seen) {
   const model::Recovered note{plan.id, plan.epoch, plan.voters, plan.loss, static_cast<uint64_t>(tool.loop().wall_ms()),
                               who()};
   const auto path = tool.at().recovered(seen.distribution, plan.region);
@@ -328,6 +327,21 @@ base::Status write_government(Tool& tool, model::RecoveryPlan plan, const Seen& 
     return fail(Code::conflict,
                 "the leader record has changed since the plan was made: make a new plan (the voters were not changed)");
   return fail(std::move(error));
+}
+
+// A surviving leader renews its epoch once when it sees the recovery's timeline. That does not invalidate the plan.
+base::Status write_government(Tool& tool, model::RecoveryPlan plan, Seen seen, model::Timeline timeline) {
+  plan.epoch = std::max(plan.epoch, first_epoch(timeline));
+  auto swapped = swap_government(tool, plan, seen);
+  if (swapped || swapped.error().code != Code::conflict) return swapped;
+  TRY(see_government(tool, seen));
+  const auto& current = seen.view.government;
+  const bool renewed = seen.view.version == plan.version + 1 && is_before(plan.replaces, timeline) &&
+                       is_on(current.epoch, timeline) && find_voter(plan.voters, current.leader) != nullptr;
+  if (!renewed) return swapped;
+  plan.version = seen.view.version;
+  plan.epoch = current.epoch.next().next();  // a voter may have promised the next one
+  return swap_government(tool, plan, seen);
 }
 
 // Behind the swap: until a leader of the new lineage serves.
