@@ -92,7 +92,7 @@ objects = $(call obj,$(UNITS_$(1)))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
-$(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ cmd/partd/main cmd/partc/main \
+$(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ test/drill/ cmd/partd/main cmd/partc/main \
   cmd/replpush/main cmd/httpgate/main cmd/respgate/main): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og$(if $(SAN), -g1) -Wno-maybe-uninitialized
 # Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
@@ -103,7 +103,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
 UNIT_ROOMS := $(sort $(UNIT_ROOMS))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-full lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-mutants test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-full lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -153,7 +153,7 @@ $(1): $(sort $(filter-out %/main.o,$(foreach d,$(2),$(call objects,$(d)))))
 	@mkdir -p $$(@D)
 	@rm -f $$@.$$$$$$$$ && ar qcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
 endef
-$(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support,$(eval $(call archive_rules,$(call archive,$(d)),$(d))))
+$(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill,$(eval $(call archive_rules,$(call archive,$(d)),$(d))))
 # The released archives, $(B)/libMODULE.a, also hold the programs that some of the module's headers have moved to.
 moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/moved-headers))
 $(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(d) $(call moved_from,$(d)))))
@@ -201,8 +201,16 @@ UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out %/io.a %/coord.a,$(ALL_ARCHIVES)) \
-  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate partc routegen zkctl) test/support)
-	$(call link,-lgtest)
+  $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
+  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate partc routegen splitter zkctl) test/support test/drill)
+	$(call link,-lgtest -Wl$(comma)--wrap=clock_gettime$(comma)--wrap=getrandom)
+# The simulated drill calls the tools' main functions.
+$(B)/obj/test/sim/%_main.o: $(B)/obj/cmd/%/main.o
+	@mkdir -p $(@D) && objcopy --redefine-sym main=$*_main $< $@
+$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc) | $(B)/test/drill_faults.so
+	$(call link)
+$(B)/test/drill_faults.so: $(call obj,test/drill/storage_calls.cc)
+	$(call link,-shared)
 $(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)
 $(B)/test/conformance: $(call objects,test/conformance) $(ALL_ARCHIVES)
@@ -227,6 +235,7 @@ TEST_PROGRAMS := $(UNIT_TESTS) $(B)/test/models $(if $(wildcard test/sim/*.cc),$
 TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc))
 $(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,cmd/partc test/support)
 	$(call link)
+TEST_TOOLS += $(B)/test/drill
 
 test-build: programs $(TEST_PROGRAMS) $(TEST_TOOLS)
 # Seeds of each simulation in `make test` and in `make test-full`.
@@ -253,6 +262,9 @@ test-bats: deps ## the binaries as an operator meets them
 test-compat: deps ## rolling upgrades from every release
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
+test-drill: deps ## random operator actions on two real sites (SEEDS=30, DRILL_JOBS=n at a time)
+	+@$(BUILD) programs $(B)/test/drill
+	@SEEDS=$(or $(SEEDS),30) $(B)/test/drill
 # The patched copy of the tree, and the programs that test/sim/mutants.cc names.
 build_mutants = test/mutants/tree.sh apply && $(BUILD) -C build/mutants $(addprefix $(B)/test/,sim $(sort $(shell grep -oE '\bunit_[a-z]+:' test/sim/mutants.cc | tr -d :)))
 test-mutants: deps ## check that the tests catch every deliberate bug in test/mutants

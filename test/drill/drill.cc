@@ -1,0 +1,104 @@
+#include "test/drill/drill.h"
+
+#include "cmd/partc/backup/time_text.h"
+#include "lib/model/timeline.h"
+#include "test/drill/runner.h"
+
+namespace cantle::drill {
+
+Drill::Drill(World& sites_world, uint64_t seed) : world(sites_world), random(seed), shell(world, random.u64()) {
+  for (const char* name :
+       {"writes in tables", "writes in backups", "writes in promoted tables", "all is well", "ok jobs"})
+    count(std::string("checked: ") + name, 0);
+}
+
+void Drill::wait_up_to(base::Duration longest) {
+  world.loop().run_for(base::Duration(random.below(longest.count())), [] { return false; });
+}
+
+void Drill::read_mirror_status() { mirror = shell.run({1, "partc mirror status store/mirror"}).last(); }
+
+Tables Drill::read_as_opened(Site site, WallMs began) {
+  auto tables = clients(site).read();
+  for (auto& [name, contents] : tables)
+    std::erase_if(contents.writes,
+                  [&](WriteId id) { return model.write(id).site == site && model.write(id).ended >= began; });
+  return tables;
+}
+
+void Drill::check_tables() {
+  read_mirror_status();
+  for (const Site site : {0, 1}) {
+    const auto began = now();
+    auto tables = clients(site).read();
+    sites[site].tables.clear();
+    for (const auto& name : kTableNames) {
+      if (tables.contains(name)) sites[site].tables.insert(name);
+      const auto wanted = model.required(site, name, began);
+      model.check_has((site == primary() ? "the primary " : "the standby ") + kSiteNames[site], tables[name].writes,
+                      wanted);
+      count("checked: writes in tables", wanted.size());
+      if (site == primary())
+        model.describe_primary(site, name, tables[name], began);
+      else
+        model.forget_description(site, name, began);
+      // The mirror may discard a copy that it has not finished.
+      if (site == primary() || mirror.list("promotable").contains(name)) model.keep(site, name, tables[name], now());
+    }
+  }
+}
+
+void Drill::check_restored(const std::string& directory, const Output& restore, Tables tables) {
+  for (const auto& row : restore.rows)
+    if (row["consistent"] == "false") tables.erase(row["table"]);
+  const auto instant = restore.last().time("instant");
+  model.check_instant(directory, tables, archives.at(directory), instant, instant);
+  for (const auto& [name, contents] : tables) count("checked: writes in backups", contents.writes.size());
+}
+
+void Drill::check_backup(const std::string& directory, std::optional<WallMs> at, WallMs oldest) {
+  const Site source = archives.at(directory);
+  const auto check =
+      shell.run({source, "partc restore --check " + directory + (at ? " --at " + backup::instant_text(*at) : "")});
+  const auto instant = check.last().time("instant");
+  auto tables = clients(source).read_backup(directory, instant);
+  check_restored(directory, check, tables);
+  // An instant without changes may be replaced by a later one, so only the writes tell whether this one is too old.
+  for (const auto& name : kTableNames)
+    if (!check.says(name, "standby") && (tables.contains(name) || !check.says(name, "is not in the instant")))
+      model.check_has(directory, tables[name].writes, model.required(source, name, std::max(instant, oldest)));
+}
+
+bool Drill::check_status(Site site) {
+  if (shell.run({site, "zkctl status -x"}, {0, 2}).status != 0) return false;
+  count("checked: all is well");
+  if (site == primary())
+    for (const auto& map : clients(site).maps())
+      require(clients(site).takes_writes(map->name), "all is well, but " + map->name + " takes no writes");
+  check_jobs(site);
+  return true;
+}
+
+void Drill::check_jobs(Site site) {
+  const auto began = now();
+  for (const auto& job : shell.run({site, "zkctl jobs"}).rows) {
+    if (job["state"] != "ok") continue;
+    count("checked: ok jobs");
+    const auto age = std::stoull(job["age_ms"]);
+    require(age <= std::stoull(job["max_age_ms"]), "job " + job["job"] + " is ok, but overdue");
+    if (job["kind"] != "mirror") {
+      archives["store/" + job["job"]] = site;
+      check_backup("store/" + job["job"], std::nullopt, began - age);
+      continue;
+    }
+    auto copies = clients(standby()).read();
+    // A fenced table in the primary is the leftover copy of a dropped one, which the mirror's status names.
+    for (const auto& map : clients(primary()).maps())
+      if (const auto& name = map->name; !starts_closed(*map) && !model.disturbed_since(0, name, began - age) &&
+                                        !model.disturbed_since(1, name, began - age))
+        model.check_has("the standby of an ok mirror", copies[name].writes,
+                        model.required(primary(), name, began - age));
+  }
+}
+
+}  // namespace cantle::drill

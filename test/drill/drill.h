@@ -1,0 +1,68 @@
+// Drill: what the operator knows, and the checks that compare the commands' claims with the model.
+#pragma once
+
+#include "test/drill/shell.h"
+#include "test/drill/workload.h"
+
+namespace cantle::drill {
+
+struct DroppedTable {
+  std::string name, uuid;
+  WriteIds writes;
+  bool intact = true;  // no server or record that its trash needs has been lost
+};
+
+struct SiteState {
+  std::string mdserver;
+  std::vector<std::string> servers;
+  std::optional<Workload> clients;
+  std::set<std::string> tables;  // at the last check
+  std::vector<DroppedTable> trash;
+};
+
+struct Drill {
+  Drill(World& sites_world, uint64_t seed);
+
+  WallMs now() const { return world.loop().wall_ms(); }
+  void wait_up_to(base::Duration longest);
+  template <class Items>
+  typename Items::value_type pick(const Items& items) {
+    return *std::next(items.begin(), static_cast<ptrdiff_t>(random.below(items.size())));
+  }
+  Workload& clients(Site site) { return sites[site].clients.value(); }
+
+  void read_mirror_status();
+  Site primary() const { return mirror["primary"].find("/" + kSiteNames[0]) != std::string::npos ? 0 : 1; }
+  Site standby() const { return 1 - primary(); }
+  bool failed_over() const { return mirror["phase"] == "detached"; }
+
+  // The site's tables, without what its clients wrote from `began` on.
+  Tables read_as_opened(Site site, WallMs began);
+
+  // No table lacks a write whose loss was not reported.
+  void check_tables();
+  // The directory restores the time `at`, by default its newest instant, and that instant is not before `oldest`.
+  void check_backup(const std::string& directory, std::optional<WallMs> at, WallMs oldest);
+  // Compares the tables with the instant that partc restore printed.
+  void check_restored(const std::string& directory, const Output& restore, Tables tables);
+  // If zkctl status finds no problem, there is none. Returns whether it found none.
+  bool check_status(Site site);
+  // Each job that is called ok has the instant that it claims.
+  void check_jobs(Site site);
+
+  World& world;
+  base::SeededRandom random;
+  Shell shell;
+  Model model;
+  std::array<SiteState, 2> sites;
+  size_t servers_started = 0;
+  Row mirror;                            // the last output of partc mirror status
+  WriteIds promoted;                     // by the last failover
+  std::map<std::string, Site> archives;  // the directories with an instant, and their sources
+};
+
+inline void require(bool holds, const std::string& otherwise) {
+  if (!holds) throw Violation(otherwise);
+}
+
+}  // namespace cantle::drill

@@ -1,0 +1,67 @@
+// World: two sites on which a drill runs, simulated or real. A world is created in an empty working directory, with the
+// coordination service of each site running and no server started.
+#pragma once
+
+#include <array>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include "lib/daemon/app.h"
+#include "lib/io/loop.h"
+#include "test/drill/storage_calls.h"
+
+namespace cantle::drill {
+
+using namespace std::chrono_literals;
+
+using Site = size_t;
+inline const std::array<std::string, 2> kSiteNames{"east", "west"};
+
+// Ends the drill. Never thrown from a callback.
+struct Violation : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+struct Command {
+  Site site = 0;
+  std::string line;   // words separated by spaces, starting with the program
+  bool unit = false;  // run with the identity of the systemd units, not the administrator's
+  StorageFault fault{};
+};
+
+// A command that was started.
+class Program {
+ public:
+  static constexpr int kKilled = 137;
+  virtual ~Program() = default;
+  virtual std::optional<int> exit_status() = 0;
+  virtual void kill() = 0;
+  virtual std::string printed(int fd) = 0;
+};
+
+class World {
+ public:
+  virtual ~World() = default;
+
+  // Time passes, and the clients run, while the drill waits on this loop.
+  virtual io::Loop& loop() = 0;
+  virtual daemon::GlobalFlags client_flags(Site site) = 0;
+  virtual std::shared_ptr<Program> start(const Command& command) = 0;
+
+  // IDs are unique across the sites. One that starts with 'm' is an mdserver's, and any other a partd's.
+  virtual void start_server(Site site, const std::string& id) = 0;
+  virtual void kill_server(const std::string& id) = 0;
+  // These need a stopped partd.
+  virtual void copy_data(const std::string& id) = 0;
+  virtual void restore_copy(const std::string& id) = 0;
+
+  // True if each server's data is in the directory ID, and each site's coordination data in SITE-coord.
+  virtual bool has_real_files() const = 0;
+  // Called instead of the destructor. Returns a hash of all events, or 0 if runs are not reproducible.
+  virtual uint64_t finish() = 0;
+};
+
+}  // namespace cantle::drill
