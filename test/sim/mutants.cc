@@ -30,6 +30,9 @@ struct Mutant {
 constexpr Mutant kMutants[] = {
     {"ack_before_sync", "journal", "an append is called durable before the sync"},
     {"ignore_sync_error", "journal", "a failed sync is passed over (S61)"},
+    {"recover_skips_writes", "drill", "a cursor past the end of a recovered log counts as caught up"},
+    {"mirror_wipes_standby", "drill", "the mirror overwrites the standby after the primary went back in time"},
+    {"recover_rejects_renewal", "drill", "zkctl recover starts again whenever a surviving leader renews its epoch"},
     {"txn_commit_in_any_epoch", "SimTxnRules.an_attempt_does_not_commit_after_another_leader_reported_it_aborted",
      "an attempt commits after its leader was deposed and elected again"},
     {"txn_abort_after_append", "SimTxnRules.locks_stay_while_the_decision_is_in_the_uncommitted_log",
