@@ -288,7 +288,7 @@ bool rebuild(Drill& d) {
   kill_servers(d, all_servers(d, site));
   d.sites[site].clients.reset();
   std::filesystem::remove_all(kSiteNames[site] + "-coord");
-  for (auto& dropped : d.sites[site].trash) dropped.intact = false;
+  d.sites[site].trash.clear();  // zkctl(8): a table that was dropped before a rebuild cannot be undropped
   d.shell.perform({site, "zkctl rebuild " + absl::StrJoin(all_servers(d, site), " ")}, {0}, [&] {
     return d.shell.run({site, "zkctl table list"}, {0, kExitNotThere}).status == 0;
   });

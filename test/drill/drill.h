@@ -9,7 +9,7 @@ namespace cantle::drill {
 struct DroppedTable {
   std::string name, uuid;
   WriteIds writes;
-  bool intact = true;  // no server or record that its trash needs has been lost
+  bool intact = true;  // no server has been lost since the drop
 };
 
 struct SiteState {
