@@ -42,7 +42,10 @@ base::Status Standby::recover() {
     TRY_ASSIGN(const auto fence, site_.timelines(options_.timeout).renew_fence(site_.client(), map, mark));
     targets_[map->name] = {map, fence};
     const auto& entry = *reader->segment().find(map->name);
-    TRY(apply(entry, [&](const backup::RecordSink& sink) { return reader->for_each_change(entry, sink); }));
+    const auto applied = apply(entry, [&](const auto& sink) { return reader->for_each_change(entry, sink); });
+    // A table that was opened meanwhile must not end the mirror of the others.
+    if (!applied && !client::is_transient(applied.error())) TRY(verify(last_));
+    TRY(applied);
   }
 
   auto segment = last_;
