@@ -127,11 +127,11 @@ void Rebuilder::start_timelines() {
     spec.table = map->name;
     spec.operations.emplace_back(
         model::start_timeline(next_timeline(timeline_of(*map), loop_.wall_ms(), loop_.random().u64())));
-    peers_.md().change(
-        std::move(spec), kSurveyTimeout, [map, done = begin()](base::Result<model::MdChangeReply> reply) {
-          if (reply || reply.error().detail == model::kTimelineDetail) return done(base::ok());
-          done(base::fail(std::move(reply).error().wrap("starting a new timeline of table " + map->name)));
-        });
+    const auto done = begin();
+    peers_.md().change(std::move(spec), kSurveyTimeout, [map, done](base::Result<model::MdChangeReply> reply) {
+      if (reply || reply.error().detail == model::kTimelineDetail) return done(base::ok());
+      done(base::fail(std::move(reply).error().wrap("starting a new timeline of table " + map->name)));
+    });
   }
 }
 
