@@ -287,6 +287,7 @@ bool rebuild(Drill& d) {
   const bool mirrored = d.shell.stop_service("mirror"), archived = d.shell.stop_service(archive_job(site));
   kill_servers(d, all_servers(d, site));
   d.sites[site].clients.reset();
+  d.model.abandon(site, d.now());
   std::filesystem::remove_all(kSiteNames[site] + "-coord");
   d.sites[site].trash.clear();  // zkctl(8): a table that was dropped before a rebuild cannot be undropped
   d.shell.perform({site, "zkctl rebuild " + absl::StrJoin(all_servers(d, site), " ")}, {0}, [&] {

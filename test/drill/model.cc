@@ -21,6 +21,11 @@ void Model::end(WriteId id, Write::Outcome outcome, WallMs now) {
   if (outcome == Write::Outcome::acknowledged) histories_[{ended.site, ended.table}].required_since.emplace(id, now);
 }
 
+void Model::abandon(Site site, WallMs now) {
+  for (auto& sent : writes_)
+    if (sent.site == site) sent.ended = std::min(sent.ended, now);
+}
+
 const Model::History& Model::history(Site site, const std::string& table) const {
   static const History none;
   const auto found = histories_.find({site, table});

@@ -36,6 +36,7 @@ class Model {
  public:
   WriteId add(Write write);
   void end(WriteId id, Write::Outcome outcome, WallMs now);
+  void abandon(Site site, WallMs now);  // its clients have stopped, so their writes in flight end as unknown
   const Write& write(WriteId id) const { return writes_.at(id); }
   // The writes that the table had to have at `at`, and still at `until`.
   WriteIds required(Site site, const std::string& table, WallMs at, WallMs until = 0) const;
