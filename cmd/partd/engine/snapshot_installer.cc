@@ -152,7 +152,7 @@ base::Status SnapshotInstaller::install(const model::PartitionId& partition, Don
     install_now(log, done);
   });
   return ok();
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the lambda owns the captured callback
 
 void SnapshotInstaller::install_now(const std::shared_ptr<Log>& log, Done done) {
   CRASH_POINT("snapshot.before_install");
