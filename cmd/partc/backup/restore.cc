@@ -9,9 +9,8 @@
 #include "cmd/partc/backup/target.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/bulk/pages.h"
-#include "lib/client/await.h"
+#include "cmd/partc/catalog.h"
 #include "lib/client/copy/table_fill.h"
-#include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 #include "lib/model/restore_marker.h"
@@ -76,13 +75,9 @@ uint32_t command_checksum(const RestoreFlags& flags) {
 // The instant that an interrupted run of the same command chose. By now, the source may have a later one.
 base::Result<uint64_t> interrupted_instant(partc::Tool& tool, const RestoreFlags& flags, base::Duration timeout) {
   TRY(tool.require_coordination("restore"));
-  auto& md = tool.metadata();
-  TRY_ASSIGN(const auto names, client::Rebalancer(tool.coordination(), md).table_names());
-  for (const auto& name : names) {
-    const auto config = client::await<model::TableConfig>(md.loop(), timeout + partc::kSlack,
-                                                          [&](const auto& done) { md.config(name, timeout, done); });
-    if (!config || config->dropped) continue;
-    const auto marker = client::restore_marker(config->options);
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(tool, timeout));
+  for (const auto& [name, config] : catalog) {
+    const auto marker = client::restore_marker(config.options);
     if (marker && client::fill::command_of(*marker) == command_checksum(flags)) return marker->time_ms;
   }
   return 0;
