@@ -42,10 +42,7 @@ base::Status Standby::recover() {
     TRY_ASSIGN(const auto fence, site_.timelines(options_.timeout).renew_fence(site_.client(), map, mark));
     targets_[map->name] = {map, fence};
     const auto& entry = *reader->segment().find(map->name);
-    const auto applied = apply(entry, [&](const auto& sink) { return reader->for_each_change(entry, sink); });
-    // A table that was opened meanwhile must not end the mirror of the others.
-    if (!applied && !client::is_transient(applied.error())) TRY(verify(last_));
-    TRY(applied);
+    TRY(apply(entry, [&](const auto& sink) { return reader->for_each_change(entry, sink); }));
   }
 
   auto segment = last_;
@@ -264,12 +261,9 @@ base::Status Standby::store(backup::Cut& cut) {
   // A later table of the same name has no claim to the standby's.
   std::erase_if(state.tables, [&](const auto& name) { return !last_.find(name) && !last_.omitted.contains(name); });
   TRY(directory_.save(std::move(state)));
-  base::Status applied = base::ok();
-  for (size_t i = 0; i < followed && applied; i++)
-    applied = apply(last_.tables[i], std::bind_front(&backup::ChangeSet::for_each, &cut.changes[i]));
-  // A changed table is the better explanation of a refused write.
-  if (!applied && !client::is_transient(applied.error())) TRY(verify(last_));
-  return applied;
+  for (size_t i = 0; i < followed; i++)
+    TRY(apply(last_.tables[i], std::bind_front(&backup::ChangeSet::for_each, &cut.changes[i])));
+  return base::ok();
 }
 
 // Adds the entries of the last segment that the cut lacks.
@@ -323,7 +317,14 @@ base::Status Standby::write(const std::string& table, const Changes& changes) {
 }
 
 base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& changes) {
-  TRY(write(entry.name, changes));
+  auto applied = write(entry.name, changes);
+  if (applied) applied = copy_options(entry);
+  // A table that was opened or dropped meanwhile explains the refusal, and must not end the mirror of the others.
+  if (!applied && !client::is_transient(applied.error())) TRY(verify(last_));
+  return applied;
+}
+
+base::Status Standby::copy_options(const backup::SegmentTable& entry) {
   if (last_.cluster.none()) return base::ok();  // release 0.5 did not always store the options
   auto& map = targets_.at(entry.name).map;
   std::vector<model::Operation> operations;

@@ -58,6 +58,7 @@ class Standby final : public backup::Destination {
   base::Result<proto::mirror::Source> source_of(const backup::SegmentTable& entry, const backup::Segment& next);
   base::Status write(const std::string& table, const Changes& changes);
   base::Status apply(const backup::SegmentTable& entry, const Changes& changes);
+  base::Status copy_options(const backup::SegmentTable& entry);
 
   ClusterSite& site_;
   MirrorDirectory& directory_;
