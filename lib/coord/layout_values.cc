@@ -164,6 +164,7 @@ std::string active_text(const Active& active) {
   if (active.verdict.clock != model::ClockState::confirmed) lines.add("clock", clock_state_name(active.verdict.clock));
   if (active.verdict.disk_full) lines.add("disk", "full");
   if (active.verdict.cut_off) lines.add("peers", "unreachable");
+  if (active.verdict.slow) lines.add("speed", "slow");
   return lines.text();
 }
 
@@ -181,6 +182,7 @@ base::Result<Active> parse_active(std::string_view text) {
     a.verdict.clock = *clock == "wrong" ? model::ClockState::wrong : model::ClockState::unconfirmed;
   a.verdict.disk_full = lines.get("disk") == "full";
   a.verdict.cut_off = lines.get("peers") == "unreachable";
+  a.verdict.slow = lines.get("speed") == "slow";
   return a;
 }
 

@@ -12,6 +12,7 @@ namespace {
 constexpr base::Duration kSampleRoundTripMax = std::chrono::seconds(1);
 constexpr base::Duration kTickGapMax = std::chrono::milliseconds(750);
 constexpr size_t kRunsSeenMax = 4096;
+constexpr size_t kRoundTripsKept = 8;
 
 }  // namespace
 
@@ -69,6 +70,8 @@ void Monitor::answered(const Now& now, const model::ServerId& id, const model::H
   if (reply.run != peer.reply.run) runs_.push_back(reply.run);
   if (runs_.size() > kRunsSeenMax) runs_.pop_front();
   peer.reply = reply;
+  peer.round_trips.push_back(now.at - *sent);
+  if (peer.round_trips.size() > kRoundTripsKept) peer.round_trips.pop_front();
   const auto sample = [&](base::WallMs ms) -> std::optional<Origin> {
     if (ms == 0 || now.at - *sent > kSampleRoundTripMax) return std::nullopt;
     return origin_of({now.at, ms});
@@ -119,6 +122,12 @@ Monitor::Servers Monitor::unfit_peers() const {
 model::ServerVerdict Monitor::verdict_of(const model::ServerId& peer) const {
   const auto it = peers_.find(peer);
   return it == peers_.end() ? model::ServerVerdict{} : it->second.reply.verdict;
+}
+
+std::optional<base::Duration> Monitor::round_trip(const model::ServerId& peer) const {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end() || it->second.round_trips.empty()) return std::nullopt;
+  return std::ranges::min(it->second.round_trips);
 }
 
 bool Monitor::saw_run(uint64_t run) const { return std::ranges::find(runs_, run) != runs_.end(); }

@@ -54,6 +54,8 @@ class Monitor {
   Servers unfit_peers() const;
   // The last verdict that the peer has reported.
   model::ServerVerdict verdict_of(const model::ServerId& peer) const;
+  // The shortest of the recent round trips to the peer: its distance, without queueing. Empty until it has answered.
+  std::optional<base::Duration> round_trip(const model::ServerId& peer) const;
   // The process with this ID has answered a probe.
   bool saw_run(uint64_t run) const;
   // Every running peer has been probed at least once.
@@ -72,6 +74,7 @@ class Monitor {
     std::optional<base::Instant> asked_at, answered_at;  // of `reply`
     model::HealthReply reply;
     std::optional<Origin> wall, cluster;
+    std::deque<base::Duration> round_trips;  // oldest first
   };
 
   base::Duration interval() const;
