@@ -18,7 +18,7 @@ using proto::mirror::Source;
 // These depend on a site's servers and network, or cannot be changed.
 static bool is_site_option(std::string_view name) {
   return name.starts_with("group") || name.starts_with("move_") || name == "placement" || name == "pipeline" ||
-         name == "hash";
+         name == "hash" || name == model::kLeaderRacksOption;
 }
 
 base::Status Standby::recover() {
@@ -178,6 +178,7 @@ base::Result<std::string> Standby::adopt(const model::Metadata& source, bool in_
     flags.replicas = options_.replicas;
     backup::Manifest definition;
     backup::describe_table(source, definition);
+    definition.table.options.erase(model::kLeaderRacksOption);
     model::ops::CreateTable closed;
     closed.name = source.name;
     TRY(site_.timelines(options_.timeout).prepare_copy(closed, model::timeline_of(source)));

@@ -39,6 +39,8 @@ void Draft::ended(EndedPartition ended) {
 static base::Status check_option_applies(Replication replication, std::string_view name, std::string_view value) {
   if (replication == Replication::quorum && name == "write_level" && value == "all")
     return refused("options", "write_level=all needs a push table: a quorum table always commits on a majority");
+  if (replication == Replication::push && name == kLeaderRacksOption && !value.empty())
+    return refused("options", "leader_racks needs a quorum table: a push table has no leaders");
   return base::ok();
 }
 
@@ -97,7 +99,7 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 base::Status apply(Draft& draft, const ops::SetOption& op) {
   if (is_system_setting(op.name)) return apply_system_setting(draft.file, op);
   if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
-  const bool has_no_default = op.name == "group" || op.name == kRestoringOption;
+  const bool has_no_default = op.name == "group" || op.name == kRestoringOption || op.name == kLeaderRacksOption;
   if (op.value || !has_no_default) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
   TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
   if (op.value)
@@ -144,9 +146,10 @@ base::Result<Draft> begin(const Metadata* before, std::span<const Operation> ope
 
 }  // namespace detail
 
-// Old clients can use a table with a timeline, and a restored table once its marker is gone.
+// Old clients can use a table with a timeline, and any table again once its marker or limits are unset.
 static uint32_t option_format_for_clients(std::string_view name) {
-  return is_system_setting(name) || name == kRestoringOption ? kFormatMin : option_format(name);
+  const auto format = option_format(name);
+  return is_system_setting(name) || name == kRestoringOption || format == kLimitsFormat ? kFormatMin : format;
 }
 
 static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(std::string_view)) {

@@ -180,6 +180,10 @@ constexpr std::array kOptions = {
         "tombstone_grace", "86400", "seconds for which tombstones are kept at least (0: forever)", {}, 3, 0, 315360000},
     OptionRule{
         "ttl", "never", "time to live of records that are written without one", {}, kTtlFormat, 0, kTtlMaxMs, true},
+    OptionRule{kLeaderRacksOption, "", "comma-separated racks whose servers should lead the table", {}, kLimitsFormat},
+    OptionRule{kMaxBytesOption, "0", "size at which the table accepts only deletes (0: no limit)", {}, kLimitsFormat},
+    OptionRule{
+        kMaxRateOption, "0", "requests per second on each server (0: no limit)", {}, kLimitsFormat, 0, 1'000'000'000},
     OptionRule{kRestoringOption, "", "set by partc restore while the table is incomplete", {}, kRestoringFormat},
 };
 
@@ -217,6 +221,32 @@ base::Status validate_group(std::string_view name) {
   return base::fail(std::move(error));
 }
 
+std::vector<std::string> split_racks(std::string_view list) {
+  std::vector<std::string> racks(1);
+  for (const char c : list) {
+    if (c == ',')
+      racks.emplace_back();
+    else
+      racks.back() += c;
+  }
+  return racks;
+}
+
+base::Status validate_rack_list(std::string_view list) {
+  constexpr size_t kListMax = 1024;
+  const auto racks = split_racks(list);
+  const std::set<std::string> distinct(racks.begin(), racks.end());
+  const bool printable = std::all_of(list.begin(), list.end(), [](char c) { return c > ' ' && c <= '~' && c != '%'; });
+  if (printable && list.size() <= kListMax && distinct.size() == racks.size() && !distinct.contains(""))
+    return base::ok();
+  base::Error error(base::Code::invalid,
+                    "option leader_racks must be distinct rack names separated by commas, in at most " +
+                        std::to_string(kListMax) + " ASCII characters without spaces or '%', not '" +
+                        base::escape(list.substr(0, kListMax)) + "'");
+  error.detail = "options";
+  return base::fail(std::move(error));
+}
+
 base::Status validate_number(const OptionRule& rule, std::string_view value) {
   if (const auto n = parse_scaled(value); n && *n >= rule.min && *n <= rule.max) return base::ok();
   const auto range = rule.max == UINT64_MAX ? "of at least " + std::to_string(rule.min)
@@ -234,6 +264,7 @@ base::Status validate_option(std::string_view name, std::string_view value) {
   for (const auto& rule : kOptions) {
     if (rule.name != name) continue;
     if (name == "group") return validate_group(value);
+    if (name == kLeaderRacksOption) return validate_rack_list(value);
     if (name == kRestoringOption && !parse_restore_marker(value))
       return base::fail(base::Code::invalid, "option restoring is set by partc restore, and can only be unset");
     if (name == kRestoringOption) return base::ok();
@@ -264,6 +295,11 @@ std::string option(const Metadata& metadata, std::string_view name) {
 
 uint64_t number_option(const Metadata& metadata, std::string_view name) {
   return parse_scaled(option(metadata, name)).value_or(0);
+}
+
+std::vector<std::string> leader_racks(const Metadata& metadata) {
+  const auto it = metadata.options.find(kLeaderRacksOption);
+  return it == metadata.options.end() ? std::vector<std::string>() : split_racks(it->second);
 }
 
 uint32_t option_format(std::string_view name) {

@@ -65,6 +65,14 @@ std::string option(const Metadata& metadata, std::string_view name);
 uint64_t number_option(const Metadata& metadata, std::string_view name);
 uint32_t option_format(std::string_view name);
 
+// Clients of older formats cannot use a table while one of these three is set.
+constexpr uint32_t kLimitsFormat = 6;
+constexpr const char* kLeaderRacksOption = "leader_racks";
+constexpr const char* kMaxBytesOption = "max_bytes";
+constexpr const char* kMaxRateOption = "max_rate";
+// The racks whose servers should lead the table, as listed. Empty: any rack.
+std::vector<std::string> leader_racks(const Metadata& metadata);
+
 std::string_view to_string(Keyspace keyspace);
 base::Result<Keyspace> parse_keyspace(std::string_view name);
 std::string_view to_string(Replication replication);
