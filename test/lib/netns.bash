@@ -30,8 +30,9 @@ net_have() {
   ip netns add "$NET_PREFIX-t" 2>/dev/null || return 1
   local status=0
   ip netns exec "$NET_PREFIX-t" nft add table inet t 2>/dev/null || status=1
+  ip -n "$NET_PREFIX-t" link add name switch type bridge 2>/dev/null || status=1
   ip netns del "$NET_PREFIX-t"
-  [ "$status" = 0 ] && ip link add "$NET_PREFIX" type bridge 2>/dev/null && ip link del "$NET_PREFIX"
+  [ "$status" = 0 ]
 }
 
 net_number() { # MACHINE: the last part of its address
@@ -60,11 +61,10 @@ client() {
 }
 
 net_machine() { # NAME
-  local name=$1 ns=$NET_PREFIX-$1 number
-  number=$(net_number "$name")
+  local name=$1 ns=$NET_PREFIX-$1
   ip netns add "$ns"
-  ip link add "${NET_PREFIX}v$number" type veth peer name eth0 netns "$ns"
-  ip link set "${NET_PREFIX}v$number" master "$NET_PREFIX" up
+  ip -n "$NET_PREFIX" link add "to-$name" type veth peer name eth0 netns "$ns"
+  ip -n "$NET_PREFIX" link set "to-$name" master switch up
   ip -n "$ns" addr add "$(net_ip "$name")/24" dev eth0
   ip -n "$ns" link set eth0 up
   ip -n "$ns" link set lo up
@@ -95,8 +95,8 @@ net_address() { if [ -n "${NET_DOMAIN:-}" ]; then echo "$1.$NET_DOMAIN"; else ne
 net_machines() { # NAME…: the network and these machines, with nothing running
   NET_DIR=$BATS_TEST_TMPDIR/net
   mkdir -p "$NET_DIR/run" "$NET_DIR/sock"
-  ip link add "$NET_PREFIX" type bridge
-  ip link set "$NET_PREFIX" up
+  ip netns add "$NET_PREFIX"
+  ip -n "$NET_PREFIX" link add name switch up type bridge
   local i
   for i in "$@"; do net_machine "$i"; done
 }
@@ -215,7 +215,7 @@ net_down() {
     wait "${NET_HOLDER[$name]}" 2>/dev/null || true
     ip netns del "$NET_PREFIX-$name" 2>/dev/null || true
   done
-  ip link del "$NET_PREFIX" 2>/dev/null || true
+  ip netns del "$NET_PREFIX" 2>/dev/null || true
   NET_HOLDER=() NET_PID=() NET_PROXIES=()
   sanitizers_silent
 }
