@@ -710,6 +710,7 @@ int64_t Conn::bytes_delivered() const {
 }
 
 bool Conn::all_delivered() const { return !core_->writing && !core_->has_output() && core_->kernel_queue() == 0; }
+size_t Conn::undelivered() const { return core_->unsent() + static_cast<size_t>(core_->kernel_queue()); }
 void Conn::request_drained() { core_->above_high = true; }
 void Conn::reset_unless_finished() { core_->set_reset_on_close(true); }
 bool Conn::finishing() const { return core_->finishing; }

@@ -101,6 +101,7 @@ class Conn {
   // Grows as the peer accepts output, including output that waited in the kernel. Only differences are meaningful.
   int64_t bytes_delivered() const;
   bool all_delivered() const;
+  size_t undelivered() const;  // unsent(), plus what the kernel has not delivered yet
   void request_drained();  // asks for on_drained although the output has not passed kOutputHigh
   // TCP: unless finish() sends all output, the connection ends with a reset, even if the process is killed.
   void reset_unless_finished();

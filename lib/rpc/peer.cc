@@ -3,6 +3,8 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
+#include <iterator>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -23,13 +25,18 @@ namespace {
 
 constexpr size_t kTrimAbove = size_t{256} << 10;  // bytes of buffers worth giving back when it is quiet
 constexpr base::Duration kTrimAfter = std::chrono::seconds(1);
-constexpr size_t kNotificationsKept = 64;  // while it is not connected
+constexpr size_t kRepliesKept = 64;
 
 struct Waiting {
   Peer::Done done;
   base::Instant deadline;
   uint64_t begins = 0;   // where it begins in the stream of this connection's bytes
   bool written = false;  // to the connection; until then it stands in the queue alone
+  // Transfers only. `ends` and `delivered` are positions as in Peer::written().
+  base::Duration stall{};
+  base::Instant limit{};
+  uint64_t ends = 0;
+  std::optional<uint64_t> delivered{};
 };
 struct Queued {
   uint32_t msgid = 0;  // 0: a notification
@@ -45,7 +52,8 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   Core(io::Loop& l, io::Address a, PeerOptions o);
 
-  void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done);
+  void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done,
+            bool is_transfer = false);
   void notify(std::string_view method, std::string_view params);
   void begin(bool over_tcp = false);  // connects
   void rested();                      // the backoff is over
@@ -72,6 +80,9 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   void trim_later();
   void trim();
   void expire();
+  void extend(uint32_t msgid, Waiting& entry, base::Instant now, uint64_t position) const;
+  uint64_t written() const { return earlier_bytes + stream + queue_bytes; }
+  uint64_t delivered() const;
   void set_connected(bool now_connected);
 
   io::Loop& loop;
@@ -86,6 +97,10 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   std::vector<Queued> queue;  // asked for before the connection was ready
   size_t queue_bytes = 0, queued_notifications = 0;
   uint64_t stream = 0;  // bytes written to this connection
+  uint64_t earlier_bytes = 0;  // written to earlier connections, or dropped from the queue
+  base::Instant partial_at{};  // when input last ended inside a frame
+  // Recent replies to transfers, by message ID. Times ascend too, so the entry before an ID is its latest progress.
+  std::map<uint32_t, base::Instant> replies;
   uint32_t next_msgid = 1;
   uint32_t hello_msgid = 0;
   absl::flat_hash_map<uint32_t, Waiting> waiting;
@@ -111,7 +126,8 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
       expiry(l, [this] { expire(); }),
       trimmer(l, [this] { trim(); }) {}
 
-void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done) {
+void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done,
+                      bool is_transfer) {
   const auto refuse = [&](base::Error error) {
     loop.defer([weak = weak_from_this(), error = std::move(error), done = std::move(done)] {
       if (const auto core = weak.lock(); core && !core->closed) done(base::fail(error));
@@ -151,6 +167,12 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
     if (tail) frame += *tail;
     enqueue(msgid, std::move(frame));
   }
+  if (!is_transfer) return;
+  entry.stall = timeout;
+  entry.limit = loop.now() + kTransferMax;
+  entry.ends = written();
+  // Sampling the delivery first at half time keeps the system call off the common path.
+  arm(loop.now() + timeout / 2);
 }
 
 void Peer::Core::enqueue(uint32_t msgid, std::string frame) {
@@ -173,7 +195,7 @@ void Peer::Core::notify(std::string_view method, std::string_view params) {
     wire::append_notification(out, method, params);
     stream += out.size() - before;
     conn->wrote();
-  } else if (queued_notifications < kNotificationsKept && queue_bytes + params.size() <= options.output_max) {
+  } else if (queued_notifications < options.notifications_max && queue_bytes + params.size() <= options.output_max) {
     ++queued_notifications;
     std::string frame;
     wire::append_notification(frame, method, params);
@@ -192,7 +214,7 @@ void Peer::Core::begin(bool over_tcp) {
   backoff_timer.stop();
   scanner.reset();
   std::string().swap(pending);
-  stream = 0;
+  earlier_bytes += std::exchange(stream, 0);
   connect_timer.start(options.connect_timeout);
   const io::Address tcp{.kind = io::Address::Kind::tcp, .host = address.host, .port = address.port, .path = {}};
   conn = io::Conn::connect(loop, over_tcp ? tcp : address, *this, loop.tls_for(options.identity.cluster.view()));
@@ -245,7 +267,10 @@ void Peer::Core::send_queue() {
   for (const auto& item : queue) {
     if (item.msgid != 0) {
       const auto found = waiting.find(item.msgid);
-      if (found == waiting.end()) continue;
+      if (found == waiting.end()) {
+        earlier_bytes += item.frame.size();
+        continue;
+      }
       found->second.begins = stream;
       found->second.written = true;
     }
@@ -300,7 +325,10 @@ size_t Peer::Core::consume(std::string_view bytes) {
   wire::Frame frame;
   while (taken < bytes.size() && !closed && conn && connection == ours) {
     const auto outcome = scanner.scan(bytes.substr(taken), &frame);
-    if (outcome == wire::Scan::incomplete) break;
+    if (outcome == wire::Scan::incomplete) {
+      partial_at = loop.now();
+      break;
+    }
     if (outcome == wire::Scan::malformed) {
       base::log(base::Level::warn, "malformed-answer", {{"peer", to_string(address)}, {"problem", scanner.problem()}});
       lost(not_sent(to_string(address) + " sent data that is not MessagePack-RPC"));
@@ -331,6 +359,11 @@ void Peer::Core::dispatch(const wire::Frame& frame) {
   auto found = waiting.find(frame.msgid);
   if (found == waiting.end()) return;  // it came after its deadline
   const auto done = std::move(found->second.done);
+  if (found->second.stall != base::Duration::zero()) {
+    replies.erase(replies.lower_bound(frame.msgid), replies.end());
+    replies.emplace(frame.msgid, loop.now());
+    if (replies.size() > kRepliesKept) replies.erase(replies.begin());
+  }
   waiting.erase(found);
   done(result);
 }
@@ -340,6 +373,7 @@ void Peer::Core::lost(const base::Error& why) {
   connect_timer.stop();
   const auto handed_over = conn && state == State::ready ? conn->bytes_out() : 0;
   conn.reset();
+  earlier_bytes += queue_bytes;
   drop_queue();
   state = State::backoff;
   last_failure = why.text;
@@ -380,16 +414,34 @@ void Peer::Core::arm(base::Instant deadline) {
   expiry.start(deadline - loop.now());
 }
 
+uint64_t Peer::Core::delivered() const {
+  return earlier_bytes + stream - std::min<uint64_t>(stream, conn ? conn->undelivered() : 0);
+}
+
+void Peer::Core::extend(uint32_t msgid, Waiting& entry, base::Instant now, uint64_t position) const {
+  if (!entry.written) return;
+  auto progress = partial_at;
+  if (const auto later = replies.lower_bound(msgid); later != replies.begin())
+    progress = std::max(progress, std::prev(later)->second);
+  if (const auto before = std::exchange(entry.delivered, position); before && *before < std::min(position, entry.ends))
+    progress = now;
+  entry.deadline = std::max(entry.deadline, std::min(progress + entry.stall, entry.limit));
+}
+
 void Peer::Core::expire() {
   const auto alive = shared_from_this();
   const auto now = loop.refresh_now();
   std::vector<std::pair<uint32_t, Waiting>> late;
   std::optional<base::Instant> next;
+  const auto position = waiting.empty() ? 0 : delivered();
   for (auto& [msgid, entry] : waiting) {
+    const bool is_transfer = entry.stall != base::Duration::zero();
+    if (is_transfer) extend(msgid, entry, now, position);
+    const auto due = is_transfer ? std::min(entry.deadline, now + entry.stall / 2) : entry.deadline;
     if (entry.deadline <= now)
       late.emplace_back(msgid, std::move(entry));
-    else if (!next || entry.deadline < *next)
-      next = entry.deadline;
+    else if (!next || due < *next)
+      next = due;
   }
   for (const auto& [msgid, entry] : late) waiting.erase(msgid);
   if (next) arm(*next);
@@ -434,6 +486,9 @@ void Peer::call(std::string_view method, std::string_view params, base::Duration
 void Peer::call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done) {
   core_->call(method, params, std::move(tail), timeout, std::move(done));
 }
+void Peer::transfer(std::string_view method, std::string_view params, base::Duration stall, Done done, Tail tail) {
+  core_->call(method, params, std::move(tail), stall, std::move(done), true);
+}
 void Peer::notify(std::string_view method, std::string_view params) { core_->notify(method, params); }
 
 bool Peer::sends_files() const { return core_->can_send() && core_->conn->sends_files(); }
@@ -466,6 +521,13 @@ void Peer::move_to(io::Address address) {
   core->rested();
 }
 
+void Peer::disconnect(std::string_view why) {
+  if (core_->conn) core_->lost(not_sent(why));
+}
+
+bool Peer::backing_off() const { return core_->state == Core::State::backoff; }
+uint64_t Peer::written() const { return core_->written(); }
+uint64_t Peer::delivered() const { return core_->delivered(); }
 bool Peer::connected() const { return core_->state == Core::State::ready; }
 const io::Address& Peer::address() const { return core_->address; }
 size_t Peer::inflight() const { return core_->waiting.size(); }

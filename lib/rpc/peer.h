@@ -39,6 +39,7 @@ namespace cantle::rpc {
 constexpr base::Duration kConnectTimeout = std::chrono::seconds(3);
 constexpr base::Duration kBackoffMin = std::chrono::milliseconds(50);
 constexpr base::Duration kBackoffMax = std::chrono::seconds(2);
+constexpr base::Duration kTransferMax = std::chrono::minutes(10);
 
 struct PeerOptions {
   Identity identity = {};  // with a cluster or a token: says hello first, and no call is sent before the answer
@@ -47,6 +48,7 @@ struct PeerOptions {
   bool stay_connected = false;  // connects without a call, and again after each backoff
   size_t inflight_max = 8192;
   size_t output_max = size_t{64} << 20;
+  size_t notifications_max = 64;  // kept while connecting
 };
 
 class Peer {
@@ -63,6 +65,9 @@ class Peer {
   // The params end with the bytes of `tail`, which are sent from where they lie.
   using Tail = std::shared_ptr<const std::string>;
   void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done);
+  // A call that may carry or return much data. It times out after `stall` without progress, or after kTransferMax.
+  // Progress is delivery of the request or of output before it, a reply to an earlier call, or part of a large reply.
+  void transfer(std::string_view method, std::string_view params, base::Duration stall, Done done, Tail tail = nullptr);
   // Best effort: connects if need be; dropped if it cannot be sent.
   void notify(std::string_view method, std::string_view params);
   // The params end with the bytes of `tail`. Dropped unless sends_files().
@@ -74,10 +79,15 @@ class Peer {
   void connect();  // without a call; ends a backoff
   // Another address for the next connection; the present one ends, its calls as if it had broken.
   void move_to(io::Address address);
+  void disconnect(std::string_view why);  // as if the connection had broken
   bool connected() const;
+  bool backing_off() const;  // calls fail at once
   const io::Address& address() const;
   size_t inflight() const;  // calls not answered yet
   size_t unsent() const;    // bytes waiting in this process
+  // Positions in the output of all connections so far. Bytes that were lost with a connection count as delivered.
+  uint64_t written() const;
+  uint64_t delivered() const;  // makes a system call
 
  private:
   struct Core;

@@ -1,0 +1,53 @@
+#include "lib/base/transfer.h"
+
+#include <algorithm>
+
+#include "lib/base/check.h"
+
+namespace cantle::base {
+
+namespace {
+constexpr Duration kTransferQueue = std::chrono::milliseconds(500);
+constexpr size_t kTransferChunkMin = size_t{16} << 10;
+}  // namespace
+
+Transfer::Transfer(const TransferLimits& limits) : limits_(limits), window_(limits.window_first) {
+  CHECK(limits.window_min > 0 && limits.window_min <= limits.window_max);
+  window_ = std::clamp(window_, limits.window_min, limits.window_max);
+}
+
+size_t Transfer::share(size_t window, size_t most, size_t streams) {
+  return std::min(most, std::max(kTransferChunkMin, window / std::max<size_t>(streams, 1)));
+}
+
+Transfer::Ticket Transfer::sent(Instant now, size_t bytes) {
+  if (messages_++ == 0) progress_at_ = now;
+  in_flight_ += bytes;
+  return {now, bytes, delivered_, window_ == limits_.window_min};
+}
+
+void Transfer::cancel(const Ticket& ticket) {
+  CHECK(messages_ > 0 && in_flight_ >= ticket.bytes);
+  messages_--;
+  in_flight_ -= ticket.bytes;
+}
+
+void Transfer::delivered(Instant now, const Ticket& ticket, size_t bytes) {
+  cancel(ticket);
+  progress_at_ = now;
+  delivered_ += bytes;
+  const auto took = std::max<Duration>(now - ticket.sent, std::chrono::microseconds(1));
+  // Latency that remains under the smallest window is not this transfer's queue: the path has become slower.
+  round_trip_ = ticket.unloaded ? took : std::min(round_trip_, took);
+  const Duration target = 2 * round_trip_ + kTransferQueue;
+  const double rate = static_cast<double>(delivered_ - ticket.delivered_before) / static_cast<double>(took.count());
+  const auto current = static_cast<double>(window_);
+  // A low rate with prompt replies only shows that the sender had little to send.
+  const double next =
+      std::clamp(rate * static_cast<double>(target.count()), took > target ? current / 4 : current, current * 2);
+  window_ = std::clamp(static_cast<size_t>(next), limits_.window_min, limits_.window_max);
+}
+
+Instant Transfer::deadline() const { return messages_ == 0 ? Instant{Duration::max()} : progress_at_ + limits_.stall; }
+
+}  // namespace cantle::base
