@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/client/endpoints/endpoints.h"
+#include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/messages/unknown_method.h"
@@ -18,6 +19,7 @@ namespace {
 
 constexpr size_t kGetsInFlight = 64;
 constexpr uint32_t kKeysPerDelete = 1000;
+constexpr size_t kCountReadAhead = size_t{8} << 20;
 
 class MultiGet : public std::enable_shared_from_this<MultiGet> {
  public:
@@ -76,7 +78,7 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   }
 
   void read_page() {
-    client_.scan(range_, options_.timeout, std::bind_front(&RangeWalk::take_page, shared_from_this()));
+    pages_.scan(range_, options_.timeout, std::bind_front(&RangeWalk::take_page, shared_from_this()));
   }
 
  private:
@@ -109,6 +111,7 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   }
 
   Client& client_;
+  ReadAhead pages_{client_, {.memory = kCountReadAhead}};
   model::ScanRequest range_;
   const RangeOptions options_;
   const bool deletes_;

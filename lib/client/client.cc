@@ -28,7 +28,8 @@ MapPtr Client::map_in_hand(const std::string& table) const {
 
 void Client::with_map(const std::string& table, model::TxnSeq at_least, Done<MapPtr> done) {
   auto& t = tables_[table];
-  if (t.map && t.map->txnseq >= at_least) return loop_.defer([done = std::move(done), map = t.map] { done(map); });
+  if (t.map && t.map->txnseq >= at_least)
+    return loop_.defer(lifetime_.guard([done = std::move(done), map = t.map] { done(map); }));
   t.waiting.push_back({at_least, std::move(done)});
   if (!t.fetching) fetch_map(table, at_least);
 }
@@ -104,6 +105,8 @@ void Client::call(const model::ServerId& server, std::string method, std::string
     (*found)->call(method, params, timeout, std::move(done));
   });
 }
+
+void Client::defer(std::function<void()> fn) { loop_.defer(lifetime_.guard(std::move(fn))); }
 
 void Client::after(base::Duration delay, std::function<void()> fn) {
   auto& slot = timers_.emplace_back();

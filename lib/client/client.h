@@ -25,6 +25,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/random.h"
 #include "lib/client/lanes.h"
 #include "lib/client/retry.h"
@@ -170,6 +171,7 @@ class Client {
 
   // Calls `fn` after `delay`, unless the client is gone by then.
   void after(base::Duration delay, std::function<void()> fn);
+  void defer(std::function<void()> fn);  // likewise, before the loop waits again
   base::Duration default_timeout() const { return options_.retry.deadline; }
 
   const ClientCounts& counts() const { return counts_; }
@@ -211,6 +213,7 @@ class Client {
   std::map<model::PartitionId, uint64_t> seen_;            // likewise: the highest LSN that it was told
   std::map<model::ServerId, std::unique_ptr<rpc::Peer>> peers_;
   std::list<std::unique_ptr<io::Timer>> timers_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::client

@@ -8,9 +8,12 @@
 
 namespace cantle::client {
 
+namespace {
+
 // A server drops a snapshot once a page reaches the end of it. No key sorts below "\0", so a reverse page from there
 // is the last one and reads nothing. Servers of every release understand this request.
-void release_scan(Client& client, const std::string& table, std::string_view cursor, std::function<void()> done) {
+void skip_to_scan_end(Client& client, const std::string& table, std::string_view cursor, bool backup,
+                      std::function<void()> done) {
   if (!done) done = [] {};
   auto position = model::decode_cursor(cursor);
   if (!position || position->kept == 0) return done();
@@ -19,9 +22,24 @@ void release_scan(Client& client, const std::string& table, std::string_view cur
   model::ScanRequest request;
   request.table = table;
   request.reverse = request.keys_only = request.consistent = true;
+  if (backup) {
+    request.backup = true;
+    request.level = model::Level::one;
+  }
   request.cursor = model::encode_cursor(*position);
   client.call(position->server, "scan", wire::encode(request), std::chrono::seconds(1),
               [done = std::move(done)](const base::Result<std::string_view>&) { done(); });
+}
+
+}  // namespace
+
+void release_scan(Client& client, const std::string& table, std::string_view cursor, std::function<void()> done) {
+  skip_to_scan_end(client, table, cursor, false, std::move(done));
+}
+
+void release_backup_scan(Client& client, const std::string& table, std::string_view cursor,
+                         std::function<void()> done) {
+  skip_to_scan_end(client, table, cursor, true, std::move(done));
 }
 
 }  // namespace cantle::client

@@ -3,16 +3,18 @@
 #include <algorithm>
 
 #include "lib/client/await.h"
+#include "lib/client/scan/read_ahead.h"
 #include "lib/client/scanned_table.h"
 
 namespace cantle::client {
 
 PageSource pages_of(Client& client, base::Duration timeout) {
-  return [&client, timeout](const model::ScanRequest& request) -> base::Result<model::ScanReply> {
+  const auto pages = std::make_shared<ReadAhead>(client);
+  return [&client, pages, timeout](const model::ScanRequest& request) -> base::Result<model::ScanReply> {
     const auto before = client.map_in_hand(request.table);
     auto page =
         await<model::ScanReply>(client.loop(), timeout + std::chrono::seconds(5),
-                                [&](Done<model::ScanReply> done) { client.scan(request, timeout, std::move(done)); });
+                                [&](Done<model::ScanReply> done) { pages->scan(request, timeout, std::move(done)); });
     if (page && before)
       TRY(check_scanned_table(client, request.table, before->table, before->keyspace, request.cursor.empty()));
     return page;
