@@ -41,6 +41,7 @@ struct Waiting {
 struct Queued {
   uint32_t msgid = 0;  // 0: a notification
   std::string frame;
+  bool early = false;
 };
 
 base::Error not_sent(std::string_view why) { return {base::Code::unavailable, std::string(why)}; }
@@ -49,11 +50,12 @@ base::Error not_sent(std::string_view why) { return {base::Code::unavailable, st
 
 struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   enum class State : uint8_t { idle, connecting, greeting, ready, backoff };
+  enum class Kind : uint8_t { plain, early, transfer };
 
   Core(io::Loop& l, io::Address a, PeerOptions o);
 
   void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done,
-            bool is_transfer = false);
+            Kind kind = Kind::plain);
   void notify(std::string_view method, std::string_view params);
   void begin(bool over_tcp = false);  // connects
   void rested();                      // the backoff is over
@@ -127,7 +129,7 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
       trimmer(l, [this] { trim(); }) {}
 
 void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done,
-                      bool is_transfer) {
+                      Kind kind) {
   const auto refuse = [&](base::Error error) {
     loop.defer([weak = weak_from_this(), error = std::move(error), done = std::move(done)] {
       if (const auto core = weak.lock(); core && !core->closed) done(base::fail(error));
@@ -166,8 +168,10 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
     wire::append_request(frame, msgid, method, params);
     if (tail) frame += *tail;
     enqueue(msgid, std::move(frame));
+    queue.back().early = kind == Kind::early;
+    if (state == State::greeting) send_queue();
   }
-  if (!is_transfer) return;
+  if (kind != Kind::transfer) return;
   entry.stall = timeout;
   entry.limit = loop.now() + kTransferMax;
   entry.ends = written();
@@ -244,6 +248,7 @@ void Peer::Core::on_connected(io::Conn&) {
   wire::append_request(out, hello_msgid, "hello", wire::encode(hello_of(options.identity)));
   stream += out.size();
   conn->wrote();
+  send_queue();
 }
 
 void Peer::Core::greeted(base::Result<std::string_view> reply) {
@@ -264,7 +269,11 @@ void Peer::Core::set_ready() {
 
 // A call whose deadline passed in the queue was reported as not having happened: it is not sent any more.
 void Peer::Core::send_queue() {
-  for (const auto& item : queue) {
+  if (!can_send() && could_use_certificate()) return;  // this connection may be replaced
+  const auto end = can_send() ? queue.end() : std::ranges::find(queue, false, &Queued::early);
+  for (auto it = queue.begin(); it != end; ++it) {
+    const auto& item = *it;
+    queue_bytes -= item.frame.size();
     if (item.msgid != 0) {
       const auto found = waiting.find(item.msgid);
       if (found == waiting.end()) {
@@ -277,7 +286,8 @@ void Peer::Core::send_queue() {
     stream += item.frame.size();
     conn->write(item.frame);
   }
-  drop_queue();
+  queue.erase(queue.begin(), end);
+  if (queue.empty()) queued_notifications = 0;
 }
 
 void Peer::Core::trim_later() {
@@ -445,11 +455,12 @@ void Peer::Core::expire() {
   }
   for (const auto& [msgid, entry] : late) waiting.erase(msgid);
   if (next) arm(*next);
+  const bool was_ready = can_send();  // or only early calls were written
   std::sort(late.begin(), late.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [msgid, entry] : late) {
     if (closed) return;
     // Once written it can no longer be called back.
-    if (entry.written)
+    if (entry.written && was_ready)
       entry.done(base::fail(base::Code::outcome_unknown, "timed out waiting for a reply from " + to_string(address)));
     else
       entry.done(base::fail(not_sent("timed out connecting to " + to_string(address))));
@@ -487,7 +498,10 @@ void Peer::call(std::string_view method, std::string_view params, Tail tail, bas
   core_->call(method, params, std::move(tail), timeout, std::move(done));
 }
 void Peer::transfer(std::string_view method, std::string_view params, base::Duration stall, Done done, Tail tail) {
-  core_->call(method, params, std::move(tail), stall, std::move(done), true);
+  core_->call(method, params, std::move(tail), stall, std::move(done), Core::Kind::transfer);
+}
+void Peer::call_early(std::string_view method, std::string_view params, base::Duration timeout, Done done) {
+  core_->call(method, params, nullptr, timeout, std::move(done), Core::Kind::early);
 }
 void Peer::notify(std::string_view method, std::string_view params) { core_->notify(method, params); }
 
@@ -523,6 +537,10 @@ void Peer::move_to(io::Address address) {
 
 void Peer::disconnect(std::string_view why) {
   if (core_->conn) core_->lost(not_sent(why));
+}
+
+bool Peer::receiving() const {
+  return connected() && !core_->pending.empty() && core_->loop.now() - core_->partial_at < std::chrono::seconds(1);
 }
 
 bool Peer::backing_off() const { return core_->state == Core::State::backoff; }

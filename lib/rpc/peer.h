@@ -68,6 +68,8 @@ class Peer {
   // A call that may carry or return much data. It times out after `stall` without progress, or after kTransferMax.
   // Progress is delivery of the request or of output before it, a reply to an earlier call, or part of a large reply.
   void transfer(std::string_view method, std::string_view params, base::Duration stall, Done done, Tail tail = nullptr);
+  // A call without side effects, which may follow hello without waiting for its reply. Calls stay in order.
+  void call_early(std::string_view method, std::string_view params, base::Duration timeout, Done done);
   // Best effort: connects if need be; dropped if it cannot be sent.
   void notify(std::string_view method, std::string_view params);
   // The params end with the bytes of `tail`. Dropped unless sends_files().
@@ -81,6 +83,7 @@ class Peer {
   void move_to(io::Address address);
   void disconnect(std::string_view why);  // as if the connection had broken
   bool connected() const;
+  bool receiving() const;    // part of a reply has arrived within the last second
   bool backing_off() const;  // calls fail at once
   const io::Address& address() const;
   size_t inflight() const;  // calls not answered yet
