@@ -93,6 +93,7 @@ TEST(LogTail, repairs_damaged_and_missing_blocks_only_where_they_fit) {
   EXPECT_TRUE(tail.repaired_at({2}));
   EXPECT_FALSE(tail.repaired_at({4}));
   EXPECT_EQ(tail.drop().size(), 1U);
+  EXPECT_EQ(tail.bytes(), 0U);
 }
 
 TEST(UnsyncedWrites, answers_a_duplicate_when_the_original_is_durable_or_truncated) {

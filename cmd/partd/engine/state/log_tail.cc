@@ -47,11 +47,11 @@ std::vector<TailBlock> LogTail::truncate(Lsn keep) {
   return removed;
 }
 
-// Leaves bytes() and has_hole() as they are: the replica is about to end or needs a snapshot.
+// Leaves has_hole() as it is: the replica is about to end or needs a snapshot.
 std::vector<TailBlock> LogTail::drop() {
   std::vector<TailBlock> removed;
   for (auto& block : blocks_) {
-    evict(block);
+    uncount(block);
     if (!block.damaged && !block.mended) removed.push_back(std::move(block));
   }
   blocks_.clear();

@@ -71,14 +71,13 @@ class AckTally {
                               (from.assignment == to.continues || from.assignment == to.continues_high);
         if (from.assignment != to.assignment && !succeeds) continue;
         if (acked(j)) next_acked |= bit(i);
-        if (!has(unmatched, j)) continue;
+        if (!has(unmatched, j) || has(next_sent, i)) continue;  // a target awaits only one answer
         next_sent |= bit(i);
         unmatched &= ~bit(j);
         if (succeeds) aliases.emplace_back(from.assignment, i);
+        for (const auto& [older, target] : aliases_)
+          if (target == j) aliases.emplace_back(older, i);
       }
-    for (const auto& [older, j] : aliases_)
-      for (size_t i = 0; i < next->targets.size(); i++)
-        if (next->targets[i].assignment == plan_->targets[j].assignment) aliases.emplace_back(older, i);
     auto abandoned = servers(unmatched);
     strays_ += abandoned.size();
     plan_ = std::move(next);
