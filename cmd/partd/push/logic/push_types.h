@@ -194,6 +194,7 @@ struct HealthChanged {
   std::set<model::ServerId> unreachable;
   std::set<std::string, std::less<>> unconfirmed_maps;  // tables whose map may be out of date
   std::set<model::ServerId> written_off = {};           // marked dead by an operator
+  std::set<model::ServerId> slow = {}, unfit = {};      // both may include this server
   bool operator==(const HealthChanged&) const = default;
 };
 struct VersionSeen {

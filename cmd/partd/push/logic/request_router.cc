@@ -67,9 +67,9 @@ void RequestRouter::locate(Where& w, const Table::Served* served, TxnSeq txnseq,
     if (a.server == ctx_.server() || !model::answers_reads(a.state) || !reach_.reachable(a.server)) continue;
     w.kind = Where::Kind::forward;
     w.to = a.server;
-    return;
+    if (!slow_.contains(a.server)) return;
   }
-  reject(unavailable("no replica of the partition is reachable"));
+  if (w.kind != Where::Kind::forward) reject(unavailable("no replica of the partition is reachable"));
 }
 
 base::Result<ReadPlan> RequestRouter::plan_read(const Where& where, std::string_view table, model::Level level) const {
@@ -105,6 +105,21 @@ base::Result<ReadPlan> RequestRouter::plan_read(const Where& where, std::string_
                                                      std::to_string(slots.size()) + " replicas can answer"}));
 }
 
+// A write waits for the disk of the server that accepts it, so a slow one steps aside if the others suffice.
+const ServerId* RequestRouter::faster_replica(const model::Partition& p, model::Level level) const {
+  if (level == model::Level::all || !slow_.contains(ctx_.server())) return nullptr;
+  const ServerId* first = nullptr;
+  std::set<uint32_t> slots, able;
+  for (const auto& a : p.assignments) {
+    if (!model::answers_reads(a.state)) continue;
+    slots.insert(a.slot);
+    if (slow_.contains(a.server) || unfit_.contains(a.server) || !reach_.reachable(a.server)) continue;
+    able.insert(a.slot);
+    if (first == nullptr) first = &a.server;
+  }
+  return level == model::Level::majority && able.size() < write_majority(slots.size()) ? nullptr : first;
+}
+
 std::optional<RequestRouter::Local> RequestRouter::route_write(const WriteAsked& in) {
   CHECK(!in.keys.empty());
   const auto reject = [&](base::Error error) {
@@ -132,6 +147,11 @@ std::optional<RequestRouter::Local> RequestRouter::route_write(const WriteAsked&
   if (!model::writable(p.state)) return reject(unavailable("the partition is being created"));
   for (const auto& key : in.keys)
     if (!p.interval.contains(key)) return reject({Code::invalid, "a batch must stay within one partition"});
+  if (const auto* other = faster_replica(p, in.level)) {
+    if (!in.hop) return reject(unavailable("this server is slow; send the write to " + other->name));
+    ctx_.emit(Forward{in.request, *other, t->txnseq()});
+    return std::nullopt;
+  }
   return Local{*t, p, *served->replica};
 }
 

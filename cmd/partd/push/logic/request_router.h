@@ -21,7 +21,11 @@ class RequestRouter {
   RequestRouter(const Context& ctx, const Reachability& reach, const Tables& tables, const Replicas& replicas)
       : ctx_(ctx), reach_(reach), tables_(tables), replicas_(replicas) {}
 
-  void on(const HealthChanged& in) { unconfirmed_maps_ = in.unconfirmed_maps; }
+  void on(const HealthChanged& in) {
+    unconfirmed_maps_ = in.unconfirmed_maps;
+    slow_ = in.slow;
+    unfit_ = in.unfit;
+  }
 
   Where where(std::string_view table, std::string_view key, TxnSeq txnseq, bool hop) const;
   Where where_scan(std::string_view table, const model::ScanStart& start, TxnSeq txnseq, bool hop) const;
@@ -30,6 +34,7 @@ class RequestRouter {
   std::optional<Local> route_write(const WriteAsked& in);
 
  private:
+  const ServerId* faster_replica(const model::Partition& p, model::Level level) const;
   const Table* find_table(Where& w, std::string_view name, TxnSeq txnseq) const;
   void locate(Where& w, const Table::Served* served, TxnSeq txnseq, bool hop) const;
 
@@ -38,6 +43,7 @@ class RequestRouter {
   const Tables& tables_;
   const Replicas& replicas_;
   std::set<std::string, std::less<>> unconfirmed_maps_;
+  std::set<ServerId> slow_, unfit_;
 };
 
 }  // namespace cantle::proto::push
