@@ -12,6 +12,12 @@ using base::Code;
 namespace {
 constexpr base::Duration kLookEvery = std::chrono::seconds(1);
 constexpr size_t kOutputMax = size_t{96} << 20;  // over what the mover has under way at all
+constexpr base::TransferLimits kTargetWindow{.window_max = kOutputMax};
+
+// An old measurement says nothing about the link's present rate.
+bool idle(const base::Transfer& transfer, base::Duration unused) {
+  return transfer.messages() == 0 && unused > base::kStallTimeout;
+}
 
 void answer_later(io::Loop& loop, rpc::Peer::Done done, Code code, std::string text) {
   loop.defer([done = std::move(done), code, text = std::move(text)] { done(base::fail(code, text)); });
@@ -125,7 +131,24 @@ void TargetLinks::call(const model::ServerId& to, std::string_view method, std::
     options.output_max = kOutputMax;
     link.peer = std::make_unique<rpc::Peer>(loop_, *address, options);
   }
-  link.peer->call(method, params, std::move(tail), timeout, std::move(done));
+  if (!tail) return link.peer->transfer(method, params, timeout, std::move(done));
+  // Only blocks are measured: other replies do not wait for the target's disk.
+  if (!link.transfer || idle(*link.transfer, loop_.now() - link.used))
+    link.transfer = std::make_shared<base::Transfer>(kTargetWindow);
+  link.used = loop_.now();
+  const auto ticket = link.transfer->sent(loop_.now(), tail->size());
+  const auto answered = [this, transfer = link.transfer, ticket, done](const base::Result<std::string_view>& reply) {
+    reply ? transfer->delivered(loop_.now(), ticket) : transfer->cancel(ticket);
+    done(reply);
+  };
+  link.peer->transfer(method, params, timeout, answered, std::move(tail));
+}
+
+size_t TargetLinks::window(const model::ServerId& to) const {
+  const auto it = links_.find(to);
+  if (it == links_.end() || !it->second.transfer || idle(*it->second.transfer, loop_.now() - it->second.used))
+    return kTargetWindow.window_first;
+  return it->second.transfer->window();
 }
 
 void TargetLinks::retry(const model::ServerId& to) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "lib/base/lifetime.h"
+#include "lib/base/transfer.h"
 #include "lib/coord/coord.h"
 #include "lib/host/host.h"
 #include "lib/model/local.h"
@@ -63,6 +64,7 @@ class TargetLinks {
   void set(const std::vector<model::PeerView>& peers, const model::ClusterUuid& cluster);
   void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
             rpc::Peer::Done done, rpc::Peer::Tail tail = nullptr);
+  size_t window(const model::ServerId& to) const;  // bytes that should be in flight
   // The server lives (again): ends the backoff of its connection.
   void retry(const model::ServerId& to);
 
@@ -71,6 +73,8 @@ class TargetLinks {
     std::string address;
     bool live = false;
     std::unique_ptr<rpc::Peer> peer;  // made at the first call
+    std::shared_ptr<base::Transfer> transfer;
+    base::Instant used{};
   };
   io::Loop& loop_;
   rpc::Identity identity_;

@@ -122,6 +122,7 @@ void Service::request_repair(const model::PartitionId& partition, const std::str
 // --- Sending -------------------------------------------------------------------------------------------
 
 void Service::perform(mv::SendBegin& e) {
+  mover_.set_window(e.to, targets_.window(e.to));
   targets_.call(e.to, "bulk.begin", wire::encode(e.message), kShort,
                 [this, stream = e.stream, ticket = e.ticket](auto r) {
                   feed(mv::Began{loop_.now(), stream, ticket, as<model::BulkBeginReply>(r)});
@@ -131,8 +132,10 @@ void Service::perform(mv::SendBlock& e) {
   CRASH_POINT("replpush.before_block");
   const BlockOut out{std::move(e.message.envelope),    e.message.kind, e.message.count,     e.message.snapshot,
                      std::move(e.message.through_key), e.message.last, e.message.delivered, {e.records->size()}};
-  const auto answered = [this, stream = e.stream, ticket = e.ticket](const base::Result<std::string_view>& r) {
+  const auto answered = [this, to = e.to, stream = e.stream,
+                         ticket = e.ticket](const base::Result<std::string_view>& r) {
     CRASH_POINT("replpush.block_answered");
+    mover_.set_window(to, targets_.window(to));
     auto reply = as<model::BulkBlockReply>(r);
     mv::Confirmed in{loop_.now(), stream, ticket, base::ok()};
     if (reply)

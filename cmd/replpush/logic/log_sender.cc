@@ -66,7 +66,8 @@ bool LogSender::wants_read() const {
 bool LogSender::read_more(Instant now, Effects& out) {
   if (items_.size() >= kItemsMax || quota_.full() || channel_.overloaded()) return false;
   if (!empty() && channel_.throttled(now)) return false;
-  const size_t bytes = channel_.read_size(kReadBytes);
+  if (channel_.in_flight() && quota_.bytes() >= channel_.window()) return false;
+  const size_t bytes = channel_.read_size(std::min(kReadBytes, channel_.window()));
   const uint64_t ticket = quota_.begin_read(bytes, kMoverBytesMax);
   if (ticket == 0) return false;
   read_offers_own_ = offers_.offers_own();
@@ -140,14 +141,17 @@ void LogSender::offer(Item& item, Instant now, Effects& out) {
 }
 
 ReplyOutcome LogSender::on(const Digested& in, Effects& out) {
-  if (in.reply) take_reports(in.reply->delivered, in.now);
-  if (poll_ticket_ != 0 && in.ticket == poll_ticket_) {
+  // A reply from before a reset may describe a target that has since lost its data.
+  const bool polled = poll_ticket_ != 0 && in.ticket == poll_ticket_;
+  const auto offered = [&](const Item& item) { return has_ticket<Offered>(item.stage, in.ticket); };
+  if (in.reply && (polled || std::ranges::any_of(items_, offered))) take_reports(in.reply->delivered, in.now);
+  if (polled) {
     poll_ticket_ = 0;
     channel_.answered(in.now);
     return base::ok();  // a lasting error will also fail the next offer
   }
   for (auto& item : items_)
-    if (has_ticket<Offered>(item.stage, in.ticket)) return offer_answered(item, in, out);
+    if (offered(item)) return offer_answered(item, in, out);
   return std::nullopt;
 }
 

@@ -53,6 +53,8 @@ class Mover {
   ~Mover();
 
   Effects step(Input input);
+  // The transfer window that the streams to this server share. Without one, only the fixed limits apply.
+  void set_window(const model::ServerId& server, size_t bytes) { shared_.windows[server] = bytes; }
 
   std::vector<StreamStatus> streams(base::Instant now) const;
   std::vector<StreamId> stream_ids() const;

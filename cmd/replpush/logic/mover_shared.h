@@ -52,6 +52,7 @@ struct Shared {
   StreamSlots slots;
   size_t active = 0;                            // streams that have a slot
   std::map<model::ServerId, size_t> active_at;  // the same, by target server
+  std::map<model::ServerId, size_t> windows;    // transfer windows, in bytes
   std::set<StreamId> starved;                   // have a slot and wait for bytes
   struct Throttle {
     uint64_t rate = 0;  // move_rate

@@ -16,13 +16,16 @@ constexpr size_t kSnapshotChunksMax = 2;
 void SnapshotSender::start(model::FillRole role, const std::string& filled_to) {
   CHECK(empty());
   role_ = role;
+  lacked_ = true;
   // `filled_to` omits compared chunks in which the target lacked nothing.
   read_to_ = role == model::FillRole::compare ? std::max(copied_to_, filled_to) : filled_to;
 }
 
 void SnapshotSender::read_more(Effects& out) {
   if (chunks_.size() >= kSnapshotChunksMax || quota_.reading() || (!empty() && chunks_.back().last)) return;
-  const size_t bytes = channel_.read_size(kSnapshotBytes);
+  // A comparison mostly sends digests, which are far smaller than the records that it reads.
+  const bool sends_all = role_ != model::FillRole::compare || lacked_;
+  const size_t bytes = channel_.read_size(sends_all ? std::min(kSnapshotBytes, channel_.window()) : kSnapshotBytes);
   if (const uint64_t ticket = quota_.begin_read(bytes, kSnapshotsBytesMax))
     out.emplace_back(ReadSnapshot{target_.id, ticket, target_.source, target_.interval, read_to_, bytes,
                                   role_ == model::FillRole::compare,
@@ -78,6 +81,7 @@ ReplyOutcome SnapshotSender::on(const Digested& in) {
     const size_t begin = i == 0 ? 0 : all.ends[i - 1];
     records.append(*all.records, begin, all.ends[i] - begin);
   }
+  lacked_ = !lacking.empty();
   counters_.lacked += lacking.size();
   quota_.release(chunk->bytes - records.size());
   chunk->bytes = records.size();

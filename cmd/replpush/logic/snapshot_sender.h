@@ -48,6 +48,7 @@ class SnapshotSender {
   StreamQuota& quota_;
   StreamChannel& channel_;
   model::FillRole role_ = model::FillRole::none;
+  bool lacked_ = true;  // the target lacked records of the last chunk that was compared
   std::vector<Chunk> chunks_;
   std::string read_to_, copied_to_;  // the last key read, and the last that the target has
 };

@@ -5,6 +5,7 @@
 
 #include "cmd/replpush/logic/stream_timing.h"
 #include "lib/base/check.h"
+#include "lib/base/transfer.h"
 
 namespace cantle::proto::mover {
 
@@ -107,6 +108,12 @@ std::optional<base::Instant> StreamChannel::back_off(const base::Error& error, b
 void StreamChannel::clear_overload() {
   backoff_.reset();
   overload_.clear();
+}
+
+size_t StreamChannel::window() const {
+  const auto it = shared_.windows.find(target_.server);
+  if (it == shared_.windows.end()) return SIZE_MAX;
+  return base::Transfer::share(it->second, SIZE_MAX, shared_.active_at[target_.server]);
 }
 
 // Small enough for every running snapshot to send twice a second, which renews its claim at the target.

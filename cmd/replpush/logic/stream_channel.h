@@ -61,6 +61,7 @@ class StreamChannel {
   void clear_overload();
   bool overloaded() const { return backoff_.failures() > 0; }
 
+  size_t window() const;  // this stream's share of the target's transfer window
   size_t read_size(size_t unthrottled) const;
   bool throttled(base::Instant now) const { return now < throttled_until_; }
   std::string why(bool has_data) const;  // why sending is delayed, or ""

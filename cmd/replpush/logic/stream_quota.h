@@ -29,6 +29,7 @@ class StreamQuota {
   void release(size_t bytes);
   void finish_batch(size_t bytes);  // like release(), but always wakes queued streams
   bool full() const { return bytes_ + kReadBytes > kStreamBytesMax; }
+  size_t bytes() const { return bytes_; }
   void reset();
 
  private:
