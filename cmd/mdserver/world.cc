@@ -39,7 +39,7 @@ void World::call(const model::ServerId& to, const char* method, std::string para
         [done = std::move(done), to] { done(base::fail(base::Code::unavailable, to.name + " is not registered")); });
     return;
   }
-  p->call(method, params, timeout, [done = std::move(done)](base::Result<std::string_view> bytes) {
+  p->transfer(method, params, timeout, [done = std::move(done)](base::Result<std::string_view> bytes) {
     if (!bytes) return done(base::fail(std::move(bytes).error()));
     done(wire::decode<Reply>(*bytes));
   });

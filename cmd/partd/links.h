@@ -1,14 +1,18 @@
-// Links: one connection to each server that shares partitions with this one.
+// Links: the connections to each server that shares partitions with this one.
 //
 // Use
 //   Links links(loop, servers, options, [](const ServerId& s, bool up) { ... });
-//   links.want({p2, p3});                        // connects, stays connected, lets go of others
+//   links.want({p2, p3});                        // connects and stays connected
 //   links.call(p2, "push.write", bytes, 5s, [](base::Result<std::string_view> r) { ... });
+//
+// A message's method and size select its connection (cluster/logic/lanes.h), so messages may overtake each other. The
+// small lane decides whether a server is up, and stands in for any lane that cannot connect.
 //
 // Invariants: done as rpc::Peer says: unavailable when nothing was sent. Addresses follow nodes/active.
 // Ownership: owns neither loop nor servers; destroyed before them. Threads: the loop's.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
@@ -16,12 +20,21 @@
 #include <string>
 #include <string_view>
 
+#include "cmd/partd/cluster/logic/lanes.h"
+#include "cmd/partd/quorum/logic/peer_delays.h"
 #include "lib/client/servers.h"
 #include "lib/io/file_range.h"
+#include "lib/io/timer.h"
 #include "lib/model/ids.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::partd {
+
+// The messages of one stream share a connection.
+struct LinkStream {
+  uint64_t id = 0;        // 0: none
+  bool catch_up = false;  // takes the large lane whatever its size
+};
 
 class Links {
  public:
@@ -32,22 +45,45 @@ class Links {
   // Servers may have come, gone or moved.
   void refresh();
   void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
-            rpc::Peer::Done done);
-  void notify(const model::ServerId& to, std::string_view method, std::string_view params);
-  void notify(const model::ServerId& to, std::string_view method, std::string_view params, io::FileRange tail);
-  bool sends_files(const model::ServerId& server) const;
-  size_t unsent(const model::ServerId& server) const;  // bytes waiting in this process
+            rpc::Peer::Done done, LinkStream stream = {});
+  void notify(const model::ServerId& to, std::string_view method, std::string_view params, LinkStream stream = {});
+  void notify(const model::ServerId& to, std::string_view method, std::string_view params, io::FileRange tail,
+              LinkStream stream);
   bool up(const model::ServerId& server) const;
+  const rpc::Peer* large_lane(const model::ServerId& server) const;  // null before its first use
+
+  proto::PeerDelays& delays() { return delays_; }
+  // The servers for which replicated data is queued, and the age of the oldest.
+  const std::map<model::ServerId, base::Duration>& backlogs() const { return backlogs_; }
+  bool sending() const { return !sending_.empty(); }
 
  private:
-  rpc::Peer* peer(const model::ServerId& server);
+  struct Lane {
+    std::unique_ptr<rpc::Peer> peer;
+    proto::Backlog backlog;
+  };
+  struct Link {
+    std::array<Lane, proto::kLinkLanes> lanes;
+    proto::StreamLanes streams;
+    bool sending = false;  // is in sending_
+    Lane& operator[](proto::LinkLane lane) { return lanes[static_cast<size_t>(lane)]; }
+    const Lane& operator[](proto::LinkLane lane) const { return lanes[static_cast<size_t>(lane)]; }
+  };
+
+  Link* link_to(const model::ServerId& server);
+  rpc::Peer* route(const model::ServerId& to, std::string_view method, size_t bytes, LinkStream stream);
+  void sample_all();
+  bool sample(const model::ServerId& server, Link& link);  // true: output is still waiting
 
   io::Loop& loop_;
   client::Servers& servers_;
   rpc::PeerOptions options_;
   Changed changed_;
-  std::set<model::ServerId> wanted_;
-  std::map<model::ServerId, std::unique_ptr<rpc::Peer>> peers_;
+  std::set<model::ServerId> wanted_, sending_;
+  proto::PeerDelays delays_;
+  std::map<model::ServerId, base::Duration> backlogs_;
+  std::map<model::ServerId, Link> links_;
+  io::Timer sampler_{loop_, [this] { sample_all(); }};
 };
 
 }  // namespace cantle::partd

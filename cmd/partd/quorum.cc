@@ -30,11 +30,12 @@ Quorum::Quorum(const QuorumParts& parts, proto::quorum_tables::Self self, Quorum
       elections_(loop_, engine_, replicas_, transport_, self_, parts.incarnation, parts.session, parts.layout),
       router_(loop_, parts.links, hooks_, tables_, replicas_, self_),
       lifecycle_(loop_, engine_, hooks_, tables_, replicas_, elections_, log_, writes_, self_, parts.incarnation,
-                 kept_room_, std::bind_front(&Quorum::look_around_soon, this),
+                 kept_room_, parts.links.delays(), std::bind_front(&Quorum::look_around_soon, this),
                  std::bind_front(&Quorum::release_held, this)) {}
 
 void Quorum::add_handlers(rpc::Server& server) {
   elections_.add_handlers(server);
+  reports_.add_handlers(server);
   pipes_.add_handlers(server);
   catch_up_.add_handlers(server);
 }

@@ -5,6 +5,7 @@
 //   Transport      messages between replicas
 //   Elections      heartbeats, votes, leader records
 //   LogWriter      the local logs
+//   DelayReports   late syncs and queued blocks, reported to leaders
 //   Pipes          replication streams
 //   CatchUp        old blocks, snapshots, log repair
 //   Router         forwarding and parking of client requests
@@ -147,8 +148,9 @@ class Quorum {
   quorum::Transport transport_;
   quorum::Elections elections_;
   quorum::LogWriter log_{loop_, engine_, replicas_};
-  quorum::Pipes pipes_{loop_, replicas_, transport_, log_};
-  quorum::CatchUp catch_up_{loop_, engine_, tables_, replicas_, transport_, log_};
+  quorum::DelayReports reports_{loop_, transport_.links(), log_, self_};
+  quorum::Pipes pipes_{loop_, replicas_, transport_, log_, reports_};
+  quorum::CatchUp catch_up_{loop_, engine_, tables_, replicas_, transport_, log_, reports_};
   quorum::Router router_;
   quorum::LockWaits waits_{std::bind_front(&Quorum::still_blocked, this)};
   quorum::Writes writes_{loop_, engine_, hooks_, tables_, replicas_, log_, router_, waits_};

@@ -11,6 +11,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/model/messages/link_delay.h"
 #include "lib/model/messages/pipe.h"
 #include "lib/model/quorum.h"
 #include "lib/model/messages/quorum_snapshot.h"
@@ -46,6 +47,7 @@ void messages(std::string_view bytes) {
   decode_twice<model::PipePart>(bytes);
   decode_twice<model::PipeRelay>(bytes);
   decode_twice<model::PipeRelayReply>(bytes);
+  decode_twice<model::LinkDelay>(bytes);
   decode_twice<model::QuorumRetain>(bytes);
   decode_twice<model::PipeCommit>(bytes);
   decode_twice<model::PipeAck>(bytes);

@@ -117,7 +117,7 @@ struct EngineConfig {
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
 constexpr base::Duration kSnapshotIdle = std::chrono::seconds(10);  // no part of it was asked for
-constexpr base::Duration kSnapshotMost = std::chrono::hours(1);     // it is kept, asked for or not
+constexpr base::Duration kSnapshotMost = std::chrono::hours(1);     // of a backup's scan
 constexpr base::Duration kSnapshotLog = std::chrono::seconds(60);   // the log behind it is kept longer than itself
 
 struct EngineParts {
@@ -385,7 +385,7 @@ class Engine {
 
   // --- snapshots of quorum tables' copies -----------------------------------------------------------
   // The part behind that place, of about so many bytes, on a read thread. place.snapshot 0: a new one is opened, as the
-  // index is now. It is kept while parts are asked for (kSnapshotIdle, kSnapshotMost), and so is the log behind it a
+  // index is now. It is kept while parts are asked for (kSnapshotIdle), and so is the log behind it a
   // while longer (kSnapshotLog), so that whoever has it can go on. not_found: no such copy, or the snapshot is not kept
   // any more: begin anew; overloaded: as many as may be are open, or the last part is not read yet; corrupt: not whole.
   void read_snapshot(const model::PartitionId& partition, const model::SnapshotPlace& place, uint32_t bytes,

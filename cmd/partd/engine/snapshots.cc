@@ -129,7 +129,6 @@ base::Result<OpenSnapshot> Snapshots::open_snapshot(const model::PartitionId& pa
   for (const auto& origin : row->quorum->origins) s.series.push_back(origin);
   s.log_segment = meta->applied.segment;
   for (const auto& at : needs_of(*row)) s.log_segment = std::min(s.log_segment, at.segment);
-  s.opened = env_.clock.now();
   return s;
 }
 
@@ -221,8 +220,7 @@ void Snapshots::expire_snapshots() {
   const auto now = env_.clock.now();
   for (auto it = snapshots_.begin(); it != snapshots_.end();) {
     auto& s = it->second;
-    const bool idle = now - s.asked >= kSnapshotIdle, old = now - s.opened >= kSnapshotMost;
-    if ((idle || old) && !s.reading) s.reader.reset();
+    if (now - s.asked >= kSnapshotIdle && !s.reading) s.reader.reset();
     it = s.reader == nullptr && now - s.asked >= kSnapshotIdle + kSnapshotLog ? snapshots_.erase(it) : std::next(it);
   }
 }

@@ -25,7 +25,7 @@ struct OpenSnapshot {
   std::vector<model::CutMark> cuts;  // up to there
   uint64_t log_time_ms = 0;
   uint64_t log_segment = UINT64_MAX;  // recovery's and the pipe's, behind `at`
-  base::Instant opened{}, asked{};
+  base::Instant asked{};
   bool reading = false;
   // When all of it was read, the reader goes; the last part stays, for one whose answer was lost.
   std::optional<std::pair<model::SnapshotPlace, model::QuorumSnapshotPart>> last;

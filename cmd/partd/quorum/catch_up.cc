@@ -85,19 +85,16 @@ void CatchUp::perform(Replica& r, proto::quorum::PullSnapshot& e) {
   };
   const model::QuorumSnapshot ask{transport_.envelope(r, e.from.assignment), e.place,
                                   std::min<uint32_t>(model::kSnapshotPartBytes, transfer_bytes_)};
-  transport_.call<model::QuorumSnapshotPart>(
-      e.from.server, "quorum.snapshot", ask, proto::quorum::kPartTimeout,
-      [this, partition = r.partition, told](base::Result<model::QuorumSnapshotPart> part) {
-        if (!part) return told(base::fail(part.error()));
-        const auto put = [told, place = part->place](const base::Status& status) {
-          if (status)
-            told(place);
-          else
-            told(base::fail(status.error()));
-        };
-        if (const auto begun = engine_.refill(partition, std::move(*part), put); !begun)
-          told(base::fail(begun.error()));
-      });
+  pulls_.pull(e.from.server, ask, [this, partition = r.partition, told](base::Result<model::QuorumSnapshotPart> part) {
+    if (!part) return told(base::fail(part.error()));
+    const auto put = [told, place = part->place](const base::Status& status) {
+      if (status)
+        told(place);
+      else
+        told(base::fail(status.error()));
+    };
+    if (const auto begun = engine_.refill(partition, std::move(*part), put); !begun) told(base::fail(begun.error()));
+  });
 }
 
 void CatchUp::perform(Replica& r, proto::quorum::InstallSnapshot&) {

@@ -6,6 +6,7 @@
 
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/old_blocks.h"
+#include "cmd/partd/quorum/snapshot_pulls.h"
 #include "cmd/partd/quorum/snapshot_queue.h"
 #include "cmd/partd/quorum/transport.h"
 
@@ -14,8 +15,14 @@ namespace cantle::partd::quorum {
 class CatchUp {
  public:
   CatchUp(io::Loop& loop, store::Engine& engine, const proto::QuorumTables& tables, ReplicaSet& replicas,
-          Transport& transport, LogWriter& log)
-      : loop_(loop), engine_(engine), tables_(tables), replicas_(replicas), transport_(transport), log_(log) {}
+          Transport& transport, LogWriter& log, DelayReports& reports)
+      : loop_(loop),
+        engine_(engine),
+        tables_(tables),
+        replicas_(replicas),
+        transport_(transport),
+        log_(log),
+        reports_(reports) {}
 
   void add_handlers(rpc::Server& server);
   // Lowers the size of a snapshot part and of a quorum.lend answer.
@@ -44,10 +51,13 @@ class CatchUp {
   ReplicaSet& replicas_;
   Transport& transport_;
   LogWriter& log_;
+  DelayReports& reports_;
   uint32_t transfer_bytes_ = UINT32_MAX;
   proto::CopyThrottle throttle_;
   SnapshotQueue snapshots_{loop_, engine_, throttle_};
-  OldBlocks old_{loop_, engine_, replicas_, transport_, throttle_, std::bind_front(&CatchUp::copy_rate, this)};
+  SnapshotPulls pulls_{loop_, transport_};
+  OldBlocks old_{
+      loop_, engine_, replicas_, transport_, reports_, throttle_, std::bind_front(&CatchUp::copy_rate, this)};
 };
 
 }  // namespace cantle::partd::quorum

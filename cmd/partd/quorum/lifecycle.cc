@@ -80,6 +80,7 @@ void Lifecycle::perform(Begin& e) {
   self.snapshot = engine_.refilled(e.copy.partition);
   self.gap = engine_.gap(e.copy.partition);
   self.kept_room = &kept_room_;
+  self.delays = &delays_;
   base::log(Level::info, "replica",
             {{"table", e.table},
              {"partition", to_string(r->partition)},

@@ -13,8 +13,8 @@ class Lifecycle {
  public:
   Lifecycle(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, proto::QuorumTables& tables,
             ReplicaSet& replicas, Elections& elections, LogWriter& log, Writes& writes, model::ServerId self,
-            model::Incarnation incarnation, proto::quorum::KeptRoom& kept_room, std::function<void()> changed,
-            StepDone stopped)
+            model::Incarnation incarnation, proto::quorum::KeptRoom& kept_room, const proto::PeerDelays& delays,
+            std::function<void()> changed, StepDone stopped)
       : loop_(loop),
         engine_(engine),
         hooks_(hooks),
@@ -26,6 +26,7 @@ class Lifecycle {
         self_(std::move(self)),
         incarnation_(incarnation),
         kept_room_(kept_room),
+        delays_(delays),
         changed_(std::move(changed)),
         stopped_(std::move(stopped)) {}
 
@@ -65,6 +66,7 @@ class Lifecycle {
   model::ServerId self_;
   model::Incarnation incarnation_;
   proto::quorum::KeptRoom& kept_room_;
+  const proto::PeerDelays& delays_;
   std::function<void()> changed_;
   StepDone stopped_;
   base::Instant publish_at_{};

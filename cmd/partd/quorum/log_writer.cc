@@ -51,12 +51,18 @@ proto::quorum::LentBlock LogWriter::receive(Block block) {
   return one;
 }
 
+std::optional<base::Instant> LogWriter::syncing_since() const {
+  return syncing_.use_count() > 1 ? std::optional(*syncing_) : std::nullopt;
+}
+
 void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
   auto node = blocks_.extract(e.call);
   CHECK(!node.empty());
   auto& block = node.mapped();
-  const auto done = [this, id = r.assignment](const base::Result<model::LogPoint>& point) {
+  if (!syncing_since()) *syncing_ = loop_.now();
+  const auto done = [this, id = r.assignment, syncing = syncing_](const base::Result<model::LogPoint>& point) {
     CRASH_POINT("partd.taken_durable");
+    *syncing = loop_.now();
     if (!point) return;
     replicas_.run(id, [&](Replica& to, Out& out) {
       to.machine->synced(loop_.now(), *point, out);

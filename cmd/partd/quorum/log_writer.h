@@ -4,6 +4,8 @@
 #pragma once
 
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 
@@ -40,6 +42,8 @@ class LogWriter {
   // Holds a peer's block until Take or Release.
   proto::quorum::LentBlock receive(Block block);
   const Block& received(proto::quorum::CallId call) const { return blocks_.at(call); }
+  // While received blocks await a sync: when the journal last made progress with them.
+  std::optional<base::Instant> syncing_since() const;
 
   void perform(Replica& r, proto::quorum::Take& e);
   void perform(Replica& r, proto::quorum::Release& e);
@@ -55,6 +59,7 @@ class LogWriter {
   std::unordered_map<model::AssignmentId, std::map<model::Lsn, Built>> kept_;  // by last LSN
   std::unordered_map<proto::quorum::CallId, Block> blocks_;
   proto::quorum::CallId last_id_ = 0;
+  std::shared_ptr<base::Instant> syncing_ = std::make_shared<base::Instant>();  // shared with each pending append
   std::function<void(const Replica&, const Built&)> on_built_;
   base::Lifetime lifetime_;
 };

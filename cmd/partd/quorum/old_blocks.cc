@@ -25,14 +25,33 @@ void OldBlocks::relay(const model::PipeRelay& message, const rpc::Responder& res
 
 // Relays go first because their leaders are waiting with a timeout.
 void OldBlocks::dispatch() {
+  const bool undelivered = track_delivery();
   std::erase_if(relays_, [this](const Relay& waiting) { return begin(waiting); });
   for (auto it = own_.begin(); it != own_.end() && reading_ < kOldReadsMax;)
     it = begin(it->first, it->second) ? own_.erase(it) : std::next(it);
-  if ((!own_.empty() || !relays_.empty()) && reading_ < kOldReadsMax) timer_.start(kOldLook);
+  if ((undelivered || !own_.empty() || !relays_.empty()) && reading_ < kOldReadsMax) timer_.start(kOldLook);
+}
+
+bool OldBlocks::track_delivery() {
+  const auto now = loop_.now();
+  std::erase_if(targets_, [&](const auto& entry) {
+    return entry.second.transfer.messages() == 0 && now - entry.second.used > base::kStallTimeout;
+  });
+  bool undelivered = false;
+  for (auto& [server, target] : targets_) {
+    if (target.parts.empty()) continue;
+    target.used = now;
+    const auto position = transport_.links().large_lane(server)->delivered();
+    for (; !target.parts.empty() && target.parts.front().first <= position; target.parts.pop_front())
+      target.transfer.delivered(now, target.parts.front().second);
+    undelivered = undelivered || !target.parts.empty();
+  }
+  return undelivered;
 }
 
 bool OldBlocks::can_read_for(const model::ServerId& to) const {
-  return reading_ < kOldReadsMax && transport_.unsent(to) < kOldUnsentMax;
+  const auto target = targets_.find(to);
+  return reading_ < kOldReadsMax && (target == targets_.end() || target->second.transfer.has_room());
 }
 
 bool OldBlocks::begin(const model::AssignmentId& id, const proto::quorum::SendOld& e) {
@@ -60,7 +79,8 @@ bool OldBlocks::begin(const model::AssignmentId& id, const proto::quorum::SendOl
                               grant->bytes};
   if (e.source) {
     asked_[e.source->server]++;
-    transport_.call<model::PipeRelayReply>(e.source->server, "pipe.relay", what, kRelayTimeout, done);
+    const auto timeout = kRelayTimeout + transport_.links().delays().link_allowance(loop_.now(), e.to.server);
+    transport_.call<model::PipeRelayReply>(e.source->server, "pipe.relay", what, timeout, done);
   } else {
     read(id, what, e.unchecked, done);
   }
@@ -77,18 +97,22 @@ bool OldBlocks::begin(const Relay& waiting) {
     responder.fail(last.error());
     return true;
   }
-  if (!transport_.connected(to) || !can_read_for(to)) {
-    if (loop_.now() < waiting.deadline) return false;
+  reports_.working_for(waiting.message.envelope.from);
+  if (const bool up = transport_.links().up(to); !up || !can_read_for(to)) {
+    const bool moving = up && transport_.links().delays().congested(loop_.now(), to);
+    if (loop_.now() < waiting.deadline || moving) return false;
     responder.fail({Code::unavailable, "the connection to " + to.name + " is down or busy"});
     return true;
   }
   auto what = waiting.message;
   what.through = *last;
   what.bytes = std::clamp<uint64_t>(what.bytes, 1, proto::quorum::kOldBytes);
-  read(r->assignment, what, true, [this, responder](const base::Result<model::PipeRelayReply>& reply) {
-    reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
-    dispatch();
-  });
+  read(r->assignment, what, true,
+       [this, responder, leader = what.envelope.from](const base::Result<model::PipeRelayReply>& reply) {
+         reports_.working_for(leader);
+         reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+         dispatch();
+       });
   return true;
 }
 
@@ -116,28 +140,37 @@ void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what
     part->add(h, {wire::encode_pipe_block(part->message, bytes)});
   };
   store::Engine::LocateBlock locate;
-  if (unchecked && transport_.sends_files(what.to.server))
+  if (const auto* lane = transport_.links().large_lane(what.to.server);
+      unchecked && lane != nullptr && lane->sends_files())
     locate = [part, through = what.through](const model::BlockHeader& h, const std::shared_ptr<store::File>& file,
                                             uint64_t offset) {
       if (h.last() > through) return;
       part->add(h, {wire::encode_pipe_block_head(part->message, h),
                     {file, file->prepare_send(offset, h.length), offset, h.length}});
     };
-  const auto send_all =
-      lifetime_.guard([this, id, to = what.to.server, part, done = std::move(done)](const base::Status& status) {
+  auto& transfer = targets_[what.to.server].transfer;
+  const auto reserved = transfer.sent(loop_.now(), transfer.chunk(what.bytes));
+  const auto send_all = lifetime_.guard(
+      [this, id, to = what.to.server, part, reserved, done = std::move(done)](const base::Status& status) {
         reading_--;
+        auto& target = targets_.at(to);
+        target.transfer.cancel(reserved);
         if (!status) return done(base::fail(status.error()));
         if (replicas_.find(id) == nullptr) return done(base::fail(Code::unavailable, "the replica was removed"));
+        auto& links = transport_.links();
+        const LinkStream stream{Transport::stream_of(part->message).id, true};
         for (auto& block : part->blocks) {
           if (block.payload.size == 0)
-            transport_.send_block(to, block.bytes);
+            links.notify(to, "pipe.block", block.bytes, stream);
           else
-            transport_.send_block(to, block.bytes, std::move(block.payload));
+            links.notify(to, "pipe.block", block.bytes, std::move(block.payload), stream);
         }
+        if (const auto* lane = links.large_lane(to); lane != nullptr && !part->blocks.empty())
+          target.parts.emplace_back(lane->written(), target.transfer.sent(loop_.now(), part->reply.bytes));
         done(std::move(part->reply));
       });
   reading_++;
-  engine_.stream_log(what.envelope.partition, what.from, what.bytes, see, std::move(locate), send_all);
+  engine_.stream_log(what.envelope.partition, what.from, reserved.bytes, see, std::move(locate), send_all);
 }
 
 }  // namespace cantle::partd::quorum

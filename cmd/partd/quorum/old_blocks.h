@@ -1,6 +1,6 @@
 // OldBlocks: sends blocks from the journal to a lagging replica, as its leader or on the leader's behalf (pipe.relay).
 //
-// Few reads run at once, and none for a link that still has much to send, so that requests are served during a
+// Few reads run at once, and each target has a transfer window, so that requests are served during a
 // catch-up of any size. The leader applies the table's move_rate to both kinds of transfer.
 // Without TLS, large payloads go from the journal to the socket without a copy, and only the receiver checks them.
 #pragma once
@@ -11,16 +11,18 @@
 #include <utility>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/quorum/delay_reports.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "cmd/partd/quorum/transport.h"
 #include "lib/base/lifetime.h"
+#include "lib/base/transfer.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 
 namespace cantle::partd::quorum {
 
-constexpr size_t kOldReadsMax = 16;                // of the journal, and relay requests to each follower
-constexpr size_t kOldUnsentMax = size_t{2} << 20;  // bytes waiting for a link
+constexpr size_t kOldReadsMax = 16;                 // of the journal, and relay requests to each follower
+constexpr size_t kOldWindowMax = size_t{16} << 20;  // bytes not yet delivered to one server
 constexpr base::Duration kOldLook = std::chrono::milliseconds(1);
 constexpr size_t kRelaysWaitingMax = 1024;
 constexpr base::Duration kRelayWait = std::chrono::seconds(1), kRelayTimeout = std::chrono::seconds(2);
@@ -29,12 +31,13 @@ class OldBlocks {
  public:
   // Bytes per second for the given assignment; 0 is no limit.
   using Rate = std::function<uint64_t(const Replica&, const model::AssignmentId&)>;
-  OldBlocks(io::Loop& loop, store::Engine& engine, ReplicaSet& replicas, Transport& transport,
+  OldBlocks(io::Loop& loop, store::Engine& engine, ReplicaSet& replicas, Transport& transport, DelayReports& reports,
             proto::CopyThrottle& throttle, Rate rate)
       : loop_(loop),
         engine_(engine),
         replicas_(replicas),
         transport_(transport),
+        reports_(reports),
         throttle_(throttle),
         rate_(std::move(rate)) {}
 
@@ -47,9 +50,15 @@ class OldBlocks {
     rpc::Responder responder;
     base::Instant deadline{};
   };
+  struct Target {
+    base::Transfer transfer{base::TransferLimits{.window_max = kOldWindowMax}};
+    std::deque<std::pair<uint64_t, base::Transfer::Ticket>> parts;  // each ends at this position of the large lane
+    base::Instant used{};
+  };
   using Sent = std::function<void(base::Result<model::PipeRelayReply>)>;
 
   void dispatch();
+  bool track_delivery();  // true: some parts are still undelivered
   // False: it has to wait.
   bool begin(const model::AssignmentId& id, const proto::quorum::SendOld& e);
   bool begin(const Relay& waiting);
@@ -60,10 +69,12 @@ class OldBlocks {
   store::Engine& engine_;
   ReplicaSet& replicas_;
   Transport& transport_;
+  DelayReports& reports_;
   proto::CopyThrottle& throttle_;
   Rate rate_;
   std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> own_;  // at most one for each lagging replica
   std::deque<Relay> relays_;
+  std::map<model::ServerId, Target> targets_;
   size_t reading_ = 0;
   std::map<model::ServerId, size_t> asked_;  // unanswered relay requests
   io::Timer timer_{loop_, [this] { dispatch(); }};

@@ -1,5 +1,7 @@
 #include "cmd/partd/quorum/pipes.h"
 
+#include <algorithm>
+
 #include "lib/base/testing.h"
 #include "lib/wire/block.h"
 #include "lib/wire/pipe_block.h"
@@ -30,13 +32,16 @@ void Pipes::add_handlers(rpc::Server& server) {
 template <class Message>
 void Pipes::call_pipe(Replica& r, std::string_view method, const model::Hop& to, model::Epoch epoch,
                       uint64_t generation, const Message& message, const std::function<void()>& answered) {
-  transport_.call<model::PipeOpenReply>(to.server, method, message, proto::quorum::kOpenTimeout,
-                                        [this, id = r.assignment, to, epoch, generation, answered](const auto& reply) {
-                                          replicas_.run(id, [&](Replica& at_leader, Out& out) {
-                                            at_leader.machine->opened(loop_.now(), to, epoch, generation, reply, out);
-                                          });
-                                          answered();
-                                        });
+  const auto& delays = transport_.links().delays();
+  const auto timeout = proto::quorum::kOpenTimeout + delays.sync_allowance(loop_.now(), to.server) +
+                       std::min(delays.link_allowance(loop_.now(), to.server), proto::quorum::kDeadlineMost);
+  const auto done = [this, id = r.assignment, to, epoch, generation, answered](const auto& reply) {
+    replicas_.run(id, [&](Replica& at_leader, Out& out) {
+      at_leader.machine->opened(loop_.now(), to, epoch, generation, reply, out);
+    });
+    answered();
+  };
+  transport_.call<model::PipeOpenReply>(to.server, method, message, timeout, done, Transport::stream_of(message));
 }
 
 void Pipes::perform(Replica& r, proto::quorum::SendOpen& e) {
@@ -81,14 +86,14 @@ void Pipes::perform(Replica& r, proto::quorum::SendBlock& e) {
   wire::encode_header(block.header, part.message.block.data());
   for (; part.offset < block.payload.size(); part.offset += e.part_bytes) {
     part.bytes = std::string_view(block.payload).substr(part.offset, e.part_bytes);
-    transport_.notify(e.to.server, "pipe.part", part);
+    transport_.notify(e.to.server, "pipe.part", part, Transport::stream_of(part.message));
   }
 }
 
 void Pipes::perform(Replica& r, proto::quorum::SendCommit& e) {
-  transport_.notify(
-      e.to.server, "pipe.commit",
-      model::PipeCommit{transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, e.agreed, e.quiet});
+  const model::PipeCommit message{
+      transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, e.agreed, e.quiet};
+  transport_.notify(e.to.server, "pipe.commit", message, Transport::stream_of(message));
 }
 
 // What is malformed is dropped: the leader hears no acknowledgement, and takes this replica out.
@@ -109,11 +114,12 @@ void Pipes::serve_part(const rpc::Call& call) {
   auto* r = transport_.admit(message.envelope, nullptr);
   if (r == nullptr || !header || !model::is_log_block(header->kind) || header->partition != r->partition) return;
   if (const auto route = std::exchange(message.route, {}); !route.empty()) {
+    reports_.working_for(message.envelope.from);
     auto onward = *part;
     onward.message.envelope.to_assignment = route.front().assignment;
     onward.message.route.assign(route.begin() + 1, route.end());
     if (onward.message.urgent > 0) onward.message.urgent--;
-    transport_.notify(route.front().server, "pipe.part", onward);
+    transport_.notify(route.front().server, "pipe.part", onward, Transport::stream_of(message));
   }
   auto payload = assembler_.add(loop_.now(), r->assignment, *header, part->offset, part->bytes);
   if (!payload) return;
@@ -122,6 +128,7 @@ void Pipes::serve_part(const rpc::Call& call) {
 }
 
 void Pipes::deliver(Replica& r, Block block) {
+  reports_.working_for(block.message.envelope.from);
   const auto held = log_.receive(std::move(block));
   replicas_.run(r, [&](Out& out) {
     r.machine->block(loop_.now(), held.call, held.header, log_.received(held.call).message, out, held.attempt);

@@ -5,6 +5,7 @@
 #include <map>
 #include <unordered_map>
 
+#include "cmd/partd/quorum/delay_reports.h"
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/logic/block_assembler.h"
 #include "cmd/partd/quorum/transport.h"
@@ -15,8 +16,8 @@ constexpr size_t kOpensMost = 64;  // of pipes to one server, not answered yet
 
 class Pipes {
  public:
-  Pipes(io::Loop& loop, ReplicaSet& replicas, Transport& transport, LogWriter& log)
-      : loop_(loop), replicas_(replicas), transport_(transport), log_(log) {}
+  Pipes(io::Loop& loop, ReplicaSet& replicas, Transport& transport, LogWriter& log, DelayReports& reports)
+      : loop_(loop), replicas_(replicas), transport_(transport), log_(log), reports_(reports) {}
 
   void add_handlers(rpc::Server& server);
 
@@ -47,6 +48,7 @@ class Pipes {
   ReplicaSet& replicas_;
   Transport& transport_;
   LogWriter& log_;
+  DelayReports& reports_;
   std::map<model::ServerId, Opening> opening_;  // pipes to it
   std::unordered_map<proto::quorum::CallId, rpc::Responder> opens_;
   proto::quorum::CallId last_id_ = 0;

@@ -32,7 +32,7 @@ void Transport::send_block(const model::ServerId& to, const model::PipeBlock& me
                            std::string_view payload) {
   char bytes[wire::kBlockHeaderSize];
   wire::encode_header(header, bytes);
-  send_block(to, wire::encode_pipe_block(message, {bytes, sizeof bytes}, payload));
+  links_.notify(to, "pipe.block", wire::encode_pipe_block(message, {bytes, sizeof bytes}, payload), stream_of(message));
 }
 
 }  // namespace cantle::partd::quorum

@@ -23,28 +23,30 @@ class Transport {
   // Returns the replica that a message is for. If there is none, answers with an error and returns null.
   Replica* admit(const model::Envelope& envelope, const rpc::Responder* responder) const;
 
+  // A new epoch is a new stream, so that opening it, which the lease needs, does not wait for older blocks.
+  template <class Message>
+  static LinkStream stream_of(const Message& message) {
+    return {(message.envelope.partition.hash() + 2 * message.epoch.value) | 1};
+  }
+
   // Calls done(base::Result<Reply>).
   template <class Reply, class Message, class Done>
   void call(const model::ServerId& to, std::string_view method, const Message& message, base::Duration timeout,
-            Done done) {
-    links_.call(to, method, wire::encode(message), timeout,
-                [done = std::move(done)](base::Result<std::string_view> answer) {
-                  done(answer ? wire::decode<Reply>(*answer) : base::Result<Reply>(base::fail(answer.error())));
-                });
+            Done done, LinkStream stream = {}) {
+    links_.call(
+        to, method, wire::encode(message), timeout,
+        [done = std::move(done)](base::Result<std::string_view> answer) {
+          done(answer ? wire::decode<Reply>(*answer) : base::Result<Reply>(base::fail(answer.error())));
+        },
+        stream);
   }
   template <class Message>
-  void notify(const model::ServerId& to, std::string_view method, const Message& message) {
-    links_.notify(to, method, wire::encode(message));
+  void notify(const model::ServerId& to, std::string_view method, const Message& message, LinkStream stream = {}) {
+    links_.notify(to, method, wire::encode(message), stream);
   }
   void send_block(const model::ServerId& to, const model::PipeBlock& message, const model::BlockHeader& header,
                   std::string_view payload);
-  void send_block(const model::ServerId& to, std::string_view encoded) { links_.notify(to, "pipe.block", encoded); }
-  void send_block(const model::ServerId& to, std::string_view head, io::FileRange payload) {
-    links_.notify(to, "pipe.block", head, std::move(payload));
-  }
-  bool sends_files(const model::ServerId& to) const { return links_.sends_files(to); }
-  bool connected(const model::ServerId& to) const { return links_.up(to); }
-  size_t unsent(const model::ServerId& to) const { return links_.unsent(to); }
+  Links& links() const { return links_; }
 
   // Registers serve(replica, message, responder) for well-formed requests to a running replica.
   template <class Message, class Serve>

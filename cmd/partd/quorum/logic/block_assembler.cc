@@ -9,7 +9,7 @@ std::optional<std::string> BlockAssembler::add(base::Instant now, const model::A
                                                std::string_view bytes) {
   if (offset == 0) {
     std::erase_if(partial_, [&](const auto& entry) {
-      const bool drop = entry.first == replica || now - entry.second.begun >= kAssemblingMost;
+      const bool drop = entry.first == replica || now - entry.second.grown >= kAssemblingMost;
       if (drop) reserved_ -= entry.second.header.length;
       return drop;
     });
@@ -22,6 +22,7 @@ std::optional<std::string> BlockAssembler::add(base::Instant now, const model::A
   auto& payload = it->second.payload;
   if (offset != payload.size() || bytes.size() > header.length - payload.size()) return std::nullopt;
   payload.append(bytes);
+  it->second.grown = now;
   if (payload.size() < header.length) return std::nullopt;
   reserved_ -= header.length;
   return std::move(partial_.extract(it).mapped().payload);

@@ -18,7 +18,7 @@
 namespace cantle::proto::quorum {
 
 constexpr size_t kAssemblingBytesMax = size_t{64} << 20;  // of all incomplete blocks
-// An incomplete block of this age is dropped when any other begins.
+// An incomplete block that has not grown for this long is dropped when any other begins.
 constexpr base::Duration kAssemblingMost = std::chrono::seconds(2);
 
 class BlockAssembler {
@@ -31,7 +31,7 @@ class BlockAssembler {
  private:
   struct Partial {
     model::BlockHeader header;
-    base::Instant begun{};
+    base::Instant grown{};
     std::string payload;
   };
   std::map<model::AssignmentId, Partial> partial_;

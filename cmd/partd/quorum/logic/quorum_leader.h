@@ -17,7 +17,8 @@
 // is cut; what it misses is sent from the journal, block after block (trailing), until what it misses is among the
 // blocks kept in memory: then it is joined, and gets each block as it is built. chain: the leader sends to the first
 // joined replica, which passes it on; star: to each. One that misses its deadline is taken out, opened anew, and what
-// the others have not acknowledged is sent to them again.
+// the others have not acknowledged is sent to them again. Deadlines grow with the delays that PeerDelays knows of, and
+// the chain is ordered by distance, with slow servers last.
 //
 // A long catch-up is relayed: the leader sends the first part after each open, a joined follower sends the committed
 // blocks that follow, and the leader compares the last of them with its own log before it sends the rest. Every open
@@ -45,6 +46,7 @@
 #include <vector>
 
 #include "lib/base/backoff.h"
+#include "cmd/partd/quorum/logic/peer_delays.h"
 #include "cmd/partd/quorum/logic/catch_up_pacer.h"
 #include "lib/proto/quorum/quorum_log.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
@@ -170,6 +172,7 @@ class Leader {
   // Replicas that get every block, whether they vote or not; voters get them anyway.
   void feed(base::Instant now, std::vector<model::Hop> replicas, Effects& out);
   void prefer_snapshot(const model::AssignmentId& replica) { by_snapshot_ = replica; }
+  void use_delays(const PeerDelays* delays) { delays_ = delays; }  // if any, it outlives the leader
   void use(base::Instant now, Pipeline pipeline, Effects& out);
   // The government may be swapped for one with these voters from now on.
   void reform(base::Instant now, model::Voters next, Effects& out);
@@ -267,6 +270,8 @@ class Leader {
   bool kept_from(const model::Lsn& first) const;
   void send_kept(base::Instant now, Peer& peer, const model::Lsn& from, Effects& out);
   void send_new(base::Instant now, const Kept& block, Effects& out);
+  void reorder(base::Instant now);
+  bool delayed(const Peer& peer) const;
   size_t urgent() const;
   void resend(base::Instant now, Peer& peer, Effects& out);
   void take_out(base::Instant now, Peer& peer, std::string why, Effects& out);
@@ -289,6 +294,9 @@ class Leader {
   Gatherer* gatherer_;
   Pipeline pipeline_;
   KeptRoom* room_;
+  const PeerDelays* delays_ = nullptr;
+  base::Instant reorder_at_{};
+  model::Lsn reordered_after_;  // the last block that took the previous order
   CatchUpPacer pacer_;
   std::vector<Peer> peers_;    // the other voters, and who is fed
   std::vector<size_t> order_;  // joined ones, in the order of the chain

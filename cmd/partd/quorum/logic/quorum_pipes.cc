@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/quorum/logic/quorum_follower.h"
 #include "cmd/partd/quorum/logic/quorum_leader.h"
 
 namespace cantle::proto::quorum {
@@ -14,6 +15,7 @@ using model::Lsn;
 
 namespace {
 constexpr Duration kResendEvery = std::chrono::milliseconds(50);
+constexpr Duration kReorderEvery = std::chrono::milliseconds(500);
 constexpr Lsn kShortLog{16};  // cheaper to send than a snapshot
 
 // What cannot be sent, now or later: the log does not go back so far, or is damaged there (R16). A snapshot has it.
@@ -362,8 +364,28 @@ size_t Leader::urgent() const {
   return n;
 }
 
+// An insertion sort, because precedes() has a margin and so is not a strict weak order. Blocks that overtake others
+// after a change wait at the follower, which has room for kEarlyMax of them.
+void Leader::reorder(Instant now) {
+  if (delays_ == nullptr || now < reorder_at_) return;
+  reorder_at_ = now + kReorderEvery;
+  const auto votes = [this](const model::Hop& hop) { return model::find_voter(voters_, hop.assignment) != nullptr; };
+  for (size_t i = 1; i < order_.size(); ++i) {
+    const auto& hop = peers_[order_[i]].hop;
+    const auto end = order_.begin() + static_cast<ptrdiff_t>(i);
+    const auto place = std::find_if(order_.begin(), end, [&](size_t at) {
+      const auto& other = peers_[at];
+      if (other.flight.size() > kEarlyMax / 2 && delayed(other)) return false;
+      return votes(hop) && delays_->precedes(now, hop.server, other.hop.server);
+    });
+    if (place != end) reordered_after_ = peers_[*end].matched.lsn;
+    std::rotate(place, end, end + 1);
+  }
+}
+
 void Leader::send_new(Instant now, const Kept& block, Effects& out) {
   if (order_.empty()) return;
+  reorder(now);
   std::vector<model::Hop> route;
   for (const size_t at : order_) {
     auto& peer = peers_[at];
@@ -376,7 +398,10 @@ void Leader::send_new(Instant now, const Kept& block, Effects& out) {
   if (pipeline_ == Pipeline::chain) {
     const auto first = route.front();
     route.erase(route.begin());
-    const bool parts = !route.empty() && std::ranges::all_of(order_, [&](size_t at) { return peers_[at].takes_parts; });
+    // A follower assembles one block at a time, so parts must not reach it by two routes at once.
+    const bool parts = !route.empty() && std::ranges::all_of(order_, [&](size_t at) {
+      return peers_[at].takes_parts && peers_[at].acked.lsn >= reordered_after_;
+    });
     out.emplace_back(SendBlock{first, std::move(route), epoch_, generation_, log_.commit(), block.end.lsn, urgent,
                                parts ? kPipePartBytes : 0});
     return;
@@ -388,9 +413,25 @@ void Leader::send_new(Instant now, const Kept& block, Effects& out) {
 }
 
 Duration Leader::deadline_of(const Peer& peer) const {
-  if (peer.state == PeerState::trailing || !peer.parts.empty()) return kDeadlineMost;
+  Duration allowance{};
+  if (delays_ != nullptr && delays_->responsive(now_, peer.hop.server)) {
+    allowance = delays_->link_allowance(now_, peer.hop.server) + delays_->sync_allowance(now_, peer.hop.server);
+    // The chain may have been reordered, so a block in flight can be queued before any of its members.
+    if (pipeline_ == Pipeline::chain && peer.state == PeerState::joined)
+      for (const size_t at : order_)
+        if (&peers_[at] != &peer) allowance += delays_->link_allowance(now_, peers_[at].hop.server);
+  }
+  if (peer.state == PeerState::trailing || !peer.parts.empty()) return kDeadlineMost + allowance;
   const size_t hops = pipeline_ == Pipeline::star ? 1 : std::max<size_t>(1, order_.size());
-  return std::min<Duration>(kHopDeadline * static_cast<int>(hops) + 4 * peer.took, kDeadlineMost);
+  return std::min<Duration>(kHopDeadline * static_cast<int>(hops) + 4 * peer.took, kDeadlineMost) + allowance;
+}
+
+// A block that the peer reports missing may have been overtaken in a queue. If it was lost, the deadline finds out.
+bool Leader::delayed(const Peer& peer) const {
+  const auto congested = [this](const Peer& p) { return delays_->congested(now_, p.hop.server); };
+  if (delays_ == nullptr) return false;
+  return congested(peer) || (pipeline_ == Pipeline::chain &&
+                             std::ranges::any_of(order_, [&](size_t at) { return congested(peers_[at]); }));
 }
 
 void Leader::acked(Instant now, const model::PipeAck& ack, Effects& out) {
@@ -430,7 +471,7 @@ void Leader::acked(Instant now, const model::PipeAck& ack, Effects& out) {
   } else if (ack.durable.lsn > peer->acked.lsn) {
     return take_out(now, *peer, "it acknowledged a block that it was not sent", out);
   }
-  if (ack.gap) resend(now, *peer, out);
+  if (ack.gap && !delayed(*peer)) resend(now, *peer, out);
 }
 
 // What it has not acknowledged, straight to it.

@@ -58,6 +58,7 @@ struct ReplicaSelf {
   std::optional<model::LogGap> gap{};
   model::SnapshotPlace snapshot{};  // how far one has come that is to take the copy's place
   KeptRoom* kept_room = nullptr;    // of the server's; outlives the replica
+  const PeerDelays* delays = nullptr;  // likewise
 };
 
 using ReplicaEffect =
@@ -240,6 +241,7 @@ class QuorumReplica {
   quorum::Cut cut_;
   quorum::Pipeline pipeline_;
   quorum::KeptRoom* kept_room_;
+  const PeerDelays* delays_;
   std::optional<quorum::Members> members_;
   election::LogState told_;
   bool known_ = true;  // what it promised, and where its log ended, when it started
