@@ -12,7 +12,7 @@ void SimExecutor::run(store::Lane lane, Fn task, Fn done) {
   Instant runs = scheduler.now() + takes, ends = runs + back;
   if (lane != store::Lane::read) {
     auto& free_at = free_at_[static_cast<size_t>(lane)];
-    runs = std::max(scheduler.now(), free_at) + takes;
+    runs = std::max(scheduler.now(), free_at) + takes + process_.draw_sync_time();
     ends = free_at = runs + back;
   }
   // Two events, so that a crash can come between: done and nobody told.

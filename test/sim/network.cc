@@ -23,6 +23,12 @@ tl::unexpected<base::Error> link_error(Code code, std::string text) {
 }
 
 std::string host_of(const std::string& address) { return address.substr(0, address.find('/')); }
+
+size_t message_bytes(const std::any& message) {
+  if (const auto* rpc = std::any_cast<Rpc>(&message)) return rpc->method.size() + rpc->params.size();
+  const auto* result = std::any_cast<std::string>(&message);
+  return result != nullptr ? result->size() : 0;
+}
 }  // namespace
 
 void Network::listen(Process& process, Handler handler) {
@@ -40,24 +46,38 @@ void Network::forget(const Process& process) {
   listeners_.erase(process.name());
   std::vector<LinkKey> theirs;
   for (auto& [key, link] : links_)
-    if (key.first == process.name() || key.second == process.name()) theirs.push_back(key);
+    if (std::get<0>(key) == process.name() || std::get<1>(key) == process.name()) theirs.push_back(key);
   for (const auto& key : theirs) break_link(links_[key]);
 }
 
-Network::Link& Network::link(Process& from, const std::string& to) {
-  const auto [it, fresh] = links_.try_emplace({from.name(), to});
-  if (fresh) watch_death(from);
+Network::Link& Network::link(const LinkKey& key) {
+  const auto [it, fresh] = links_.try_emplace(key);
+  if (fresh) {
+    it->second.forth.from = it->second.back.to = &bandwidth_.port(host_of(std::get<0>(key)));
+    it->second.forth.to = it->second.back.from = &bandwidth_.port(host_of(std::get<1>(key)));
+  }
   return it->second;
+}
+
+Network::Link& Network::open_link(Process& from, const std::string& to) {
+  watch_death(from);
+  return link({from.name(), to, links_.size() + 1});
+}
+
+void Network::close_link(Link& link, const std::string& from, const std::string& to) {
+  if (crosses(link, host_of(from), host_of(to)))
+    carry(link.forth, link.last_forth, 0, false, [this, &link] { break_link(link); });
+}
+
+void Network::set_speed(const std::string& host, const LinkSpeed& speed) {
+  scheduler_.note("link_speed", host, speed.mbit, speed.delay.count());
+  bandwidth_.port(host).speed = speed;
 }
 
 std::string Network::address_of(const std::string& name) {
   auto it = std::find(names_.begin(), names_.end(), name);
   if (it == names_.end()) it = names_.insert(it, name);
   return "127.0.0.1:" + std::to_string(it - names_.begin() + first_port_);
-}
-
-void Network::on_disconnect(const std::string& from, const std::string& to, Fn fn) {
-  if (const auto it = links_.find({from, to}); it != links_.end()) it->second.on_disconnect.push_back(std::move(fn));
 }
 
 bool Network::crosses(Link& link, const std::string& from_host, const std::string& to_host) {
@@ -74,6 +94,8 @@ void Network::break_link(Link& link) {
   for (const auto& fn : std::exchange(link.on_disconnect, {})) fn();
   ++link.generation;
   link.last_forth = link.last_back = {};
+  link.forth.discard();
+  link.back.discard();
   auto waiting = std::move(link.waiting);
   link.waiting.clear();
   for (auto& [number, call] : waiting) {
@@ -84,7 +106,7 @@ void Network::break_link(Link& link) {
   }
 }
 
-void Network::call(Process& from, const std::string& to, std::any request, Duration timeout, Reply done) {
+void Network::call(Process& from, const std::string& to, std::any request, Duration timeout, Reply done, Link* over) {
   if (!from.effect()) return;
   if (taps_.sent) taps_.sent(from.name(), to, request);
   auto c = std::make_shared<Call>();
@@ -95,7 +117,7 @@ void Network::call(Process& from, const std::string& to, std::any request, Durat
   c->request = std::move(request);
   c->done = std::move(done);
   const bool reachable = cuts_.empty() || (passes(from.host(), host_of(to)) && passes(host_of(to), from.host()));
-  if (!reachable && !links_.contains({from.name(), to})) {
+  if (!reachable && over == nullptr && !links_.contains({from.name(), to, 0})) {
     // A new connection would have to be made first: nothing was sent.
     c->timer = from.after(std::min(timeout, kConnectTimeout),
                           [this, c] { finish(c, link_error(Code::unavailable, "cannot connect to " + c->to)); });
@@ -109,7 +131,8 @@ void Network::call(Process& from, const std::string& to, std::any request, Durat
   }
   c->target = listener->second.process;
   c->target_life = c->target->life();
-  auto& l = link(from, to);
+  if (over == nullptr) watch_death(from);
+  auto& l = over != nullptr ? *over : shared_link(from.name(), to);
   c->link = &l;
   c->link_generation = l.generation;
   if (c->done) l.waiting.emplace(c->number, c);
@@ -120,8 +143,8 @@ void Network::call(Process& from, const std::string& to, std::any request, Durat
   transmit(c);
 }
 
-void Network::notify(Process& from, const std::string& to, std::any message) {
-  call(from, to, std::move(message), kConnectTimeout, nullptr);
+void Network::notify(Process& from, const std::string& to, std::any message, Link* over) {
+  call(from, to, std::move(message), kConnectTimeout, nullptr, over);
 }
 
 Duration Network::draw_delay(bool local) {
@@ -131,11 +154,16 @@ Duration Network::draw_delay(bool local) {
   return scheduler_.between(faults_.delay_min, faults_.delay_max);
 }
 
-Instant Network::in_order(Instant& last, Duration delay, bool reorder) {
-  const Instant when = scheduler_.now() + delay;
-  if (reorder) return when;
-  last = std::max(last, when);
-  return last;
+void Network::carry(Bandwidth::Flow& flow, Instant& last, size_t bytes, bool reorder, Fn arrive) {
+  auto propagate = [this, &flow, &last, reorder, fn = std::move(arrive)]() mutable {
+    Instant when = scheduler_.now() + flow.delay() + draw_delay(flow.from == flow.to);
+    if (!reorder) when = last = std::max(last, when);
+    scheduler_.at(when, std::move(fn));
+  };
+  if (flow.limited())
+    bandwidth_.send(flow, bytes, std::move(propagate));
+  else
+    propagate();
 }
 
 void Network::hold(Selector which) {
@@ -162,10 +190,11 @@ void Network::transmit(const std::shared_ptr<Call>& c) {
     return;
   }
   const bool reorder = hit(faults_.reorder);
-  const Instant when = in_order(c->link->last_forth, draw_delay(local), reorder);
-  scheduler_.at(when, [this, c] { deliver(c, false); });
-  if (hit(faults_.duplicate) && !(never_double_ && never_double_(c->request)))
-    scheduler_.at(when + scheduler_.between(1ms, faults_.late_max), [this, c] { deliver(c, true); });
+  const bool twice = hit(faults_.duplicate) && !(never_double_ && never_double_(c->request));
+  carry(c->link->forth, c->link->last_forth, message_bytes(c->request), reorder, [this, c, twice] {
+    if (twice) scheduler_.after(scheduler_.between(1ms, faults_.late_max), [this, c] { deliver(c, true); });
+    deliver(c, false);
+  });
 }
 
 void Network::deliver(const std::shared_ptr<Call>& c, bool duplicate) {
@@ -205,8 +234,8 @@ void Network::transmit_answer(const std::shared_ptr<Call>& c, Answer result) {
     break_link(*c->link);
     return;
   }
-  const Instant when = in_order(c->link->last_back, draw_delay(local), false);
-  scheduler_.at(when, [this, c, r = std::move(result)]() mutable {
+  const size_t bytes = result ? message_bytes(*result) : result.error().text.size();
+  carry(c->link->back, c->link->last_back, bytes, false, [this, c, r = std::move(result)]() mutable {
     if (c->link->generation != c->link_generation) return;
     if (!crosses(*c->link, c->target->host(), c->from->host())) return;
     finish(c, std::move(r));

@@ -1,13 +1,13 @@
 // Network: requests, answers and notifications between simulated processes, and what goes wrong.
 //
-// It behaves as MessagePack-RPC over stream sockets does: one connection from a process to an address,
-// messages on it in order, a connection that breaks takes everything on it along. Messages are values
-// in a std::any, copied once.
+// It behaves as MessagePack-RPC over stream sockets does: a connection delivers its messages in order, and loses them
+// when it breaks. Each socket of a daemon is a connection. Calls that name none share one per pair of processes.
+// Messages are values in a std::any, copied once.
 //
 // Use
 //   net.listen(p, [](const std::string& from, const std::any& request, Network::Reply reply) { ... });
 //   net.call(q, "p1/partd", PushWrite{…}, 300ms, [](Result<std::any> r) { ... });
-//   net.faults().lose = 0.01;  net.cut("p1", "p2");  net.heal();
+//   net.faults().lose = 0.01;  net.cut("p1", "p2");  net.heal();  net.set_speed("p1", {.mbit = 10});
 //
 // Invariants
 //   * `done` of a call runs exactly once unless the caller dies first: with the answer; or unavailable: it
@@ -25,9 +25,12 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <tuple>
+#include <unordered_map>
 #include <vector>
 
 #include "lib/base/result.h"
+#include "test/sim/io/bandwidth.h"
 #include "test/sim/process.h"
 
 namespace cantle::sim {
@@ -36,6 +39,8 @@ namespace cantle::sim {
 constexpr const char* kLinkError = "link";
 
 class Network {
+  struct Call;
+
  public:
   using Answer = base::Result<std::any>;
   using Reply = std::function<void(Answer)>;  // may be kept and called later; calls after the first do nothing
@@ -59,6 +64,17 @@ class Network {
     std::function<void(Name from, Name to, const std::any&request)> sent, delivered;
     std::function<void(Name from, Name to, const std::any& request, const Answer&)> answered;  // as it is sent
   };
+  // A connection of one process to one address. Never forgotten: calls point to it.
+  struct Link {
+    uint64_t generation = 1;  // +1 when it breaks
+    Instant last_forth{}, last_back{};
+    Bandwidth::Flow forth, back;
+    std::map<uint64_t, std::shared_ptr<Call>> waiting;  // sent, not yet ended
+    // Called once, when the connection next breaks. If a cut drops a message on a connection that has any, it breaks
+    // after the TCP user timeout or at heal().
+    std::vector<Fn> on_disconnect;
+    bool stalled = false;  // a cut has dropped a message
+  };
   static constexpr Duration kNoTimeout = Duration::max();
 
   explicit Network(Scheduler& scheduler, uint16_t first_port = 1) : scheduler_(scheduler), first_port_(first_port) {}
@@ -72,16 +88,20 @@ class Network {
 
   // Until the process dies. Replaces an earlier handler of this process.
   void listen(Process& process, Handler handler);
-  void call(Process& from, const std::string& to, std::any request, Duration timeout, Reply done);
-  void notify(Process& from, const std::string& to, std::any message);
+  void call(Process& from, const std::string& to, std::any request, Duration timeout, Reply done, Link* over = nullptr);
+  void notify(Process& from, const std::string& to, std::any message, Link* over = nullptr);
 
   // The TCP address under which daemons know a process, and the reverse.
   std::string address_of(const std::string& name);
   const std::string& name_at(uint16_t port) const { return names_.at(port - first_port_); }
-  void disconnect(const std::string& from, const std::string& to) { break_link(links_[{from, to}]); }
-  // Calls `fn` once, when the connection next breaks. If a cut drops a message on such a connection, it breaks after
-  // the TCP user timeout or at heal().
-  void on_disconnect(const std::string& from, const std::string& to, Fn fn);
+
+  Link& open_link(Process& from, const std::string& to);
+  Link& shared_link(const std::string& from, const std::string& to) { return link({from, to, 0}); }
+  void break_link(Link& link);
+  // Breaks the link once the caller's messages have arrived.
+  void close_link(Link& link, const std::string& from, const std::string& to);
+
+  void set_speed(const std::string& host, const LinkSpeed& speed);
 
   // From host `a` to host `b` nothing passes any more (one way); "*" is every other host.
   void cut(const std::string& a, const std::string& b);
@@ -101,15 +121,6 @@ class Network {
     Process* process;
     Handler handler;
   };
-  struct Call;
-  // A connection of one process to one address. Never forgotten: calls point to it.
-  struct Link {
-    uint64_t generation = 1;  // +1 when it breaks
-    Instant last_forth{}, last_back{};
-    std::map<uint64_t, std::shared_ptr<Call>> waiting;  // sent, not yet ended
-    std::vector<Fn> on_disconnect;
-    bool stalled = false;  // a cut has dropped a message
-  };
   struct Call {
     uint64_t number = 0;
     Process* from = nullptr;
@@ -125,10 +136,10 @@ class Network {
     bool ended = false;  // `done` was called
     bool answered = false;
   };
-  using LinkKey = std::pair<std::string, std::string>;  // names, so that iteration never depends on addresses
+  // Names and a number, so that iteration never depends on addresses.
+  using LinkKey = std::tuple<std::string, std::string, uint64_t>;
 
-  Link& link(Process& from, const std::string& to);
-  void break_link(Link& link);
+  Link& link(const LinkKey& key);
   bool crosses(Link& link, const std::string& from_host, const std::string& to_host);
   void watch_death(Process& process);
   void forget(const Process& process);
@@ -138,14 +149,15 @@ class Network {
   void transmit_answer(const std::shared_ptr<Call>& call, Answer result);
   void finish(const std::shared_ptr<Call>& call, Answer result);
   Duration draw_delay(bool local);
-  Instant in_order(Instant& last, Duration delay, bool reorder);
+  void carry(Bandwidth::Flow& flow, Instant& last, size_t bytes, bool reorder, Fn arrive);
 
   Scheduler& scheduler_;
   size_t first_port_;
+  Bandwidth bandwidth_{scheduler_};
   Faults faults_;
   Taps taps_;
   std::vector<std::string> names_;  // by port
-  std::map<std::string, Listener, std::less<>> listeners_;
+  std::unordered_map<std::string, Listener> listeners_;
   std::map<LinkKey, Link> links_;
   std::set<std::string> watched_;
   std::set<std::pair<std::string, std::string>> cuts_;

@@ -54,6 +54,19 @@ void Process::pause(Duration d) {
   scheduler_.note("pause", name_, d.count());
 }
 
+void Process::throttle(Duration stall) {
+  scheduler_.cancel(next_stall_);
+  if (stall == Duration{}) return;
+  const auto length = scheduler_.between(stall * 4 / 5, stall);
+  pause(length);
+  next_stall_ = scheduler_.after(length + 2ms, [this, stall] { throttle(stall); });
+}
+
+void Process::set_sync_time(Duration time) {
+  scheduler_.note("sync_time", name_, time.count());
+  sync_time_ = time;
+}
+
 EventId Process::after(Duration d, Fn fn) {
   const auto world = Duration(static_cast<int64_t>(static_cast<double>(d.count()) / (1.0 + clock_->drift)));
   return plan(scheduler_.now() + world, std::move(fn));

@@ -57,6 +57,13 @@ class Process final : public base::Clock {
   void restart();  // a new life, with nothing planned
   void pause(Duration d);
 
+  // Lasting slowness, which survives restarts. Zero ends it.
+  // The process pauses for up to `stall` after every 2 ms that it runs, as under a CPU quota.
+  void throttle(Duration stall);
+  // Every executor task that may write takes up to `time` longer.
+  void set_sync_time(Duration time);
+  Duration draw_sync_time() { return scheduler_.between(sync_time_ * 4 / 5, sync_time_); }
+
   // In this life, once `d` of the own clock has passed (and no pause is on).
   EventId after(Duration d, Fn fn);
   EventId post(Fn fn) { return after(Duration{0}, std::move(fn)); }
@@ -88,6 +95,8 @@ class Process final : public base::Clock {
   bool alive_ = true;
   uint64_t life_ = 1, effects_ = 0, crash_in_ = 0;
   Instant paused_until_{};
+  Duration sync_time_{};
+  EventId next_stall_;
   std::vector<Fn> on_death_;
   std::function<void(std::string_view, LogFields)> on_log_;
 };

@@ -13,6 +13,7 @@ struct Rpc {
   std::string method, params;
   bool notification = false;
   std::weak_ptr<Socket> origin = {};  // empty unless a daemon sent it
+  Network::Link* link = nullptr;      // likewise
 };
 
 // A daemon opens a connection with this method and then calls "hello". A test server answers both with an empty string.

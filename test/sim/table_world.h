@@ -19,7 +19,7 @@ class TableWorld {
   }
   MapPtr map() const { return cluster_.maps.current("t"); }
   bool quorum() const { return replication_ == model::Replication::quorum; }
-  Host& any_host() { return cluster_.host("p" + std::to_string(1 + random_.below(4))); }
+  Host& any_host() { return cluster_.host("p" + std::to_string(1 + random_.below(cluster_.hosts.size()))); }
   bool commit(const model::Operation& op) {
     return cluster_.maps.change({"t", model::ChangeId::draw(random_), {op}}).has_value();
   }
@@ -36,6 +36,11 @@ class TableWorld {
     if (random_.chance(0.5)) cluster_.engine.spill_from = 0;
     cluster_.scrub = random_.chance(0.3);
     if (random_.chance(0.3)) cluster_.network.faults().lose = 0.003;
+    start_cluster(4, {""});
+  }
+
+  // The table is on the first three servers. `ends` has the end key of each partition.
+  void start_cluster(size_t servers, const std::vector<std::string>& ends) {
     cluster_.watchers.violation = [this](const std::string& text) { fail(text); };
     cluster_.watchers.dropping = [](auto&&...) {};
     cluster_.watchers.recovered = [](auto&&...) {};
@@ -54,12 +59,15 @@ class TableWorld {
     create.table = model::TableUuid::draw(random_);
     create.replication = replication_;
     create.options["tombstone_grace"] = "3";  // longer than the clock error, shorter than some TTLs
-    auto& partition = create.partitions.emplace_back();
-    partition.id = model::PartitionId::draw(random_);
-    for (const char* name : {"p1", "p2", "p3"})
-      partition.assignments.push_back({{name}, model::AssignmentId::draw(random_)});
+    for (size_t i = 0; i < ends.size(); i++) {
+      auto& partition = create.partitions.emplace_back();
+      partition.id = model::PartitionId::draw(random_);
+      partition.interval = {i == 0 ? "" : ends[i - 1], ends[i]};
+      for (size_t slot = 0; slot < 3; slot++)
+        partition.assignments.push_back({{"p" + std::to_string(1 + (i + slot) % 3)}, model::AssignmentId::draw(random_)});
+    }
     if (!commit(create)) fail("the table was not created");
-    for (const char* name : {"p1", "p2", "p3", "p4"}) start(cluster_.add_host(name));
+    for (size_t i = 1; i <= servers; i++) start(cluster_.add_host("p" + std::to_string(i)));
     scheduler_.run_for(3s);
   }
 

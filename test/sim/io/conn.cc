@@ -1,4 +1,4 @@
-// io::Conn and io::Listener on simulated sockets. Kernel buffers and descriptors are unlimited.
+// io::Conn and io::Listener on simulated sockets. Receive buffers and descriptors are unlimited.
 #include "lib/base/check.h"
 #include "lib/io/file_range.h"
 #include "test/sim/io/socket.h"
@@ -54,13 +54,13 @@ const std::string& Conn::peer() const { return core_->socket->peer(); }
 const Credentials& Conn::credentials() const { return core_->credentials; }
 uint64_t Conn::bytes_in() const { return core_->socket->bytes_in(); }
 uint64_t Conn::bytes_out() const { return core_->socket->bytes_out(); }
-size_t Conn::unsent() const { return 0; }
+size_t Conn::unsent() const { return core_->socket->unsent(); }
 size_t Conn::held() const { return 0; }
 void Conn::trim() {}
 void Conn::allow_slow_reader() {}
-int64_t Conn::bytes_delivered() const { return static_cast<int64_t>(bytes_out()); }
-bool Conn::all_delivered() const { return true; }
-void Conn::request_drained() {}
+int64_t Conn::bytes_delivered() const { return static_cast<int64_t>(core_->socket->bytes_delivered()); }
+bool Conn::all_delivered() const { return core_->socket->undelivered() == 0; }
+void Conn::request_drained() { core_->socket->request_drained(); }
 void Conn::reset_unless_finished() {}
 // An rpc::Session buffers what arrives while it is paused.
 void Conn::pause() {}

@@ -1,5 +1,6 @@
 #include "test/sim/io/socket.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -10,11 +11,13 @@ namespace {
 constexpr Duration kHandshakeTimeout = 1s;
 constexpr Duration kCloseDelay = 1ms;
 constexpr Duration kLingerDelay = 5ms;  // lets the last answers arrive
+constexpr Duration kDrainPoll = 5ms;
+constexpr size_t kSendBufferBytes = 256 << 10;
 
 }  // namespace
 
-Socket::Socket(io::Loop& loop, const LoopContext& context, std::string peer)
-    : process_(*context.process), network_(*context.network), loop_(loop), peer_(std::move(peer)) {}
+Socket::Socket(io::Loop& loop, const LoopContext& context, std::string peer, Network::Link& link, End end)
+    : process_(*context.process), network_(*context.network), link_(link), loop_(loop), end_(end), peer_(std::move(peer)) {}
 
 void Socket::attach(io::Conn& conn, io::ConnHandler& handler) {
   conn_ = &conn;
@@ -24,6 +27,7 @@ void Socket::attach(io::Conn& conn, io::ConnHandler& handler) {
 void Socket::detach() {
   handler_ = nullptr;
   broken_ = true;
+  if (end_ == End::client && link_.generation == 1) network_.close_link(link_, process_.name(), peer_);
   loop_.forget(*this);
 }
 
@@ -35,13 +39,38 @@ void Socket::flush() {
     send(frame);
   }
   output_.clear();
+  if (unsent() >= io::kOutputHigh) request_drained();
+}
+
+uint64_t Socket::bytes_in() {
+  return reported_in_ = std::max(reported_in_, bytes_in_ + (end_ == End::client ? link_.back : link_.forth).partial);
+}
+
+uint64_t Socket::bytes_delivered() {
+  if (!link_.stalled) reported_delivered_ = bytes_out_ - std::min(bytes_out_, undelivered());
+  return reported_delivered_;
+}
+
+size_t Socket::unsent() const { return undelivered() - std::min(undelivered(), kSendBufferBytes); }
+
+void Socket::request_drained() {
+  if (std::exchange(draining_, true)) return;
+  process_.after(kDrainPoll, [this, self = shared_from_this()] {
+    draining_ = false;
+    if (broken_) return;
+    if (unsent() > io::kOutputLow) return request_drained();
+    handler_->on_drained(*conn_);
+  });
 }
 
 // Only servers finish connections.
 void Socket::finish() {
-  if (std::exchange(finishing_, true)) return;
-  process_.after(kLingerDelay, [self = shared_from_this()] {
-    if (!self->broken_) self->network_.disconnect(self->peer_, self->process_.name());
+  if (!std::exchange(finishing_, true)) disconnect_soon();
+}
+
+void Socket::disconnect_soon() {
+  process_.after(kLingerDelay + link_.back.delay(), [self = shared_from_this()] {
+    if (!self->broken_) self->network_.break_link(self->link_);
   });
 }
 
@@ -59,8 +88,8 @@ void Socket::established() {
   if (!broken_) handler_->on_connected(*conn_);
 }
 
-void Socket::close_with_link(const std::string& from, const std::string& to) {
-  network_.on_disconnect(from, to, [weak = weak_from_this()] {
+void Socket::close_with_link() {
+  link_.on_disconnect.emplace_back([weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->close({base::Code::unavailable, "connection reset"});
   });
 }
@@ -73,18 +102,18 @@ void Socket::close(const base::Error& why) {
 }
 
 void ClientSocket::connect() {
-  network_.call(process_, peer(), Rpc{std::string(kConnectMethod), ""}, kHandshakeTimeout,
+  close_with_link();
+  network_.call(process_, peer(), Rpc{std::string(kConnectMethod), "", false, {}, &link_}, kHandshakeTimeout,
                 [this, self = shared_from_this()](const Network::Answer& answer) {
                   if (!answer) return close({base::Code::unavailable, answer.error().text});
                   established();
-                });
-  close_with_link(process_.name(), peer());
+                }, &link_);
 }
 
 void ClientSocket::send(const wire::Frame& frame) {
   Rpc rpc{std::string(frame.method), std::string(frame.params), frame.type == wire::Frame::Type::notification,
-          weak_from_this()};
-  if (rpc.notification) return network_.notify(process_, peer(), std::move(rpc));
+          weak_from_this(), &link_};
+  if (rpc.notification) return network_.notify(process_, peer(), std::move(rpc), &link_);
   network_.call(process_, peer(), std::move(rpc), Network::kNoTimeout,
                 [this, self = shared_from_this(), msgid = frame.msgid](const Network::Answer& answer) {
                   std::string bytes;
@@ -95,7 +124,12 @@ void ClientSocket::send(const wire::Frame& frame) {
                   else
                     return close({base::Code::unavailable, answer.error().text});
                   receive(bytes);
-                });
+                }, &link_);
+}
+
+void ServerSocket::accepted(bool late) {
+  close_with_link();
+  if (late) disconnect_soon();
 }
 
 void ServerSocket::deliver(const Rpc& rpc, Network::Reply reply) {
@@ -141,11 +175,13 @@ void Acceptor::accept(std::shared_ptr<Socket> socket) {
 }
 
 void Acceptor::deliver(const std::string& from, const Rpc& rpc, Network::Reply reply) {
-  auto socket = sockets_[from].lock();
+  const auto& context = context_of(loop_);
+  auto& link = rpc.link != nullptr ? *rpc.link : context.network->shared_link(from, context.process->name());
+  auto socket = sockets_[&link].lock();
   if (!socket || socket->broken()) {
     if (!accept_) return reply(base::fail(base::Code::unavailable, "connection refused"));
-    sockets_[from] = socket = std::make_shared<ServerSocket>(loop_, from);
-    socket->accepted();
+    sockets_[&link] = socket = std::make_shared<ServerSocket>(loop_, from, link);
+    socket->accepted(rpc.link != nullptr && link.generation > 1);
     accept(socket);
   }
   if (rpc.method == kConnectMethod) return reply(std::any(std::string()));

@@ -2,6 +2,8 @@
 // be lost, delayed, duplicated or reordered. A broken Network link closes both ends.
 #pragma once
 
+#include <unordered_map>
+
 #include "lib/io/conn.h"
 #include "lib/io/listener.h"
 #include "lib/wire/frame.h"
@@ -12,8 +14,8 @@ namespace cantle::sim {
 
 class Socket : public io::Flushable, public std::enable_shared_from_this<Socket> {
  public:
-  Socket(io::Loop& loop, std::string peer) : Socket(loop, context_of(loop), std::move(peer)) {}
-  Socket(io::Loop& loop, const LoopContext& context, std::string peer);
+  enum class End { client, server };
+  Socket(io::Loop& loop, const LoopContext& context, std::string peer, Network::Link& link, End end);
   virtual ~Socket() = default;
 
   void attach(io::Conn& conn, io::ConnHandler& handler);
@@ -29,30 +31,38 @@ class Socket : public io::Flushable, public std::enable_shared_from_this<Socket>
   bool local() const { return peer_.starts_with(process_.host() + "/"); }
   bool broken() const { return broken_; }
   bool finishing() const { return finishing_; }
-  uint64_t bytes_in() const { return bytes_in_; }
+  uint64_t bytes_in();  // includes the part of a frame that has arrived
   uint64_t bytes_out() const { return bytes_out_; }
+  uint64_t bytes_delivered();
+  size_t undelivered() const { return (end_ == End::client ? link_.forth : link_.back).backlog; }
+  size_t unsent() const;
+  void request_drained();
 
  protected:
   virtual void send(const wire::Frame& frame) = 0;
   void established();
-  void close_with_link(const std::string& from, const std::string& to);
+  void close_with_link();
+  void disconnect_soon();
   void close(const base::Error& why);
 
   Process& process_;
   Network& network_;
+  Network::Link& link_;
 
  private:
   io::Loop& loop_;
+  End end_;
   io::Conn* conn_ = nullptr;
   io::ConnHandler* handler_ = nullptr;  // null once closed
   std::string peer_, output_;
-  uint64_t bytes_in_ = 0, bytes_out_ = 0;
-  bool broken_ = false, finishing_ = false;
+  uint64_t bytes_in_ = 0, bytes_out_ = 0, reported_in_ = 0, reported_delivered_ = 0;
+  bool broken_ = false, finishing_ = false, draining_ = false;
 };
 
 class ClientSocket final : public Socket {
  public:
-  using Socket::Socket;
+  ClientSocket(io::Loop& loop, const LoopContext& context, const std::string& to)
+      : Socket(loop, context, to, context.network->open_link(*context.process, to), End::client) {}
   void connect();
 
  private:
@@ -61,8 +71,10 @@ class ClientSocket final : public Socket {
 
 class ServerSocket final : public Socket {
  public:
-  using Socket::Socket;
-  void accepted() { close_with_link(peer(), process_.name()); }
+  ServerSocket(io::Loop& loop, const std::string& from, Network::Link& link)
+      : Socket(loop, context_of(loop), from, link, End::server) {}
+  // `late`: the connection has broken, and this end exists only to deliver a delayed message.
+  void accepted(bool late);
   void deliver(const Rpc& rpc, Network::Reply reply);
 
  private:
@@ -73,7 +85,7 @@ class ServerSocket final : public Socket {
   std::weak_ptr<Socket> origin_;
 };
 
-// Hands the messages for one process to its rpc::Server, on one connection per sending process.
+// Hands the messages for one process to its rpc::Server.
 class Acceptor {
  public:
   Acceptor(io::Loop& loop, io::Listener::Accept accept);
@@ -86,7 +98,7 @@ class Acceptor {
 
   io::Loop& loop_;
   io::Listener::Accept accept_;
-  std::map<std::string, std::weak_ptr<ServerSocket>> sockets_;
+  std::unordered_map<const Network::Link*, std::weak_ptr<ServerSocket>> sockets_;
   std::shared_ptr<Socket> accepted_;
 };
 
