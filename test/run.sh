@@ -7,12 +7,13 @@
 #   unit            every DIR/test/unit_*
 #   models[:long]   the exhaustive models of protocol rules; long: with wider bounds
 #   sim[:SEEDS]     the simulation, with that many seeds; narrow ones with a quarter of that, from 1 to 2,000
+#   large           the simulated loss of a rack, with 300 servers and 30,000 partitions
 #   mutants         the simulation's mutants (the build of make test-mutants)
 #   conformance     the coordination backends
 #   bats[:FILTER]   the Bats files below test/bats; FILTER is a list of tags, such as san or '!slow,!full'
 #   faults[:FILTER] the Bats files in test/faults
 #   processes[:FILTER]  both in one pool of TEST_JOBS parallel files (default: two per core)
-#   timed[:FILTER]  the process tests tagged timed, one at a time, on tmpfs and with nothing beside them
+#   timed[:FILTER]  the process tests tagged timed, one at a time and with nothing beside them
 # beside=SUITE runs a GoogleTest suite in the background while the next suites run. Models and simulations then use
 # only idle CPU time (SCHED_IDLE). Unit and conformance tests have real deadlines, so they keep ordinary priority.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
@@ -178,13 +179,15 @@ run_suite() {
       arg=${arg:-1000}
       SEEDS=$arg NARROW_SEEDS=$((arg < 4 ? 1 : arg < 8000 ? arg / 4 : 2000)) gtest sim "$dir/test/sim" --gtest_color=no
       ;;
+    large) SERVERS=300 PARTITIONS=30000 gtest large "$dir/test/sim" --gtest_color=no --gtest_filter='SimRacks.*' ;;
     mutants) gtest mutants "$dir/test/sim" --mutants ;;
     conformance) gtest conformance "$dir/test/conformance" --gtest_color=no ;;
     bats | faults) bats_dir "$kind" "$arg" "test/$kind" ;;
     processes) bats_dir "$kind" "$arg" test/faults test/bats ;;
     timed)
       await_beside
-      TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir "$kind" "timed${arg:+,$arg}" test/faults test/bats
+      TEST_JOBS=1 bats_dir "$kind" "timed,!tmpfs${arg:+,$arg}" test/faults test/bats
+      TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir tmpfs "timed,tmpfs${arg:+,$arg}" test/faults test/bats
       ;;
     *) echo "test/run.sh: unknown suite $suite"; failed=$((failed + 1)) ;;
   esac

@@ -166,7 +166,7 @@ load_while() {
   run -0 partc verify q --against "$INPUT" --format tsv --timeout 60s
 }
 
-# bats test_tags=timed,full
+# bats test_tags=timed,full,tmpfs
 @test "a leader that is stopped hands over: nobody waits for a suspicion" {
   quorum_up
   local old

@@ -218,7 +218,7 @@ one_way_cuts() { # SECONDS
   one_way_cuts "${R32_SECONDS:-30}"
 }
 
-# bats test_tags=timed
+# bats test_tags=timed,tmpfs
 @test "S35: the whole of ZooKeeper stands still for 20 s: reads and writes go on without a gap" {
   records "$BATS_TEST_TMPDIR/in" 12500 100
   load_on
