@@ -207,10 +207,12 @@ $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/cert
 # The simulated drill calls the tools' main functions.
 $(B)/obj/test/sim/%_main.o: $(B)/obj/cmd/%/main.o
 	@mkdir -p $(@D) && objcopy --redefine-sym main=$*_main $< $@
-$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc) | $(B)/test/drill_faults.so
+$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc) | $(B)/test/drill_faults.so $(B)/test/slow_sync.so
 	$(call link)
 $(B)/test/drill_faults.so: $(call obj,test/drill/storage_calls.cc)
 	$(call link,-shared)
+$(B)/test/slow_sync.so: test/lib/slow_sync.c
+	@mkdir -p $(@D) && gcc -shared -fPIC $< -o $@.$$$$ && mv $@.$$$$ $@
 $(B)/test/models: $(call objects,test/models)
 	$(call link,-lgtest_main -lgtest)
 $(B)/test/conformance: $(call objects,test/conformance) $(ALL_ARCHIVES)
@@ -275,7 +277,7 @@ test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
 	+@$(BUILD) TESTING=1 programs
 	+@$(build_mutants)
 	@$(build_san)
-	@SUITE_TIMEOUT=14400 BATS_TEST_TIMEOUT=1800 test/run.sh $(B) models:long sim:100000 bats:slow faults:slow \
+	@SUITE_TIMEOUT=14400 BATS_TEST_TIMEOUT=1800 test/run.sh $(B) models:long sim:100000 large bats:slow faults:slow \
 	  build/mutants/$(B) mutants $(SAN_SUITES)
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)

@@ -145,6 +145,16 @@ bool alter(Drill& d) {
   return true;
 }
 
+// The limits are above the clients' needs, but commands may reach the rate limit.
+bool tune(Drill& d) {
+  const auto& site = d.sites[d.primary()];
+  const auto table = d.pick(site.tables);
+  const auto option = d.pick(std::array<std::string, 3>{
+      "leader_racks " + d.pick(site.servers), "max_rate " + std::to_string(50 + d.random.below(200)), "max_bytes 64M"});
+  d.shell.perform({d.primary(), "zkctl table set " + table + " " + option});
+  return true;
+}
+
 bool split(Drill& d) {
   const Site site = draw_site(d);
   const auto map = find_map(d, site, d.pick(kTableNames));
@@ -264,7 +274,7 @@ bool accept_rollback(Drill& d) {
   for (const auto& id : ids) d.world.copy_data(id);
   start_servers(d, site, ids);
   wait_for_servers(d, site, ids, "ready");
-  d.world.loop().run_for(2s, [] { return false; });  // a rollback by under a second is not detected
+  d.world.loop().run_for(2s + 8 * d.slowness.sync, [] { return false; });  // a shorter rollback may not be detected
   kill_servers(d, ids);
   const auto killed = d.now();
   d.clients(site).settle();
@@ -298,6 +308,36 @@ bool rebuild(Drill& d) {
   if (mirrored) d.shell.start_service("mirror", mirror_command(d));
   if (archived) d.shell.start_service(archive_job(site), archive_command(site));
   return true;
+}
+
+// --- Slow hardware
+
+void set_sync_times(Drill& d, base::Duration time) {
+  d.slowness.sync = time;
+  for (const auto& id : d.slowness.disks) d.world.set_sync_time(id, time);
+  for (const Site site : {0, 1}) d.clients(site).expect_sync_time(time);
+}
+
+// Slows down one disk or all disks of a site, and often the links, during the next one or two actions.
+bool slow_down(Drill& d) {
+  if (d.slowness.steps_left != 0) return false;
+  d.slowness.steps_left = 1 + d.random.below(2);
+  d.slowness.disks = all_servers(d, draw_site(d));
+  if (d.random.chance(0.5)) d.slowness.disks = {d.pick(d.slowness.disks)};
+  set_sync_times(d, d.pick(std::array{30ms, 100ms, 300ms, 600ms, 2000ms}));
+  const bool narrow = d.random.chance(0.6) && d.world.set_link_rate(10);
+  if (narrow) count("faults: narrow links");
+  log(d.now(), "  syncs take " + std::to_string(base::to_ms(d.slowness.sync)) + " ms on " +
+                   absl::StrJoin(d.slowness.disks, " ") + (narrow ? "; links carry 10 Mbit/s" : ""));
+  d.wait_up_to(8s);
+  return true;
+}
+
+void count_down_slowness(Drill& d) {
+  if (d.slowness.steps_left == 0 || --d.slowness.steps_left != 0) return;
+  set_sync_times(d, {});
+  d.world.set_link_rate(0);
+  log(d.now(), "  disks and links are fast again");
 }
 
 // --- Backups
@@ -512,7 +552,7 @@ const std::vector<Action> kActions{
     {"prune", 2, prune},           {"restore", 4, restore},    {"mirror", 2, mirror_once},
     {"open", 2, open_table},       {"resync", 3, resync},      {"switchover", 4, switchover},
     {"failover", 3, failover},     {"failback", 10, failback}, {"restart", 3, restart_service},
-    {"status", 4, read_status},
+    {"status", 4, read_status},    {"tune", 3, tune},          {"slow", 5, slow_down},
 };
 
 bool step(Drill& d, const std::string& name) {
@@ -527,6 +567,7 @@ bool step(Drill& d, const std::string& name) {
   if (d.random.chance(0.7)) d.wait_up_to(1s);
   d.shell.supervise();
   d.check_tables();
+  count_down_slowness(d);
   return performed;
 }
 

@@ -20,6 +20,12 @@ struct SiteState {
   std::vector<DroppedTable> trash;
 };
 
+struct Slowness {
+  std::vector<std::string> disks;  // server IDs
+  base::Duration sync{};
+  size_t steps_left = 0;
+};
+
 struct Drill {
   Drill(World& sites_world, uint64_t seed);
 
@@ -56,6 +62,7 @@ struct Drill {
   Model model;
   std::array<SiteState, 2> sites;
   size_t servers_started = 0;
+  Slowness slowness;
   Row mirror;                            // the last output of partc mirror status
   WriteIds promoted;                     // by the last failover
   std::map<std::string, Site> archives;  // the directories with an instant, and their sources

@@ -3,12 +3,14 @@
 // Environment: SEED, SEEDS, FIRST, DRILL_JOBS, CANTLE_BIN, and the variables in runner.h.
 #include <absl/strings/str_split.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <thread>
 
@@ -23,16 +25,14 @@ namespace {
 namespace fs = std::filesystem;
 
 fs::path own_directory() { return fs::read_symlink("/proc/self/exe").parent_path(); }
+std::string preload(const char* library) { return "LD_PRELOAD=" + (own_directory() / library).string(); }
 
 // Its output is appended to the files NAME.1 and NAME.2.
 class Child final : public Program {
  public:
-  Child(const fs::path& bin, const std::string& line, std::string name, const StorageFault& fault = {})
+  Child(const fs::path& bin, const std::string& line, std::string name, std::vector<std::string> variables = {})
       : name_(std::move(name)) {
-    std::vector<std::string> words = absl::StrSplit(line, ' '), variables;
-    if (fault.call != 0)
-      variables = {"LD_PRELOAD=" + (own_directory() / "drill_faults.so").string(),
-                   "DRILL_FAULT=" + std::to_string(fault.call) + (fault.kills ? " 1" : " 0")};
+    std::vector<std::string> words = absl::StrSplit(line, ' ');
     pid_ = fork();
     CHECK(pid_ >= 0);
     if (pid_ != 0) return;
@@ -74,6 +74,7 @@ class RealWorld final : public World {
  public:
   explicit RealWorld(fs::path bin) : bin_(std::move(bin)) {
     fs::create_directory("logs");
+    if (own_network_) configure_network("ip link set lo up mtu 1500");
     for (const Site site : {0, 1}) {
       Child setup(bin_,
                   "zkctl setup " + path(site, "") + " " + host_ + " --mirror --config /dev/null --coord " +
@@ -106,15 +107,20 @@ class RealWorld final : public World {
         command.line + " --config " + (command.unit ? host_config(command.site) : path(command.site, "/admin.conf"));
     if (command.unit && line.starts_with("partc mirror")) line += mirror_identity(1, " --");
     if (line.starts_with("partc mirror run")) line += mirror_identity(0, " --from-");
-    return std::make_shared<Child>(bin_, line, "logs/command" + std::to_string(++commands_), command.fault);
+    std::vector<std::string> variables;
+    if (const auto& fault = command.fault; fault.call != 0)
+      variables = {preload("drill_faults.so"),
+                   "DRILL_FAULT=" + std::to_string(fault.call) + (fault.kills ? " 1" : " 0")};
+    return std::make_shared<Child>(bin_, line, "logs/command" + std::to_string(++commands_), variables);
   }
 
   void start_server(Site site, const std::string& id) override {
     const auto address = host_ + ":" + std::to_string(ports_.try_emplace(id, 3000 + ports_.size()).first->second);
-    const auto line = (id.starts_with('m') ? "mdserver" : "partd") + (" run --config " + host_config(site)) + " --id " +
-                      id + " --data-dir " + id + " --socket " + fs::absolute(id + ".sock").string() +
-                      " --tcp-only --listen " + address + " --advertise " + address;
-    servers_[id] = std::make_unique<Child>(bin_, line, "logs/" + id);
+    const auto line = (id.starts_with('m') ? "mdserver run" : "partd run --rack " + id) + " --config " +
+                      host_config(site) + " --id " + id + " --data-dir " + id + " --socket " +
+                      fs::absolute(id + ".sock").string() + " --tcp-only --listen " + address + " --advertise " +
+                      address;
+    servers_[id] = std::make_unique<Child>(bin_, line, "logs/" + id, std::vector{preload("slow_sync.so")});
   }
   void kill_server(const std::string& id) override { servers_.erase(id); }
   void copy_data(const std::string& id) override {
@@ -125,7 +131,22 @@ class RealWorld final : public World {
     fs::rename(id + ".copy", id);
   }
 
+  void set_sync_time(const std::string& id, base::Duration time) override {
+    std::ofstream(id + ".sync-ms") << base::to_ms(time);
+  }
+  // All processes share the one link.
+  bool set_link_rate(uint64_t mbit) override {
+    const auto queue =
+        mbit == 0 ? "pfifo limit 10000" : "tbf burst 16k latency 100ms rate " + std::to_string(mbit) + "mbit";
+    if (own_network_) configure_network("tc qdisc replace dev lo root " + queue);
+    return own_network_;
+  }
+
  private:
+  static void configure_network(const std::string& line) {
+    Child command("/sbin", line, "logs/network");
+    if (command.wait(0) != 0) throw Violation(line + " fails: " + command.printed(2));
+  }
   static std::string path(Site site, const std::string& rest) { return fs::absolute(kSiteNames[site] + rest); }
   static std::string coord_url(Site site) { return "file://" + path(site, "-coord"); }
   std::string host_config(Site site) const { return path(site, "/hosts/" + host_ + "/cantle.conf"); }
@@ -136,6 +157,7 @@ class RealWorld final : public World {
   }
 
   fs::path bin_;
+  const bool own_network_ = unshare(CLONE_NEWNET) == 0;  // needs root
   // A loopback address that no other drill uses, so that a stopped server keeps its port.
   std::string host_ = "127." + std::to_string(128 + (getpid() >> 16)) + "." + std::to_string((getpid() >> 8) % 256) +
                       "." + std::to_string(getpid() % 256);

@@ -67,14 +67,17 @@ void Workload::send(const std::array<std::string, 2>& tables, base::Duration tim
     ops.push_back({.op = model::TxnOpKind::append, .table = table, .key = key, .value = std::to_string(last) + ","});
   }
   in_flight_.insert(last);
-  client_.txn(std::move(ops), {.timeout = timeout}, [this, last, done](const base::Result<model::TxnReply>& reply) {
-    using enum Write::Outcome;
-    const auto outcome = reply ? acknowledged : reply.error().code == base::Code::outcome_unknown ? unknown : refused;
-    for (const auto id : {last - 1, last}) model_.end(id, outcome, tool_.loop().wall_ms());
-    count("transactions acknowledged", reply ? 1 : 0);
-    in_flight_.erase(last);
-    done(reply.has_value());
-  });
+  client_.txn(std::move(ops), {.timeout = timeout + extra_time_},
+              [this, last, done](const base::Result<model::TxnReply>& reply) {
+                using enum Write::Outcome;
+                const auto outcome = reply                                               ? acknowledged
+                                     : reply.error().code == base::Code::outcome_unknown ? unknown
+                                                                                         : refused;
+                for (const auto id : {last - 1, last}) model_.end(id, outcome, tool_.loop().wall_ms());
+                count("transactions acknowledged", reply ? 1 : 0);
+                in_flight_.erase(last);
+                done(reply.has_value());
+              });
 }
 
 void Workload::settle() {

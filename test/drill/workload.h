@@ -15,6 +15,8 @@ class Workload {
  public:
   Workload(World& world, Site site, Model& model, uint64_t seed);
 
+  // Extends the deadlines of writes to suit the disks.
+  void expect_sync_time(base::Duration time) { extra_time_ = 8 * time; }
   // Waits for the transactions that have been sent.
   void settle();
   bool takes_writes(const std::string& table);
@@ -37,6 +39,7 @@ class Workload {
   partc::Tool tool_;
   client::Client& client_;
   WriteIds in_flight_;
+  base::Duration extra_time_{};
 };
 
 }  // namespace cantle::drill

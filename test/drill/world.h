@@ -52,11 +52,16 @@ class World {
   virtual std::shared_ptr<Program> start(const Command& command) = 0;
 
   // IDs are unique across the sites. One that starts with 'm' is an mdserver's, and any other a partd's.
+  // Each partd is in a rack named like its ID.
   virtual void start_server(Site site, const std::string& id) = 0;
   virtual void kill_server(const std::string& id) = 0;
   // These need a stopped partd.
   virtual void copy_data(const std::string& id) = 0;
   virtual void restore_copy(const std::string& id) = 0;
+
+  // Both last across restarts, until they are set to 0.
+  virtual void set_sync_time(const std::string& id, base::Duration time) = 0;
+  virtual bool set_link_rate(uint64_t mbit) = 0;  // of all servers; false if this world cannot limit links
 
   // True if each server's data is in the directory ID, and each site's coordination data in SITE-coord.
   virtual bool has_real_files() const = 0;

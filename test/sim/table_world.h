@@ -64,7 +64,8 @@ class TableWorld {
       partition.id = model::PartitionId::draw(random_);
       partition.interval = {i == 0 ? "" : ends[i - 1], ends[i]};
       for (size_t slot = 0; slot < 3; slot++)
-        partition.assignments.push_back({{"p" + std::to_string(1 + (i + slot) % 3)}, model::AssignmentId::draw(random_)});
+        partition.assignments.push_back(
+            {{"p" + std::to_string(1 + (i + slot) % 3)}, model::AssignmentId::draw(random_)});
     }
     if (!commit(create)) fail("the table was not created");
     for (size_t i = 1; i <= servers; i++) start(cluster_.add_host("p" + std::to_string(i)));

@@ -69,6 +69,7 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
   void start_server(Site site, const std::string& id) override {
     auto& machine = machines_.try_emplace(id, scheduler, id).first->second;
     machine.process.restart();
+    network.set_speed(id, link_speed_);
     machine.process.on_log([this, id](std::string_view event, Process::LogFields fields) {
       if (!server_logs_) return;
       auto line = id + " " + std::string(event);
@@ -81,6 +82,7 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
       return;
     }
     partd::Config config;
+    config.rack = id;
     config.engine.emplace().segment_bytes = 64 << 10;
     config.engine->overlay_bytes = config.engine->reserve_bytes = 256 << 10;
     config.engine->retention_bytes = 64 << 20;
@@ -108,6 +110,13 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
     machine.index = machine.copied_index;
   }
 
+  void set_sync_time(const std::string& id, Duration time) override { machines_.at(id).process.set_sync_time(time); }
+  bool set_link_rate(uint64_t mbit) override {
+    link_speed_ = {mbit, mbit == 0 ? 0ms : scheduler.between(0ms, 10ms)};
+    for (const auto& [id, machine] : machines_) network.set_speed(id, link_speed_);
+    return true;
+  }
+
  private:
   static std::string url(Site site) { return "file:///" + kSiteNames[site]; }
 
@@ -124,6 +133,7 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
 
   const bool server_logs_ = std::getenv("SERVER_LOGS") != nullptr;
   SimExecutor::Times times_;
+  LinkSpeed link_speed_;
   io::Loop loop_;
   std::map<std::string, DrillMachine> machines_;
   std::vector<std::shared_ptr<SimProgram>> programs_;

@@ -88,7 +88,8 @@ class RackWorld final : RackParts, ClusterUser {
       config.rack = "rack" + std::to_string(rack_of(host.id));
       config.engine.emplace().segment_bytes = 1 << 20;
       host.medium.faults().bytes_max = 1 << 30;
-      host.partd_node = std::make_unique<PartdNode>(parts_of(host, host.partd), std::move(config),
+      host.partd_node = std::make_unique<PartdNode>(
+          parts_of(host, host.partd), std::move(config),
           [this, &host](const base::Error& error) { failure_ = host.id.name + " exited: " + error.text; });
       host.push_node = std::make_unique<PushNode>(parts_of(host, host.push));
     }
@@ -112,7 +113,8 @@ class RackWorld final : RackParts, ClusterUser {
         auto& partition = create.partitions.emplace_back();
         partition.id = model::PartitionId::draw(scheduler.random());
         partition.interval = {first_key(i), first_key((i + 1) % table_size_)};
-        for (const auto& id : rows[i]) partition.assignments.push_back({id, model::AssignmentId::draw(scheduler.random())});
+        for (const auto& id : rows[i])
+          partition.assignments.push_back({id, model::AssignmentId::draw(scheduler.random())});
       }
       client::ChangeSpec change;
       change.table = create.name;
@@ -190,7 +192,8 @@ class RackWorld final : RackParts, ClusterUser {
   }
 
   void wait(Duration limit, const std::string& what, const std::function<bool()>& done) {
-    if (!loop_.run_for(limit, [&] { return !failure_.empty() || done(); })) throw Violation("timed out waiting for " + what);
+    if (!loop_.run_for(limit, [&] { return !failure_.empty() || done(); }))
+      throw Violation("timed out waiting for " + what);
     if (!failure_.empty()) throw Violation(failure_);
   }
 

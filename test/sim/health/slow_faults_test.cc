@@ -18,7 +18,8 @@ void run_at_random_speeds(Network& network, const std::vector<Process*>& servers
     auto& server = *servers[random.below(servers.size())];
     server.set_sync_time(random.chance(0.6) ? scheduler.between(0s, random.chance(0.7) ? 400ms : 2s) : 0s);
     server.throttle(random.chance(0.25) ? scheduler.between(5ms, 400ms) : 0s);
-    network.set_speed(server.host(), random.chance(0.5) ? LinkSpeed{1 + random.below(10), scheduler.between(0s, 80ms)} : LinkSpeed{});
+    network.set_speed(server.host(),
+                      random.chance(0.5) ? LinkSpeed{1 + random.below(10), scheduler.between(0s, 80ms)} : LinkSpeed{});
     next = scheduler.after(scheduler.between(100ms, 8s), change_one);
   };
   change_one();

@@ -81,7 +81,8 @@ class SlowWorld : TableWorld {
 
   Verdict run_all_slow() {
     const bool narrow_links = random_.chance(0.5);
-    const Duration sync = narrow_links && random_.chance(0.5) ? 0s : std::min<Duration>(2s, scheduler_.between(20ms, 2500ms));
+    const Duration sync =
+        narrow_links && random_.chance(0.5) ? 0s : std::min<Duration>(2s, scheduler_.between(20ms, 2500ms));
     const Duration stall = random_.chance(0.2) ? scheduler_.between(5ms, 60ms) : 0s;
     LinkSpeed link;
     if (narrow_links) link = {random_.chance(0.7) ? 10 : 10 + random_.below(91), scheduler_.between(0ms, 20ms)};
@@ -90,7 +91,8 @@ class SlowWorld : TableWorld {
     if (narrow_links) {
       add_clients(2, random_.chance(0.6) ? 1'000'000 : 1 + random_.below(500'000));
       // About the same amount of data at any rate.
-      scheduler_.after(Duration(40s) / static_cast<int64_t>(link.mbit), [this] { clients_[2].stop(), clients_[3].stop(); });
+      scheduler_.after(Duration(40s) / static_cast<int64_t>(link.mbit),
+                       [this] { clients_[2].stop(), clients_[3].stop(); });
     }
     pass(12s);
     stop_clients();
@@ -111,7 +113,8 @@ class SlowWorld : TableWorld {
 
     auto used_at = scheduler_.now();
     cluster_.network.taps().sent = [&](const std::string& from, const std::string& to, const std::any& request) {
-      if (from.ends_with("/client") && to == victim_->partd.name() && std::any_cast<const Rpc&>(request).method == "put")
+      if (from.ends_with("/client") && to == victim_->partd.name() &&
+          std::any_cast<const Rpc&>(request).method == "put")
         used_at = scheduler_.now();
     };
     std::string role = "gets writes";
@@ -202,8 +205,10 @@ Verdict run_push_all_slow(uint64_t seed) { return SlowWorld(seed, model::Replica
 Verdict run_quorum_all_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::quorum).run_all_slow(); }
 Verdict run_push_one_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::push).run_one_slow(); }
 Verdict run_quorum_one_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::quorum).run_one_slow(); }
-const Simulation push_all_slow("push_all_slow", run_push_all_slow), quorum_all_slow("quorum_all_slow", run_quorum_all_slow);
-const Simulation push_one_slow("push_one_slow", run_push_one_slow), quorum_one_slow("quorum_one_slow", run_quorum_one_slow);
+const Simulation push_all_slow("push_all_slow", run_push_all_slow),
+    quorum_all_slow("quorum_all_slow", run_quorum_all_slow);
+const Simulation push_one_slow("push_one_slow", run_push_one_slow),
+    quorum_one_slow("quorum_one_slow", run_quorum_one_slow);
 
 TEST(SimSlow, uniform_slowness_leaves_push_servers_fit) { run_seeds("push_all_slow", narrow(100), run_push_all_slow); }
 TEST(SimSlow, uniform_slowness_causes_no_election) { run_seeds("quorum_all_slow", narrow(100), run_quorum_all_slow); }

@@ -55,6 +55,7 @@ const Credentials& Conn::credentials() const { return core_->credentials; }
 uint64_t Conn::bytes_in() const { return core_->socket->bytes_in(); }
 uint64_t Conn::bytes_out() const { return core_->socket->bytes_out(); }
 size_t Conn::unsent() const { return core_->socket->unsent(); }
+size_t Conn::undelivered() const { return core_->socket->undelivered(); }
 size_t Conn::held() const { return 0; }
 void Conn::trim() {}
 void Conn::allow_slow_reader() {}

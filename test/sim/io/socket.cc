@@ -17,7 +17,12 @@ constexpr size_t kSendBufferBytes = 256 << 10;
 }  // namespace
 
 Socket::Socket(io::Loop& loop, const LoopContext& context, std::string peer, Network::Link& link, End end)
-    : process_(*context.process), network_(*context.network), link_(link), loop_(loop), end_(end), peer_(std::move(peer)) {}
+    : process_(*context.process),
+      network_(*context.network),
+      link_(link),
+      loop_(loop),
+      end_(end),
+      peer_(std::move(peer)) {}
 
 void Socket::attach(io::Conn& conn, io::ConnHandler& handler) {
   conn_ = &conn;
@@ -103,28 +108,32 @@ void Socket::close(const base::Error& why) {
 
 void ClientSocket::connect() {
   close_with_link();
-  network_.call(process_, peer(), Rpc{std::string(kConnectMethod), "", false, {}, &link_}, kHandshakeTimeout,
-                [this, self = shared_from_this()](const Network::Answer& answer) {
-                  if (!answer) return close({base::Code::unavailable, answer.error().text});
-                  established();
-                }, &link_);
+  network_.call(
+      process_, peer(), Rpc{std::string(kConnectMethod), "", false, {}, &link_}, kHandshakeTimeout,
+      [this, self = shared_from_this()](const Network::Answer& answer) {
+        if (!answer) return close({base::Code::unavailable, answer.error().text});
+        established();
+      },
+      &link_);
 }
 
 void ClientSocket::send(const wire::Frame& frame) {
   Rpc rpc{std::string(frame.method), std::string(frame.params), frame.type == wire::Frame::Type::notification,
           weak_from_this(), &link_};
   if (rpc.notification) return network_.notify(process_, peer(), std::move(rpc), &link_);
-  network_.call(process_, peer(), std::move(rpc), Network::kNoTimeout,
-                [this, self = shared_from_this(), msgid = frame.msgid](const Network::Answer& answer) {
-                  std::string bytes;
-                  if (answer)
-                    wire::append_result(bytes, msgid, std::any_cast<const std::string&>(*answer));
-                  else if (answer.error().detail != kLinkError)
-                    wire::append_error(bytes, msgid, answer.error());
-                  else
-                    return close({base::Code::unavailable, answer.error().text});
-                  receive(bytes);
-                }, &link_);
+  network_.call(
+      process_, peer(), std::move(rpc), Network::kNoTimeout,
+      [this, self = shared_from_this(), msgid = frame.msgid](const Network::Answer& answer) {
+        std::string bytes;
+        if (answer)
+          wire::append_result(bytes, msgid, std::any_cast<const std::string&>(*answer));
+        else if (answer.error().detail != kLinkError)
+          wire::append_error(bytes, msgid, answer.error());
+        else
+          return close({base::Code::unavailable, answer.error().text});
+        receive(bytes);
+      },
+      &link_);
 }
 
 void ServerSocket::accepted(bool late) {
