@@ -246,6 +246,16 @@ TEST_F(PushParts, tally_counts_an_answer_for_the_successor_on_the_same_server) {
   EXPECT_FALSE(tally.awaits_answers());
 }
 
+TEST_F(PushParts, tally_follows_a_send_through_two_splits) {
+  AckTally tally(plan_to(p2, id_of(p2)));
+  tally.sent(0);
+  const auto child = AssignmentId::draw(world.random);
+  tally.replan(plan_to(p2, child, id_of(p2)));
+  tally.replan(plan_to(p2, AssignmentId::draw(world.random), child));
+  EXPECT_TRUE(tally.answered(id_of(p2)));
+  EXPECT_FALSE(tally.awaits_answers());
+}
+
 TEST_F(PushParts, tally_awaits_but_does_not_count_the_answer_of_a_former_target) {
   AckTally tally(plan_to(p2, id_of(p2)));
   tally.sent(0);

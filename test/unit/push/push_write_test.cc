@@ -267,6 +267,26 @@ TEST(PushWrite, passes_on_what_another_server_serves_only_if_asked_to) {
   EXPECT_EQ(forwarded[0].to.name, "p1");
 }
 
+TEST(PushWrite, a_slow_server_takes_only_writes_that_need_it) {
+  DriverWorld w;
+  PushRig r(w);
+  r.install();
+  push::HealthChanged health;
+  health.slow = health.unfit = {model::ServerId{"p1"}};
+  r.feed(health);
+  EXPECT_EQ(r.answer(r.put("a")), "UNAVAILABLE");
+  r.write({"a"}, Level::majority, 2s, true, {}, {}, true);
+  EXPECT_EQ(r.take<push::Forward>().at(0).to.name, "p2");
+  const auto to_all = r.put("a", Level::all);
+  health.unfit.insert({"p2"});
+  r.feed(health);
+  const auto to_majority = r.put("a");
+  r.confirm("p2");
+  r.confirm("p3");
+  EXPECT_EQ(r.answer(to_all), "ok");
+  EXPECT_EQ(r.answer(to_majority), "ok");
+}
+
 TEST(PushWrite, drained_and_full_servers_say_why_they_take_nothing) {
   DriverWorld w;
   PushRig r(w);

@@ -98,6 +98,37 @@ TEST_F(Rpc, errors_travel_with_all_they_say) {
   EXPECT_EQ(answer->error(), error);
 }
 
+TEST_F(Rpc, a_transfer_waits_for_earlier_replies_but_not_for_later_ones) {
+  dial(serve());
+  std::vector<Responder> kept;
+  server->handle("keep", [&](const Call&, const Responder& r) { kept.push_back(r); });
+  std::vector<Answer> answers(31);
+  for (auto& answer : answers) peer->transfer("keep", wire::encode(Ping{}), 1s, into(answer));
+  ASSERT_TRUE(wait([&] { return kept.size() == answers.size(); }));
+  for (size_t i = 1; i < answers.size(); i++) {
+    wait([] { return false; }, 50ms);
+    kept[i].ok(wire::encode(Ping{}));
+    ASSERT_TRUE(wait([&] { return answers[i].has_value(); }));
+    EXPECT_EQ(code_of(answers[i]), Code{});
+  }
+  ASSERT_TRUE(answers[0].has_value());
+  EXPECT_EQ(code_of(answers[0]), Code::outcome_unknown);
+}
+
+TEST_F(Rpc, an_early_call_shares_the_outcome_of_hello) {
+  Identity identity;
+  identity.token = "right";
+  const auto address = serve(identity);
+  for (const auto code : {Code{}, Code::denied}) {
+    dial(address, {.identity = identity});
+    Answer answer;
+    peer->call_early("echo", wire::encode(Ping{}), 5s, into(answer));
+    ASSERT_TRUE(wait([&] { return answer.has_value(); }));
+    EXPECT_EQ(code_of(answer), code);
+    identity.token = "wrong";
+  }
+}
+
 TEST_F(Rpc, answers_come_in_any_order) {
   dial(serve());
   std::vector<Responder> kept;

@@ -1,0 +1,79 @@
+#!/usr/bin/env bats
+# Replication, catch-up and moves over narrow links and slow disks: data is sent once, and leaders stay.
+# bats file_tags=full
+load ../lib/cluster
+load ../lib/slow_links
+
+teardown() {
+  net_diagnose
+  net_down
+}
+
+partitions() { on c "$CANTLE_BIN/routegen" table t --json; }
+settled() { partitions | jq -es 'all((.leader // "") != "" and .leader == (.preferred_leader // .leader))'; }
+elections() { cat "$NET_DIR"/run/p?.*.log | grep -cE '\blead table=t'; }
+put() { partc bench put t --count "$1" --value-size "$2" --in-flight "$3" --timeout 60s; }
+
+create() { # REPLICATION PARTITIONS
+  zkctl table create t --replication "$1" --keyspace hash --buckets "$2" --servers p1,p2,p3
+  put 50 10 8
+  if [ "$1" = quorum ]; then wait_for 60 settled; fi
+}
+
+# received_once SERVER BYTES_BEFORE DATA_BYTES
+received_once() { assert [ "$(($(link_bytes rx "$1") - $2))" -le "$(($3 * 12 / 10))" ]; }
+
+replicates_once() { # COUNT: of 500 kB values
+  local name leads
+  local -A before
+  leads=$(elections)
+  for name in p1 p2 p3; do before[$name]=$(link_bytes rx "$name"); done
+  put "$1" 500000 16
+  for name in p1 p2 p3; do received_once "$name" "${before[$name]}" "$(($1 * 500000))"; done
+  assert_equal "$(elections)" "$leads"
+}
+
+moves_once() { # REPLICATION PARTITIONS
+  links_up 4
+  create "$1" "$2"
+  put 1500 10000 16
+  link_rate 10 p4
+  before=$(link_bytes rx p4)
+  zkctl node replace p3 p4
+  received_once p4 "$before" 15000000
+  partc verify t --timeout 60s
+}
+
+@test "blocks that queue before narrow links are sent once and cause no election" {
+  links_up 3
+  create quorum 1
+  leader=$(partitions | jq -r .leader)
+  for name in p1 p2 p3; do [ "$name" = "$leader" ] || link_rate 10 "$name"; done
+  replicates_once 24
+}
+
+@test "blocks that wait for 2 s syncs are sent once and cause no election" {
+  links_up 3
+  create quorum 4
+  sync_delay 2000 p1 p2 p3
+  replicates_once 32
+}
+
+@test "a quorum move sends snapshots once over a narrow link" { moves_once quorum 32; }
+@test "a quorum move sends logs once over a narrow link" { moves_once quorum 4; }
+@test "a push move sends its data once over a narrow link" { moves_once push 8; }
+
+@test "a data connection that drops every packet is replaced while heartbeats go on" {
+  links_up 3
+  create quorum 1
+  put 4 500000 1
+  leader=$(partitions | jq -r .leader)
+  # The connection that has sent the most is the one for large blocks.
+  port=$(on "$leader" ss -HOtin | sed -nE 's/^\S+ +\S+ +\S+ +\S+:([0-9]+) .*bytes_acked:([0-9]+).*/\2 \1/p' |
+    sort -n | tail -n 1 | cut -d ' ' -f 2)
+  on "$leader" nft "add table ip dead; add chain ip dead out { type filter hook output priority 0; };
+    add rule ip dead out tcp sport $port drop"
+  put 4 500000 1
+  wait_for 30 grep -q link-stalled "$NET_DIR/run/$leader".*.log
+  partc verify t --timeout 60s
+}
