@@ -39,25 +39,26 @@ Countdown countdown(const model::Metadata& map, const std::vector<route::Server>
 base::Result<std::vector<route::Server>> Rebalancer::servers() {
   const auto& at = md_.layout();
   TRY(coord_.sync(at.root()));
-  TRY_ASSIGN(const auto names, coord_.children_or_none(at.infos()));
+  for (auto* cache : {&infos_, &active_}) {
+    const auto read =
+        wait_for<base::Nothing>(md_.loop(), 2 * kRebalancerRead, [&](auto done) { cache->refresh(done); });
+    if (!read && read.error().code != Code::not_found) return base::fail(read.error());
+  }
   std::vector<route::Server> list;
-  for (const auto& name : names) {
+  for (const auto& [name, node] : infos_.nodes()) {
     const model::ServerId id{name};
-    const auto node = coord_.get(at.info(id));
-    if (!node && node.error().code == Code::not_found) continue;
-    if (!node) return base::fail(node.error());
-    auto info = coord::parse_info(node->value);
+    auto info = coord::parse_info(node.value);
     if (!info) return base::fail(std::move(info).error().wrap(at.info(id)));
     if (info->role != coord::Role::partd) continue;
-    const auto active = coord_.get(at.active(id));
-    if (!active && active.error().code != Code::not_found) return base::fail(active.error());
-    const auto state = active ? coord::parse_active(active->value).value_or(coord::Active{}) : coord::Active{};
+    const auto active = active_.nodes().find(name);
+    const bool live = active != active_.nodes().end();
+    const auto state = live ? coord::parse_active(active->second.value).value_or(coord::Active{}) : coord::Active{};
     list.push_back({.id = id,
                     .rack = info->rack,
                     .host = info->host,
                     .weight = info->weight,
                     .number = info->number.value,
-                    .live = active.has_value(),
+                    .live = live,
                     .drain = info->drain,
                     .dead = info->dead,
                     .reserve = info->reserve,

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "lib/client/metadata/md_client.h"
+#include "lib/coord/directory_cache.h"
 #include "lib/coord/sync_session.h"
 #include "lib/io/signal.h"
 #include "lib/route/goals.h"
@@ -48,6 +49,8 @@ class Rebalancer {
  private:
   coord::SyncSession& coord_;
   MdClient& md_;
+  coord::DirectoryCache infos_{coord_.session(), md_.layout().infos()};
+  coord::DirectoryCache active_{coord_.session(), md_.layout().active()};
   bool interrupted_ = false;
   std::optional<io::Signal> interrupt_, terminate_;
 };

@@ -21,7 +21,7 @@ base::Result<io::Address> ServerEntry::address() const {
 }
 
 CoordServers::CoordServers(io::Loop& loop, coord::Session& session, coord::Layout layout)
-    : loop_(loop), session_(session), layout_(std::move(layout)) {}
+    : loop_(loop), active_(session, layout.active(), [this] { stale_ = true; }) {}
 CoordServers::~CoordServers() = default;
 
 const ServerEntry* CoordServers::find(const model::ServerId& id) const {
@@ -36,47 +36,20 @@ std::vector<ServerEntry> CoordServers::all() const {
 }
 
 void CoordServers::refresh(std::function<void()> done) {
-  if (!running_ && !stale_ && loop_.now() < last_ + kServersRefreshMin) return loop_.defer(std::move(done));
+  if (waiting_.empty() && !stale_ && loop_.now() < last_ + kServersRefreshMin) return loop_.defer(std::move(done));
   waiting_.push_back(std::move(done));
-  if (!running_) begin();
+  if (waiting_.size() > 1) return;
+  stale_ = false;
+  active_.refresh([this](const base::Status& read) { update(read.has_value()); });
 }
 
-void CoordServers::begin() {
-  running_ = true;
-  stale_ = failed_ = false;
-  next_.clear();
-  // The watch only says that the next refresh is worth its while (a hint, S33).
-  auto listed = lifetime_.guard([this](base::Result<coord::Children> children) {
-    if (!children) {
-      failed_ = true;
-      return finish();
-    }
-    reads_left_ = children->names.size();
-    for (const auto& name : children->names) read(name);
-    if (children->names.empty()) finish();
-  });
-  watch_.children(session_, layout_.active(), std::move(listed));
-}
-
-void CoordServers::read(const std::string& name) {
-  auto received = lifetime_.guard([this, name](base::Result<coord::Node> node) {
-    if (node) {
-      if (auto active = coord::parse_active(node->value)) next_[{name}] = {.id = {name}, .active = *active};
-    } else if (node.error().code != base::Code::not_found) {
-      failed_ = true;
-    }
-    if (--reads_left_ == 0) finish();
-  });
-  session_.get(layout_.active({name}), nullptr, std::move(received));
-}
-
-void CoordServers::finish() {
-  running_ = false;
+void CoordServers::update(bool complete) {
   last_ = loop_.now();
-  stale_ = stale_ || failed_;
-  if (!failed_)
-    for (auto& [id, entry] : known_) entry.live = next_.contains(id);
-  for (auto& [id, entry] : next_) known_[id] = std::move(entry);
+  stale_ = stale_ || !complete;
+  if (complete)
+    for (auto& [id, entry] : known_) entry.live = false;
+  for (const auto& [name, node] : active_.nodes())
+    if (auto active = coord::parse_active(node.value)) known_[{name}] = {.id = {name}, .active = std::move(*active)};
   for (auto& done : std::exchange(waiting_, {})) done();
 }
 

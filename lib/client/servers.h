@@ -18,6 +18,7 @@
 #include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
+#include "lib/coord/directory_cache.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/watch_set.h"
 #include "lib/io/address.h"
@@ -57,21 +58,14 @@ class CoordServers final : public Servers {
   void refresh(std::function<void()> done) override;
 
  private:
-  struct Round;
-  void begin();
-  void read(const std::string& name);
-  void finish();
+  void update(bool complete);
 
   io::Loop& loop_;
-  coord::Session& session_;
-  coord::Layout layout_;
-  std::map<model::ServerId, ServerEntry> known_, next_;
+  std::map<model::ServerId, ServerEntry> known_;
   std::vector<std::function<void()>> waiting_;
-  size_t reads_left_ = 0;
-  bool running_ = false, stale_ = true, failed_ = false;
+  bool stale_ = true;
   base::Instant last_;
-  coord::WatchSet watch_{[this] { stale_ = true; }};
-  base::Lifetime lifetime_;
+  coord::DirectoryCache active_;
 };
 
 }  // namespace cantle::client

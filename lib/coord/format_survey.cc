@@ -25,6 +25,14 @@ class SurveyReader : public std::enable_shared_from_this<SurveyReader> {
                   }));
   }
 
+  // A session keeps its requests in order, so the reads need not wait for the sync.
+  void start(DirectoryCache& versions, DirectoryCache& infos) {
+    session_.sync(layout_.root(), step<base::Nothing>([](const base::Status& synced) { return synced; }));
+    read_cluster();
+    read_cached(versions, take_version);
+    read_cached(infos, take_info);
+  }
+
  private:
   using Take = void (*)(FormatSurvey::Server&, const Node&);
 
@@ -55,6 +63,13 @@ class SurveyReader : public std::enable_shared_from_this<SurveyReader> {
                    survey_.cluster_version = node->stat.version;
                    return base::ok();
                  }));
+  }
+
+  void read_cached(DirectoryCache& cache, Take take) {
+    cache.refresh(step<base::Nothing>([this, &cache, take](const base::Status& read) {
+      for (const auto& [name, node] : cache.nodes()) take(survey_.servers[model::ServerId{name}], node);
+      return read;
+    }));
   }
 
   void read_servers(const std::string& directory, Take take) {
@@ -102,6 +117,11 @@ std::string describe_outdated(const model::ServerId& id, const FormatSurvey::Ser
 
 void read_format_survey(Session& session, const Layout& layout, Done<FormatSurvey> done) {
   std::make_shared<SurveyReader>(session, layout, std::move(done))->start();
+}
+
+void read_format_survey(Session& session, const Layout& layout, DirectoryCache& versions, DirectoryCache& infos,
+                        Done<FormatSurvey> done) {
+  std::make_shared<SurveyReader>(session, layout, std::move(done))->start(versions, infos);
 }
 
 base::Status check_format(const FormatSurvey& survey, uint32_t format) {

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "lib/coord/coord.h"
+#include "lib/coord/directory_cache.h"
 #include "lib/coord/layout.h"
 
 namespace cantle::coord {
@@ -29,6 +30,9 @@ struct FormatSurvey {
 
 // Reads the survey after a sync. The session must outlive the read or drop it.
 void read_format_survey(Session& session, const Layout& layout, Done<FormatSurvey> done);
+// The same for polling, through caches of nodes/version and nodes/info. They must outlive the read or drop it.
+void read_format_survey(Session& session, const Layout& layout, DirectoryCache& versions, DirectoryCache& infos,
+                        Done<FormatSurvey> done);
 
 // Succeeds if every server that is not marked dead supports `format`.
 //   condition_failed   names the servers that do not

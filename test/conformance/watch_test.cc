@@ -1,4 +1,5 @@
 // Watches: hints that come once, also through a lost connection (R29).
+#include "lib/coord/directory_cache.h"
 #include "test/conformance/backend.h"
 
 namespace cantle::conformance {
@@ -57,6 +58,26 @@ TEST_P(Watching, a_change_of_the_value_is_told_once) {
   watch_value("/n", &fired);
   other_->set("/n", "2", kAnyVersion).value();  // the same value is a change too
   EVENTUALLY(fired == 2);
+}
+
+TEST_P(Watching, a_directory_cache_sees_every_change_before_a_sync) {
+  coord::DirectoryCache cache(coord_->session(), "/n");
+  const auto value_of = [&](const std::string& name) -> std::string {
+    bool read = false;
+    EXPECT_TRUE(coord_->sync("/n"));
+    cache.refresh([&](const base::Status& status) { read = status.has_value(); });
+    EXPECT_TRUE(eventually([&] { return read; }));
+    return cache.nodes().contains(name) ? cache.nodes().at(name).value : "none";
+  };
+  for (int i = 0; i < 12; i++) ASSERT_TRUE(other_->create("/n/" + std::to_string(i), ""));
+  for (const char* value : {"a", "b", "c", "d", "e", "f"}) {
+    ASSERT_TRUE(other_->set("/n/5", value, coord::kAnyVersion));
+    EXPECT_EQ(value_of("5"), value);
+  }
+  EXPECT_EQ(coord_->session().watch_count(), 12U);
+  ASSERT_TRUE(other_->remove("/n/5") && other_->remove("/n/6") && other_->create("/n/6", "again"));
+  EXPECT_EQ(value_of("6"), "again");
+  EXPECT_EQ(value_of("5"), "none");
 }
 
 TEST_P(Watching, ones_own_change_is_told_as_well) {

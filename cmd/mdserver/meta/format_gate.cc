@@ -35,16 +35,11 @@ void FormatGate::poll() {
 void FormatGate::refresh() {
   read_again_ = std::exchange(reading_, true);
   if (read_again_) return;
-  const auto disarm_on_error = [this](bool& armed) {
-    return lifetime_.guard([flag = &armed](const auto& result) {
-      if (!result) *flag = false;
-    });
-  };
-  if (auto watch = hint_watch(versions_armed_, lifetime_, [this] { refresh(); }))
-    session_.children(layout_.versions(), std::move(watch), disarm_on_error(versions_armed_));
   if (auto watch = hint_watch(format_armed_, lifetime_, [this] { refresh(); }))
-    session_.get(layout_.format(), std::move(watch), disarm_on_error(format_armed_));
-  coord::read_format_survey(session_, layout_, lifetime_.guard([this](const base::Result<coord::FormatSurvey>& survey) {
+    session_.get(layout_.format(), std::move(watch), lifetime_.guard([this](const base::Result<coord::Node>& node) {
+      if (!node) format_armed_ = false;
+    }));
+  const auto surveyed = lifetime_.guard([this](const base::Result<coord::FormatSurvey>& survey) {
     reading_ = false;
     if (survey) {
       on_format_(survey->cluster);
@@ -52,7 +47,8 @@ void FormatGate::refresh() {
       fence_outdated(*survey);
     }
     if (read_again_) refresh();
-  }));
+  });
+  coord::read_format_survey(session_, layout_, versions_, infos_, surveyed);
 }
 
 void FormatGate::record(const coord::FormatSurvey& survey, uint32_t format, Done done) {

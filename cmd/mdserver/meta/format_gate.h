@@ -42,7 +42,9 @@ class FormatGate {
   coord::Timers& timers_;
   std::function<void(const coord::Format&)> on_format_;
   std::set<model::ServerId> outdated_;  // already logged
-  bool versions_armed_ = false, format_armed_ = false, reading_ = false, read_again_ = false;
+  coord::DirectoryCache versions_{session_, layout_.versions(), [this] { refresh(); }};
+  coord::DirectoryCache infos_{session_, layout_.infos()};
+  bool format_armed_ = false, reading_ = false, read_again_ = false;
   base::Lifetime lifetime_;
 };
 

@@ -1,6 +1,7 @@
 #include "cmd/mdserver/meta/node_watch.h"
 
-#include "cmd/mdserver/meta/hint.h"
+#include <optional>
+#include <utility>
 
 namespace cantle::meta {
 
@@ -11,11 +12,17 @@ NodeWatch::~NodeWatch() = default;
 void NodeWatch::start() { poll(); }
 
 void NodeWatch::poll() {
-  refresh([](bool) {});
+  update([](bool) {});
   timers_.after(kNodesPoll, lifetime_.guard([this] { poll(); }));
 }
 
+// Callers decide by the result, so it must not depend on watches.
 void NodeWatch::refresh(std::function<void(bool)> done) {
+  read_all_ = true;
+  update(std::move(done));
+}
+
+void NodeWatch::update(std::function<void(bool)> done) {
   next_.push_back(std::move(done));
   if (!busy_) begin();
 }
@@ -23,78 +30,40 @@ void NodeWatch::refresh(std::function<void(bool)> done) {
 void NodeWatch::begin() {
   busy_ = true;
   running_.swap(next_);
-  auto round = std::make_shared<Round>();
-  session_.sync(layout_.active(), lifetime_.guard([this, round](base::Result<base::Nothing> synced) {
-    if (!synced) {
-      round->failed = true;
-      return finish(*round);
-    }
-    auto watch = hint_watch(armed_, lifetime_, [this] { refresh([](bool) {}); });
-    session_.children(
-        layout_.active(), std::move(watch), lifetime_.guard([this, round](base::Result<coord::Children> active) {
-          if (!active) {
-            armed_ = false;
-            round->failed = true;
-            return finish(*round);
-          }
-          session_.children(layout_.infos(), nullptr,
-                            lifetime_.guard([this, round, names = active->names](base::Result<coord::Children> infos) {
-                              if (!infos) {
-                                round->failed = true;
-                                return finish(*round);
-                              }
-                              read_each(round, names, infos->names);
-                            }));
-        }));
+  if (std::exchange(read_all_, false)) {
+    active_.invalidate();
+    infos_.invalidate();
+  }
+  session_.sync(layout_.active(), lifetime_.guard([this](const base::Status& synced) {
+    if (!synced) return finish(false);
+    const auto first = std::make_shared<std::optional<bool>>();
+    const auto one_done = [this, first](const base::Status& read) {
+      if (*first) return finish(**first && read);
+      *first = read.has_value();
+    };
+    active_.refresh(one_done);
+    infos_.refresh(one_done);
   }));
 }
 
-void NodeWatch::read_each(std::shared_ptr<Round> round, const std::vector<std::string>& active,
-                          const std::vector<std::string>& infos) {
-  round->left = active.size() + infos.size();
-  if (round->left == 0) return finish(*round);
-  const auto one_done = [this, round] {
-    if (--round->left == 0) finish(*round);
-  };
-  for (const auto& name : active)
-    session_.get(layout_.active(model::ServerId{name}), nullptr,
-                 lifetime_.guard([round, name, one_done](base::Result<coord::Node> node) {
-                   if (node) {
-                     if (auto parsed = coord::parse_active(node->value))
-                       round->actives[model::ServerId{name}] = std::move(*parsed);
-                   } else if (node.error().code != base::Code::not_found) {
-                     round->failed = true;
-                   }
-                   one_done();
-                 }));
-  for (const auto& name : infos)
-    session_.get(layout_.info(model::ServerId{name}), nullptr,
-                 lifetime_.guard([round, name, one_done](base::Result<coord::Node> node) {
-                   if (node) {
-                     if (auto parsed = coord::parse_info(node->value))
-                       round->infos[model::ServerId{name}] = std::move(*parsed);
-                   } else if (node.error().code != base::Code::not_found) {
-                     round->failed = true;
-                   }
-                   one_done();
-                 }));
-}
-
-void NodeWatch::finish(Round& round) {
-  if (!round.failed) {
+void NodeWatch::finish(bool read) {
+  if (read) {
     NodesView view;
-    for (const auto& [server, active] : round.actives) {
-      (active.role == coord::Role::mdserver ? view.mdservers : view.partds).insert(server);
-      actives_[server] = active;
+    for (const auto& [name, node] : active_.nodes()) {
+      const auto active = coord::parse_active(node.value);
+      if (!active) continue;
+      (active->role == coord::Role::mdserver ? view.mdservers : view.partds).insert(model::ServerId{name});
+      actives_[{name}] = *active;
     }
-    view.infos = std::move(round.infos);
+    for (const auto& [name, node] : infos_.nodes())
+      if (auto info = coord::parse_info(node.value)) view.infos[{name}] = std::move(*info);
     view_ = std::move(view);
   }
   const auto alive = lifetime_.token();
   const auto waiting = std::move(running_);
   running_.clear();
   for (const auto& done : waiting) {
-    done(!round.failed);
+    done(read);
     if (!alive) return;
   }
   busy_ = false;

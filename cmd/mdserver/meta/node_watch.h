@@ -17,6 +17,7 @@
 #include "cmd/mdserver/meta/host.h"
 #include "lib/base/lifetime.h"
 #include "lib/coord/coord.h"
+#include "lib/coord/directory_cache.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/timers.h"
 
@@ -33,23 +34,15 @@ class NodeWatch {
 
   void start();
   void refresh(std::function<void(bool read)> done);
-  void session_lost() { armed_ = false; }
+  void session_lost() { read_all_ = true; }
   const NodesView& view() const { return view_; }
   // By id, for addresses: of both roles, as last seen alive.
   const std::map<model::ServerId, coord::Active>& actives() const { return actives_; }
 
  private:
-  struct Round {
-    std::set<model::ServerId> names;
-    std::map<model::ServerId, coord::Active> actives;
-    std::map<model::ServerId, coord::NodeInfo> infos;
-    size_t left = 0;
-    bool failed = false;
-  };
+  void update(std::function<void(bool)> done);
   void begin();
-  void read_each(std::shared_ptr<Round> round, const std::vector<std::string>& active,
-                 const std::vector<std::string>& infos);
-  void finish(Round& round);
+  void finish(bool read);
   void poll();
 
   coord::Session& session_;
@@ -58,7 +51,9 @@ class NodeWatch {
   NodesView view_;
   std::map<model::ServerId, coord::Active> actives_;
   std::vector<std::function<void(bool)>> running_, next_;
-  bool busy_ = false, armed_ = false;
+  bool busy_ = false, read_all_ = false;
+  coord::DirectoryCache active_{session_, layout_.active(), [this] { update([](bool) {}); }};
+  coord::DirectoryCache infos_{session_, layout_.infos()};
   base::Lifetime lifetime_;
 };
 

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <set>
+#include <string>
 
 #include "cmd/partd/cluster/peers.h"
-#include "lib/base/lifetime.h"
+#include "lib/coord/directory_cache.h"
 
 namespace cantle::partd {
 
@@ -15,26 +17,22 @@ class Members {
   // Neither set contains this server.
   using Changed = std::function<void(const Servers& members, const Servers& running)>;
   Members(coord::Session& session, const coord::Layout& layout, Peers& peers, Changed changed)
-      : session_(session), layout_(layout), peers_(peers), changed_(std::move(changed)) {}
+      : peers_(peers), changed_(std::move(changed)), infos_(session, layout.infos()) {}
 
   // Call whenever the registrations have been read. A failed read reports nothing.
   void live_read(const Peers::Live& live);
   // Servers that are down and that an operator, not a timeout, has marked dead.
   const Servers& written_off() const { return written_off_; }
+  const std::map<model::ServerId, std::string>& racks() const { return racks_; }  // of this server too
 
  private:
-  void read();
-  void read_one(const model::ServerId& id);
-  void finish_one(bool ok);
+  void update();
 
-  coord::Session& session_;
-  const coord::Layout& layout_;
   Peers& peers_;
   Changed changed_;
-  Servers running_, found_, found_written_off_, written_off_;
-  size_t reads_left_ = 0;
-  bool failed_ = false, again_ = false;
-  base::Lifetime lifetime_;
+  Servers running_, written_off_;
+  std::map<model::ServerId, std::string> racks_;
+  coord::DirectoryCache infos_;
 };
 
 }  // namespace cantle::partd

@@ -313,6 +313,8 @@ void FileSession::read(std::string path, Seen what, Watch watch, std::function<R
   Request request;
   request.answer = [this, done](std::optional<Error> error) { answer<T>(done, fail(*error)); };
   request.look = [this, path, what, watch = std::move(watch), look = std::move(look), done]() mutable {
+    // As in ZooKeeper, the watches of earlier changes fire before the reply. DirectoryCache relies on that.
+    if (std::is_same_v<T, Children> && !watches_.empty()) check_watches();
     auto txn = snapshot();
     if (!txn) return answer<T>(done, fail(Code::unavailable, txn.error().text));
     const Reader reader(*env_, txn->raw());
