@@ -34,7 +34,8 @@ void collect_tables(metrics::Scrape& scrape, const meta::Service& service, const
     if (agent->live() == nullptr || status.dropped || !(status.member || status.regressed)) continue;
     scrape.add("cantle_map_outdated", !status.current || status.regressed, {name});
     if (const auto* config = agent->config())
-      scrape.add("cantle_map_copies_missing", coord::missing_map_copies(*config, absent), {name});
+      scrape.add("cantle_map_copies_missing", coord::missing_map_copies(*config, absent, nodes.mdservers.size()),
+                 {name});
     if (const auto* file = agent->live()->last()) collect_map(scrape, *file->map);
   }
 }

@@ -196,15 +196,43 @@ void check_partitions(Overview& o, const TableSummary& t) {
       t.majority_needs.empty() ? replica_fix(t) : majority_fix(t));
 }
 
+void check_leader_racks(Overview& o, const TableSummary& t) {
+  const auto racks = t.map ? model::leader_racks(*t.map) : std::vector<std::string>{};
+  if (racks.empty()) return;
+  const auto in_rack = [&](const model::ServerId& id) {
+    const auto it = o.nodes.find(id);
+    return it != o.nodes.end() && it->second.info && std::ranges::count(racks, it->second.info->rack) != 0;
+  };
+  size_t outside = 0, i = 0;
+  bool unplaced = false;
+  for (const auto& p : t.map->partitions) {
+    const auto& leader = t.reach.at(i++).leader;
+    if (leader.name.empty() || in_rack(leader)) continue;
+    outside++;
+    unplaced = unplaced || std::ranges::none_of(p.assignments, in_rack, &model::Assignment::server);
+  }
+  if (outside == 0) return;
+  const auto& name = t.entry.name;
+  std::string fix = "fix any problem of the servers in those racks; leadership then returns by itself";
+  if (std::none_of(o.nodes.begin(), o.nodes.end(), [&](const auto& node) { return in_rack(node.first); }))
+    fix = "no server is in those racks; add one, or run zkctl table set " + name + " leader_racks RACKS";
+  else if (unplaced)
+    fix = "run routegen apply --table " + name + " to place replicas in those racks";
+  report(o, {"leader-racks", "", name,
+             "table " + name + ": " + count_text(outside, "partition") + " led from outside its leader racks (" +
+                 t.map->options.at(model::kLeaderRacksOption) + ")",
+             fix});
+}
+
 void check_map(Overview& o, const TableSummary& t) {
   const auto& name = t.entry.name;
   const auto& config = *t.entry.config;
   const auto add = [&](const char* kind, const std::string& text, const std::string& fix) {
     report(o, {kind, "", name, "table " + name + ": " + text, fix});
   };
-  std::set<model::ServerId> absent, absent_members;
+  std::set<model::ServerId> absent, absent_members, running;
   for (const auto& [id, node] : o.nodes)
-    if (!node.live() && !is_partd(node)) absent.insert(id);
+    if (!is_partd(node)) (node.live() ? running : absent).insert(id);
   for (const auto& id : config.metadata_servers)
     if (const auto it = o.nodes.find(id); it == o.nodes.end() || !it->second.live()) absent_members.insert(id);
   absent.insert(absent_members.begin(), absent_members.end());
@@ -219,11 +247,13 @@ void check_map(Overview& o, const TableSummary& t) {
   if (!has_majority)
     return add("map-no-majority", "fewer than a majority of its metadata servers are up",
                live > 0 ? start + kRecoverAdvice : start);
-  if (coord::missing_map_copies(config, absent) == 0) return;
+  if (coord::missing_map_copies(config, absent, running.size()) == 0) return;
+  for (const auto& id : config.metadata_servers) running.erase(id);
   const auto add_member = "zkctl md join " + name + " NEW";
   if (absent_members.empty())
     return add("map-copies", "its partition map has only one copy left, on " + join(config.metadata_servers),
-               "start another mdserver and run " + add_member);
+               running.empty() ? "start another mdserver and run " + add_member
+                               : "run zkctl md join " + name + " " + running.begin()->name);
   add("map-copies",
       "its partition map has " + std::to_string(live) + " of " + std::to_string(config.metadata_servers.size()) +
           " copies",
@@ -239,6 +269,7 @@ void check_table(Overview& o, const TableSummary& t) {
   }
   if (t.entry.config->dropped) return;
   check_partitions(o, t);
+  check_leader_racks(o, t);
   check_map(o, t);
 }
 

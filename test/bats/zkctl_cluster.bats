@@ -181,6 +181,10 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl table create more --replicas 1
   assert_output --partial "m3 will not store the partition map until added with zkctl md join"
   server start m3
+  run -2 zkctl status -x
+  assert_line 'table few: its partition map has only one copy left, on m1'
+  assert_output --partial 'run zkctl md join few m2'
+  zkctl md join few m2
 }
 
 @test "metadata servers leave and join" {
