@@ -98,7 +98,8 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
       base::log(base::Level::warn, "server-skipped", {{"server", id.name}, {"error", to_string(status.error())}});
       continue;
     }
-    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), info.host});
+    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), info.host,
+                    node.active->verdict.slow});
   }
   return list;
 }
@@ -116,10 +117,19 @@ base::Result<route::ClusterLoad> cluster_load(Tool& tool, base::Duration timeout
   return route::ClusterLoad(maps, std::nullopt);
 }
 
-base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreateFlags& flags, base::Duration timeout) {
+std::vector<std::string> leader_racks_of(const model::ops::CreateTable& op) {
+  model::Metadata map;
+  map.options = op.options;
+  return model::leader_racks(map);
+}
+
+base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreateFlags& flags,
+                                                   const std::vector<std::string>& leader_racks,
+                                                   base::Duration timeout) {
   TRY_ASSIGN(const auto named, parse_servers(flags.servers));
   if (named.empty()) {
     TRY_ASSIGN(auto list, candidates(tool, timeout));
+    for (auto& c : list) c.in_leader_rack = std::ranges::count(leader_racks, c.rack) != 0;
     return place(std::move(list), flags.replicas);
   }
   if (named.size() != flags.replicas)
@@ -219,12 +229,15 @@ base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::Creat
   TRY_ASSIGN(auto nodes, tool.nodes());
   TRY_ASSIGN(const auto usable, candidates(tool, timeout));
   std::vector<route::Server> servers;
-  for (const auto& c : usable)
+  for (const auto& c : usable) {
     servers.push_back({c.id, c.rack, c.host, c.weight, nodes[c.id].info.value_or(coord::NodeInfo{}).number.value});
+    servers.back().verdict.slow = c.slow;
+  }
   const bool ring = op.options.contains("placement") && op.options.at("placement") == "ring";
   const route::Policy policy{.replicas = op.replicas,
                              .placement = ring ? route::Placement::ring : route::Placement::spread,
-                             .seed = base::crc32c(op.name)};
+                             .seed = base::crc32c(op.name),
+                             .leader_racks = leader_racks_of(op)};
   TRY_ASSIGN(const auto load, cluster_load(tool, timeout));
   TRY_ASSIGN(const auto rows,
              route::place_new_table(std::move(servers), op.partitions.size(), policy, load.background(op.table)));
@@ -242,7 +255,7 @@ base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& 
   TRY_ASSIGN(const auto groups, open_groups(tool));
   TRY_ASSIGN(const auto members, groups->members(flags.group));
   if (members.empty()) {
-    TRY_ASSIGN(auto servers, choose_servers(tool, flags, timeout));
+    TRY_ASSIGN(auto servers, choose_servers(tool, flags, leader_racks_of(op), timeout));
     auto slots = servers;
     if (flags.servers.empty() && op.replication == model::Replication::quorum) {
       TRY_ASSIGN(const auto load, cluster_load(tool, timeout));

@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/table_config.h"
 #include "lib/route/cluster_balance.h"
+#include "lib/route/leader_racks.h"
 
 namespace cantle::route {
 namespace {
@@ -62,14 +63,16 @@ class TablePlanner {
                   .placement = model::option(map_, "placement") == "ring" ? Placement::ring : Placement::spread,
                   .repair_only = options.repair_only,
                   .heirs = choose_members(),
-                  .seed = base::crc32c(map_.name)};
+                  .seed = base::crc32c(map_.name),
+                  .leader_racks = model::leader_racks(map_)};
     // Every partition is named when the count changes.
     if (policy.replicas != map_.replicas) out_.goals.replicas = policy.replicas;
     sizes_ = options.background.sizes;
     sizes_.resize(stored_.size());
     avoid_unfit();
     if (!options.relieve.name.empty()) vacate(index(options.relieve), options.relieve_kib);
-    const Plan next = plan_within_room(policy, options);
+    Plan next = plan_within_room(policy, options);
+    choose_leaders_in_racks(next, stored_, servers_, policy);
 
     bool needed = options.store_leaders;
     size_t i = 0;
@@ -166,12 +169,14 @@ class TablePlanner {
 
   Plan plan_once(const Policy& policy, const Background& background) const {
     const Table* before = &stored_;
-    Plan next = plan(*before, servers_, policy);
+    auto weighted = servers_;
+    const bool favored = favor_leader_racks(weighted, policy);
+    Plan next = plan(*before, weighted, policy);
     if ((next.copies > 0 || out_.goals.replicas != 0) && holders_ != stored_) {
       before = &holders_;
-      next = plan(*before, servers_, policy);
+      next = plan(*before, weighted, policy);
     }
-    if (policy.placement == Placement::ring || !policy.heirs.empty()) return next;
+    if (policy.placement == Placement::ring || !policy.heirs.empty() || favored) return next;
     const bool any = !next.repair_only && out_.goals.replicas == 0 && may_move_for_others(background);
     if (any || next.copies > 0)
       balance_cluster(next, *before, servers_, background, any ? Freedom::any : Freedom::new_copies,
@@ -337,6 +342,23 @@ class TablePlanner {
   TablePlan out_;
 };
 
+// Returns whether there were any.
+bool admit_slow_servers(std::vector<Server>& servers) {
+  bool any = false;
+  for (auto& s : servers) any |= std::exchange(s.verdict.slow, false);
+  return any;
+}
+
+// Leaves out the slow servers, unless that would put more replicas of a partition in one rack or on one host.
+std::vector<Server> servers_for_new_table(std::vector<Server> all, uint32_t replicas) {
+  auto fast = all;
+  admit_slow_servers(all);
+  for (auto* list : {&all, &fast}) std::erase_if(*list, [](const Server& s) { return !s.receives(); });
+  if (fast.size() == all.size() || fast.size() < replicas || replicas == 0) return all;
+  const Topology of_all(all, replicas), of_fast(fast, replicas);
+  return of_all.rack_limit() == of_fast.rack_limit() && of_all.host_limit() == of_fast.host_limit() ? fast : all;
+}
+
 base::Status check_server_count(size_t count) {
   if (count <= kServersMax) return base::ok();
   return base::fail(Code::too_large, "cannot plan for " + std::to_string(count) + " servers (limit " +
@@ -380,7 +402,13 @@ base::Result<TablePlan> plan_table(const model::Metadata& map, std::vector<Serve
     return base::fail(Code::invalid, "the replica count of table " + map.name + " must be " +
                                          (quorum ? "an odd" : "a") + " number from 1 to " + std::to_string(most) +
                                          ", not " + std::to_string(options.replicas));
-  auto result = TablePlanner(map, std::move(servers)).run(options);
+  auto result = TablePlanner(map, servers).run(options);
+  if (!result.blocked.empty() && result.goals.replicas == 0 && admit_slow_servers(servers)) {
+    auto repair = options;
+    repair.repair_only = true;
+    auto with_slow = TablePlanner(map, std::move(servers)).run(repair);
+    if (with_slow.blocked != result.blocked) result = std::move(with_slow);
+  }
   if (result.goals.replicas != 0 && !result.deferred.empty())
     return base::fail(Code::conflict,
                       "cannot change the replica count while " + result.deferred + "; restore or remove it first");
@@ -425,7 +453,7 @@ model::ops::SetGoals keep_on(const model::Metadata& map, const ServerId& server)
 
 base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers, size_t partitions,
                                                      const Policy& policy, const Background& background) {
-  std::erase_if(servers, [](const Server& s) { return !s.receives(); });
+  servers = servers_for_new_table(std::move(servers), policy.replicas);
   TRY(check_server_count(servers.size()));
   if (policy.replicas == 0) return base::fail(Code::invalid, "a table needs at least one replica");
   if (servers.size() < policy.replicas)
@@ -433,9 +461,11 @@ base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers
                                              std::to_string(servers.size()) + " can take a replica");
   sort_by_arrival(servers);
   const Table empty(partitions, 0);
+  const bool favored = favor_leader_racks(servers, policy);
   Plan next = plan(empty, servers, policy);
-  if (policy.placement == Placement::spread)
+  if (policy.placement == Placement::spread && !favored)
     balance_cluster(next, empty, servers, background, Freedom::new_copies, true);
+  choose_leaders_in_racks(next, empty, servers, policy);
   const Table& table = next.table;
   std::vector<ServerIds> rows(partitions);
   for (size_t p = 0; p < partitions; ++p)

@@ -6,6 +6,7 @@
 //     replicas that exist, and copies in progress are reused where they fit.
 //   * A partition with too few live replicas to copy from is never given a new goal.
 //   * An unfit server keeps its replicas, but moves towards it and its stored preferences as a leader are redirected.
+//   * A slow server receives a replica only if no other server can take it.
 //   * Balancing gives no server more bytes than it has room for. A repair does so only if there is no other server.
 #pragma once
 

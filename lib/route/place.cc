@@ -15,6 +15,8 @@ bool better(const Candidate& a, const Candidate& b) {
     return x.assignments * std::max<uint32_t>(other.weight, 1);
   };
   const auto la = load(a, b), lb = load(b, a);
+  if (a.in_leader_rack != b.in_leader_rack) return a.in_leader_rack;
+  if (a.slow != b.slow) return b.slow;
   if ((a.assignments == 0) != (b.assignments == 0)) return a.assignments == 0;
   if (la != lb) return la < lb;
   if (a.weight != b.weight) return a.weight > b.weight;

@@ -17,10 +17,13 @@ struct Candidate {
   uint64_t assignments = 0;
   uint64_t free_bytes = 0;  // 0: unknown
   std::string host = {};    // empty: not shared with any other server
+  bool slow = false;
+  bool in_leader_rack = false;
 };
 
-// Chooses `count` servers, spread over as many racks and then hosts as possible. Prefers empty servers, then the
-// fewest assignments per weight, then free space. `racks_taken` are the racks of the replicas that stay.
+// Chooses `count` servers, spread over as many racks and then hosts as possible. Prefers leader racks, then servers
+// that are not slow, then empty ones, then the fewest assignments per weight, then free space.
+// `racks_taken` are the racks of the replicas that stay.
 // unavailable: too few candidates.
 base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
                                                  std::vector<std::string> racks_taken = {});

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <span>
+#include <string>
 #include <vector>
 
 #include "lib/route/topology.h"
@@ -48,6 +49,7 @@ struct Policy {
   bool repair_only = false;       // fill empty slots and move nothing else; implied unless Topology::can_balance()
   std::vector<Index> heirs = {};  // servers that get every empty slot they fit; implies repair_only
   uint64_t seed = 0;              // breaks ties, so that small tables do not all choose the same servers
+  std::vector<std::string> leader_racks = {};  // applied by goals.h, not by plan()
 };
 
 struct Plan {

@@ -35,8 +35,10 @@ struct Server {
   friend bool operator==(const Server&, const Server&) = default;
 
   bool member() const { return !drain && !dead && !reserve && weight > 0; }
-  bool unfit() const { return live && unfit_for_placement(verdict); }
+  // plan_table() and place_new_table() still use a slow server as a last resort.
+  bool unfit() const { return live && (unfit_for_placement(verdict) || verdict.slow); }
   bool receives() const { return member() && live && !readonly && !unfit(); }
+  bool receives_if_needed() const { return member() && live && !readonly && !unfit_for_placement(verdict); }
 };
 
 using Index = uint32_t;  // position in the server list
@@ -59,6 +61,7 @@ class Topology {
   // There are enough members, and all of them can receive replicas.
   bool can_balance() const;
   uint32_t rack_limit() const { return rack_limit_; }
+  uint32_t host_limit() const { return host_limit_; }
 
   // Domains are numbered from 0 to 3 * size(): servers, then hosts, then racks.
   uint32_t host(Index s) const { return nodes_[s].host; }

@@ -61,7 +61,7 @@ struct TargetPlan {
 base::Status place_table(client::Rebalancer& cluster, model::ops::CreateTable create, const Manifest& manifest,
                          bool fit_replicas, TargetPlan& plan) {
   TRY_ASSIGN(auto servers, cluster.servers());
-  std::erase_if(servers, [](const auto& server) { return !server.receives(); });
+  std::erase_if(servers, [](const auto& server) { return !server.receives_if_needed(); });
   if (fit_replicas && !servers.empty() && servers.size() < create.replicas) {
     auto fitting = static_cast<uint32_t>(servers.size());
     if (create.replication == model::Replication::quorum && fitting % 2 == 0) fitting--;
@@ -78,7 +78,10 @@ base::Status place_table(client::Rebalancer& cluster, model::ops::CreateTable cr
   const bool ring = model::option(manifest.table, "placement") == "ring";
   const route::Policy policy{.replicas = create.replicas,
                              .placement = ring ? route::Placement::ring : route::Placement::spread,
-                             .seed = base::crc32c(create.name)};
+                             .seed = base::crc32c(create.name),
+                             .leader_racks = create.options.contains(model::kLeaderRacksOption)
+                                                 ? model::leader_racks(manifest.table)
+                                                 : std::vector<std::string>{}};
   const auto& keys = manifest.boundaries;
   base::SystemRandom random;
   create.table = model::TableUuid::draw(random);

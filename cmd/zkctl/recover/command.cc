@@ -118,7 +118,7 @@ class Recovery {
     for (auto s : list) {
       servers_.racks[s.id] = s.rack;
       s.reserve = false;
-      if (s.receives()) servers_.spares.push_back({s.id, s.rack, s.weight, 0, 0, s.host});
+      if (s.receives_if_needed()) servers_.spares.push_back({s.id, s.rack, s.weight, 0, 0, s.host, s.verdict.slow});
     }
     return base::ok();
   }
