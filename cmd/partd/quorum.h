@@ -84,6 +84,7 @@ class Quorum {
   void coord_event(coord::Event event);
   void link_changed(const model::ServerId& server, bool up);
   void set_unfit(std::set<model::ServerId> servers);
+  proto::LeaderRanking& ranking() { return elections_.beacons().ranking(); }
   void add_handlers(rpc::Server& server);
 
   // --- clients ---

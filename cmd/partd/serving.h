@@ -91,7 +91,7 @@ class Serving {
                  quorum_self(),
                  quorum_hooks()};
   Tables tables_{session_, layout_, peers_, maps_, push_, quorum_};
-  Health health_{{loop_, run_, storage_, session_, layout_, peers_, membership_, maps_, push_, quorum_}};
+  Health health_{{host_, loop_, run_, storage_, session_, layout_, peers_, membership_, maps_, push_, quorum_}};
   LogEnds log_ends_{loop_, run_, storage_, session_, layout_, tables_};
   PusherLink pusher_{host_, config_, run_, storage_, server_, peers_, membership_, push_};
   Repair repair_{repair_parts(), config_.scrub};

@@ -22,6 +22,10 @@ store::EngineConfig Storage::engine_config() const {
   return engine;
 }
 
+std::unique_ptr<TimedExecutor> Storage::make_executor() {
+  return std::make_unique<TimedExecutor>(host_, static_cast<int>(config_.read_threads), run_.health().speed());
+}
+
 // A directory that has been enrolled is opened as a whole at once; at the first start the incarnation is known, and
 // the store opened, only then.
 base::Status Storage::open_dir(const model::ClusterUuid& cluster) {
@@ -81,7 +85,7 @@ void Storage::raise_incarnation(model::Incarnation used, std::function<void()> d
   if (identity().incarnation > used) return done();
   const auto reopen = [this, used, done = std::move(done)] {
     engine_.reset();
-    executor_ = host_.make_executor(static_cast<int>(config_.read_threads));
+    executor_ = make_executor();
     auto status = dir_->raise_incarnation(used);
     if (status) status = open_store();
     status ? done() : run_.fail(status.error());
@@ -93,18 +97,19 @@ void Storage::raise_incarnation(model::Incarnation used, std::function<void()> d
 base::Status Storage::set_restored(bool restored) {
   state_.restored = restored;
   if (restored) state_.rolled_back_ms = host_.loop().wall_ms();
-  return state_.save(host_.disk());
+  return save_state();
 }
 
 void Storage::remember_push(const proto::push::Remember& e) {
   state_.seen = e.seen;
+  if (state_.children == e.children) return remember_maps();
   state_.children = e.children;
   remember();
 }
 
 void Storage::remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen) {
   state_.quorum_seen = seen;
-  remember();
+  remember_maps();
 }
 
 bool Storage::flush_state() {
@@ -112,15 +117,35 @@ bool Storage::flush_state() {
   return !unremembered_;
 }
 
-void Storage::remember() {
-  auto saved = state_.save(host_.disk());
+base::Status Storage::save_state() {
+  ++newest_save_;
+  const std::lock_guard lock(saving_);
+  return state_.save(host_.disk());
+}
+
+// On a slow disk, a save on the loop would stop the heartbeats at every map change. The map versions may lag, as they
+// do on a full disk.
+void Storage::remember_maps() {
+  if (run_.health().speed().disk_allowance() == base::Duration{}) return remember();
+  const auto saved = std::make_shared<base::Status>();
+  const uint64_t number = ++newest_save_;
+  const auto save = [this, number, saved, copy = state_] {
+    const std::lock_guard lock(saving_);
+    if (number == newest_save_) *saved = copy.save(host_.disk());
+  };
+  executor_->run(store::Lane::background, save, lifetime_.guard([this, number, saved] {
+    if (number == newest_save_ || !*saved) remembered(*saved);
+  }));
+}
+
+void Storage::remembered(const base::Status& saved) {
   unremembered_ = !saved;
   if (saved) return;
   // Full disk: what is remembered makes the next start stricter, and explains copies that are to be made, which wait.
   // Any other error is final.
   if (saved.error().code == Code::no_space)
     return base::log(base::Level::warn, "remember", {{"error", to_string(saved.error())}});
-  run_.fail(std::move(saved).error());
+  run_.fail(saved.error());
 }
 
 }  // namespace cantle::partd

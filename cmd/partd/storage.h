@@ -1,13 +1,17 @@
 // Storage: the data directory: its identity, the state file and the storage engine.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
+#include <mutex>
 
 #include "cmd/partd/config.h"
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/health/timed_executor.h"
 #include "cmd/partd/run_state.h"
 #include "cmd/partd/state_file.h"
+#include "lib/base/lifetime.h"
 #include "lib/coord/timers.h"
 #include "lib/host/host.h"
 
@@ -32,7 +36,7 @@ class Storage {
   bool has_engine() const { return engine_ != nullptr; }
   store::Engine& engine() const { return *engine_; }
   store::LivePage& page() const { return *page_; }
-  store::Executor& executor() const { return *executor_; }
+  TimedExecutor& executor() const { return *executor_; }
   // The sequence at which the journal ended when the engine was opened.
   uint64_t recovered_end() const { return recovered_end_; }
   bool read_only() const { return store_read_only_; }
@@ -47,14 +51,20 @@ class Storage {
  private:
   base::Status open_store();
   store::EngineConfig engine_config() const;
-  void remember();
+  std::unique_ptr<TimedExecutor> make_executor();
+  base::Status save_state();
+  void remember() { remembered(save_state()); }
+  void remember_maps();
+  void remembered(const base::Status& saved);
 
   host::Host& host_;
   const Config& config_;
   RunState& run_;
   ReadOnlyChanged read_only_changed_;
   std::unique_ptr<store::DataDir> dir_;  // its lock is let go when the threads below have ended, not before
-  std::unique_ptr<store::Executor> executor_ = host_.make_executor(static_cast<int>(config_.read_threads));
+  std::mutex saving_;                    // the state file
+  std::atomic<uint64_t> newest_save_ = 0;
+  std::unique_ptr<TimedExecutor> executor_ = make_executor();
   std::unique_ptr<store::IndexFactory> indexes_;
   std::unique_ptr<store::LivePage> page_;
   std::unique_ptr<store::Engine> engine_;
@@ -63,6 +73,7 @@ class Storage {
   uint64_t recovered_end_ = 0;
   bool unremembered_ = false;  // the disk was full
   bool store_read_only_ = false;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::partd

@@ -270,6 +270,7 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
     if (has_problem(*status->second, "cut-off")) return "cut off";
     if (!status->second->ready) return "catching up";
     if (has_problem(*status->second, "clock")) return "bad clock";
+    if (has_problem(*status->second, "slow")) return "slow";
   }
   if (node.info && node.info->timed_out) return "rejoining";
   return node.active->readonly ? "read-only" : "live";
@@ -278,7 +279,9 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
 base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto o, look_until_steady(tool, timeout, flags.html));
-  const auto concerns_data = [](const auto& c) { return c.problem.kind != "clock" && c.problem.kind != "cut-off"; };
+  const auto concerns_data = [](const auto& c) {
+    return c.problem.kind != "clock" && c.problem.kind != "cut-off" && c.problem.kind != "slow";
+  };
   const bool findings =
       flags.problems_only ? !o.problems.empty() : std::any_of(o.conditions.begin(), o.conditions.end(), concerns_data);
   const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;

@@ -42,6 +42,14 @@ groups:
           summary: "{{ $labels.instance }} cannot reach every running server"
           description: "Run zkctl status -x to find the link, and check the network."
 
+      - alert: CantleSlowServer
+        expr: cantle_conditions{kind="slow"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than the other servers, or its disk hangs"
+          description: "Run zkctl status -x for the cause."
+
       - alert: CantleClockUnfit
         expr: sum without (reason) (cantle_unfit{reason=~"clock-.*"}) > 0
         for: 1m
@@ -163,7 +171,7 @@ groups:
           description: "Run zkctl status -x for the reason."
 
       - alert: CantleDataCondition
-        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off"} > 0
+        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "lib/base/result.h"
@@ -42,6 +43,9 @@ class Host {
   virtual std::string name() const = 0;  // the machine's host name
   virtual base::Result<std::unique_ptr<coord::Session>> open_coord(const coord::Options& options) = 0;
   virtual std::unique_ptr<store::Executor> make_executor(int read_threads) = 0;
+  // The loop's clock, for any thread, and the calling thread's CPU time. Only a host with real threads has them.
+  virtual std::optional<base::Instant> thread_now() { return std::nullopt; }
+  virtual base::Duration thread_cpu_time() { return {}; }
 
   virtual store::Disk& disk() = 0;  // the data directory
   // A counter that grows whenever the calling thread waits for the disk.

@@ -5,6 +5,7 @@
 #include <sys/utsname.h>
 
 #include <atomic>
+#include <ctime>
 #include <filesystem>
 #include <thread>
 #include <utility>
@@ -65,6 +66,12 @@ SystemHost::SystemHost(io::Loop& loop, const std::string& data_dir, const std::s
       cache_bytes_(cache_bytes),
       disk_(data_dir) {
   store::mark_suspect_on_crash(index_dir_);
+}
+
+base::Duration SystemHost::thread_cpu_time() {
+  timespec used{};
+  if (::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used) != 0) return {};
+  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
 }
 
 std::string SystemHost::name() const {

@@ -97,7 +97,7 @@ constexpr Metric kCatalog[] = {
      gauge,
      {"reason"},
      "partd",
-     "1 if the server is unfit for that reason: clock-wrong, clock-unconfirmed, disk-full or cut-off."},
+     "1 if the server is unfit for that reason: clock-wrong, clock-unconfirmed, disk-full, cut-off or slow."},
     {"cantle_unreachable_peers", gauge, {}, "partd", "Running partition servers that do not answer this one."},
     {"cantle_roles_checksum",
      gauge,

@@ -146,3 +146,14 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   wait_for 60 is_fit p3
   assert_equal "$(partc get alone k --level majority)" v
 }
+
+@test "a server that its peers deny is cut off and does not confirm its own clock" {
+  unset -f zkctl partc
+  cluster_up --servers 3 --mdservers 1 --roles --tcp-only
+  cp c/roles.conf p1.conf
+  zkctl token create stranger --server --roles-file p1.conf >p1.token
+  server stop p1
+  server start p1 --no-wait -- --roles-file "$PWD/p1.conf" --token-file "$PWD/p1.token"
+  wait_for 30 registered p1 'peers: unreachable'
+  registered p1 'clock: unconfirmed'
+}

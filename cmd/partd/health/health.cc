@@ -1,6 +1,8 @@
 #include "cmd/partd/health/health.h"
 
+#include <algorithm>
 #include <cstdlib>
+#include <utility>
 #include <vector>
 
 #include "cmd/partd/health/published_versions.h"
@@ -14,6 +16,7 @@ namespace {
 
 // Servers that start together need a moment to confirm each other's clocks.
 constexpr base::Duration kUnconfirmedReportedAfter = std::chrono::seconds(5);
+constexpr base::Duration kHungSyncReportedAfter = std::chrono::seconds(10);
 
 std::string names_of(const std::vector<model::ServerId>& servers) {
   std::string names;
@@ -30,19 +33,31 @@ void Health::serve_probe(const rpc::Call& call, const rpc::Responder& responder)
   if (!request) return responder.fail(request.error());
   const auto at = now();
   const auto& clock = monitor_.clock();
+  if (request->test_disk) monitor_.speed().comparison_requested(at.at);
+  parts_.storage.executor().measure();
   responder.ok(wire::encode(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
-                                               parts_.session.connected(), parts_.run.verdict(), parts_.run.id()}));
+                                               parts_.session.connected(), parts_.run.verdict(), parts_.run.id(),
+                                               monitor_.speed().report(at.at)}));
   monitor_.probed_by(at, request->from);
-  if (!clock.time(at)) tick();
+  if (!clock.time(at) && !monitor_.many_peers()) tick();
 }
 
 void Health::tick() {
   const auto at = now();
+  parts_.storage.executor().measure();
   monitor_.set_disk_full(parts_.storage.read_only());
   monitor_.saw_version(at, parts_.push.machine().newest_version().ms());
   for (const auto& peer : monitor_.tick(at)) probe(peer);
   if (!monitor_.clock().time(at)) follow_published_versions();
   publish();
+}
+
+void Health::measure_pause() {
+  const auto at = parts_.loop.refresh_now();
+  const auto before = std::exchange(cpu_time_, parts_.host.thread_cpu_time());
+  const auto delay = monitor_.speed().timer_fired(at, at - pause_timer_due_, cpu_time_ - before);
+  pause_timer_due_ = at + delay;
+  pause_timer_.start(delay);
 }
 
 // Servers that this one cannot reach may be accepting writes.
@@ -58,17 +73,17 @@ void Health::follow_published_versions() {
 void Health::probe(const model::ServerId& peer) {
   const auto done = lifetime_.guard([this, peer](const base::Result<std::string_view>& answer) {
     const auto reply = answer.and_then(wire::decode<model::HealthReply>);
-    // With roles, a release that lacks the method denies it.
-    if (!answer && (model::is_unknown_method(answer.error()) || answer.error().code == base::Code::denied))
+    if (!answer && model::is_unknown_method(answer.error()))
       monitor_.answered(now(), peer, reply_of_old_release(peer));
     else if (reply)
       monitor_.answered(now(), peer, *reply);
     else
       monitor_.failed(peer);
+    if (const auto time = monitor_.round_trip(peer)) parts_.peers.links().delays().set_round_trip(peer, *time);
     if (monitor_.verdict(now()) != parts_.run.verdict()) tick();
   });
-  parts_.peers.links().call(peer, "health", wire::encode(model::HealthProbe{parts_.peers.self()}),
-                            proto::health::kProbeTimeout, done);
+  const model::HealthProbe request{parts_.peers.self(), monitor_.speed().wants_comparison(parts_.loop.now())};
+  parts_.peers.links().call(peer, "health", wire::encode(request), proto::health::kProbeTimeout, done);
 }
 
 // Such a server shows its clock only to those that share a partition with it.
@@ -92,20 +107,55 @@ void Health::publish() {
       base::log(verdict.fit() ? base::Level::notice : base::Level::warn, verdict.fit() ? "fit" : "unfit",
                 {{"clock", std::string(clock_state_name(verdict.clock))},
                  {"disk", verdict.disk_full ? "full" : "ok"},
-                 {"peers", verdict.cut_off ? "unreachable" : "ok"}});
+                 {"peers", verdict.cut_off ? "unreachable" : "ok"},
+                 {"speed", verdict.slow ? "slow" : "ok"}});
     parts_.run.set_verdict(verdict);
     parts_.storage.engine().set_clock_confirmed(verdict.clock == model::ClockState::confirmed);
     if (!parts_.run.draining()) parts_.membership.update_active();
   }
 
+  auto unfit = monitor_.unfit_peers(), slow = monitor_.slow_peers();
+  if (!verdict.fit()) unfit.insert(parts_.peers.self());
+  if (verdict.slow) slow.insert(parts_.peers.self());
+  publish_speeds(slow);
+
   push::HealthChanged for_push{verdict.clock, monitor_.unreachable(), {}, members_.written_off()};
+  for_push.unfit = unfit;
+  for_push.slow = std::move(slow);
   if (parts_.session.connected() || !monitor_.coordination_outage(at))
     for_push.unconfirmed_maps = parts_.maps.unconfirmed_for(kMapTrustedFor);
   if (told_push_ != for_push) parts_.push.input(*(told_push_ = std::move(for_push)));
-
-  auto unfit = monitor_.unfit_peers();
-  if (!verdict.fit()) unfit.insert(parts_.peers.self());
   if (told_unfit_ != unfit) parts_.quorum.set_unfit(told_unfit_ = std::move(unfit));
+}
+
+void Health::publish_speeds(const std::set<model::ServerId>& slow) {
+  parts_.peers.links().delays().set_slow(slow);
+  const auto at = now();
+  const auto& speed = monitor_.speed();
+  proto::LeaderRanking::Speeds speeds{slow, monitor_.peers_without_faster_disk(at), speed.disk_allowance()};
+  if (!speed.disk_fast(at.at)) speeds.no_faster_disk.insert(parts_.peers.self());
+  parts_.quorum.ranking().set_speeds(std::move(speeds));
+}
+
+// A hung disk is a problem even if the other servers' disks hang too.
+void Health::report_speed(model::StatusReply& r) const {
+  const auto& speed = monitor_.speed();
+  const auto add = [&](const std::string& text, const std::string& what) {
+    r.problems.push_back({"slow",
+                          {},
+                          {},
+                          text,
+                          "check " + what + " on the host of " + r.server.name +
+                              "; to move its replicas, run zkctl node drain " + r.server.name});
+  };
+  if (const auto pending = speed.pending_sync(now().at); pending >= kHungSyncReportedAfter)
+    add("its disk has not completed a sync for " + std::to_string(base::to_ms(pending) / 1000) + " s", "the disk");
+  else if (r.verdict.slow && speed.disk_is_cause())
+    add("its disk has been much slower than those of the other servers; a sync now takes " +
+            std::to_string(base::to_ms(std::max(speed.median_sync(), pending))) + " ms",
+        "the disk");
+  else if (r.verdict.slow)
+    add("its process pauses much more than the other servers", "CPU limits, load and swapping");
 }
 
 void Health::report(model::StatusReply& r) const {
@@ -131,6 +181,7 @@ void Health::report(model::StatusReply& r) const {
                           "no majority of the servers has confirmed its clock, so it refuses TTLs and most push writes",
                           "start the other servers and synchronize their clocks; for a lost one, run zkctl node dead"});
   }
+  report_speed(r);
   if (r.verdict.cut_off)
     r.problems.push_back({"cut-off",
                           {},

@@ -7,6 +7,7 @@
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/quorum.h"
 #include "lib/base/lifetime.h"
+#include "lib/io/timer.h"
 
 namespace cantle::partd {
 
@@ -17,6 +18,7 @@ constexpr base::Duration kVersionsReadEvery = std::chrono::seconds(1);
 class Health {
  public:
   struct Parts {
+    host::Host& host;
     io::Loop& loop;
     RunState& run;
     const Storage& storage;
@@ -28,7 +30,7 @@ class Health {
     PushHost& push;
     Quorum& quorum;
   };
-  explicit Health(const Parts& parts) : parts_(parts) {}
+  explicit Health(const Parts& parts) : parts_(parts) { pause_timer_.start({}); }
 
   void add_handlers(rpc::Server& server);
   void tick();
@@ -41,18 +43,25 @@ class Health {
   void probe(const model::ServerId& peer);
   model::HealthReply reply_of_old_release(const model::ServerId& peer) const;
   void follow_published_versions();
+  void measure_pause();
   void publish();
+  void publish_speeds(const std::set<model::ServerId>& slow);
+  void report_speed(model::StatusReply& r) const;
 
   Parts parts_;
   proto::health::Monitor& monitor_ = parts_.run.health();
   Members members_{parts_.session, parts_.layout, parts_.peers, [this](const auto& members, const auto& running) {
                      monitor_.set_servers(now(), members, running);
+                     parts_.quorum.ranking().set_racks(members_.racks());
                      tick();
                    }};
   std::optional<push::HealthChanged> told_push_;
   std::set<model::ServerId> told_unfit_;
   base::Instant clock_changed_at_ = parts_.loop.now();
   std::optional<base::Instant> read_versions_at_ = parts_.loop.now() + kVersionsReadEvery;  // empty during a read
+  io::Timer pause_timer_{parts_.loop, [this] { measure_pause(); }};
+  base::Instant pause_timer_due_ = parts_.loop.now();
+  base::Duration cpu_time_{};
   base::Lifetime lifetime_;
 };
 

@@ -1,7 +1,8 @@
-// The `health` method of partd, with which servers check each other's clocks and links.
+// The `health` method of partd, with which servers check each other's clocks, links and speed.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "lib/model/fields.h"
 #include "lib/model/ids.h"
@@ -11,7 +12,15 @@ namespace cantle::model {
 
 struct HealthProbe {
   ServerId from;
-  CANTLE_FIELDS(from)
+  bool test_disk = false;  // asks an idle server to measure its disk
+  CANTLE_FIELDS(from, test_disk)
+};
+
+struct SpeedReport {
+  uint32_t sync_ms = 0;      // the longest recent sync, including one in progress
+  uint32_t sync_age_ms = 0;  // since the start of the last completed sync
+  uint32_t delayed_ms = 0;   // by how much the event loop was late in the last two seconds
+  CANTLE_FIELDS(sync_ms, sync_age_ms, delayed_ms)
 };
 
 struct HealthReply {
@@ -20,8 +29,9 @@ struct HealthReply {
   uint64_t versions_until_ms = 0;  // push versions are ahead of that time until then
   bool coordinated = false;        // connected to the coordination service
   ServerVerdict verdict{};
-  uint64_t run = 0;  // the random ID of the process
-  CANTLE_FIELDS(wall_ms, cluster_ms, versions_until_ms, coordinated, verdict, run)
+  uint64_t run = 0;                    // the random ID of the process
+  std::optional<SpeedReport> speed{};  // absent in older releases
+  CANTLE_FIELDS(wall_ms, cluster_ms, versions_until_ms, coordinated, verdict, run, speed)
 };
 
 }  // namespace cantle::model

@@ -299,6 +299,13 @@ TEST_F(QuorumFailover, sim_s26_a_leader_whose_disk_stands_still_gives_up) {
 TEST_F(QuorumFailover, sim_s26_a_disk_that_was_idle_for_long_does_not_stand_still) {
   ASSERT_TRUE(sent(*leader, put("k9", "before")).has_value());
   const auto epoch = leader->node->replica(0)->election().leads();
+  for (auto idle = 900ms; idle <= 1100ms; idle += 2ms) {  // syncs too short to excuse a stall
+    world.scheduler.run_for(idle);
+    world.times.task_min = world.times.task_max = 24ms;
+    EXPECT_TRUE(sent(*leader, put("k9", "fast " + std::to_string(idle.count()))).has_value());
+    world.times = {};
+    ASSERT_EQ(leader->node->replica(0)->election().leads(), epoch);
+  }
   for (auto idle = 900ms; idle <= 1100ms; idle += 15ms) {  // a look comes every second
     world.scheduler.run_for(idle);
     world.times.task_min = world.times.task_max = 90ms;

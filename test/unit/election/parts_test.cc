@@ -186,6 +186,25 @@ TEST_F(ElectionParts, ballot_count_needs_a_majority_and_waits_for_a_better_candi
   EXPECT_TRUE(tally.count(now + kTurn, led_by(0, 5), own, {vote_of(0, 100)}, {}, out));
 }
 
+TEST_F(ElectionParts, ballot_count_prefers_the_leader_racks_unless_their_server_is_slow) {
+  auto& ranking = beacons.ranking();
+  ranking.set_racks({{voter(2).server, "near"}});
+  ranking.set_leader_racks(self.partition, {"near"});
+  ASSERT_TRUE(beacons.heard({now, 0}, {voter(2).server, {1}, 1, 0, {}}));
+  const auto wait = [&](const model::Vote& other) {
+    BallotCount tally(self.partition, {6}, now, beacons);
+    tally.count(now, led_by(0, 5), vote_of(1, 100), {other}, {}, out);
+    return tally.turn_at() - now;
+  };
+  EXPECT_EQ(wait(vote_of(2, 100)), kTurnThere);
+  EXPECT_EQ(wait(vote_of(2, 99)), 0s);  // its log is too short
+  EXPECT_EQ(wait(vote_of(0, 100, false)), kFirstVote);
+  ranking.set_speeds({{}, {}, 4s});
+  EXPECT_EQ(wait(vote_of(0, 100, false)), kFirstVote + 4s);
+  ranking.set_speeds({{voter(2).server}, {}, {}});
+  EXPECT_EQ(wait(vote_of(2, 100)), 0s);
+}
+
 TEST_F(ElectionParts, ballot_count_borrows_from_a_longer_log_that_cannot_lead) {
   BallotCount tally(self.partition, {6}, now, beacons);
   for (const auto at : {now, now + kTurn, now + kTurn + 1ms})

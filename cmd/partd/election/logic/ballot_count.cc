@@ -88,6 +88,7 @@ bool BallotCount::count(Instant now, const model::Government& government, const 
     return false;
   }
   no_candidate_since_.reset();
+  std::ranges::stable_sort(able, {}, [&](const Vote& v) { return beacons_->ranking().rank(partition_, v.server); });
   // The successor chosen by the previous leader goes first.
   const auto* transfer = beacons_->hand_over(partition_, government.epoch);
   if (transfer != nullptr)
@@ -99,6 +100,7 @@ bool BallotCount::count(Instant now, const model::Government& government, const 
   for (auto it = able.begin(); it != place; ++it) delay += alive(now, it->server) ? kTurnThere : kTurn;
   if (place == able.begin() && transfer == nullptr && expects_earlier_voter(now, voters, own, votes))
     delay = kFirstVote;
+  delay = std::max(delay, wait_for_better_voter(now, government, own, votes));
   turn_at_ = std::max(*majority_since_ + delay, not_before);
   return now >= turn_at_;
 }
@@ -113,9 +115,25 @@ bool BallotCount::alive(Instant now, const model::ServerId& server) const {
 bool BallotCount::expects_earlier_voter(Instant now, const model::Voters& voters, const Vote& own,
                                         const std::vector<Vote>& votes) const {
   const auto first = first_slot(partition_, voters);
+  const auto& ranking = beacons_->ranking();
   return std::any_of(voters.begin(), voters.end(), [&](const Voter& v) {
+    if (ranking.rank(partition_, v.server) > ranking.rank(partition_, own.server)) return false;
     return turn_of(v.slot, first) < turn_of(own.slot, first) && alive(now, v.server) && !has_voted(v, votes, epoch_);
   });
+}
+
+// If this replica won ahead of the successor or of a better ranked voter, a second election would follow.
+base::Duration BallotCount::wait_for_better_voter(Instant now, const model::Government& government, const Vote& own,
+                                                  const std::vector<Vote>& votes) const {
+  const auto& ranking = beacons_->ranking();
+  const auto* transfer = beacons_->hand_over(partition_, government.epoch);
+  for (const auto& v : government.voters) {
+    if (v.assignment == government.leader || !alive(now, v.server) || has_voted(v, votes, epoch_)) continue;
+    if (transfer != nullptr && transfer->released.successor == v.assignment) return ranking.disk_allowance();
+    if (transfer == nullptr && ranking.rank(partition_, v.server) < ranking.rank(partition_, own.server))
+      return kFirstVote + ranking.disk_allowance();
+  }
+  return {};
 }
 
 void BallotCount::borrow(Instant now, const model::Voters& voters, const Vote& own, const std::vector<Vote>& votes,

@@ -47,6 +47,8 @@ class BallotCount {
   bool alive(base::Instant now, const model::ServerId& server) const;
   bool expects_earlier_voter(base::Instant now, const model::Voters& voters, const model::Vote& own,
                              const std::vector<model::Vote>& votes) const;
+  base::Duration wait_for_better_voter(base::Instant now, const model::Government& government, const model::Vote& own,
+                                       const std::vector<model::Vote>& votes) const;
   void borrow(base::Instant now, const model::Voters& voters, const model::Vote& own,
               const std::vector<model::Vote>& votes, Outbox& out);
 

@@ -118,6 +118,10 @@ void Beacons::answered(const Now& now, const model::QuorumBeaconReply& reply) {
   if (peer == nullptr || reply.stamp <= peer->answered_stamp) return;
   peer->answered_stamp = reply.stamp;
   peer->answered_at = now.at;
+  if (reply.refused.empty())
+    refusing_.erase(reply.from);
+  else
+    refusing_.insert(reply.from);
   std::unordered_map<PartitionId, Refusal> refused;
   for (const auto& r : reply.refused) {
     const auto before = peer->refused.find(r.partition);
@@ -154,7 +158,7 @@ void Beacons::note_release(Instant now, const ServerId& by, const model::Release
   auto& last = releases_[released.partition][by];
   if (released.epoch <= last.released.epoch) return;
   last = {released, now};
-  news_ = true;
+  if (floor_.contains(released.partition)) news_ = true;  // otherwise it has no replica here
   const auto peer = known_.find(by);
   if (peer == known_.end()) return;
   const auto accepted = peer->second.accepted.find(released.partition);
@@ -201,6 +205,7 @@ void Beacons::release(Instant now, const model::Released& released) {
 // since, must not take its answers for grants (S7, S61).
 void Beacons::forget(const PartitionId& partition) {
   changes_++;
+  ranking_.set_leader_racks(partition, {});
   telling_.erase(partition);
   releases_.erase(partition);
   for (auto& [server, peer] : known_) {
@@ -278,7 +283,8 @@ const ReleaseHeard* Beacons::hand_over(const PartitionId& partition, Epoch epoch
 
 Epoch Beacons::refused_at(const PartitionId& partition) const {
   Epoch highest;
-  for (const auto& [server, peer] : known_) {
+  for (const auto& server : refusing_) {
+    const auto& peer = known_.at(server);
     const auto it = peer.refused.find(partition);
     if (it != peer.refused.end()) highest = std::max(highest, it->second.promised);
   }

@@ -37,6 +37,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cmd/partd/election/logic/leader_ranking.h"
 #include "lib/base/time.h"
 #include "lib/model/quorum.h"
 
@@ -107,6 +108,9 @@ class Beacons {
   // What this server promised to `leader` of this partition, to earlier lives too.
   base::Instant promised_until(const model::ServerId& leader, const model::PartitionId& partition) const;
   bool fit(const model::ServerId& server) const { return !unfit_.contains(server); }
+  LeaderRanking& ranking() { return ranking_; }
+  const LeaderRanking& ranking() const { return ranking_; }
+  base::Duration disk_allowance() const { return ranking_.disk_allowance(); }
   base::Instant may_seal_from() const { return may_seal_from_; }
   // Until when a majority of each of the voter sets has granted; self is one of them.
   base::Instant lease_until(const model::PartitionId& partition, model::Epoch epoch,
@@ -175,6 +179,8 @@ class Beacons {
   uint64_t stamp_ = 0, changes_ = 0;
   std::deque<Sent> sent_;
   std::set<model::ServerId> peers_, unfit_;
+  std::set<model::ServerId> refusing_;  // peers whose last answer refused a partition
+  LeaderRanking ranking_;
   std::map<model::ServerId, Peer> known_;
   std::unordered_map<model::PartitionId, model::Epoch> floor_;
   std::unordered_map<model::PartitionId, std::map<model::ServerId, beacon::ReleaseHeard>> releases_;

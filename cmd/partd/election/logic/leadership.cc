@@ -58,7 +58,8 @@ const char* Leadership::check_majority(base::Instant now, const model::Voters& v
   if (now > contact_deadline(now, voters)) return "cannot reach a majority of the replicas";  // S21
   auto& state = leading();
   if (lease_until(voters) > now) state.last_leased = now;
-  if (now - std::max(state.last_leased, beacons_->gap_at()) > kLeaselessMost)
+  // A follower accepts a new leader only after its pending writes are durable.
+  if (now - std::max(state.last_leased, beacons_->gap_at()) > kLeaselessMost + 2 * beacons_->disk_allowance())
     return "no majority of the replicas follows this leader";
   return nullptr;
 }

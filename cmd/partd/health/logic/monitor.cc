@@ -20,6 +20,8 @@ base::Duration Monitor::interval() const {
   return std::max<base::Duration>(kProbeEvery, kProbeEveryPerPeer * std::ssize(peers_));
 }
 
+bool Monitor::many_peers() const { return interval() > kProbeEvery; }
+
 bool Monitor::fresh(const Now& now, const Peer& peer) const {
   return peer.answered_at && now.at - *peer.answered_at <= kSilentProbes * interval();
 }
@@ -42,10 +44,16 @@ std::vector<model::ServerId> Monitor::tick(const Now& now) {
   ticked_at_ = now.at;
   for (auto& [id, peer] : peers_)
     if (paused && !unreachable_.contains(id)) peer.silent_since = now.at;
+  std::vector<model::SpeedReport> speeds;
+  for (const auto& [id, peer] : peers_)
+    if (peer.running && !unreachable_.contains(id) && peer.reply.speed) speeds.push_back(*peer.reply.speed);
+  speed_.compare(now.at, speeds);
   judge(now);
+  // A leader must learn within a second whether only its own disk has stalled, also in a large cluster.
+  const auto early = speed_.wants_comparison(now.at) ? interval() - kProbeEvery : base::Duration{};
   std::vector<model::ServerId> due;
   for (auto& [id, peer] : peers_) {
-    if (peer.probed_at || now.at < peer.next_probe) continue;
+    if (peer.probed_at || now.at + early < peer.next_probe) continue;
     peer.probed_at = now.at;
     peer.next_probe = now.at + interval();
     due.push_back(id);
@@ -79,7 +87,7 @@ void Monitor::answered(const Now& now, const model::ServerId& id, const model::H
   peer.wall = sample(reply.wall_ms);
   peer.cluster = sample(reply.cluster_ms);
   clock_.extend_versions_until(reply.versions_until_ms);
-  judge(now);
+  if (!many_peers()) judge(now);
 }
 
 void Monitor::failed(const model::ServerId& id) {
@@ -117,6 +125,24 @@ Monitor::Servers Monitor::unfit_peers() const {
   for (const auto& [id, peer] : peers_)
     if (!peer.reply.verdict.fit() || peer.asked_at < unfit_since_) unfit.insert(id);
   return unfit;
+}
+
+Monitor::Servers Monitor::slow_peers() const {
+  Servers slow;
+  for (const auto& [id, peer] : peers_)
+    if (peer.reply.verdict.slow) slow.insert(id);
+  return slow;
+}
+
+// A release that does not report its speed counts as fast.
+Monitor::Servers Monitor::peers_without_faster_disk(const Now& now) const {
+  Servers found;
+  if (speed_.disk_fast(now.at)) return found;
+  for (const auto& [id, peer] : peers_)
+    if (!peer.asked_at || !fresh(now, peer) ||
+        (peer.reply.speed && !speed_.disk_outpaced_by(now.at, *peer.reply.speed, *peer.asked_at)))
+      found.insert(id);
+  return found;
 }
 
 model::ServerVerdict Monitor::verdict_of(const model::ServerId& peer) const {

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "cmd/partd/health/logic/cluster_clock.h"
+#include "cmd/partd/health/logic/speed.h"
 #include "lib/model/messages/health_messages.h"
 
 namespace cantle::proto::health {
@@ -46,18 +47,27 @@ class Monitor {
   void answered(const Now& now, const model::ServerId& peer, const model::HealthReply& reply);
   void failed(const model::ServerId& peer);
 
+  Speed& speed() { return speed_; }
+  const Speed& speed() const { return speed_; }
   const ClusterClock& clock() const { return clock_; }
-  model::ServerVerdict verdict(const Now& now) const { return {clock_.state(now), disk_full_, cut_off_}; }
+  model::ServerVerdict verdict(const Now& now) const {
+    return {clock_.state(now), disk_full_, cut_off_, speed_.slow()};
+  }
   // Running peers that do not answer.
   const Servers& unreachable() const { return unreachable_; }
   // Peers that are unreachable or not known to be fit.
   Servers unfit_peers() const;
+  Servers slow_peers() const;
+  // Peers that have not shown a much faster disk than this server's. Empty while this server's syncs are fast.
+  Servers peers_without_faster_disk(const Now& now) const;
   // The last verdict that the peer has reported.
   model::ServerVerdict verdict_of(const model::ServerId& peer) const;
   // The shortest of the recent round trips to the peer: its distance, without queueing. Empty until it has answered.
   std::optional<base::Duration> round_trip(const model::ServerId& peer) const;
   // The process with this ID has answered a probe.
   bool saw_run(uint64_t run) const;
+  // There are too many peers to recompute the verdict at each message, so only tick() does.
+  bool many_peers() const;
   // Every running peer has been probed at least once.
   bool surveyed() const;
   // A majority of the cluster is reachable and none of it can reach the coordination service, so no map can change.
@@ -82,6 +92,7 @@ class Monitor {
   void judge(const Now& now);
 
   ClusterClock clock_;
+  Speed speed_;
   std::map<model::ServerId, Peer> peers_;
   Servers unreachable_;
   std::deque<uint64_t> runs_;  // oldest first

@@ -23,6 +23,21 @@ model::PipeOpenReply refusal(Epoch promised) {
 base::Result<model::PipeOpenReply> damaged() {
   return base::fail(Code::unavailable, "its log is damaged: it needs a snapshot");
 }
+
+constexpr base::Duration kDiskCheckEvery = std::chrono::milliseconds(100);
+
+// Whether `voter` is a leader that needs no replacement: the preferred one if it is usable, else any in a leader rack.
+bool should_lead(const model::Voter& voter, const model::Voters& voters, const model::PartitionId& partition,
+                 const Members& members, const Beacons& beacons, Instant now, const model::ServerId& self) {
+  const auto in_rack = [&](const model::Voter& v) { return beacons.ranking().in_leader_rack(partition, v.server); };
+  if (members.leader_racks.empty() || std::none_of(voters.begin(), voters.end(), in_rack))
+    return voter.assignment == members.preferred_leader;
+  const auto* preferred = model::find_voter(voters, members.preferred_leader);
+  if (preferred == nullptr || !in_rack(*preferred) || !beacons.fit(preferred->server)) return in_rack(voter);
+  const auto heard = beacons.heard(preferred->server);
+  const bool up = preferred->server == self || (heard && now - heard->at <= beacon::kSilent);
+  return up ? voter.assignment == preferred->assignment : in_rack(voter);
+}
 }  // namespace
 
 QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons)
@@ -272,6 +287,8 @@ void QuorumReplica::lent(Instant now, uint64_t number, const base::Result<Lent>&
 
 void QuorumReplica::members(Instant now, Members members, Out& out) {
   if (members_ && members_->preferred_leader != members.preferred_leader) transfer_wait_.reset();
+  if (members_ && members_->leader_racks != members.leader_racks) transfer_wait_.reset();
+  beacons_.ranking().set_leader_racks(partition_, members.leader_racks);
   members_ = std::move(members);
   pipeline_ = members_->pipeline;
   at_leader(now, out, [&](Leader& leader, Effects& effects) {
@@ -304,7 +321,10 @@ model::AssignmentId QuorumReplica::fit_successor() const {
   if (!leader_ || !members_) return {};
   auto peers = leader_->peers();
   std::erase_if(peers, [this](const auto& peer) { return !election_.fit(peer.hop.server); });
-  return successor_of(peers, *members_);
+  const auto anywhere = successor_of(peers, *members_);
+  std::erase_if(peers, [this](const auto& p) { return !beacons_.ranking().in_leader_rack(partition_, p.hop.server); });
+  const auto in_rack = successor_of(peers, *members_);
+  return in_rack.none() ? anywhere : in_rack;
 }
 
 // Without a fit follower it keeps leading, so that reads and deletes still work.
@@ -374,14 +394,22 @@ void QuorumReplica::reform_if_due(Instant now, Out& out) {
 // Waits out kRest first: the preferred leader may have just stepped down, and then it cannot be elected.
 void QuorumReplica::transfer_if_due(Instant now, Out& out) {
   const auto* government = election_.government();
-  if (!members_ || members_->preferred_leader.none() || government == nullptr) return;
-  if (government->leader == members_->preferred_leader) transfer_wait_.reset();
-  const auto* to = model::find_voter(government->voters, members_->preferred_leader);
-  if (to == nullptr || !election_.fit(to->server)) return;
+  if (!members_ || government == nullptr) return;
+  if (members_->preferred_leader.none() && members_->leader_racks.empty()) return;
+  const auto& voters = government->voters;
+  const auto wanted = [&](const model::Voter& v) {
+    return should_lead(v, voters, partition_, *members_, beacons_, now, self_.server);
+  };
+  if (const auto* current = model::find_voter(voters, government->leader); current != nullptr && wanted(*current))
+    return transfer_wait_.reset();
   if (!serving() || parked() || !election_.may_reform() || reform_wanted()) return;
-  if (now < led_from_ + transfer_wait_.peek() || !leader_->level({to->server, to->assignment})) return;
-  transfer_wait_.next();
-  resign(now, to->assignment, "transferring leadership to the preferred leader " + to->server.name, out);
+  if (now < led_from_ + transfer_wait_.peek()) return;
+  for (size_t i = 0; i < voters.size(); ++i) {
+    const auto to = voters[(first_slot(partition_, voters) + i) % voters.size()];
+    if (!wanted(to) || !election_.fit(to.server) || !leader_->level({to.server, to.assignment})) continue;
+    transfer_wait_.next();
+    return resign(now, to.assignment, "transferring leadership to the preferred leader " + to.server.name, out);
+  }
 }
 
 // It is the one that is replaced: another leads first, and sees to it. The only voter there is stops, and is swapped
@@ -396,7 +424,11 @@ void QuorumReplica::leave(Instant now, const model::Voter& instead, const model:
 
 Instant QuorumReplica::next_tick() const {
   const bool leads = leader_ && !leader_->stopped();
-  const auto at = busy_since_ && told_.moving ? std::min(elect_at_, *busy_since_ + kDiskStill) : elect_at_;
+  auto at = elect_at_;
+  if (busy_since_ && told_.moving) {
+    const auto stalls_at = *busy_since_ + kDiskStill;
+    at = std::min(at, disk_checked_at_ < stalls_at ? stalls_at : disk_checked_at_ + kDiskCheckEvery);
+  }
   return leads ? std::min({at, leader_->next_tick(), cut_.next_tick()}) : at;
 }
 
@@ -411,7 +443,12 @@ void QuorumReplica::watch_disk(Instant now) {
 void QuorumReplica::tell_log(Instant now, Out& out) {
   watch_disk(now);
   const bool moving = !busy_since_ || now - *busy_since_ < kDiskStill;
-  election::LogState state{model::token_of(log_.durable()), told_.whole, moving};
+  disk_checked_at_ = now;
+  // If the other disks are as slow, an election would only add an outage.
+  const auto* government = election_.government();
+  const bool tolerated =
+      !moving && told_.moving && government && !beacons_.ranking().faster_majority(government->voters);
+  election::LogState state{model::token_of(log_.durable()), told_.whole, moving || tolerated};
   if (state.token == told_.token && state.moving == told_.moving) return;
   told_ = state;
   join(now, election_.step(now, state), out);

@@ -247,7 +247,7 @@ class QuorumReplica {
   bool known_ = true;  // what it promised, and where its log ended, when it started
   bool hole_ = false, marking_ = false;
   std::optional<base::Instant> busy_since_;  // the disk: it has something to do, and has done nothing since
-  base::Instant elect_at_{}, led_from_{};
+  base::Instant elect_at_{}, led_from_{}, disk_checked_at_{};
   // Grows with each attempt to transfer leadership to the preferred leader since it last led.
   base::Backoff transfer_wait_{election::kRest, election::kRest * (1 << quorum::kTransferDoublings)};
   base::Instant word_at_{};  // of a leader, in this life

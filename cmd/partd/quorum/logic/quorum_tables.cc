@@ -231,6 +231,7 @@ void QuorumTables::tell(Copy& c, const model::Metadata& map, const model::Partit
   m.txnseq = p.min_txnseq;
   m.timeline = model::timeline_of(map);
   m.starts_closed = model::starts_closed(map);
+  m.leader_racks = model::leader_racks(map);
   if (c.members == m) return;
   c.members = m;
   out.emplace_back(Tell{c.held.partition, std::move(m)});

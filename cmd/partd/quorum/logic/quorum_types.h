@@ -64,6 +64,7 @@ struct Members {
   model::AssignmentId by_snapshot{};       // a new replica that should start from a snapshot, not from the log
   model::Timeline timeline{};
   bool starts_closed = false;
+  std::vector<std::string> leader_racks{};
   bool operator==(const Members&) const = default;
 };
 

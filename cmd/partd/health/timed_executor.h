@@ -1,0 +1,47 @@
+// TimedExecutor: the store's executor, which also reports the time of every journal sync to Speed.
+//
+// A sync ends when its thread finishes it, so a busy event loop does not make the disk look slow.
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <memory>
+#include <utility>
+
+#include "cmd/partd/health/logic/speed.h"
+#include "lib/base/lifetime.h"
+#include "lib/host/host.h"
+
+namespace cantle::partd {
+
+class TimedExecutor final : public store::Executor {
+ public:
+  TimedExecutor(host::Host& host, int read_threads, proto::health::Speed& speed)
+      : host_(host), speed_(speed), inner_(host.make_executor(read_threads)) {}
+
+  void run(store::Lane lane, Fn task, Fn done) override;
+  void defer(Fn fn) override { inner_->defer(std::move(fn)); }
+  void after(base::Duration delay, Fn fn) override { inner_->after(delay, std::move(fn)); }
+  base::Histogram task_times(store::Lane lane) const override { return inner_->task_times(lane); }
+  uint64_t running_task(store::Lane lane) const override { return inner_->running_task(lane); }
+
+  // Brings Speed up to date, and starts a test sync if it wants one.
+  void measure();
+
+ private:
+  struct Sync {
+    base::Instant queued;
+    bool test = false;
+    std::atomic<int64_t> ended_ns = 0;
+  };
+  void run_timed(Fn task, Fn done, bool test);
+  void collect();
+
+  host::Host& host_;
+  proto::health::Speed& speed_;
+  std::deque<std::shared_ptr<Sync>> syncs_;  // at most one of the journal and one test
+  std::unique_ptr<store::Executor> inner_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace cantle::partd
