@@ -50,12 +50,10 @@ base::Error not_sent(std::string_view why) { return {base::Code::unavailable, st
 
 struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   enum class State : uint8_t { idle, connecting, greeting, ready, backoff };
-  enum class Kind : uint8_t { plain, early, transfer };
 
   Core(io::Loop& l, io::Address a, PeerOptions o);
 
-  void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done,
-            Kind kind = Kind::plain);
+  void call(std::string_view method, std::string_view params, Tail tail, const CallOptions& how, Done done);
   void notify(std::string_view method, std::string_view params);
   void begin(bool over_tcp = false);  // connects
   void rested();                      // the backoff is over
@@ -128,8 +126,7 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
       expiry(l, [this] { expire(); }),
       trimmer(l, [this] { trim(); }) {}
 
-void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done,
-                      Kind kind) {
+void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, const CallOptions& how, Done done) {
   const auto refuse = [&](base::Error error) {
     loop.defer([weak = weak_from_this(), error = std::move(error), done = std::move(done)] {
       if (const auto core = weak.lock(); core && !core->closed) done(base::fail(error));
@@ -147,7 +144,8 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   if (state == State::idle) begin();
 
   const auto msgid = draw_msgid();
-  const auto deadline = loop.now() + timeout;
+  const bool is_transfer = how.stall > base::Duration::zero();
+  const auto deadline = loop.now() + (is_transfer ? std::min(how.stall, how.timeout) : how.timeout);
   auto& entry = waiting[msgid];
   entry.done = std::move(done);
   entry.deadline = deadline;
@@ -168,15 +166,15 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
     wire::append_request(frame, msgid, method, params);
     if (tail) frame += *tail;
     enqueue(msgid, std::move(frame));
-    queue.back().early = kind == Kind::early;
+    queue.back().early = how.read_only;
     if (state == State::greeting) send_queue();
   }
-  if (kind != Kind::transfer) return;
-  entry.stall = timeout;
-  entry.limit = loop.now() + kTransferMax;
+  if (!is_transfer) return;
+  entry.stall = how.stall;
+  entry.limit = loop.now() + how.timeout;
   entry.ends = written();
   // Sampling the delivery first at half time keeps the system call off the common path.
-  arm(loop.now() + timeout / 2);
+  arm(loop.now() + how.stall / 2);
 }
 
 void Peer::Core::enqueue(uint32_t msgid, std::string frame) {
@@ -492,16 +490,16 @@ Peer::Peer(io::Loop& loop, io::Address address, PeerOptions options)
 Peer::~Peer() { core_->close(); }
 
 void Peer::call(std::string_view method, std::string_view params, base::Duration timeout, Done done) {
-  core_->call(method, params, nullptr, timeout, std::move(done));
+  core_->call(method, params, nullptr, {.timeout = timeout}, std::move(done));
 }
 void Peer::call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done) {
-  core_->call(method, params, std::move(tail), timeout, std::move(done));
+  core_->call(method, params, std::move(tail), {.timeout = timeout}, std::move(done));
 }
 void Peer::transfer(std::string_view method, std::string_view params, base::Duration stall, Done done, Tail tail) {
-  core_->call(method, params, std::move(tail), stall, std::move(done), Core::Kind::transfer);
+  core_->call(method, params, std::move(tail), {.timeout = kTransferMax, .stall = stall}, std::move(done));
 }
-void Peer::call_early(std::string_view method, std::string_view params, base::Duration timeout, Done done) {
-  core_->call(method, params, nullptr, timeout, std::move(done), Core::Kind::early);
+void Peer::request(std::string_view method, std::string_view params, const CallOptions& how, Done done) {
+  core_->call(method, params, nullptr, how, std::move(done));
 }
 void Peer::notify(std::string_view method, std::string_view params) { core_->notify(method, params); }
 

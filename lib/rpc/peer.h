@@ -51,6 +51,14 @@ struct PeerOptions {
   size_t notifications_max = 64;  // kept while connecting
 };
 
+struct CallOptions {
+  base::Duration timeout{};
+  // If not 0, the call also times out after this long without progress. Progress is delivery of the request or of
+  // output before it, a reply to an earlier such call, or part of a large reply.
+  base::Duration stall{};
+  bool read_only = false;  // may follow hello without waiting for its reply; calls stay in order
+};
+
 class Peer {
  public:
   using Done = std::function<void(base::Result<std::string_view>)>;
@@ -65,11 +73,9 @@ class Peer {
   // The params end with the bytes of `tail`, which are sent from where they lie.
   using Tail = std::shared_ptr<const std::string>;
   void call(std::string_view method, std::string_view params, Tail tail, base::Duration timeout, Done done);
+  void request(std::string_view method, std::string_view params, const CallOptions& how, Done done);
   // A call that may carry or return much data. It times out after `stall` without progress, or after kTransferMax.
-  // Progress is delivery of the request or of output before it, a reply to an earlier call, or part of a large reply.
   void transfer(std::string_view method, std::string_view params, base::Duration stall, Done done, Tail tail = nullptr);
-  // A call without side effects, which may follow hello without waiting for its reply. Calls stay in order.
-  void call_early(std::string_view method, std::string_view params, base::Duration timeout, Done done);
   // Best effort: connects if need be; dropped if it cannot be sent.
   void notify(std::string_view method, std::string_view params);
   // The params end with the bytes of `tail`. Dropped unless sends_files().

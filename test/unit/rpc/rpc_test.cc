@@ -122,7 +122,7 @@ TEST_F(Rpc, an_early_call_shares_the_outcome_of_hello) {
   for (const auto code : {Code{}, Code::denied}) {
     dial(address, {.identity = identity});
     Answer answer;
-    peer->call_early("echo", wire::encode(Ping{}), 5s, into(answer));
+    peer->request("echo", wire::encode(Ping{}), {.timeout = 5s, .read_only = true}, into(answer));
     ASSERT_TRUE(wait([&] { return answer.has_value(); }));
     EXPECT_EQ(code_of(answer), code);
     identity.token = "wrong";
