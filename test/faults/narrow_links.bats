@@ -38,9 +38,9 @@ moves_once() { # REPLICATION PARTITIONS
   create "$1" "$2"
   put 1500 10000 16
   link_rate 10 p4
-  before=$(link_bytes rx p4)
+  received=$(link_bytes rx p4)
   zkctl node replace p3 p4
-  received_once p4 "$before" 15000000
+  received_once p4 "$received" 15000000
   partc verify t --timeout 60s
 }
 
