@@ -59,6 +59,15 @@ moves_once() { # REPLICATION PARTITIONS
   replicates_once 32
 }
 
+@test "a partition splits although syncs take 2 s" {
+  links_up 3
+  zkctl table create t --replication quorum
+  put 50 10 8
+  sync_delay 2000 p1 p2 p3
+  on c timeout 90 "$CANTLE_BIN/splitter" split t --key m --at m
+  assert_equal "$(partitions | wc -l)" 2
+}
+
 @test "a quorum move sends snapshots once over a narrow link" { moves_once quorum 32; }
 @test "a quorum move sends logs once over a narrow link" { moves_once quorum 4; }
 @test "a push move sends its data once over a narrow link" { moves_once push 8; }

@@ -136,7 +136,10 @@ std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::C
     read_.out = false;
     ask_at_ = now;
     abort_at_ = now + kAbortAfter;
+    open_since_ = now;
   }
+  // The cut, the leader record and the map each need a commit.
+  abort_at_ = std::max(abort_at_, open_since_ + kAbortAfter + 3 * leader.commit_allowance(now));
   if (answer_ && answer_->state.there && answer_->state.attempt != cut.attempt) over_ = cut.attempt;
   if (over_ == cut.attempt) {
     if (reported) return Report();

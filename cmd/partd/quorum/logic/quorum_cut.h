@@ -28,6 +28,7 @@
 //     time nor silence leads to one.
 //   * Reported is a cut that is committed, while the log ends in it.
 //   * After kAbortAfter in which a log ends in the cut, ABORT_SPLIT or ABORT_MERGE is asked for, again and again.
+//     Slow syncs and full links extend that time.
 //   * A report names a server only when its log has the cut, durable (S27: one that has not starts empty), and a
 //     majority of each child's servers, or of the target's (SimQuorum, a_cut_that_one_voter_of_one_has_ends_nothing).
 #pragma once
@@ -91,7 +92,7 @@ class Cut {
   model::Epoch epoch_;            // of the leadership that all below is of
   model::AttemptId open_;         // the log ends in its cut
   model::AttemptId over_;         // and METADATA says that it is over
-  base::Instant ask_at_{}, abort_at_{};
+  base::Instant ask_at_{}, abort_at_{}, open_since_{};
   base::Instant next_ = base::Instant{base::Duration::max()};
 };
 

@@ -189,6 +189,8 @@ class Leader {
   bool has_majority() const { return reaches(voters_) && (!next_voters_ || reaches(*next_voters_)); }
   // It gets each block as it is built, and has everything that is committed.
   bool level(const model::Hop& replica) const;
+  // The allowance for slow syncs and full links that even the fastest joined follower needs.
+  base::Duration commit_allowance(base::Instant now) const;
   base::Instant next_tick() const;
 
   enum class PeerState : uint8_t { waiting, opening, finding, cutting, trailing, joined, outside, faulted };

@@ -426,6 +426,17 @@ Duration Leader::deadline_of(const Peer& peer) const {
   return std::min<Duration>(kHopDeadline * static_cast<int>(hops) + 4 * peer.took, kDeadlineMost) + allowance;
 }
 
+Duration Leader::commit_allowance(Instant now) const {
+  if (delays_ == nullptr || order_.empty()) return {};
+  Duration least = Duration::max();
+  for (const size_t at : order_) {
+    const auto& server = peers_[at].hop.server;
+    const auto queued = delays_->congested(now, server) ? delays_->link_allowance(now, server) : Duration{};
+    least = std::min(least, queued + delays_->sync_allowance(now, server));
+  }
+  return least;
+}
+
 // A block that the peer reports missing may have been overtaken in a queue. If it was lost, the deadline finds out.
 bool Leader::delayed(const Peer& peer) const {
   const auto congested = [this](const Peer& p) { return delays_->congested(now_, p.hop.server); };
