@@ -126,7 +126,7 @@ base::Status Storage::save_state() {
 // On a slow disk, a save on the loop would stop the heartbeats at every map change. The map versions may lag, as they
 // do on a full disk.
 void Storage::remember_maps() {
-  if (run_.health().speed().disk_allowance() == base::Duration{}) return remember();
+  if (run_.health().speed().disk_allowance(host_.loop().now()) == base::Duration{}) return remember();
   const auto saved = std::make_shared<base::Status>();
   const uint64_t number = ++newest_save_;
   const auto save = [this, number, saved, copy = state_] {

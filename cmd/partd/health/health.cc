@@ -132,7 +132,7 @@ void Health::publish_speeds(const std::set<model::ServerId>& slow) {
   parts_.peers.links().delays().set_slow(slow);
   const auto at = now();
   const auto& speed = monitor_.speed();
-  proto::LeaderRanking::Speeds speeds{slow, monitor_.peers_without_faster_disk(at), speed.disk_allowance()};
+  proto::LeaderRanking::Speeds speeds{slow, monitor_.peers_without_faster_disk(at), speed.disk_allowance(at.at)};
   if (!speed.disk_fast(at.at)) speeds.no_faster_disk.insert(parts_.peers.self());
   parts_.quorum.ranking().set_speeds(std::move(speeds));
 }

@@ -20,7 +20,8 @@ struct SpeedReport {
   uint32_t sync_ms = 0;      // the longest recent sync, including one in progress
   uint32_t sync_age_ms = 0;  // since the start of the last completed sync
   uint32_t delayed_ms = 0;   // by how much the event loop was late in the last two seconds
-  CANTLE_FIELDS(sync_ms, sync_age_ms, delayed_ms)
+  bool writing = false;      // some recent sync was not a test
+  CANTLE_FIELDS(sync_ms, sync_age_ms, delayed_ms, writing)
 };
 
 struct HealthReply {

@@ -136,6 +136,15 @@ TEST(Speed, equally_slow_disks_are_tolerated_and_idle_ones_are_left_alone) {
   }
 }
 
+TEST(Speed, loaded_disks_are_compared_with_each_other) {
+  SpeedCluster c(9);
+  for (size_t i = 3; i < 9; i++) c.nodes[i].writes = false;
+  c.run(10s);
+  for (size_t i = 0; i < 3; i++) c.set_sync(i, 300ms);
+  c.run(10s);
+  for (const auto& n : c.nodes) EXPECT_FALSE(n.was_slow);
+}
+
 TEST(Speed, pauses_count_unless_they_are_work_or_affect_every_server) {
   SpeedCluster c(3);
   for (auto& n : c.nodes) n.paused_per_400ms = 300ms;

@@ -50,7 +50,7 @@ std::vector<model::ServerId> Monitor::tick(const Now& now) {
   speed_.compare(now.at, speeds);
   judge(now);
   // A leader must learn within a second whether only its own disk has stalled, also in a large cluster.
-  const auto early = speed_.wants_comparison(now.at) ? interval() - kProbeEvery : base::Duration{};
+  const auto early = speed_.comparison_urgent(now.at) ? interval() - kProbeEvery : base::Duration{};
   std::vector<model::ServerId> due;
   for (auto& [id, peer] : peers_) {
     if (peer.probed_at || now.at + early < peer.next_probe) continue;

@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 constexpr int kSlowFactor = 4;
 constexpr base::Duration kSlowAfter = 5s, kScoreStepMax = 1s;
 
-constexpr base::Duration kFastSync = 25ms, kSlowSync = 100ms;
+constexpr base::Duration kFastSync = 25ms, kSlowSync = 100ms, kStalledSync = 500ms;
 constexpr size_t kSyncsKept = 7;
 constexpr base::Duration kSyncsKeptFor = 10s, kDiskAllowanceMax = 5s;
 constexpr base::Duration kTestSyncGap = 250ms, kComparisonLasts = 1s;
@@ -35,6 +35,7 @@ void Speed::sync_finished(base::Instant at) {
   syncs_.push_back({at, pending_sync(at)});
   syncing_since_.reset();
   if (syncs_.size() > kSyncsKept) syncs_.pop_front();
+  if (!testing_) writing_until_ = at + kSyncsKeptFor;
   if (!testing_ && syncs_.back().length >= kSlowSync) compare_until_ = at + kComparisonLasts;
 }
 
@@ -51,13 +52,18 @@ void Speed::comparison_requested(base::Instant now) { test_until_ = now + kCompa
 
 // This server's usual case is compared with each peer's worst, so that servers with equally erratic disks all pass.
 void Speed::compare(base::Instant now, const std::vector<model::SpeedReport>& peers) {
-  const auto stands_out = [&](base::Duration own, base::Duration least, uint32_t model::SpeedReport::*ms) {
+  using Report = model::SpeedReport;
+  const auto stands_out = [&](base::Duration own, base::Duration least, const auto& among, uint32_t Report::*ms) {
     if (slow_) own *= 2;  // hysteresis
-    const auto faster = [&](const auto& peer) { return kSlowFactor * std::chrono::milliseconds(peer.*ms) < own; };
-    return own >= least && 2 * std::count_if(peers.begin(), peers.end(), faster) > std::ssize(peers);
+    const auto faster = [&](const Report& peer) { return kSlowFactor * std::chrono::milliseconds(peer.*ms) < own; };
+    return own >= least && 2 * std::ranges::count_if(among, faster) > std::ssize(among);
   };
-  disk_suspect_ = stands_out(std::max(median_sync(), pending_sync(now)), kSlowSync, &model::SpeedReport::sync_ms);
-  const bool paused = stands_out(recent_total(pauses_, now), kPauseWindow / 3, &model::SpeedReport::delayed_ms);
+  // Idle servers must not make all replicas of a bulk load look slow.
+  auto writers = peers;
+  std::erase_if(writers, [](const Report& peer) { return !peer.writing; });
+  disk_suspect_ = stands_out(std::max(median_sync(), pending_sync(now)), kSlowSync, writers.empty() ? peers : writers,
+                             &Report::sync_ms);
+  const bool paused = stands_out(recent_total(pauses_, now), kPauseWindow / 3, peers, &Report::delayed_ms);
   const auto step = std::min(now - std::exchange(compared_at_, now), kScoreStepMax);
   if (disk_suspect_ || paused) {
     score_ = std::min(score_ + step, kSlowAfter);
@@ -70,12 +76,16 @@ void Speed::compare(base::Instant now, const std::vector<model::SpeedReport>& pe
 
 model::SpeedReport Speed::report(base::Instant now) const {
   const auto age = syncs_.empty() ? base::Duration::max() : now - syncs_.back().end + syncs_.back().length;
-  return {report_ms(longest_sync(now)), report_ms(age), report_ms(recent_total(delays_, now))};
+  return {report_ms(longest_sync(now)), report_ms(age), report_ms(recent_total(delays_, now)), now < writing_until_};
 }
 
 // Test syncs alone start no comparison, or idle servers with equally slow disks would keep testing each other.
 bool Speed::wants_comparison(base::Instant now) const {
   return disk_suspect_ || now < compare_until_ || (!testing_ && pending_sync(now) >= kSlowSync);
+}
+
+bool Speed::comparison_urgent(base::Instant now) const {
+  return disk_suspect_ || pending_sync(now) >= std::max(kSlowSync, 2 * median_sync());
 }
 
 // Writes queue behind a test, so a disk that is slow like all others is tested only after a long idle time.
@@ -111,7 +121,9 @@ base::Duration Speed::median_sync() const {
 
 // A write can wait for the sync in progress and then for its own. The shorter of the last two syncs follows a change
 // sooner than the median does, and still ignores a single outlier.
-base::Duration Speed::disk_allowance() const {
+base::Duration Speed::disk_allowance(base::Instant now) const {
+  if (pending_sync(now) >= kStalledSync)
+    return std::min(2 * std::max(pending_sync(now), median_sync()), kDiskAllowanceMax);
   if (syncs_.size() < 2) return {};
   const auto usual = std::max(median_sync(), std::min(syncs_.back().length, syncs_[syncs_.size() - 2].length));
   return usual < kSlowSync ? base::Duration{} : std::min(2 * usual, kDiskAllowanceMax);

@@ -33,6 +33,8 @@ class Speed {
   bool disk_is_cause() const { return disk_is_cause_; }
   model::SpeedReport report(base::Instant now) const;
   bool wants_comparison(base::Instant now) const;
+  // The disk may have stalled, or stands out already, so the comparison cannot wait.
+  bool comparison_urgent(base::Instant now) const;
   bool wants_test_sync(base::Instant now) const;
   bool disk_fast(base::Instant now) const;  // no recent sync took long
   // Whether writes that wait for this server's disk would fare better on the peer. `asked`: when its probe was sent.
@@ -41,7 +43,7 @@ class Speed {
   base::Duration pending_sync(base::Instant now) const;
   base::Duration median_sync() const;
   // How much longer than on a fast disk an election should wait for a step that needs a sync.
-  base::Duration disk_allowance() const;
+  base::Duration disk_allowance(base::Instant now) const;
 
  private:
   struct Interval {
@@ -55,7 +57,7 @@ class Speed {
   std::deque<Interval> delays_;  // late timers
   std::deque<Interval> pauses_;  // the long delays that the loop's own work does not explain
   std::optional<base::Instant> syncing_since_;
-  base::Instant compared_at_, compare_until_, test_until_;
+  base::Instant compared_at_, compare_until_, test_until_, writing_until_;
   base::Duration score_{};
   bool testing_ = false, slow_ = false, disk_suspect_ = false, disk_is_cause_ = false;
 };
