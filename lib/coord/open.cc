@@ -30,6 +30,7 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
   if (url.starts_with("zk://")) {
     TRY_ASSIGN(auto session, zk::ZkSession::open(loop, url.substr(5), options.session_timeout, patience));
     session->authenticate(options.auth, options.acl_root);
+    if (options.read_only) session->set_read_only();
     return with_audit(loop, std::move(session), options);
   }
   return fail(Code::invalid,

@@ -100,6 +100,12 @@ void Link::detach() {
   stop();
 }
 
+// zookeeper_close() waits until the socket is readable.
+void Link::hang_up() {
+  if (connected() && poll_fd_ >= 0) ::shutdown(poll_fd_, SHUT_RD);
+  stop();
+}
+
 void Link::note_expired() {
   if (connected()) changes_.push_back(Change::expired);  // otherwise the library reports it
 }

@@ -55,6 +55,8 @@ class Link {
   void stop();
   // Stops without ending the session, so that start() can resume it.
   void detach();
+  // Asks the server to end the session, and does not wait for its reply.
+  void hang_up();
   // From a completion: a server has answered that the session has expired, but has kept the connection open.
   void note_expired();
   zhandle_t* handle() const { return handle_; }  // null between stop() and start()

@@ -117,7 +117,7 @@ ZkSession::~ZkSession() {
   lifetime_.end();
   for (auto& [number, request] : sent_) request.answered = true;  // dropped uncalled
   internal_.clear();
-  link_.stop();
+  read_only_ ? link_.hang_up() : link_.stop();
 }
 
 // `resume`: with the session we had, if any; whether it still lives, the servers say.
@@ -137,7 +137,7 @@ void ZkSession::resolve_and_start(bool resume) {
   });
 }
 
-void ZkSession::link_connected() { greet(); }
+void ZkSession::link_connected() { read_only_ ? deliver([this] { adopt_root_acl(); }) : greet(); }
 
 // Our own calls: not retried, not counted.
 void ZkSession::make_internal(std::function<int(zhandle_t*, Call*)> send,

@@ -38,6 +38,8 @@ class ZkSession final : public Session, private LinkOwner {
 
   // Options::auth and Options::acl_root. Call it before the loop runs again after open().
   void authenticate(std::vector<std::string> credentials, std::string acl_root);
+  // Saves a round trip at each end of a session that needs no chroot, lease or ephemeral znode of its own.
+  void set_read_only() { read_only_ = true; }
   void get_acl(const std::string& path, Done<Acl> done);
   void set_acl(const std::string& path, Acl acl, Done<base::Nothing> done);
 
@@ -158,7 +160,7 @@ class ZkSession final : public Session, private LinkOwner {
   io::LogGate denial_gate_{std::chrono::seconds(10)};
   base::Duration timeout_, granted_, operation_timeout_;
   std::function<void(Event)> handler_;
-  bool online_ = false;
+  bool online_ = false, read_only_ = false;
   uint64_t last_id_ = 0;
   std::optional<clientid_t> identity_;  // of the session, to go on with it through another handle
   base::Instant last_confirmed_;
