@@ -6,13 +6,14 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/transfer.h"
 #include "lib/client/client.h"
 #include "lib/client/copy/record_stream.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::client {
 
-// A batch is sent as soon as it reaches either size.
+// A batch is sent as soon as it reaches either size. On a narrow link, batches are smaller and fewer are in flight.
 struct BatchLimits {
   size_t bytes = size_t{256} << 10, records = 2048;
   size_t in_flight = 8;  // at least 1
@@ -36,7 +37,7 @@ class BatchWriter {
 
  private:
   struct Replies {
-    size_t pending = 0;
+    base::Transfer transfer;
     base::Status status = base::ok();
   };
   base::Status send(size_t pending_max);
@@ -49,7 +50,8 @@ class BatchWriter {
   BatchLimits limits_;
   std::vector<model::BatchOp> batch_;
   size_t bytes_ = 0;
-  std::shared_ptr<Replies> replies_ = std::make_shared<Replies>();
+  std::shared_ptr<Replies> replies_ =
+      std::make_shared<Replies>(Replies{base::Transfer({.window_first = limits_.bytes})});
 };
 
 }  // namespace cantle::client
