@@ -12,6 +12,7 @@
 #include "lib/client/metadata/md_maps.h"
 #include "lib/client/route_maps.h"
 #include "lib/client/servers.h"
+#include "lib/client/transport/connections.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/sync_session.h"
 #include "lib/daemon/descriptor.h"
@@ -20,6 +21,9 @@
 namespace cantle::partc {
 
 using base::Code;
+
+constexpr base::Duration kDistantListing = std::chrono::milliseconds(10);
+constexpr size_t kPreconnectMax = 9;  // per role
 
 struct Tool::Parts {
   explicit Parts(io::Loop* shared)
@@ -37,6 +41,17 @@ struct Tool::Parts {
   std::string expected_cluster;
   std::unique_ptr<client::Endpoints> endpoints;
   std::unique_ptr<client::Client> client;
+  coord::LoopTimers timers{loop};
+  bool servers_known = false, distant = false;
+
+  // Saves round trips by connecting while the map is fetched. In a large cluster, most connections would be wasted.
+  void preconnect(coord::Role role) {
+    auto entries = servers->all();
+    std::erase_if(entries, [&](const auto& entry) { return !entry.live || entry.active.role != role; });
+    if (entries.size() > kPreconnectMax) return;
+    for (const auto& entry : entries)
+      role == coord::Role::mdserver ? md->preconnect(entry.id) : client->connections().preconnect(entry.id);
+  }
 };
 
 Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags), parts_(std::make_unique<Parts>(nullptr)) {}
@@ -87,6 +102,13 @@ base::Status Tool::connect_coordination() {
   TRY_ASSIGN(const auto url, daemon::need_coord(flags_));
   TRY_ASSIGN(auto session, coord::SyncSession::open(parts_->loop, {.url = url, .must_exist = true, .read_only = true}));
   const coord::Layout layout(flags_.cluster);
+  parts_->servers_known = false;
+  // The servers are listed while the format is read.
+  auto servers = std::make_unique<client::CoordServers>(parts_->loop, session->session(), layout);
+  servers->refresh([parts = parts_.get(), begun = parts_->loop.now(), remote = url.starts_with("zk://")] {
+    parts->servers_known = true;
+    parts->distant = remote && parts->loop.now() - begun >= kDistantListing;
+  });
   auto node = session->get(layout.format());
   if (!node && node.error().code == Code::not_found)
     return base::fail(Code::not_found, "no cluster " + flags_.cluster + " at " + url + "; create it with zkctl init");
@@ -94,11 +116,11 @@ base::Status Tool::connect_coordination() {
   TRY_ASSIGN(const auto format, coord::parse_format(node->value));
   parts_->identity.cluster = format.cluster;
   parts_->coord = std::move(session);
-  parts_->servers = std::make_unique<client::CoordServers>(parts_->loop, parts_->coord->session(), layout);
+  parts_->servers = std::move(servers);
   parts_->md = std::make_unique<client::MdClient>(parts_->loop, parts_->coord->session(), layout, *parts_->servers,
                                                   parts_->identity);
   parts_->md_maps = std::make_unique<client::MdMaps>(*parts_->md);
-  parts_->maps = std::make_unique<client::FallbackMaps>(*parts_->md_maps, parts_->route_maps);
+  parts_->maps = std::make_unique<client::FallbackMaps>(*parts_->md_maps, parts_->route_maps, parts_->timers);
   return base::ok();
 }
 
@@ -107,10 +129,10 @@ base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
     TRY_ASSIGN(parts_->client, another_client(retry));
     if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);
-    bool known = false;
-    parts_->servers->refresh([&] { known = true; });
-    parts_->loop.run_for(std::chrono::seconds(10), [&] { return known; });
-    if (!known) return base::fail(Code::unavailable, "the coordination service is not responding");
+    if (!parts_->loop.run_for(std::chrono::seconds(10), [&] { return parts_->servers_known; }))
+      return base::fail(Code::unavailable, "the coordination service is not responding");
+    if (parts_->distant)
+      for (const auto role : {coord::Role::mdserver, coord::Role::partd}) parts_->preconnect(role);
   }
   return parts_->client.get();
 }

@@ -6,6 +6,8 @@
 
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/client/transport/connections.h"
+#include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/messages/unknown_method.h"
@@ -18,6 +20,7 @@ using base::Code;
 namespace {
 
 constexpr size_t kGetsInFlight = 64;
+constexpr size_t kBulkGetBytes = size_t{256} << 10;
 constexpr uint32_t kKeysPerDelete = 1000;
 constexpr size_t kCountReadAhead = size_t{8} << 20;
 
@@ -51,6 +54,7 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
       return std::exchange(done_, nullptr)(base::fail(
           Code::too_large,
           "the values exceed the limit of " + std::to_string(kGetManyBytesMax) + " bytes; request fewer keys"));
+    options_.bulk = options_.bulk || bytes_ >= kBulkGetBytes;
     received_++;
     send_more();
   }
@@ -58,7 +62,7 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
   Client& client_;
   const std::string table_;
   std::vector<std::string> keys_;
-  const ReadOptions options_;
+  ReadOptions options_;
   Done<Values> done_;  // null once it has been called
   Values values_;
   size_t sent_ = 0, received_ = 0, bytes_ = 0;
@@ -126,12 +130,7 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
       : client_(client), deadline_(client.loop().now() + timeout), done_(std::move(done)) {}
 
   void start_round() {
-    const auto ask_all = [self = shared_from_this()] {
-      for (const bool live : {false, true})
-        for (const auto& entry : self->client_.servers().all())
-          if (entry.live == live && entry.active.role == coord::Role::partd) self->left_.push_back(entry.id);
-      self->ask_next();
-    };
+    const auto ask_all = [self = shared_from_this()] { self->ask_servers(); };
     auto* endpoints = dynamic_cast<Endpoints*>(&client_.servers());
     if (endpoints == nullptr) return client_.servers().refresh(ask_all);
     // refresh() would hide that the endpoints refuse the caller's credentials.
@@ -144,31 +143,38 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
  private:
   static constexpr base::Duration kPerServer = std::chrono::seconds(1), kPause = std::chrono::milliseconds(100);
 
-  void ask_next() {
-    const auto time_left = deadline_ - client_.loop().now();
-    if (left_.empty() && last_.code == Code::unavailable && time_left > kPause)
-      return client_.after(kPause, std::bind_front(&TableSearch::start_round, shared_from_this()));
-    if (left_.empty() || time_left.count() <= 0) return done_(base::fail(last_));
-    const auto server = std::move(left_.back());
-    left_.pop_back();
-    client_.call(server, "tables", {}, std::min(time_left, kPerServer),
-                 std::bind_front(&TableSearch::receive, shared_from_this()));
+  void ask_servers() {
+    auto& connections = client_.connections();
+    const auto servers = connections.partition_servers();
+    Hedge hedge{.servers = servers.size(), .deadline = deadline_};
+    hedge.ask = [this, servers](size_t i, base::Duration time_left, Hedge::Done done) {
+      client_.call(servers[i], "tables", {}, std::min(time_left, kPerServer), std::move(done));
+    };
+    hedge.settles = [this](size_t, const Hedge::Reply& reply) { return receive(reply); };
+    hedge.exhausted = std::bind_front(&TableSearch::end_round, shared_from_this());
+    run_hedged(connections.timers(), std::move(hedge));
   }
 
-  void receive(const base::Result<std::string_view>& bytes) {
-    auto reply = bytes ? wire::decode<model::TablesReply>(*bytes) : base::fail(bytes.error());
-    if (reply) return done_(std::move(reply->tables));
-    last_ = std::move(reply).error();
-    if (last_.code == Code::denied) return done_(base::fail(last_));
+  void end_round() {
+    if (last_.code != Code::unavailable || deadline_ - client_.loop().now() <= kPause) return done_(base::fail(last_));
+    client_.after(kPause, std::bind_front(&TableSearch::start_round, shared_from_this()));
+  }
+
+  bool receive(const Hedge::Reply& bytes) {
+    const auto reply = bytes ? wire::decode<model::TablesReply>(*bytes) : base::fail(bytes.error());
+    if (reply || reply.error().code == Code::denied) {
+      done_(reply.map([](const model::TablesReply& listed) { return listed.tables; }));
+      return true;
+    }
+    last_ = reply.error();
     if (last_.code == Code::outcome_unknown) last_.code = Code::unavailable;  // the request changes nothing
     if (model::is_unknown_method(last_)) last_.text = "the server cannot list the tables; upgrade all servers";
-    ask_next();
+    return false;
   }
 
   Client& client_;
   const base::Instant deadline_;
   Done<std::vector<model::ListedTable>> done_;
-  std::vector<model::ServerId> left_;  // asked from the back
   base::Error last_{Code::unavailable, "no partition server is reachable"};
 };
 

@@ -5,10 +5,10 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/flow.h"
+#include "lib/client/transport/connections.h"
 #include "lib/client/with_table_uuid.h"
 #include "lib/io/loop.h"
 #include "lib/model/scan_filter.h"
-#include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -16,7 +16,12 @@ namespace cantle::client {
 using base::Code;
 
 Client::Client(io::Loop& loop, Servers& servers, MapSource& maps, ClientOptions options)
-    : loop_(loop), servers_(servers), maps_(maps), options_(std::move(options)), random_(loop.random()) {}
+    : loop_(loop),
+      servers_(servers),
+      maps_(maps),
+      options_(std::move(options)),
+      random_(loop.random()),
+      connections_(std::make_unique<Connections>(loop, servers, options_.identity)) {}
 Client::~Client() = default;
 
 // --- maps -----------------------------------------------------------------------------------------
@@ -79,55 +84,33 @@ void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
 
 // --- servers ----------------------------------------------------------------------------------------
 
-base::Result<rpc::Peer*> Client::peer(const model::ServerId& server) {
-  const ServerEntry* entry = servers_.find(server);
-  if (!entry) return base::fail(Code::unavailable, "unknown server " + server.name);
-  auto& peer = peers_[server];
-  if (peer && peer->connected()) return peer.get();
-  TRY_ASSIGN(const auto address, entry->address());  // looks whether its socket is there
-  if (options_.identity.cluster.none()) options_.identity.cluster = servers_.cluster();
-  if (!peer)
-    peer = std::make_unique<rpc::Peer>(loop_, address, rpc::PeerOptions{.identity = options_.identity});
-  else if (!(peer->address() == address))
-    peer->move_to(address);
-  return peer.get();
-}
-
 void Client::call(const model::ServerId& server, std::string method, std::string params, base::Duration timeout,
                   Done<std::string_view> done) {
-  auto known = peer(server);
-  if (known) return (*known)->call(method, params, timeout, std::move(done));
-  // Never heard of: it may have registered since the last look.
-  servers_.refresh([this, server, method = std::move(method), params = std::move(params), timeout,
-                    done = std::move(done)]() mutable {
-    auto found = peer(server);
-    if (!found) return done(base::fail(found.error()));
-    (*found)->call(method, params, timeout, std::move(done));
-  });
+  connections_->call(server, {std::move(method), std::move(params), {.timeout = timeout}}, std::move(done));
 }
 
 void Client::defer(std::function<void()> fn) { loop_.defer(lifetime_.guard(std::move(fn))); }
 
 void Client::after(base::Duration delay, std::function<void()> fn) {
-  auto& slot = timers_.emplace_back();
-  auto at = std::prev(timers_.end());
-  slot = std::make_unique<io::Timer>(loop_, [this, at, fn = std::move(fn)]() mutable {
-    const auto run = std::move(fn);  // the timer, and this function with it, ends first
-    timers_.erase(at);
-    run();
-  });
-  slot->start(delay);
+  connections_->timers().after(delay, std::move(fn));
 }
 
 // --- reads --------------------------------------------------------------------------------------------
 
 namespace {
 
+constexpr uint32_t kSmallPageRecords = 128;
+
+bool reads_any_replica(model::Level level) { return level == model::Level::any || level == model::Level::one; }
+
 class GetFlow final : public Flow {
  public:
   GetFlow(Client& client, const std::string& table, std::string key, const ReadOptions& options,
           Done<model::GetReply> done)
-      : Flow(client, table, Purpose::read, options.timeout), level_(options.level), done_(std::move(done)) {
+      : Flow(client, table, Purpose::read, options.timeout),
+        level_(options.level),
+        bulk_(options.bulk),
+        done_(std::move(done)) {
     request_.table = table;
     request_.key = std::move(key);
     request_.hop = false;
@@ -143,6 +126,8 @@ class GetFlow final : public Flow {
   uint64_t spread() const override { return base::hash128(request_.key).low; }
   model::Level level() const { return read_level(level_, model::Level::majority); }
   bool needs_leader() const override { return model::is_linearizable(level()); }
+  bool prefers_near() const override { return reads_any_replica(level()); }
+  bool large_reply() const override { return bulk_; }
   std::string_view method() const override { return "get"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;
@@ -167,6 +152,7 @@ class GetFlow final : public Flow {
   }
 
   const model::Level level_;
+  const bool bulk_;
   model::GetRequest request_;
   model::TableUuid table_uuid_;
   Done<model::GetReply> done_;
@@ -182,6 +168,7 @@ class ScanFlow final : public Flow {
     // The state that a consistent scan goes on in is at one server, whoever leads by now.
     const auto cursor = model::decode_cursor(request_.cursor);
     request_.hop = cursor && cursor->kept != 0;
+    if (request_.hop) read_snapshot_at(cursor->server);
   }
 
  private:
@@ -202,6 +189,9 @@ class ScanFlow final : public Flow {
   uint64_t spread() const override { return base::hash128(request_.begin).low; }
   model::Level level() const { return read_level(level_, model::Level::one); }
   bool needs_leader() const override { return model::is_linearizable(level()); }
+  bool prefers_near() const override { return reads_any_replica(level()); }
+  bool large_reply() const override { return request_.limit == 0 || request_.limit > kSmallPageRecords; }
+  std::vector<uint64_t> key_hashes() const override { return {}; }
   std::string_view method() const override { return "scan"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;

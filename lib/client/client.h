@@ -5,7 +5,7 @@
 //   Client client(loop, servers, maps, {});
 //   client.put("orders", key, value, {.level = Level::majority}, [](base::Result<model::WriteReply> r) { … });
 //
-// It keeps the map of each table and a connection to each server, sends a request straight to a server of its
+// It keeps the map of each table and connections to each server, sends a request straight to a server of its
 // partition, and retries what the table of error codes says is worth it, until the request's deadline:
 // lib/client/retry.h has the rules, lib/client/route.h the choice of the server.
 //
@@ -13,7 +13,8 @@
 //   * done is called exactly once, from the loop, never from inside the call; not at all once the client is gone.
 //   * outcome_unknown means that the write may have happened, and any other error that it did not.
 //   * A write to a quorum table happens at most once, however often it is sent (lib/client/lanes.h).
-//   * Without retries in between, requests of one key go to one server over one connection, in the order of the calls.
+//   * Without retries in between, requests of one key reach one server in the order of the calls. Reads of a quorum
+//     table at level any go to a near replica instead.
 // Threads: the loop's. Ownership: owns the connections; servers and maps outlive it.
 #pragma once
 
@@ -45,6 +46,8 @@ class Peer;
 }
 
 namespace cantle::client {
+
+class Connections;  // lib/client/transport/connections.h
 
 template <class T>
 using Done = std::function<void(base::Result<T>)>;
@@ -108,6 +111,7 @@ struct Removed {
 struct ReadOptions {
   model::Level level = model::Level::unspecified;
   base::Duration timeout{0};
+  bool bulk = false;  // the value may be large, and must not delay small requests
 };
 
 struct ClientCounts {
@@ -176,6 +180,7 @@ class Client {
 
   const ClientCounts& counts() const { return counts_; }
   Servers& servers() { return servers_; }
+  Connections& connections() { return *connections_; }
   MapSource& maps() { return maps_; }
   io::Loop& loop() { return loop_; }
 
@@ -197,7 +202,6 @@ class Client {
   };
   void fetch_map(const std::string& table, model::TxnSeq at_least);
   void got_map(const std::string& table, base::Result<MapPtr> map);
-  base::Result<rpc::Peer*> peer(const model::ServerId& server);
 
   io::Loop& loop_;
   Servers& servers_;
@@ -211,8 +215,7 @@ class Client {
   std::map<std::string, Table> tables_;
   std::map<model::PartitionId, model::ServerId> leaders_;  // of quorum tables, as somebody said last
   std::map<model::PartitionId, uint64_t> seen_;            // likewise: the highest LSN that it was told
-  std::map<model::ServerId, std::unique_ptr<rpc::Peer>> peers_;
-  std::list<std::unique_ptr<io::Timer>> timers_;
+  std::unique_ptr<Connections> connections_;
   base::Lifetime lifetime_;
 };
 

@@ -133,6 +133,12 @@ class BatchFlow final : public WriteFlow {
   }
 
   uint64_t spread() const override { return base::hash128(ops_.front().key).low; }
+  std::vector<uint64_t> key_hashes() const override {
+    std::vector<uint64_t> hashes;
+    hashes.reserve(ops_.size());
+    for (const auto& op : ops_) hashes.push_back(base::hash128(op.key).low);
+    return hashes;
+  }
   bool needs_batch() const { return ops_.size() > 1 || ops_.front().expires_ms || writer != 0; }
   // See model::kTtlMethodSuffix.
   bool sets_expiry() const {

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "lib/client/transport/connections.h"
 #include "lib/io/loop.h"
+#include "lib/model/first_leader.h"
 
 namespace cantle::client {
 
@@ -11,6 +13,25 @@ using base::Code;
 constexpr size_t kLargeRequestBytes = size_t{64} << 10;
 constexpr unsigned kQuickAttempts = 4;
 constexpr base::Duration kAttemptLimitMax = std::chrono::milliseconds(model::kDeadlineMaxMs);
+constexpr size_t kBulkRequestBytes = size_t{16} << 10;
+constexpr base::Duration kSlowReply = std::chrono::milliseconds(50);  // worth a look at the servers' verdicts
+constexpr base::Duration kDistanceWaitMax = std::chrono::seconds(1);
+
+namespace {
+
+model::ServerId likely_leader(const model::Partition& partition) {
+  if (!partition.preferred_leader.name.empty()) return partition.preferred_leader;
+  const auto slot = model::first_leader_slot(partition.id, model::slot_count(partition));
+  for (const auto& replica : partition.assignments)
+    if (replica.slot == slot && model::answers_reads(replica.state)) return replica.server;
+  return {};
+}
+
+void move_to_front(std::span<model::ServerId> servers, const model::ServerId& server) {
+  if (const auto at = std::ranges::find(servers, server); at != servers.end()) std::rotate(servers.begin(), at, at + 1);
+}
+
+}  // namespace
 
 Flow::Flow(Client& client, std::string table, Purpose purpose, base::Duration timeout)
     : client_(client),
@@ -20,6 +41,12 @@ Flow::Flow(Client& client, std::string table, Purpose purpose, base::Duration ti
                  .repeat_unknown = client.options_.retry.repeat_unknown},
                 client.loop_.now()) {
   if (purpose == Purpose::read) attempts_.repeatable();
+}
+
+// A snapshot ends with its last page, so a reply that is given up early may be lost for good.
+void Flow::read_snapshot_at(const model::ServerId& server) {
+  snapshot_server_ = server;
+  attempt_limit_ = std::max(attempt_limit_, model::kScanKeptIdle * 4 / 5);
 }
 
 void Flow::begin() {
@@ -58,15 +85,9 @@ void Flow::attempt(const MapPtr& map) {
   of_quorum_ = map->replication == model::Replication::quorum;
   gap_ = of_quorum_ && purpose_ == Purpose::read ? client_.tables_[table_].gaps.find(partition_) : 0;
   of_leader_ = of_quorum_ && needs_leader();
-  auto order = candidates(*partition, purpose_, spread(), client_.health_, client_.loop_.now());
-  std::stable_partition(order.begin(), order.end(), [&](const auto& s) {
-    const auto* entry = client_.servers_.find(s);
-    // Every clock is unconfirmed at startup, and this list may date from then.
-    return !entry || entry->active.verdict.fit() ||
-           (entry->active.verdict.keeps_up() && entry->active.verdict.clock == model::ClockState::unconfirmed);
-  });
-  if (const auto leader = client_.leaders_.find(partition_); of_leader_ && leader != client_.leaders_.end())
-    std::stable_partition(order.begin(), order.end(), [&](const auto& s) { return s == leader->second; });
+  const auto ranked = rank_servers(*partition);
+  if (!ranked) return;
+  const auto& order = *ranked;
   const auto fresh = std::find_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
   if (order.empty())
     return attempt_failed({}, {Code::unavailable, "no replica of the partition is serving requests yet"}, 0);
@@ -76,23 +97,60 @@ void Flow::attempt(const MapPtr& map) {
   send(server, map, static_cast<size_t>(others));
 }
 
+// Best first. Nothing if the attempt will start again once a replica's distance is known.
+std::optional<std::vector<model::ServerId>> Flow::rank_servers(const model::Partition& partition) {
+  const auto now = client_.loop_.now();
+  auto& connections = client_.connections();
+  auto order = candidates(partition, purpose_, spread(), client_.health_, now);
+  const auto unfit = std::stable_partition(order.begin(), order.end(), [&](const auto& s) {
+    const auto* entry = client_.servers_.find(s);
+    return !entry || suits_clients(*entry);
+  });
+  if (unfit != order.end()) connections.review_servers();
+  const auto avoided = std::find_if(order.begin(), unfit, [&](const auto& s) { return client_.health_.avoided(s, now); });
+  const std::span<model::ServerId> good(order.begin(), avoided);
+  if (!snapshot_server_.name.empty()) {
+    move_to_front(order, snapshot_server_);
+  } else if (const auto leader = client_.leaders_.find(partition_); of_leader_ && leader != client_.leaders_.end()) {
+    move_to_front(order, leader->second);
+  } else if (of_leader_) {
+    if (const auto* entry = client_.servers_.find(likely_leader(partition)); entry && entry->live)
+      move_to_front(good, entry->id);
+  } else if (of_quorum_ && good.size() > 1 && prefers_near()) {
+    connections.measure(good);
+    if (connections.distances().awaited(good) && !std::exchange(awaited_distances_, true)) {
+      const auto limit = std::clamp((attempts_.deadline() - now) / 2, base::Duration::zero(), kDistanceWaitMax);
+      connections.await_distances({good.begin(), good.end()}, limit, [self = shared_from_this()] { self->find_map(); });
+      return std::nullopt;
+    }
+    connections.distances().sort(good);
+  }
+  return order;
+}
+
 void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others) {
   ++client_.counts_.attempts;
   const auto left = std::max(attempts_.deadline() - client_.loop_.now(), base::Duration(std::chrono::milliseconds(1)));
   const auto limit = std::min(left, attempt_limit_);
   auto params = encode(map->txnseq, static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(limit))));
   const auto bytes = params.size();
-  const auto expires = client_.loop_.now() + limit;
-  client_.call(server, std::string(method()), std::move(params), limit + kAnswerGrace,
-               [self = shared_from_this(), server, others, bytes, expires](base::Result<std::string_view> result) {
-                 if (!result) {
-                   if (self->client_.loop_.now() >= expires) self->attempt_timed_out(bytes);
-                   return self->attempt_failed(server, result.error(), others);
-                 }
-                 self->client_.health_.answered(server);
-                 if (self->of_leader_) self->client_.leaders_[self->partition_] = server;
-                 if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());
-               });
+  const auto sent = client_.loop_.now();
+  const bool bulk = bytes >= kBulkRequestBytes || large_reply();
+  rpc::CallOptions options{.timeout = limit + kAnswerGrace, .read_only = purpose_ == Purpose::read};
+  if (bulk || method() == "scan") options.stall = std::exchange(options.timeout, left + kAnswerGrace);
+  client_.connections().call(
+      server, {std::string(method()), std::move(params), options, bulk ? Channel::bulk : Channel::small, key_hashes()},
+      [self = shared_from_this(), server, others, bytes, sent, limit](base::Result<std::string_view> result) {
+        const auto took = self->client_.loop_.now() - sent;
+        if (took >= kSlowReply) self->client_.connections().review_servers();
+        if (!result) {
+          if (took >= limit) self->attempt_timed_out(bytes);
+          return self->attempt_failed(server, result.error(), others);
+        }
+        self->client_.health_.answered(server);
+        if (self->of_leader_ && self->snapshot_server_.name.empty()) self->client_.leaders_[self->partition_] = server;
+        if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());
+      });
 }
 
 // With a fixed limit, a transfer that needs longer would never succeed, and each attempt would queue behind the last.

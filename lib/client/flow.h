@@ -28,6 +28,11 @@ class Flow : public std::enable_shared_from_this<Flow> {
   virtual uint64_t spread() const = 0;
   // Of a quorum table: only its leader answers.
   virtual bool needs_leader() const { return true; }
+  // Of a quorum table: any replica may answer, however stale.
+  virtual bool prefers_near() const { return false; }
+  virtual bool large_reply() const { return false; }
+  // Requests that share one of these stay in order.
+  virtual std::vector<uint64_t> key_hashes() const { return {spread()}; }
   virtual std::string_view method() const = 0;
   virtual std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) = 0;
   // malformed: cannot be read.
@@ -36,6 +41,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   // A reply suggests that a cached map is outdated.
   virtual void refresh_maps() { client_.refresh_in_background(table_); }
 
+  // The request reads a snapshot that only this server has.
+  void read_snapshot_at(const model::ServerId& server);
   void give_up(const base::Error& last);
   // Of the last attempt's partition, in a quorum table: what this client was told of it, or of the one that it was
   // split from.
@@ -63,6 +70,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
  private:
   void find_map();
   void map_failed(base::Error error);
+  std::optional<std::vector<model::ServerId>> rank_servers(const model::Partition& partition);
   void send(const model::ServerId& server, const MapPtr& map, size_t others);
   void attempt_timed_out(size_t request_bytes);
   void attempt_failed(const model::ServerId& server, const base::Error& error, size_t others);
@@ -72,6 +80,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
 
   base::Duration attempt_limit_ = client_.options_.attempt;
   unsigned timeouts_ = 0;
+  bool awaited_distances_ = false;
+  model::ServerId snapshot_server_;
   model::TxnSeq at_least_, acted_on_;
   MapPtr map_;  // that the last attempt acted on, and the partition there
   model::Region region_;

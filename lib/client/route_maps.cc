@@ -1,5 +1,9 @@
 #include "lib/client/route_maps.h"
 
+#include <utility>
+
+#include "lib/client/transport/connections.h"
+#include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
@@ -8,14 +12,36 @@ namespace cantle::client {
 
 using base::Code;
 
+constexpr base::Duration kRouteStall = std::chrono::seconds(1);
+// Long enough for the metadata servers to be asked in turn: a partition server's map can be a little older.
+constexpr base::Duration kFallbackDelay = std::chrono::milliseconds(500);
+
 struct RouteMaps::Search {
   std::string table;
   model::TxnSeq at_least;
   base::Instant deadline;
-  std::vector<model::ServerId> left;  // asked from the back
   MapPtr best;
   base::Error last{Code::unavailable, "no partition server is known"};
   Done<MapPtr> done;
+
+  bool found() const { return best && best->txnseq >= at_least; }
+  void finish() { found() ? done(best) : done(base::fail(last)); }
+  bool settles(const Hedge::Reply& result) {
+    if (!result) {
+      // What a server that answered said counts for more than that another did not.
+      if (last.code != Code::no_such_table && last.code != Code::denied) last = result.error();
+      if (last.code == Code::outcome_unknown) last.code = Code::unavailable;  // the request changes nothing
+      return false;
+    }
+    const auto reply = wire::decode<model::RouteReply>(*result);
+    const auto file =
+        reply ? wire::decode_whole_map(reply->map) : base::Result<wire::MetadataFile>(base::fail(reply.error()));
+    if (file && (!best || file->map->txnseq > best->txnseq)) best = file->map;
+    if (!file) last = file.error();
+    if (!file || !found()) return false;
+    finish();
+    return true;
+  }
 };
 
 void RouteMaps::fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
@@ -26,51 +52,60 @@ void RouteMaps::fetch(const std::string& table, MapPtr have, model::TxnSeq at_le
   search->deadline = client_->loop().now() + timeout;
   search->best = std::move(have);
   search->done = std::move(done);
-  client_->servers().refresh([this, search] {
-    for (const bool live : {false, true})  // the live ones are asked first
-      for (const auto& entry : client_->servers().all())
-        if (entry.live == live && entry.active.role == coord::Role::partd) search->left.push_back(entry.id);
-    ask_next(search);
-  });
+  client_->servers().refresh([this, search] { ask_servers(search); });
 }
 
-void RouteMaps::ask_next(const std::shared_ptr<Search>& search) {
-  const bool enough = search->best && search->best->txnseq >= search->at_least && search->at_least.value > 0;
-  const auto time_left = search->deadline - client_->loop().now();
-  if (enough || search->left.empty() || time_left.count() <= 0) {
-    if (search->best && search->best->txnseq >= search->at_least) return search->done(search->best);
-    return search->done(base::fail(search->last));
-  }
-  const auto server = search->left.back();
-  search->left.pop_back();
+void RouteMaps::ask_servers(const std::shared_ptr<Search>& search) {
+  if (search->found() && search->at_least.value > 0) return search->finish();
+  auto& connections = client_->connections();
+  const auto servers = connections.partition_servers();
   model::RouteRequest request;
   request.table = search->table;
   request.full = true;
-  const auto limit = std::min(time_left, base::Duration(std::chrono::seconds(1)));
-  client_->call(server, "route", wire::encode(request), limit, [this, search](base::Result<std::string_view> result) {
-    if (!result) {
-      // What a server that answered said counts for more than that another did not.
-      if (search->last.code != Code::no_such_table && search->last.code != Code::denied) search->last = result.error();
-      return ask_next(search);
-    }
-    const auto reply = wire::decode<model::RouteReply>(*result);
-    const auto file =
-        reply ? wire::decode_whole_map(reply->map) : base::Result<wire::MetadataFile>(base::fail(reply.error()));
-    if (file && (!search->best || file->map->txnseq > search->best->txnseq)) search->best = file->map;
-    if (!file) search->last = file.error();
-    // Any map will do when none in particular was asked for.
-    if (file && search->at_least.value == 0) search->left.clear();
-    ask_next(search);
-  });
+  Hedge hedge{.servers = servers.size(), .deadline = search->deadline};
+  hedge.ask = [&connections, servers, params = wire::encode(request)](size_t i, base::Duration left, Hedge::Done done) {
+    connections.call(servers[i], {"route", params, {kLargeReplyTimeout, std::min(left, kRouteStall), true}},
+                     std::move(done));
+  };
+  hedge.settles = [search](size_t, const Hedge::Reply& reply) { return search->settles(reply); };
+  hedge.exhausted = [search] { search->finish(); };
+  hedge.receiving = [&connections, servers](size_t i) { return connections.receiving(servers[i], Channel::small); };
+  run_hedged(connections.timers(), std::move(hedge));
 }
+
+struct FallbackMaps::Race {
+  std::string table;
+  MapPtr have;
+  model::TxnSeq at_least;
+  base::Duration timeout;  // of each source
+  Done<MapPtr> done;       // null once it has been called
+  bool first_failed = false, second_asked = false;
+  std::optional<base::Result<MapPtr>> second{};
+
+  void finish(base::Result<MapPtr> map) {
+    if (done) std::exchange(done, nullptr)(std::move(map));
+  }
+};
 
 void FallbackMaps::fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
                          Done<MapPtr> done) {
-  first_.fetch(table, have, at_least, timeout / 2,
-               [this, table, have, at_least, timeout, done = std::move(done)](base::Result<MapPtr> map) mutable {
-                 if (map || map.error().code != Code::unavailable) return done(std::move(map));
-                 second_.fetch(table, have, at_least, timeout / 2, std::move(done));
-               });
+  const auto race = std::make_shared<Race>(Race{table, std::move(have), at_least, timeout / 2, std::move(done)});
+  if (timers_ != nullptr)
+    timers_->after(first_is_down_ ? base::Duration::zero() : kFallbackDelay, [this, race] { ask_second(race); });
+  first_.fetch(table, race->have, at_least, race->timeout, [this, race](base::Result<MapPtr> map) {
+    race->first_failed = first_is_down_ = !map && map.error().code == Code::unavailable;
+    if (!race->first_failed) return race->finish(std::move(map));
+    race->second ? race->finish(*race->second) : ask_second(race);
+  });
+}
+
+void FallbackMaps::ask_second(const std::shared_ptr<Race>& race) {
+  if (!race->done || std::exchange(race->second_asked, true)) return;
+  second_.fetch(race->table, race->have, race->at_least, race->timeout, [race](base::Result<MapPtr> map) {
+    // Only a new map is worth more than the first source's answer.
+    if (race->first_failed || (map && *map != race->have)) return race->finish(std::move(map));
+    race->second = std::move(map);
+  });
 }
 
 }  // namespace cantle::client

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "lib/client/client.h"
+#include "lib/coord/timers.h"
 
 namespace cantle::client {
 
@@ -18,7 +19,7 @@ class RouteMaps final : public MapSource {
 
  private:
   struct Search;
-  void ask_next(const std::shared_ptr<Search>& search);
+  void ask_servers(const std::shared_ptr<Search>& search);
   Client* client_ = nullptr;
 };
 
@@ -26,12 +27,20 @@ class RouteMaps final : public MapSource {
 class FallbackMaps final : public MapSource {
  public:
   FallbackMaps(MapSource& first, MapSource& second) : first_(first), second_(second) {}
+  // Also asks `second` when the first is slow. `timers` must be destroyed with this object.
+  FallbackMaps(MapSource& first, MapSource& second, coord::Timers& timers)
+      : first_(first), second_(second), timers_(&timers) {}
   void fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
              Done<MapPtr> done) override;
 
  private:
+  struct Race;
+  void ask_second(const std::shared_ptr<Race>& race);
+
   MapSource& first_;
   MapSource& second_;
+  coord::Timers* timers_ = nullptr;
+  bool first_is_down_ = false;
 };
 
 }  // namespace cantle::client

@@ -3,29 +3,21 @@
 #include <utility>
 
 #include "cmd/partc/tool.h"
+#include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::backup {
 
-SnapshotScan::SnapshotScan(client::Client& client, const model::KeyMapping& mapping, model::ServerId server,
-                           model::ScanRequest request, base::Duration timeout)
-    : client_(client),
+SnapshotScan::SnapshotScan(io::Loop& loop, client::ReadAhead& pages, const model::KeyMapping& mapping,
+                           model::ServerId server, model::ScanRequest request, base::Duration timeout)
+    : loop_(loop),
+      pages_(pages),
       mapping_(mapping),
       mapped_(!mapping.is_identity()),
       server_(std::move(server)),
       request_(std::move(request)),
       timeout_(timeout) {
   request_page();
-}
-
-// A server has few snapshot slots, so an unfinished scan frees its slot by skipping to the end.
-SnapshotScan::~SnapshotScan() {
-  if (!pending_ || !receive_page() || cursor_.kept == 0) return;
-  cursor_.bound.assign(model::kRoutingKeyMax, '\xff');
-  request_.cursor = model::encode_cursor(cursor_);
-  request_page();
-  (void)receive_page();
 }
 
 base::Status SnapshotScan::next() {
@@ -43,27 +35,17 @@ base::Status SnapshotScan::next() {
 }
 
 void SnapshotScan::request_page() {
-  auto& loop = client_.loop();
-  loop.refresh_now();
   pending_ = std::make_shared<std::optional<base::Result<model::ScanReply>>>();
-  if (server_.name.empty()) {
-    client_.scan(request_, timeout_,
-                 [slot = pending_](base::Result<model::ScanReply> page) { *slot = std::move(page); });
-  } else {
-    client_.call(server_, "scan", wire::encode(request_), timeout_,
-                 [slot = pending_](const base::Result<std::string_view>& reply) {
-                   *slot = reply.and_then([](auto bytes) { return wire::decode<model::ScanReply>(bytes); });
-                 });
-  }
+  pages_.scan(request_, timeout_, [slot = pending_](base::Result<model::ScanReply> page) { *slot = std::move(page); });
   // Requests are sent at the end of a loop iteration.
   const auto sent = std::make_shared<bool>(false);
-  loop.post([sent] { *sent = true; });
-  loop.run_for(timeout_, [&] { return *sent; });
+  loop_.post([sent] { *sent = true; });
+  loop_.run_for(timeout_, [&] { return *sent; });
 }
 
 base::Status SnapshotScan::receive_page() {
   const auto slot = std::exchange(pending_, nullptr);
-  if (!client_.loop().run_for(timeout_ + partc::kSlack, [&] { return slot->has_value(); }))
+  if (!loop_.run_for(timeout_ + client::kLargeReplyTimeout + partc::kSlack, [&] { return slot->has_value(); }))
     return base::fail(base::Code::unavailable, "timed out waiting for records");
   TRY_ASSIGN(auto reply, std::move(**slot));
   page_ = std::move(reply.records);

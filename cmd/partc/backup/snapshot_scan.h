@@ -1,5 +1,5 @@
-// SnapshotScan: reads one server's snapshot of a partition, from a routing key to the partition's end. The next page is
-// fetched while the current one is consumed. Calls run the client's loop.
+// SnapshotScan: reads one server's snapshot of a partition, from a routing key to the partition's end.
+// Calls run the client's loop.
 #pragma once
 
 #include <memory>
@@ -8,16 +8,17 @@
 
 #include "lib/client/client.h"
 #include "lib/client/copy/record_stream.h"
+#include "lib/client/scan/read_ahead.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::backup {
 
 class SnapshotScan {
  public:
-  // An empty `server` lets the client choose. A request that is not consistent ends after one page.
-  SnapshotScan(client::Client& client, const model::KeyMapping& mapping, model::ServerId server,
+  // `server` is the one that `pages` asks, or empty if the client chooses. A request that is not consistent ends after
+  // one page.
+  SnapshotScan(io::Loop& loop, client::ReadAhead& pages, const model::KeyMapping& mapping, model::ServerId server,
                model::ScanRequest request, base::Duration timeout);
-  ~SnapshotScan();
   SnapshotScan(const SnapshotScan&) = delete;
   SnapshotScan& operator=(const SnapshotScan&) = delete;
 
@@ -33,7 +34,8 @@ class SnapshotScan {
   void request_page();
   base::Status receive_page();
 
-  client::Client& client_;
+  io::Loop& loop_;
+  client::ReadAhead& pages_;
   const model::KeyMapping& mapping_;
   const bool mapped_;
   model::ServerId server_;

@@ -1,8 +1,12 @@
 #include "cmd/partc/backup/table_reader.h"
 
+#include <algorithm>
 #include <list>
 
+#include "lib/client/transport/connections.h"
+#include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
+#include "lib/wire/codec.h"
 
 namespace cantle::backup {
 namespace {
@@ -11,6 +15,7 @@ constexpr int kFailuresBeforeSkip = 3;
 constexpr base::Duration kRetryPause = std::chrono::milliseconds(200);
 // The other replicas' snapshots must not expire while one replica is awaited.
 constexpr base::Duration kReplicaTimeout = model::kScanKeptIdle * 4 / 5;
+constexpr base::Duration kReaderStopWait = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -25,6 +30,7 @@ base::Status TableReader::read_partition(const RecordSink& sink, const std::func
       return taken;
     });
     if (status) return done_ ? refresh_map() : status;
+    stop_readers();
     if (sink_failed || status.error().code == base::Code::denied) return status;
     if (!deadline) deadline = loop.refresh_now() + timeout_;
     if (loop.refresh_now() >= *deadline)
@@ -48,12 +54,13 @@ base::Status TableReader::attempt(const RecordSink& sink) {
   std::list<SnapshotScan> scans;
   if (quorum || !consistent_) {
     request.level = quorum ? model::Level::linearizable : level_;
-    scans.emplace_back(client_, model::key_mapping(*map_), model::ServerId{}, request, timeout_);
+    scans.emplace_back(client_.loop(), reader_of({}), model::key_mapping(*map_), model::ServerId{}, request, timeout_);
   } else {
     request.level = model::Level::one;
     TRY_ASSIGN(const auto servers, choose_servers());
     for (const auto& server : servers)
-      scans.emplace_back(client_, model::key_mapping(*map_), server, request, kReplicaTimeout);
+      scans.emplace_back(client_.loop(), reader_of(server), model::key_mapping(*map_), server, request,
+                         kReplicaTimeout);
   }
   for (auto& scan : scans) TRY(advance(scan));
   const auto newer = [](const Record& a, const Record& b) { return a.version > b.version; };
@@ -66,6 +73,43 @@ base::Status TableReader::attempt(const RecordSink& sink) {
   position_ = scans.front().end();
   done_ = position_.empty();
   return base::ok();
+}
+
+client::ReadAhead& TableReader::reader_of(const model::ServerId& server) {
+  if (server.name.empty()) return readers_.try_emplace(std::nullopt, client_).first->second;
+  const auto& replicas = map_->find(position_)->assignments;
+  const auto index =
+      static_cast<size_t>(std::ranges::find(replicas, server, &model::Assignment::server) - replicas.begin());
+  const client::ReadAheadOptions options{.source = std::bind_front(&TableReader::read_replica, this, index),
+                                         .map = map_};
+  return readers_.try_emplace(index, client_, options).first->second;
+}
+
+void TableReader::read_replica(size_t index, const model::ScanRequest& request, base::Duration timeout,
+                               client::Done<model::ScanReply> done) {
+  auto cursor = model::decode_cursor(request.cursor).value_or(model::ScanCursor{});
+  if (cursor.kept == 0) {
+    const auto& replicas = map_->find(cursor.bound)->assignments;
+    if (index >= replicas.size() || failures_[replicas[index].server] >= kFailuresBeforeSkip)
+      return client_.defer(
+          std::bind_front(std::move(done), base::fail(base::Code::unavailable, "the replica is skipped")));
+    cursor.server = replicas[index].server;
+  }
+  client_.connections().call(
+      cursor.server,
+      {"scan", wire::encode(request), {client::kLargeReplyTimeout, timeout, true}, client::Channel::bulk},
+      [done](const base::Result<std::string_view>& reply) {
+        done(reply.and_then([](auto bytes) { return wire::decode<model::ScanReply>(bytes); }));
+      });
+}
+
+// A server has few snapshot slots. Any that are not released in time expire by themselves.
+void TableReader::stop_readers() {
+  client_.loop().refresh_now();
+  for (auto& [index, reader] : readers_) reader.stop();
+  client_.loop().run_for(kReaderStopWait,
+                         [&] { return std::ranges::all_of(readers_, [](const auto& r) { return r.second.idle(); }); });
+  readers_.clear();
 }
 
 // Leaves out the servers that keep failing, if the others satisfy the consistency level.

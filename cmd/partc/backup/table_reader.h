@@ -1,4 +1,4 @@
-// TableReader: reads a live table one partition at a time, each from a snapshot.
+// TableReader: reads a live table in key order, each partition from a snapshot. Small partitions are read ahead.
 //
 // A quorum partition is read from its leader. For a push partition, the snapshots of all reachable replicas are merged
 // and the newest version of each key wins. The position is a routing key, so splits, merges and moves cannot cause
@@ -6,6 +6,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 
 #include "cmd/partc/backup/data_file.h"
@@ -20,6 +21,9 @@ class TableReader {
   TableReader(client::Client& client, client::Rebalancer& cluster, client::MapPtr map, model::Level level,
               base::Duration timeout)
       : client_(client), cluster_(cluster), map_(std::move(map)), level_(level), timeout_(timeout) {}
+  ~TableReader() { stop_readers(); }
+  TableReader(const TableReader&) = delete;
+  TableReader& operator=(const TableReader&) = delete;
 
   bool done() const { return done_; }
   // Passes the live records of the next partition to `sink`. Before a retry, `undo` must discard them.
@@ -32,6 +36,10 @@ class TableReader {
  private:
   base::Status attempt(const RecordSink& sink);
   base::Result<std::vector<model::ServerId>> choose_servers();
+  client::ReadAhead& reader_of(const model::ServerId& server);
+  void read_replica(size_t index, const model::ScanRequest& request, base::Duration timeout,
+                    client::Done<model::ScanReply> done);
+  void stop_readers();
   base::Status advance(SnapshotScan& scan);
   base::Status refresh_map();
 
@@ -44,6 +52,8 @@ class TableReader {
   bool done_ = false, consistent_ = true;
   std::map<model::ServerId, int> failures_;  // consecutive
   std::set<model::ServerId> skipped_;
+  // Reader N reads replica N of each partition in map_. Without an index, the client chooses the server.
+  std::map<std::optional<size_t>, client::ReadAhead> readers_;
 };
 
 }  // namespace cantle::backup

@@ -50,6 +50,7 @@ model::ops::CreateTable define_table(const std::string& name, const model::Metad
   // A quorum table always commits on a majority, and refuses this option.
   if (create.replication == model::Replication::quorum && model::option(source, "write_level") == "all")
     create.options.erase("write_level");
+  if (create.replication == model::Replication::push) create.options.erase(std::string(model::kLeaderRacksOption));
   return create;
 }
 

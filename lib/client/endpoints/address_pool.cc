@@ -22,13 +22,11 @@ constexpr size_t kFailuresShown = 3;
 
 struct AddressPool::Search {
   Request request;
-  base::Instant deadline;
   std::vector<io::Address> addresses;
-  size_t asked = 0, failed = 0, refusals = 0, unsupported = 0;
+  size_t failed = 0, refusals = 0, unsupported = 0;
   std::optional<base::Error> refusal;
   std::string failures;
 
-  bool finished() const { return !request.done; }
   void finish(base::Status status) { std::exchange(request, {}).done(std::move(status)); }
   void give_up() {
     finish(base::fail(refusal.value_or(base::Error(Code::unavailable, "no endpoint is available" + failures))));
@@ -53,10 +51,20 @@ void AddressPool::rotate() {
 
 void AddressPool::ask(Request request) {
   auto search = std::make_shared<Search>();
-  search->deadline = loop_.now() + request.timeout;
   search->request = std::move(request);
   search->addresses = order_;
-  timers_.after({}, [this, search] { advance(search); });
+  Hedge hedge{.servers = order_.size(), .deadline = loop_.now() + search->request.timeout};
+  hedge.ask = [this, search](size_t i, base::Duration time_left, Hedge::Done done) {
+    peer(search->addresses[i])
+        .request(search->request.method, search->request.params, {kLargeReplyTimeout, time_left, true},
+                 std::move(done));
+  };
+  hedge.settles = [this, search](size_t i, const Hedge::Reply& reply) {
+    return settles(*search, search->addresses[i], reply.and_then(search->request.accept));
+  };
+  hedge.exhausted = [search] { search->give_up(); };
+  hedge.receiving = [this, search](size_t i) { return peer(search->addresses[i]).receiving(); };
+  timers_.after({}, [this, hedge] { run_hedged(timers_, hedge); });
 }
 
 rpc::Peer& AddressPool::peer(const io::Address& address) {
@@ -66,41 +74,25 @@ rpc::Peer& AddressPool::peer(const io::Address& address) {
   return *link.peer;
 }
 
-void AddressPool::advance(const std::shared_ptr<Search>& search) {
-  const auto time_left = search->deadline - loop_.now();
-  if (search->asked == search->addresses.size() || time_left.count() <= 0) {
-    if (search->failed == search->asked) search->give_up();
-    return;
-  }
-  const auto address = search->addresses[search->asked++];
-  peer(address).call(search->request.method, search->request.params, time_left,
-                     [this, search, address](const base::Result<std::string_view>& reply) {
-                       if (!search->finished()) answered(search, address, reply.and_then(search->request.accept));
-                     });
-  timers_.after(kHedgeDelay, [this, search, asked = search->asked] {
-    if (!search->finished() && search->asked == asked) advance(search);
-  });
-}
-
-void AddressPool::answered(const std::shared_ptr<Search>& search, const io::Address& address,
-                           const base::Status& status) {
+bool AddressPool::settles(Search& search, const io::Address& address, const base::Status& status) {
   if (status) {
     std::stable_partition(order_.begin(), order_.end(), [&](const auto& a) { return a == address; });
-    return search->finish(base::ok());
+    search.finish(base::ok());
+    return true;
   }
   const auto& error = status.error();
-  if (search->failed++ < kFailuresShown) {
+  if (search.failed++ < kFailuresShown) {
     const auto name = to_string(address);
-    search->failures += "; " + (error.text.find(name) == std::string::npos ? name + ": " : "") + error.text;
+    search.failures += "; " + (error.text.find(name) == std::string::npos ? name + ": " : "") + error.text;
   }
   // A server without the method knows nothing about the request, so its error counts only if all servers give it.
   if (model::is_unknown_method(error)) {
-    if (++search->unsupported == search->addresses.size()) search->refusal = error;
+    if (++search.unsupported == search.addresses.size()) search.refusal = error;
   } else if (!base::is_server_retryable(error.code)) {
-    if (!search->refusal) search->refusal = error;
-    if (++search->refusals == kRefusalsMax) return search->give_up();
+    if (!search.refusal) search.refusal = error;
+    if (++search.refusals == kRefusalsMax) search.give_up();
   }
-  advance(search);
+  return search.refusals == kRefusalsMax;
 }
 
 }  // namespace cantle::client

@@ -1,7 +1,6 @@
 // AddressPool: sends a read-only request to whichever of several servers can answer it.
 //
-// Addresses are tried in order. The next one is asked when a call fails or has taken kHedgeDelay, so a hung server
-// causes only a short delay. The address that answered moves to the front.
+// Addresses are tried in order (lib/client/transport/hedge.h). The address that answered moves to the front.
 //
 // Threads: the loop's. Ownership: no callback runs after destruction; do not destroy it inside one.
 #pragma once
@@ -12,12 +11,11 @@
 #include <string>
 #include <vector>
 
+#include "lib/client/transport/hedge.h"
 #include "lib/coord/timers.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::client {
-
-constexpr base::Duration kHedgeDelay = std::chrono::milliseconds(200);
 
 class AddressPool {
  public:
@@ -46,8 +44,7 @@ class AddressPool {
     model::ClusterUuid cluster;
   };
   rpc::Peer& peer(const io::Address& address);
-  void advance(const std::shared_ptr<Search>& search);
-  void answered(const std::shared_ptr<Search>& search, const io::Address& address, const base::Status& status);
+  bool settles(Search& search, const io::Address& address, const base::Status& status);
 
   io::Loop& loop_;
   rpc::Identity identity_;

@@ -64,7 +64,7 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
         for (const auto& entry : again->servers.all())
           if (entry.live && entry.active.role == coord::Role::mdserver) found.push_back(entry.id);
       if (found.empty()) return got(base::fail(Code::unavailable, "no metadata server is registered"));
-      got(std::move(found));
+      again->responsive_first(std::move(found), self->deadline, got);
     });
   }
 

@@ -4,10 +4,15 @@
 
 #include "lib/base/retryable.h"
 #include "lib/client/metadata/md_client_core.h"
+#include "lib/rpc/hello.h"
 
 namespace cantle::client {
 
 using base::Code;
+
+constexpr base::Duration kMdHedgeDelay = std::chrono::milliseconds(100);
+constexpr base::Duration kMdHeardRecently = std::chrono::milliseconds(200);
+constexpr base::Duration kMdProbeMax = std::chrono::seconds(1);
 
 bool worth_asking_another(Code code) {
   // A fault or a rollback affects only one mdserver. A missing majority affects all, and they have no leader.
@@ -30,23 +35,31 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
       if (const auto s = self_weak.lock()) s->read_config(table, deadline, then);
     });
   };
-  session.sync(path, [weak = weak_from_this(), path, table, retry,
-                      done = std::move(done)](base::Result<base::Nothing> synced) mutable {
+  // A session's requests take effect in order, so the read need not wait for the sync's reply.
+  struct Replies {
+    std::optional<base::Status> synced;
+    std::optional<base::Result<coord::Node>> node;
+  };
+  const auto replies = std::make_shared<Replies>();
+  const auto join = [weak = weak_from_this(), replies, table, retry, done = std::move(done)] {
     const auto self = weak.lock();
-    if (!self) return;
-    if (!synced) return retry(std::move(synced).error(), std::move(done));
-    self->session.get(path, nullptr,
-                      [weak, table, retry, done = std::move(done)](base::Result<coord::Node> node) mutable {
-                        const auto s = weak.lock();
-                        if (!s) return;
-                        if (!node && node.error().code == Code::not_found)
-                          return done(base::fail(Code::no_such_table, "table " + table + " does not exist"));
-                        if (!node) return retry(std::move(node).error(), std::move(done));
-                        auto config = model::parse_table_config(node->value);
-                        if (!config) return done(base::fail(std::move(config).error()));
-                        s->configs[table] = *config;
-                        done(std::move(*config));
-                      });
+    if (!self || !replies->synced || !replies->node) return;
+    if (!*replies->synced) return retry(replies->synced->error(), done);
+    const auto& node = *replies->node;
+    if (!node && node.error().code == Code::not_found)
+      return done(base::fail(Code::no_such_table, "table " + table + " does not exist"));
+    if (!node) return retry(node.error(), done);
+    auto config = model::parse_table_config(node->value);
+    if (config) self->configs[table] = *config;
+    done(std::move(config));
+  };
+  session.sync(path, [replies, join](base::Status synced) {
+    replies->synced.emplace(std::move(synced));
+    join();
+  });
+  session.get(path, nullptr, [replies, join](base::Result<coord::Node> node) {
+    replies->node.emplace(std::move(node));
+    join();
   });
 }
 
@@ -55,7 +68,42 @@ std::vector<model::ServerId> MdClient::Core::order(const std::string& table, std
     const auto at = std::find(list.begin(), list.end(), it->second);
     if (at != list.end()) std::rotate(list.begin(), at, at + 1);
   }
+  std::stable_partition(list.begin(), list.end(), [&](const auto& server) { return !lagging.contains(server); });
   return list;
+}
+
+Hedge MdClient::Core::hedge(const std::vector<model::ServerId>& list, std::string method, std::string params,
+                            base::Instant deadline) {
+  Hedge request{.servers = list.size(), .deadline = deadline, .delay = kMdHedgeDelay};
+  request.ask = [this, list, method = std::move(method), params = std::move(params)](size_t i, base::Duration left,
+                                                                                     Hedge::Done done) {
+    if (i > 0) lagging.insert(list[i - 1]);
+    query(list[i], method, params, std::min(left, kMdAttempt), std::move(done));
+  };
+  request.receiving = [this, list](size_t i) {
+    const auto peer = peers.find(list[i]);
+    return peer != peers.end() && peer->second->receiving();
+  };
+  return request;
+}
+
+void MdClient::Core::responsive_first(std::vector<model::ServerId> list, base::Instant deadline,
+                                      Done<std::vector<model::ServerId>> done) {
+  if (list.size() < 2 || (heard.contains(list.front()) && now() < heard[list.front()] + kMdHeardRecently))
+    return done(std::move(list));
+  auto probe = hedge(list, "hello", wire::encode(rpc::hello_of(identity)),
+                     now() + std::min((deadline - now()) / 4, kMdProbeMax));
+  probe.settles = [list, done](size_t i, const Hedge::Reply& reply) mutable {
+    if (!reply && reply.error().code != Code::denied) return false;
+    const auto at = list.begin() + static_cast<ptrdiff_t>(i);
+    const auto name = at->name;
+    std::rotate(list.begin(), at, list.end());
+    // The request itself would not see a denial, because the connection is now backing off.
+    reply ? done(list) : done(base::fail(base::Error(reply.error()).wrap(name)));
+    return true;
+  };
+  probe.exhausted = [list, done] { done(list); };
+  run_hedged(timers, std::move(probe));
 }
 
 void MdClient::Core::members(const std::string& table, bool known, base::Instant deadline,
@@ -63,15 +111,15 @@ void MdClient::Core::members(const std::string& table, bool known, base::Instant
   const auto before = configs.find(table);
   // While the service is away, those it named last are asked: they may answer what is stale.
   if (before != configs.end() && (known || !session.connected()))
-    return done(order(table, before->second.metadata_servers));
+    return responsive_first(order(table, before->second.metadata_servers), deadline, std::move(done));
   read_config(table, std::min(deadline, now() + kMdAttempt),
-              [weak = weak_from_this(), table, done = std::move(done)](base::Result<model::TableConfig> config) {
+              [weak = weak_from_this(), table, deadline, done](base::Result<model::TableConfig> config) {
                 const auto self = weak.lock();
                 if (!self) return;
-                if (config) return done(self->order(table, config->metadata_servers));
+                if (config) return self->responsive_first(self->order(table, config->metadata_servers), deadline, done);
                 const auto last = self->configs.find(table);
                 if (config.error().code == Code::unavailable && last != self->configs.end())
-                  return done(self->order(table, last->second.metadata_servers));
+                  return self->responsive_first(self->order(table, last->second.metadata_servers), deadline, done);
                 done(base::fail(std::move(config).error()));
               });
 }
@@ -79,22 +127,39 @@ void MdClient::Core::members(const std::string& table, bool known, base::Instant
 void MdClient::Core::with_peer(const model::ServerId& to, base::Duration,
                                std::function<void(base::Result<rpc::Peer*>)> done) {
   const auto there = peers.find(to);
-  if (there != peers.end() && there->second->connected()) return done(there->second.get());
+  if (there != peers.end() && (preconnected.erase(to) != 0 || there->second->connected()))
+    return done(there->second.get());
   servers.refresh([weak = weak_from_this(), to, done = std::move(done)] {
-    const auto self = weak.lock();
-    if (!self) return;
-    const auto* entry = self->servers.find(to);
-    if (entry == nullptr)
-      return done(base::fail(Code::unavailable, "metadata server " + to.name + " is not registered"));
-    auto address = entry->address();
-    if (!address) return done(base::fail(Code::unavailable, to.name + ": " + address.error().text));
-    auto& peer = self->peers[to];
-    if (!peer)
-      peer = std::make_unique<rpc::Peer>(self->loop, *address, rpc::PeerOptions{.identity = self->identity});
-    else if (!(peer->address() == *address))
-      peer->move_to(*address);
-    done(peer.get());
+    if (const auto self = weak.lock()) done(self->peer_of(to));
   });
+}
+
+base::Result<rpc::Peer*> MdClient::Core::peer_of(const model::ServerId& to) {
+  const auto* entry = servers.find(to);
+  if (entry == nullptr) return base::fail(Code::unavailable, "metadata server " + to.name + " is not registered");
+  auto address = entry->address();
+  if (!address) return base::fail(Code::unavailable, to.name + ": " + address.error().text);
+  auto& peer = peers[to];
+  if (!peer)
+    peer = std::make_unique<rpc::Peer>(loop, *address, rpc::PeerOptions{.identity = identity});
+  else if (!(peer->address() == *address))
+    peer->move_to(*address);
+  return peer.get();
+}
+
+void MdClient::Core::query(const model::ServerId& to, std::string method, std::string params, base::Duration stall,
+                           Done<std::string_view> done) {
+  const auto received = [this, to, sent = now(), done = std::move(done)](base::Result<std::string_view> reply) {
+    if (reply) heard[to] = now();
+    if (reply && now() - sent < kMdHedgeDelay) lagging.erase(to);
+    if (!reply && reply.error().code == Code::outcome_unknown) reply.error().code = Code::unavailable;
+    done(std::move(reply));
+  };
+  with_peer(to, stall,
+            [method = std::move(method), params = std::move(params), stall, received](base::Result<rpc::Peer*> peer) {
+              if (!peer) return received(base::fail(std::move(peer).error()));
+              (*peer)->request(method, params, {kLargeReplyTimeout, stall, true}, received);
+            });
 }
 
 void MdClient::Core::call(const model::ServerId& to, std::string_view method, std::string_view params,
@@ -188,6 +253,13 @@ MdClient::MdClient(io::Loop& loop, coord::Session& session, coord::Layout layout
                    rpc::Identity identity)
     : core_(std::make_shared<Core>(loop, session, std::move(layout), servers, std::move(identity))) {}
 MdClient::~MdClient() = default;
+
+void MdClient::preconnect(const model::ServerId& server) {
+  const auto peer = core_->peer_of(server);
+  if (!peer) return;
+  (*peer)->connect();
+  core_->preconnected.insert(server);
+}
 
 io::Loop& MdClient::loop() { return core_->loop; }
 coord::Session& MdClient::session() { return core_->session; }

@@ -8,7 +8,8 @@
 //   auto reply = wait_for<model::MdChangeReply>(loop, 20s, [&](auto done) { md.change(…, done); });  // tools
 //
 // The servers are those of the table's TableConfig, in its order, first the one that answered last; their
-// addresses come from nodes/active. What can be tried elsewhere is tried elsewhere, until the deadline.
+// addresses come from nodes/active. What can be tried elsewhere is tried elsewhere, until the deadline. A server that
+// is slow to respond is passed over (lib/client/transport/hedge.h).
 //
 // Invariants
 //   * A map is handed out only if its root has the hash that it was asked for by, every node its own hash, and
@@ -87,6 +88,9 @@ class MdClient {
   void leave(const std::string& table, const model::ServerId& server, base::Duration timeout,
              Done<model::MdMembersReply> done);
   void status(const model::ServerId& server, base::Duration timeout, Done<model::MdStatusReply> done);
+
+  // Starts connecting to a server that a request will soon need.
+  void preconnect(const model::ServerId& server);
 
   io::Loop& loop();
   coord::Session& session();

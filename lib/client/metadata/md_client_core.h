@@ -11,6 +11,7 @@
 #include "lib/base/backoff.h"
 #include "lib/base/random.h"
 #include "lib/client/metadata/md_client.h"
+#include "lib/client/transport/hedge.h"
 #include "lib/coord/timers.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/peer.h"
@@ -37,6 +38,9 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   std::map<std::string, wire::MetadataFile> maps;     // newest handed out, by table
   std::map<std::string, model::TableConfig> configs;  // as last read: who to ask when the service is away
   std::map<std::string, model::ServerId> answered;    // who answered last
+  std::map<model::ServerId, base::Instant> heard;     // the latest reply
+  std::set<model::ServerId> lagging;                  // passed over, and not prompt since
+  std::set<model::ServerId> preconnected;             // and not used yet
 
   base::Instant now() { return loop.now(); }
   // `fn` later, unless the client is gone by then.
@@ -47,6 +51,15 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   // `known`: the list as last read is good enough, since whoever is asked knows better.
   void members(const std::string& table, bool known, base::Instant deadline, Done<std::vector<model::ServerId>> done);
   std::vector<model::ServerId> order(const std::string& table, std::vector<model::ServerId> list) const;
+  // Moves a server that responds to the front, for a request that must go to one server at a time.
+  void responsive_first(std::vector<model::ServerId> list, base::Instant deadline,
+                        Done<std::vector<model::ServerId>> done);
+  // A read-only request to the servers of `list`. The caller adds `settles` and `exhausted`.
+  Hedge hedge(const std::vector<model::ServerId>& list, std::string method, std::string params, base::Instant deadline);
+  // A read-only request to one server. It fails after `stall` without progress.
+  void query(const model::ServerId& to, std::string method, std::string params, base::Duration stall,
+             Done<std::string_view> done);
+  base::Result<rpc::Peer*> peer_of(const model::ServerId& to);
   // One request to one server.
   void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
             Done<std::string_view> done);

@@ -14,12 +14,14 @@ struct Get : std::enable_shared_from_this<Get> {
   std::string table;
   model::TxnSeq at_least;
   base::Instant deadline;
+  base::Duration stall{};  // once a server is delivering the map, only a lack of progress ends the transfer
   bool stale_ok = false;
   MdClient::Done<MdClient::MapPtr> done;
 
   std::optional<model::TableConfig> config;
   std::vector<model::ServerId> list;
-  size_t at = 0;
+  std::set<model::ServerId> replied;  // in this round
+  model::ServerId source;
   size_t denied = 0;  // servers that refused our credentials in this round
   MdBackoff backoff;
   base::Error last{Code::unavailable, "no metadata server responded"};
@@ -35,10 +37,10 @@ struct Get : std::enable_shared_from_this<Get> {
     nodes.clear();
     config.reset();
     denied = 0;
+    replied.clear();
     const auto known = c->configs.find(table);
     if (stale_ok && !c->session.connected() && known != c->configs.end()) {
       list = c->order(table, known->second.metadata_servers);
-      at = 0;
       return next();
     }
     c->read_config(
@@ -50,7 +52,6 @@ struct Get : std::enable_shared_from_this<Get> {
             const auto last_known = again->configs.find(self->table);
             if (self->stale_ok && read.error().code == Code::unavailable && last_known != again->configs.end()) {
               self->list = again->order(self->table, last_known->second.metadata_servers);
-              self->at = 0;
               return self->next();
             }
             if (read.error().code != Code::unavailable) return self->fail(std::move(read).error());
@@ -74,7 +75,6 @@ struct Get : std::enable_shared_from_this<Get> {
       if (read.metadata_txnid == map.txnid && map.txnseq >= at_least) return done(in_hand->second.map);
     }
     list = c.order(table, read.metadata_servers);
-    at = 0;
     config = std::move(read);
     next();
   }
@@ -82,26 +82,31 @@ struct Get : std::enable_shared_from_this<Get> {
   void next() {
     const auto c = core.lock();
     if (!c) return;
-    if (at >= list.size()) return denied > 0 && denied == list.size() ? fail(last) : wait();
+    auto others = list;
+    std::erase_if(others, [&](const auto& server) { return replied.contains(server); });
     model::MdGet request;
     request.table = table;
     request.stale_ok = stale_ok;
     request.min_txnseq = config ? std::max(at_least, config->metadata_txnseq) : at_least;
     if (const auto it = c->maps.find(table); it != c->maps.end()) request.have_txnid = it->second.map->txnid;
-    const auto to = list[at++];
-    c->call_for<model::MdGetReply>(to, "md.get", wire::encode(request), left(*c),
-                                   [self = shared_from_this(), to](base::Result<model::MdGetReply> r) {
-                                     if (!self->core.lock()) return;
-                                     if (!r) {
-                                       self->last = std::move(r).error().wrap(to.name);
-                                       if (self->last.code == Code::denied) ++self->denied;
-                                       return self->next();
-                                     }
-                                     self->got(to, std::move(*r));
-                                   });
+    auto hedge = c->hedge(others, "md.get", wire::encode(request), deadline);
+    hedge.settles = [this, others](size_t i, const Hedge::Reply& bytes) { return settles(others[i], bytes); };
+    hedge.exhausted = [self = shared_from_this()] {
+      self->denied > 0 && self->denied == self->list.size() ? self->fail(self->last) : self->wait();
+    };
+    run_hedged(c->timers, std::move(hedge));
   }
-  base::Duration left(MdClient::Core& c) const {
-    return std::clamp<base::Duration>(deadline - c.now(), std::chrono::milliseconds(1), kMdAttempt);
+  bool settles(const model::ServerId& from, const Hedge::Reply& bytes) {
+    replied.insert(from);
+    auto r = bytes ? wire::decode<model::MdGetReply>(*bytes) : base::fail(bytes.error());
+    if (!r) {
+      last = std::move(r).error().wrap(from.name);
+      if (last.code == Code::denied) ++denied;
+      return false;
+    }
+    source = from;
+    got(from, std::move(*r));
+    return true;
   }
 
   void got(const model::ServerId& from, model::MdGetReply r) {
@@ -160,17 +165,15 @@ struct Get : std::enable_shared_from_this<Get> {
     if (missing->size() > model::kMdFetchNodes) missing->resize(model::kMdFetchNodes);
     model::MdFetch request{table, reply.table_uuid, {}};
     for (const auto& h : *missing) request.hashes.emplace_back(wire::view(h));
-    c->call_for<model::MdFetchReply>(from, "md.fetch", wire::encode(request), left(*c),
-                                     [self = shared_from_this(), from](base::Result<model::MdFetchReply> r) {
-                                       if (!self->core.lock()) return;
-                                       const auto before = self->nodes.size();
-                                       if (r)
-                                         for (auto& n : r->nodes)
-                                           if (!n.empty()) self->nodes.emplace(wire::hash_of_node(n), std::move(n));
-                                       if (self->nodes.size() == before)
-                                         return self->reject(from, r ? "none of the requested nodes" : r.error().text);
-                                       self->fetch(from);
-                                     });
+    c->query(from, "md.fetch", wire::encode(request), stall, [self = shared_from_this(), from](const auto& bytes) {
+      auto r = bytes ? wire::decode<model::MdFetchReply>(*bytes) : base::fail(bytes.error());
+      const auto before = self->nodes.size();
+      if (r)
+        for (auto& n : r->nodes)
+          if (!n.empty()) self->nodes.emplace(wire::hash_of_node(n), std::move(n));
+      if (self->nodes.size() == before) return self->reject(from, r ? "none of the requested nodes" : r.error().text);
+      self->fetch(from);
+    });
   }
 
   void verified(MdClient::Core& c, wire::MetadataFile file) {
@@ -181,7 +184,7 @@ struct Get : std::enable_shared_from_this<Get> {
   }
 
   void answer(MdClient::Core& c, const wire::MetadataFile& file) {
-    if (at > 0 && at <= list.size()) c.answered[table] = list[at - 1];
+    c.answered[table] = source;
     if (file.map->txnseq < at_least) return wait();
     done(file.map);
   }
@@ -204,6 +207,7 @@ void MdClient::get(const std::string& table, model::TxnSeq at_least, base::Durat
   get->table = table;
   get->at_least = at_least;
   get->deadline = core_->now() + timeout;
+  get->stall = std::min(timeout, kMdAttempt);
   get->stale_ok = stale_ok;
   get->done = std::move(done);
   get->begin();

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "lib/client/client.h"
+#include "lib/client/transport/connections.h"
+#include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/proto/watch/watcher.h"
 #include "lib/wire/codec.h"
@@ -64,7 +66,12 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
   }
 
   void call(const proto::watch::Send& send, Done<std::string_view> done) {
-    client_.call(send.to, "watch", wire::encode(send.request), proto::watch::kPollTimeout, std::move(done));
+    client_.connections().call(send.to,
+                               {"watch",
+                                wire::encode(send.request),
+                                {.timeout = kLargeReplyTimeout, .stall = proto::watch::kPollTimeout},
+                                Channel::bulk},
+                               std::move(done));
   }
 
   // Bypasses the client's cached map, which may belong to a dropped table.

@@ -94,6 +94,7 @@ class FakeCluster : public Servers, public MapSource {
     entry.active.unix_socket = dir_ + "/" + name;
   }
   void stop(const std::string& name) { nodes_[{name}].reset(); }
+  model::ServerVerdict& verdict(const std::string& name) { return entries_[{name}].active.verdict; }
 
   // --- what a test sets
   std::vector<MapPtr> maps;    // maps.front() is what a client gets until it asks for a later one

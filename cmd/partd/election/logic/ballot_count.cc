@@ -6,6 +6,8 @@
 
 #include "lib/base/check.h"
 
+#include "lib/model/first_leader.h"
+
 namespace cantle::proto {
 
 using base::Instant;
@@ -48,7 +50,7 @@ void best_first(std::vector<Vote>& votes, uint32_t first_slot) {
 }  // namespace
 
 uint32_t first_slot(const model::PartitionId& partition, const model::Voters& voters) {
-  return voters.empty() ? 0 : partition.bytes.back() % static_cast<uint32_t>(voters.size());
+  return model::first_leader_slot(partition, voters.size());
 }
 
 std::vector<Vote> candidates(const model::Voters& voters, const std::vector<Vote>& votes, Epoch promise,

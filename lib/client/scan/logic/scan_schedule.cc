@@ -104,7 +104,10 @@ void ScanSchedule::arrived(base::Instant now, const Read& read, model::ScanReply
 bool ScanSchedule::failed(const Read& read) {
   transfer_.cancel(read.ticket);
   const auto segment = std::ranges::find(segments_, read.id, &Segment::reading);
-  if (segment == segments_.end()) return false;
+  if (segment == segments_.end()) {
+    if (holds_snapshot(read.cursor)) abandoned_.push_back(read.cursor);
+    return false;
+  }
   segment->reading = 0;
   segment->suspended = true;
   if (segment == segments_.begin()) return segment->pages.empty();

@@ -1,0 +1,162 @@
+#include "lib/client/transport/connections.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/io/loop.h"
+#include "lib/rpc/hello.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::client {
+
+namespace {
+
+constexpr size_t kHeldCallsMax = 8192;  // per server
+constexpr base::Duration kReviewServersEvery = std::chrono::seconds(2);
+
+}  // namespace
+
+bool suits_clients(const ServerEntry& server) {
+  auto verdict = server.active.verdict;
+  // Every clock is unconfirmed at startup, and the entry may date from then.
+  if (verdict.clock == model::ClockState::unconfirmed) verdict.clock = model::ClockState::confirmed;
+  return verdict.fit();
+}
+
+Connections::Connections(io::Loop& loop, Servers& servers, rpc::Identity identity)
+    : loop_(loop), servers_(servers), identity_(std::move(identity)), reviewed_(loop.now()) {}
+
+const rpc::Identity& Connections::identity() {
+  if (identity_.cluster.none()) identity_.cluster = servers_.cluster();
+  return identity_;
+}
+
+base::Result<rpc::Peer*> Connections::peer(const model::ServerId& server, Channel channel) {
+  const ServerEntry* entry = servers_.find(server);
+  if (entry == nullptr) return base::fail(base::Code::unavailable, "unknown server " + server.name);
+  auto& connection = links_[server].peers[static_cast<size_t>(channel)];
+  if (connection && connection->connected()) return connection.get();
+  TRY_ASSIGN(const auto address, entry->address());
+  if (connection)
+    connection->move_to(address);
+  else
+    connection = std::make_unique<rpc::Peer>(loop_, address, rpc::PeerOptions{.identity = identity()});
+  return connection.get();
+}
+
+void Connections::preconnect(const model::ServerId& server) {
+  if (const auto found = peer(server, Channel::small)) (*found)->connect();
+}
+
+bool Connections::receiving(const model::ServerId& server, Channel channel) const {
+  const auto link = links_.find(server);
+  if (link == links_.end()) return false;
+  const auto& connection = link->second.peers[static_cast<size_t>(channel)];
+  return connection && connection->receiving();
+}
+
+void Connections::call(const model::ServerId& server, Call request, rpc::Peer::Done done) {
+  if (request.keys.empty()) return send(server, std::move(request), std::move(done));
+  auto& link = links_[server];
+  const auto channel = link.held.empty() ? link.order.begin(request.keys, request.channel) : std::nullopt;
+  if (!channel) return hold(server, std::move(request), std::move(done));
+  send_ordered(server, *channel, std::move(request), std::move(done));
+}
+
+void Connections::send(const model::ServerId& server, Call request, rpc::Peer::Done done) {
+  if (const auto known = peer(server, request.channel))
+    return (*known)->request(request.method, request.params, request.options, std::move(done));
+  // It may have registered since the last refresh.
+  servers_.refresh(lifetime_.guard([this, server, request = std::move(request), done] {
+    const auto found = peer(server, request.channel);
+    if (!found) return done(base::fail(found.error()));
+    (*found)->request(request.method, request.params, request.options, done);
+  }));
+}
+
+void Connections::send_ordered(const model::ServerId& server, Channel channel, Call request, rpc::Peer::Done done) {
+  request.channel = channel;
+  const auto ended = [this, link = links_.find(server)](const std::vector<uint64_t>& keys, const rpc::Peer::Done& then,
+                                                        base::Result<std::string_view> reply) {
+    link->second.order.end(keys);
+    send_held(link->first, link->second);
+    then(std::move(reply));
+  };
+  auto callback = std::bind_front(ended, std::exchange(request.keys, {}), std::move(done));
+  send(server, std::move(request), std::move(callback));
+}
+
+void Connections::hold(const model::ServerId& server, Call request, rpc::Peer::Done done) {
+  auto& link = links_[server];
+  if (link.held.size() >= kHeldCallsMax)
+    return timers_.after({}, [server, done] {
+      done(base::fail(base::Code::overloaded, "too many pending calls to " + server.name + "; retry later"));
+    });
+  const auto timeout = request.options.timeout;
+  link.held.emplace(++held_count_, Held{std::move(request), loop_.now() + timeout, std::move(done)});
+  timers_.after(timeout, [this, server, &link, id = held_count_] {
+    const auto late = link.held.extract(id);
+    if (!late) return;
+    send_held(server, link);
+    late.mapped().done(base::fail(base::Code::unavailable, "timed out waiting for earlier requests to " + server.name));
+  });
+}
+
+void Connections::send_held(const model::ServerId& server, Link& link) {
+  while (!link.held.empty()) {
+    auto& first = link.held.begin()->second;
+    const auto channel = link.order.begin(first.request.keys, first.request.channel);
+    if (!channel) return;
+    auto next = std::move(first);
+    link.held.erase(link.held.begin());
+    next.request.options.timeout = std::max<base::Duration>(next.deadline - loop_.now(), std::chrono::milliseconds(1));
+    send_ordered(server, *channel, std::move(next.request), std::move(next.done));
+  }
+}
+
+// Every release answers a repeated hello at once, whatever the caller's role.
+void Connections::measure(std::span<const model::ServerId> servers) {
+  const auto sent = loop_.now();
+  for (const auto& server : servers) {
+    if (!distances_.start_probe(server, sent)) continue;
+    send(server,
+         {"hello", wire::encode(rpc::hello_of(identity())), {.timeout = rpc::kConnectTimeout, .read_only = true}},
+         [this, server, sent](const base::Result<std::string_view>& reply) {
+           distances_.probed(server, loop_.now(), reply ? std::optional(loop_.now() - sent) : std::nullopt);
+           wake_waiters();
+         });
+  }
+}
+
+void Connections::await_distances(std::vector<model::ServerId> servers, base::Duration limit,
+                                  std::function<void()> done) {
+  waiters_.push_back({std::move(servers), loop_.now() + limit, std::move(done)});
+  timers_.after(limit, [this] { wake_waiters(); });
+}
+
+void Connections::wake_waiters() {
+  const auto now = timers_.now();
+  waiters_.remove_if([&](const Waiter& waiter) {
+    if (now < waiter.deadline && distances_.awaited(waiter.servers)) return false;
+    loop_.defer(lifetime_.guard(waiter.done));
+    return true;
+  });
+}
+
+void Connections::review_servers() {
+  if (loop_.now() < reviewed_ + kReviewServersEvery) return;
+  reviewed_ = loop_.now();
+  servers_.refresh([] {});
+}
+
+std::vector<model::ServerId> Connections::partition_servers() const {
+  const auto rank = [](const ServerEntry& entry) { return !entry.live ? 2 : suits_clients(entry) ? 0 : 1; };
+  const auto all = servers_.all();
+  std::vector<model::ServerId> ids;
+  for (const int wanted : {0, 1, 2})
+    for (auto entry = all.rbegin(); entry != all.rend(); ++entry)
+      if (entry->active.role == coord::Role::partd && rank(*entry) == wanted) ids.push_back(entry->id);
+  return ids;
+}
+
+}  // namespace cantle::client

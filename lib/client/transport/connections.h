@@ -1,0 +1,94 @@
+// Connections: a client's connections to the partition servers, and its distance to each.
+//
+// Each server has one connection for small requests and one for bulk transfers, both opened on first use.
+//
+// Invariants
+//   * Calls that share a key reach their server in the order in which they were made.
+// Threads: the loop's. Ownership: no callback runs after destruction.
+#pragma once
+
+#include <array>
+#include <list>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "lib/base/lifetime.h"
+#include "lib/client/servers.h"
+#include "lib/client/transport/logic/distances.h"
+#include "lib/client/transport/logic/key_order.h"
+#include "lib/coord/timers.h"
+#include "lib/rpc/peer.h"
+
+namespace cantle::client {
+
+class Connections {
+ public:
+  struct Call {
+    std::string method, params;
+    rpc::CallOptions options;
+    Channel channel = Channel::small;
+    std::vector<uint64_t> keys{};  // hashes
+  };
+
+  Connections(io::Loop& loop, Servers& servers, rpc::Identity identity);
+
+  void call(const model::ServerId& server, Call request, rpc::Peer::Done done);
+  void preconnect(const model::ServerId& server);
+  bool receiving(const model::ServerId& server, Channel channel) const;
+
+  // Probes those servers whose distance is unknown or outdated.
+  void measure(std::span<const model::ServerId> servers);
+  // Calls `done` once their distances are no longer awaited, or after `limit`.
+  void await_distances(std::vector<model::ServerId> servers, base::Duration limit, std::function<void()> done);
+  const Distances& distances() const { return distances_; }
+
+  // Refreshes the servers' verdicts, unless it has done so recently.
+  void review_servers();
+  // All partition servers. Live and fit ones come first.
+  std::vector<model::ServerId> partition_servers() const;
+  coord::Timers& timers() { return timers_; }
+
+ private:
+  struct Held {
+    Call request;
+    base::Instant deadline;
+    rpc::Peer::Done done;
+  };
+  struct Link {
+    std::array<std::unique_ptr<rpc::Peer>, 2> peers;  // by channel
+    KeyOrder order;
+    std::map<uint64_t, Held> held;  // in order; the first has keys in flight on both channels
+  };
+  struct Waiter {
+    std::vector<model::ServerId> servers;
+    base::Instant deadline;
+    std::function<void()> done;
+  };
+
+  base::Result<rpc::Peer*> peer(const model::ServerId& server, Channel channel);
+  void send(const model::ServerId& server, Call request, rpc::Peer::Done done);
+  void send_ordered(const model::ServerId& server, Channel channel, Call request, rpc::Peer::Done done);
+  void hold(const model::ServerId& server, Call request, rpc::Peer::Done done);
+  void send_held(const model::ServerId& server, Link& link);
+  void wake_waiters();
+  const rpc::Identity& identity();
+
+  io::Loop& loop_;
+  Servers& servers_;
+  rpc::Identity identity_;
+  std::map<model::ServerId, Link> links_;
+  uint64_t held_count_ = 0;
+  Distances distances_;
+  std::list<Waiter> waiters_;
+  base::Instant reviewed_;
+  coord::LoopTimers timers_{loop_};
+  base::Lifetime lifetime_;
+};
+
+// False if the server's verdict says that clients should use another.
+bool suits_clients(const ServerEntry& server);
+
+}  // namespace cantle::client

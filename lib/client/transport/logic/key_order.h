@@ -1,0 +1,28 @@
+// KeyOrder: assigns requests to a server's two connections so that none overtakes another for the same key. Pure.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <cstdint>
+#include <optional>
+#include <span>
+
+namespace cantle::client {
+
+enum class Channel : uint8_t { small, bulk };
+
+class KeyOrder {
+ public:
+  // `keys` are hashes. Nothing if they are in flight on both channels: the request must wait for an end().
+  std::optional<Channel> begin(std::span<const uint64_t> keys, Channel preferred);
+  void end(std::span<const uint64_t> keys);
+
+ private:
+  struct Use {
+    Channel channel = Channel::small;
+    uint32_t requests = 0;
+  };
+  absl::flat_hash_map<uint64_t, Use> in_flight_;
+};
+
+}  // namespace cantle::client
