@@ -30,6 +30,11 @@ struct Mutant {
 constexpr Mutant kMutants[] = {
     {"ack_before_sync", "journal", "an append is called durable before the sync"},
     {"ignore_sync_error", "journal", "a failed sync is passed over (S61)"},
+    {"resign_when_all_slow", "quorum_all_slow", "a leader with a slow disk steps down although no disk is faster"},
+    {"heartbeats_behind_data", "quorum_all_slow", "heartbeats share a connection with large blocks"},
+    {"slow_is_absolute", "push_all_slow", "a server calls itself slow without comparing itself with its peers"},
+    {"slow_disk_unnoticed", "quorum_one_slow", "a slow disk does not affect the verdict"},
+    {"slow_process_unnoticed", "push_one_slow", "a process that keeps pausing is never reported as slow"},
     {"recover_skips_writes", "drill", "a cursor past the end of a recovered log counts as caught up"},
     {"mirror_wipes_standby", "drill", "the mirror overwrites the standby after the primary went back in time"},
     {"recover_rejects_renewal", "drill", "zkctl recover starts again whenever a surviving leader renews its epoch"},
