@@ -26,6 +26,8 @@ namespace {
 constexpr size_t kTrimAbove = size_t{256} << 10;  // bytes of buffers worth giving back when it is quiet
 constexpr base::Duration kTrimAfter = std::chrono::seconds(1);
 constexpr size_t kRepliesKept = 64;
+// Replies that arrive faster do not explain why another one is late.
+constexpr base::Duration kSlowFrame = std::chrono::milliseconds(50);
 
 struct Waiting {
   Peer::Done done;
@@ -99,6 +101,8 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   uint64_t stream = 0;  // bytes written to this connection
   uint64_t earlier_bytes = 0;  // written to earlier connections, or dropped from the queue
   base::Instant partial_at{};  // when input last ended inside a frame
+  std::optional<base::Instant> frame_begun;
+  base::Instant slow_frame_at{};  // when a frame older than kSlowFrame last grew
   // Recent replies to transfers, by message ID. Times ascend too, so the entry before an ID is its latest progress.
   std::map<uint32_t, base::Instant> replies;
   uint32_t next_msgid = 1;
@@ -335,6 +339,8 @@ size_t Peer::Core::consume(std::string_view bytes) {
     const auto outcome = scanner.scan(bytes.substr(taken), &frame);
     if (outcome == wire::Scan::incomplete) {
       partial_at = loop.now();
+      if (!frame_begun) frame_begun = partial_at;
+      if (partial_at - *frame_begun >= kSlowFrame) slow_frame_at = partial_at;
       break;
     }
     if (outcome == wire::Scan::malformed) {
@@ -343,6 +349,7 @@ size_t Peer::Core::consume(std::string_view bytes) {
       break;
     }
     taken += frame.size;
+    frame_begun.reset();
     scanner.reset();
     dispatch(frame);
   }
@@ -428,7 +435,7 @@ uint64_t Peer::Core::delivered() const {
 
 void Peer::Core::extend(uint32_t msgid, Waiting& entry, base::Instant now, uint64_t position) const {
   if (!entry.written) return;
-  auto progress = partial_at;
+  auto progress = slow_frame_at;
   if (const auto later = replies.lower_bound(msgid); later != replies.begin())
     progress = std::max(progress, std::prev(later)->second);
   if (const auto before = std::exchange(entry.delivered, position); before && *before < std::min(position, entry.ends))
