@@ -119,7 +119,7 @@ void Links::sample_all() {
 bool Links::sample(const model::ServerId& server, Link& link) {
   const auto now = loop_.now();
   bool waiting = false;
-  for (const auto lane : {LinkLane::small, LinkLane::large, LinkLane::forward, LinkLane::bulk}) {
+  for (const auto lane : {LinkLane::small, LinkLane::large, LinkLane::forward, LinkLane::read, LinkLane::bulk}) {
     auto& [peer, backlog] = link[lane];
     if (!peer) continue;
     const bool moved = backlog.sample(now, peer->written(), peer->delivered());

@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 
 TEST(LinkLanes, separate_heartbeats_small_requests_and_data) {
   EXPECT_EQ(lane_for("quorum.beacon", 1 << 20, true), LinkLane::control);
-  EXPECT_EQ(lane_for("get", 100, true), LinkLane::small);
+  EXPECT_EQ(lane_for("get", 100, true), LinkLane::read);
   EXPECT_EQ(lane_for("pipe.block", 4000, false), LinkLane::small);
   EXPECT_EQ(lane_for("pipe.block", 4000, true), LinkLane::large);
   EXPECT_EQ(lane_for("push.write", 1 << 20, false), LinkLane::large);

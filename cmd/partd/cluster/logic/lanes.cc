@@ -27,6 +27,7 @@ bool copies_replica(std::string_view method) {
 LinkLane lane_for(std::string_view method, size_t bytes, bool crowded) {
   if (method_in(method, {"quorum.beacon", "quorum.suspect", "quorum.release", "beacon", "health", "link.delay"}))
     return LinkLane::control;
+  if (method_in(method, {"get", "push.read", "push.reads"})) return LinkLane::read;
   if (copies_replica(method) || method_in(method, {"scan", "push.scan"})) return LinkLane::bulk;
   if (method_in(method.substr(0, method.find('.')),
                 {"put", "delete", "batch", "cas", "append", "incr", "update", "touch"}))
@@ -35,7 +36,8 @@ LinkLane lane_for(std::string_view method, size_t bytes, bool crowded) {
 }
 
 bool is_transfer_method(std::string_view method) {
-  return copies_replica(method) || method_in(method, {"push.write", "push.scan", "pipe.open", "pipe.cut"});
+  return copies_replica(method) ||
+         method_in(method, {"push.write", "push.read", "push.reads", "push.scan", "pipe.open", "pipe.cut"});
 }
 
 LinkLane StreamLanes::choose(base::Instant now, uint64_t stream, LinkLane wanted, base::Duration delay) {

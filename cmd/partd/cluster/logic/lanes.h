@@ -17,9 +17,10 @@ enum class LinkLane : uint8_t {
   small,    // everything else
   large,    // large writes and blocks, and log catch-up
   forward,  // clients' writes, which must stay in order whatever their size
+  read,     // reads of single keys, whose replies may be of any size
   bulk,     // requests with large replies
 };
-constexpr size_t kLinkLanes = 5;
+constexpr size_t kLinkLanes = 6;
 
 // `crowded`: the small lane has a backlog, so only the smallest messages stay in it.
 LinkLane lane_for(std::string_view method, size_t bytes, bool crowded);
