@@ -136,6 +136,14 @@ TEST(Speed, equally_slow_disks_are_tolerated_and_idle_ones_are_left_alone) {
   }
 }
 
+TEST(Speed, the_last_long_sync_of_a_common_slowdown_is_tolerated) {
+  SpeedCluster c(3);
+  for (size_t i = 0; i < 3; i++) c.set_sync(i, i == 0 ? 1900ms : 2s);
+  c.run(1950ms);
+  for (size_t i = 0; i < 3; i++) c.set_sync(i, 1ms);
+  c.run(1800ms, [&] { EXPECT_EQ(c.nodes[0].monitor.peers_without_faster_disk(c.now()).size(), 2U); });
+}
+
 TEST(Speed, loaded_disks_are_compared_with_each_other) {
   SpeedCluster c(9);
   for (size_t i = 3; i < 9; i++) c.nodes[i].writes = false;

@@ -13,7 +13,7 @@ constexpr base::Duration kSlowAfter = 5s, kScoreStepMax = 1s;
 
 constexpr base::Duration kFastSync = 25ms, kSlowSync = 100ms, kStalledSync = 500ms;
 constexpr size_t kSyncsKept = 7;
-constexpr base::Duration kSyncsKeptFor = 10s, kDiskAllowanceMax = 5s;
+constexpr base::Duration kSyncsKeptFor = 10s, kPeakKeptMax = 3s, kDiskAllowanceMax = 5s;
 constexpr base::Duration kTestSyncGap = 250ms, kComparisonLasts = 1s;
 
 constexpr base::Duration kDelayMin = 20ms, kPauseMin = 50ms, kPauseWindow = 2s;
@@ -35,6 +35,9 @@ void Speed::sync_finished(base::Instant at) {
   syncs_.push_back({at, pending_sync(at)});
   syncing_since_.reset();
   if (syncs_.size() > kSyncsKept) syncs_.pop_front();
+  // When a common slowdown ends, other servers are still in their last long sync.
+  if (const auto length = syncs_.back().length; at + std::min(2 * length, kPeakKeptMax) >= peak_.end)
+    peak_ = {at + std::min(2 * length, kPeakKeptMax), length};
   if (!testing_) writing_until_ = at + kSyncsKeptFor;
   if (!testing_ && syncs_.back().length >= kSlowSync) compare_until_ = at + kComparisonLasts;
 }
@@ -130,7 +133,7 @@ base::Duration Speed::disk_allowance(base::Instant now) const {
 }
 
 base::Duration Speed::longest_sync(base::Instant now) const {
-  auto longest = pending_sync(now);
+  auto longest = std::max(pending_sync(now), now < peak_.end ? peak_.length : base::Duration{});
   for (const auto& sync : syncs_)
     if (now - sync.end < kSyncsKeptFor || &sync == &syncs_.back()) longest = std::max(longest, sync.length);
   return longest;

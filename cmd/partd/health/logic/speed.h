@@ -56,6 +56,7 @@ class Speed {
   std::deque<Interval> syncs_;   // oldest first, as are the next two
   std::deque<Interval> delays_;  // late timers
   std::deque<Interval> pauses_;  // the long delays that the loop's own work does not explain
+  Interval peak_{};              // a long sync, and until when it is reported
   std::optional<base::Instant> syncing_since_;
   base::Instant compared_at_, compare_until_, test_until_, writing_until_;
   base::Duration score_{};
