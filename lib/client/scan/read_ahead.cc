@@ -123,7 +123,9 @@ class ReadAhead::Scan : public std::enable_shared_from_this<Scan> {
     auto request = request_;
     request.cursor = read.cursor;
     request.bytes = read.bytes;
-    const auto timeout = read.ahead ? timeout_ : std::max(deadline_ - client_.loop().now(), timeout_ / 4);
+    auto timeout = read.ahead ? timeout_ : std::max(deadline_ - client_.loop().now(), timeout_ / 4);
+    // A snapshot's last page cannot be read twice, so it must not time out while the consumer blocks the loop.
+    if (read.ahead && !options_.snapshot_bounds.empty()) timeout = std::max(timeout, model::kScanKeptIdle);
     const auto done = [weak = weak_from_this(), consumer, read](base::Result<model::ScanReply> page) {
       if (const auto self = weak.lock()) self->receive(consumer, read, std::move(page));
     };
