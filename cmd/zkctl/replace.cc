@@ -68,15 +68,17 @@ base::Result<ServerId> target_of(const model::Partition& p, const ServerId& from
       return fail(Code::conflict, to.name + " already holds region " + to_string(p.region) + "; choose another server");
     return to;
   }
-  std::vector<std::string> racks;
+  std::vector<std::string> racks, hosts;
   for (const auto& a : p.assignments) {
     const auto it = nodes.find(a.server);
-    if (a.server != from && it != nodes.end() && it->second.info) racks.push_back(it->second.info->rack);
+    if (a.server == from || it == nodes.end() || !it->second.info) continue;
+    racks.push_back(it->second.info->rack);
+    hosts.push_back(it->second.info->host);
   }
   auto fitting = free;
   std::erase_if(fitting,
                 [&](const Candidate& c) { return model::find_assignment(p, c.id) != nullptr || c.id == from; });
-  TRY_ASSIGN(const auto chosen, place(std::move(fitting), 1, std::move(racks)));
+  TRY_ASSIGN(const auto chosen, place(std::move(fitting), 1, std::move(racks), hosts));
   for (auto& c : free)
     if (c.id == chosen.front()) c.assignments++;
   return chosen.front();

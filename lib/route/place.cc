@@ -28,6 +28,12 @@ bool better(const Candidate& a, const Candidate& b) {
 
 base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
                                                  std::vector<std::string> racks_taken) {
+  return place(std::move(candidates), count, std::move(racks_taken), {});
+}
+
+base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
+                                                 std::vector<std::string> racks_taken,
+                                                 const std::vector<std::string>& hosts_taken) {
   std::erase_if(candidates, [](const Candidate& c) { return c.weight == 0; });
   if (candidates.size() < count)
     return base::fail(Code::unavailable, std::to_string(count) + " servers are needed, but only " +
@@ -35,6 +41,7 @@ base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidat
   std::sort(candidates.begin(), candidates.end(), better);
   std::map<std::string, int> in_rack, on_host;
   for (auto& rack : racks_taken) ++in_rack[std::move(rack)];
+  for (const auto& host : hosts_taken) ++on_host[host];
   const auto crowding = [&](const Candidate& c) {
     return std::pair(c.rack.empty() ? 0 : in_rack[c.rack], c.host.empty() ? 0 : on_host[c.host]);
   };

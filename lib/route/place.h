@@ -27,6 +27,10 @@ struct Candidate {
 // unavailable: too few candidates.
 base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
                                                  std::vector<std::string> racks_taken = {});
+// The same, with the hosts of those replicas too.
+base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
+                                                 std::vector<std::string> racks_taken,
+                                                 const std::vector<std::string>& hosts_taken);
 
 struct Replacement {
   model::ServerId from, to;

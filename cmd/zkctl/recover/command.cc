@@ -117,6 +117,7 @@ class Recovery {
     servers_.expected.insert(servers_.live.begin(), servers_.live.end());
     for (auto s : list) {
       servers_.racks[s.id] = s.rack;
+      servers_.hosts[s.id] = s.host;
       s.reserve = false;
       if (s.receives_if_needed()) servers_.spares.push_back({s.id, s.rack, s.weight, 0, 0, s.host, s.verdict.slow});
     }

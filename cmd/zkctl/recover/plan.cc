@@ -96,10 +96,13 @@ class PartitionPlanner {
       if (servers_.up(a.server) && !chosen(a.server)) return a.server;
     auto spares = servers_.spares;
     std::erase_if(spares, [&](const route::Candidate& c) { return chosen(c.id); });
-    std::vector<std::string> racks;
-    for (const auto& id : goal)
-      if (!servers_.lost(id)) racks.push_back(servers_.racks[id]);
-    const auto placed = route::place(std::move(spares), 1, std::move(racks));
+    std::vector<std::string> racks, hosts;
+    for (const auto& id : goal) {
+      if (servers_.lost(id)) continue;
+      racks.push_back(servers_.racks[id]);
+      hosts.push_back(servers_.hosts[id]);
+    }
+    const auto placed = route::place(std::move(spares), 1, std::move(racks), hosts);
     if (!placed) return std::nullopt;
     std::ranges::find(servers_.spares, placed->front(), &route::Candidate::id)->assignments++;
     return placed->front();

@@ -32,6 +32,7 @@ struct Servers {
   std::set<model::ServerId> expected;  // not lost even while they are down
   std::map<model::ServerId, std::string> racks = {};
   std::vector<route::Candidate> spares = {};  // can take a new replica
+  std::map<model::ServerId, std::string> hosts = {};
 
   bool up(const model::ServerId& id) const { return live.contains(id); }
   bool lost(const model::ServerId& id) const { return !up(id) && !expected.contains(id); }

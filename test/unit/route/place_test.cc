@@ -12,6 +12,7 @@ TEST(Place, separates_racks_and_hosts_before_it_considers_load) {
                                           {{"d"}, "r2", 100, 3, 0, "h3"}};
   EXPECT_EQ(place(candidates, 3).value(), (std::vector<model::ServerId>{{"a"}, {"d"}, {"c"}}));
   EXPECT_EQ(place(candidates, 1, {"r1"}).value().front().name, "d");
+  EXPECT_EQ(place(candidates, 1, {"r1", "r2"}, {"h1", "h3"}).value().front().name, "c");
   EXPECT_EQ(place(candidates, 5).error().code, base::Code::unavailable);
 }
 
