@@ -42,7 +42,7 @@ struct Config {
   uint32_t read_threads = 4;
   uint32_t trash_hours = 24;
   uint32_t cache_mib = 0;      // 0: half of the available memory
-  uint32_t index_map_mib = 0;  // 0: 1 TiB
+  uint32_t index_map_mib = 0;  // 0: store::default_map_bytes()
   proto::repair::ScrubOptions scrub{};
   uint32_t runs_from_mib = store::EngineConfig{}.runs_from >> 20;
 

@@ -78,8 +78,8 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
                  "Journal size to keep for lagging replicas; 0: 10% of the disk, up to 64 GiB")
       ->capture_default_str();
   app.add_option("--index-dir", config.index_dir, "Index directory; default: DATA-DIR/index");
-  app.add_option("--index-map-mib", config.index_map_mib, "Maximum size of the index; default: 1048576 (1 TiB)")
-      ->check(CLI::Range(16, 1 << 24));
+  app.add_option("--index-map-mib", config.index_map_mib, "Maximum size of the index; default: the size of its disk")
+      ->check(CLI::Range(16, 1 << 25));
   app.add_option("--cache-mib", config.cache_mib,
                  "Largest index to preload into the page cache; 0: half of the available memory")
       ->check(CLI::Range(0, 1 << 24))
@@ -96,8 +96,8 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
   app.add_option("--scrub-rate-kib", config.scrub.rate_kib,
-                 "KiB per second that the scrubber reads and compares with other replicas; 0: off")
-      ->capture_default_str();
+                 "KiB per second that the scrubber checks; 0: off; default: one pass a week, at least 1024")
+      ->each([&config](const std::string&) { config.scrub.follows_size = false; });
   app.add_option("--scrub-interval-seconds", config.scrub.interval_s, "Pause between passes of the scrubber")
       ->check(CLI::Range(1, 31536000))
       ->capture_default_str();

@@ -265,9 +265,9 @@ base::Result<int> restore(const Offline& what) {
   store::ThreadExecutor executor([&](auto fn) { loop.post(std::move(fn)); },
                                  [&](auto fn) { loop.defer(std::move(fn)); });
   store::LmdbOptions lmdb{.write = true};
-  if (what.index_map_bytes != 0) lmdb.map_bytes = what.index_map_bytes;
-  store::LmdbIndexFactory indexes(
-      what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir, lmdb);
+  const auto index_path = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
+  lmdb.map_bytes = what.index_map_bytes != 0 ? what.index_map_bytes : store::default_map_bytes(index_path);
+  store::LmdbIndexFactory indexes(index_path, lmdb);
   store::EngineConfig config;
   config.retention_time = kKeepAll;  // what the journal need not keep is the server's to say
   config.retention_bytes = UINT64_MAX;

@@ -62,7 +62,7 @@ SystemHost::SystemHost(io::Loop& loop, const std::string& data_dir, const std::s
     : loop_(loop),
       data_dir_(data_dir),
       index_dir_(index_dir.empty() ? data_dir + "/" + std::string(store::kIndexDir) : index_dir),
-      index_map_bytes_(index_map_bytes != 0 ? index_map_bytes : store::kIndexMapBytes),
+      index_map_bytes_(index_map_bytes != 0 ? index_map_bytes : store::default_map_bytes(index_dir_)),
       cache_bytes_(cache_bytes),
       disk_(data_dir) {
   store::mark_suspect_on_crash(index_dir_);

@@ -30,6 +30,7 @@ struct RepairParts {
   std::function<std::shared_ptr<const model::Metadata>(const model::TableUuid&)> map;  // null: unknown table
   std::function<void(const model::Version&)> version_seen;  // of a push record that bypasses the journal
   std::function<base::WallMs()> version_limit;
+  std::function<bool()> congested{};  // clients are waiting for this server
 };
 
 struct PageSize {

@@ -11,6 +11,8 @@ constexpr std::string_view kPath = "scrub";
 constexpr size_t kFileBytes = 1024, kHeadBytes = 8;  // CRC-32C and length of the encoded position; zeros follow it
 constexpr base::Duration kSaveEvery = std::chrono::seconds(1);
 constexpr base::Duration kSettle = std::chrono::seconds(10);
+constexpr base::Duration kScrubMeasureEvery = std::chrono::minutes(10);
+constexpr int kScrubSlowdown = 8;  // while clients wait; it never stops, because repairs depend on it
 
 repair::ScrubPosition load(store::Disk& disk) {
   const auto file = disk.read_whole(kPath, kFileBytes);
@@ -39,11 +41,25 @@ Scrubber::Scrubber(const RepairParts& parts, PageChecker& checker, repair::Scrub
       disk_(parts.disk),
       checker_(checker),
       schedule_(options, load(disk_)),
+      congested_(parts.congested),
       timer_(loop_, [this] { next_page(); }) {
   if (options.rate_kib != 0) timer_.start(schedule_.start_delay());
 }
 
+void Scrubber::measure() {
+  measure_at_ = loop_.now() + kScrubMeasureEvery;
+  uint64_t bytes = 0, records = 0;
+  for (const auto& tenure : engine_.tenures()) {
+    if (tenure.state != store::TenureState::live) continue;
+    const auto size = engine_.size(tenure.id.partition);
+    bytes += size.bytes;
+    records += size.records;
+  }
+  schedule_.set_size(bytes, records);
+}
+
 void Scrubber::next_page() {
+  if (loop_.now() >= measure_at_) measure();
   if (!schedule_.in_pass()) {
     std::set<model::PartitionId> partitions;
     for (const auto& tenure : engine_.tenures())
@@ -59,7 +75,9 @@ void Scrubber::next_page() {
 void Scrubber::checked(const base::Result<model::RepairCheckReply>& reply) {
   if (!reply || !reply->skipped.empty()) skipped_++;
   if (reply) bytes_ += reply->bytes;
-  timer_.start(reply ? schedule_.checked(reply->resume, reply->bytes + reply->sent) : schedule_.failed(reply.error()));
+  const auto pause =
+      reply ? schedule_.checked(reply->resume, reply->bytes + reply->sent) : schedule_.failed(reply.error());
+  timer_.start(schedule_.in_pass() && congested_ && congested_() ? kScrubSlowdown * pause : pause);
   if (schedule_.in_pass() && loop_.now() < save_at_) return;
   save_at_ = loop_.now() + kSaveEvery;
   if (const auto saved = save(disk_, schedule_.position()); !saved)
@@ -68,6 +86,7 @@ void Scrubber::checked(const base::Result<model::RepairCheckReply>& reply) {
 
 void Scrubber::report(model::StatusReply& status) const {
   status.counts.push_back({"scrub_passes", schedule_.passes()});
+  status.counts.push_back({"scrub_rate_kib", schedule_.rate_kib()});
   status.counts.push_back({"scrub_bytes", bytes_});
   status.counts.push_back({"scrub_pages_skipped", skipped_});
 }

@@ -15,6 +15,7 @@ class Scrubber {
 
  private:
   void next_page();
+  void measure();
   void checked(const base::Result<model::RepairCheckReply>& reply);
 
   io::Loop& loop_;
@@ -22,7 +23,8 @@ class Scrubber {
   store::Disk& disk_;
   PageChecker& checker_;
   repair::ScrubSchedule schedule_;
-  base::Instant save_at_;
+  std::function<bool()> congested_;
+  base::Instant save_at_, measure_at_;
   uint64_t bytes_ = 0, skipped_ = 0;
   io::Timer timer_;
 };

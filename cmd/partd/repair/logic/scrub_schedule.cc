@@ -11,8 +11,16 @@ void ScrubSchedule::begin_pass(std::set<model::PartitionId> partitions) {
   if (in_pass() && *remaining_.begin() != position_.partition) position_ = {*remaining_.begin(), ""};
 }
 
+void ScrubSchedule::set_size(uint64_t bytes, uint64_t records) {
+  constexpr uint64_t kPassSeconds = uint64_t{7} * 24 * 3600;
+  // The minimum pause after a page makes smaller records cost this much.
+  constexpr uint64_t kRecordBytesMin = 103;
+  const auto cost = std::max(bytes, records * kRecordBytesMin);
+  if (options_.follows_size) sized_rate_kib_ = static_cast<uint32_t>(cost / kPassSeconds >> 10);
+}
+
 base::Duration ScrubSchedule::checked(std::string resume, uint64_t bytes) {
-  const base::Duration cost = std::chrono::microseconds(bytes * 1'000'000 / (uint64_t{options_.rate_kib} << 10));
+  const base::Duration cost = std::chrono::microseconds(bytes * 1'000'000 / (uint64_t{rate_kib()} << 10));
   failures_ = 0;
   position_.key = std::move(resume);
   if (position_.key.empty()) {
@@ -20,7 +28,7 @@ base::Duration ScrubSchedule::checked(std::string resume, uint64_t bytes) {
     position_.partition = in_pass() ? *remaining_.begin() : model::PartitionId{};
   }
   if (!in_pass()) passes_++;
-  return std::max(cost, in_pass() ? kPagePause * 1024 / options_.rate_kib : interval());
+  return std::max(cost, in_pass() ? kPagePause * 1024 / rate_kib() : interval());
 }
 
 base::Duration ScrubSchedule::failed(const base::Error& error) {

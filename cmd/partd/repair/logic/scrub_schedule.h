@@ -22,6 +22,7 @@ constexpr base::Duration kScrubStartDelay = std::chrono::seconds(10);
 struct ScrubOptions {
   uint32_t rate_kib = 1024;    // per second; 0: no scrubbing
   uint32_t interval_s = 3600;  // between passes
+  bool follows_size = true;    // the rate is a minimum; see ScrubSchedule::set_size()
 };
 
 struct ScrubPosition {
@@ -40,6 +41,9 @@ class ScrubSchedule {
   bool in_pass() const { return !remaining_.empty(); }
   // The first pass skips what precedes the saved position.
   void begin_pass(std::set<model::PartitionId> partitions);
+  // Raises the rate so that a pass over this much data takes about a week.
+  void set_size(uint64_t bytes, uint64_t records);
+  uint32_t rate_kib() const { return std::max(options_.rate_kib, sized_rate_kib_); }
   // The page at position() was checked; an empty `resume` ends its partition. Returns the pause before the next page.
   base::Duration checked(std::string resume, uint64_t bytes);
   // The page could not be read. It is retried a few times before the rest of its partition is skipped.
@@ -54,6 +58,7 @@ class ScrubSchedule {
   std::set<model::PartitionId> remaining_;
   uint64_t passes_ = 0;
   int failures_ = 0;
+  uint32_t sized_rate_kib_ = 0;
 };
 
 }  // namespace cantle::proto::repair

@@ -1,8 +1,10 @@
 #include "lib/store/index/lmdb/lmdb_index.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <lmdb.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -11,6 +13,7 @@
 #include <cerrno>
 #include <condition_variable>
 #include <cstring>
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -572,7 +575,9 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   // A reader does not know the writer's limit, so it leaves room for growth.
   struct stat st {};
   const bool reads = !options.write && ::stat(data.c_str(), &st) == 0;
-  mdb_env_set_mapsize(env->env, std::max(options.map_bytes, reads ? 4 * static_cast<uint64_t>(st.st_size) : 0));
+  const auto size = static_cast<uint64_t>(st.st_size);
+  const auto least = reads && options.map_bytes == kIndexMapBytes ? default_map_bytes(dir) : options.map_bytes;
+  mdb_env_set_mapsize(env->env, std::max(least, reads ? size + 3 * std::min(size, 4 * kIndexMapBytes) : 0));
   mdb_env_set_maxreaders(env->env, options.readers);
   rc = mdb_env_open(env->env, dir.c_str(), MDB_NOTLS | MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY), 0640);
   if (rc != 0) return fail(env->error("open", rc));
@@ -600,6 +605,21 @@ base::Status unlink_if_present(const std::string& path) {
 }
 
 }  // namespace
+
+uint64_t default_map_bytes([[maybe_unused]] const std::string& dir) {
+#ifndef __SANITIZE_THREAD__
+  constexpr uint64_t kStep = uint64_t{1} << 30, kExt4FileMax = (uint64_t{16} << 40) - kStep;
+  struct statfs disk {};
+  const auto parent = std::filesystem::path(dir + "/..").lexically_normal();
+  if (::statfs(dir.c_str(), &disk) == 0 || ::statfs(parent.c_str(), &disk) == 0) {
+    const uint64_t bytes = uint64_t{disk.f_blocks} * static_cast<uint64_t>(disk.f_frsize);
+    // A process has 128 TiB of address space, and a reader maps two files while the index is being replaced.
+    const uint64_t most = disk.f_type == EXT4_SUPER_MAGIC ? kExt4FileMax : 32 * kIndexMapBytes;
+    return std::clamp(bytes / kStep * kStep, kIndexMapBytes, most);
+  }
+#endif
+  return kIndexMapBytes;
+}
 
 base::Result<std::unique_ptr<Index>> open_lmdb(const std::string& dir, const LmdbOptions& options,
                                                const std::vector<Db>& dbs) {

@@ -29,6 +29,10 @@ constexpr uint64_t kIndexMapBytes = uint64_t{64} << 30;
 constexpr uint64_t kIndexMapBytes = uint64_t{1} << 40;
 #endif
 
+// The map size for an index in `dir`, which need not exist yet: its file system's size, from kIndexMapBytes to 32 times
+// that.
+uint64_t default_map_bytes(const std::string& dir);
+
 constexpr uint64_t kAuditBytes = uint64_t{64} << 20;  // bounds the start-up time
 
 struct LmdbOptions {
