@@ -1,5 +1,6 @@
 #include "cmd/partd/serving.h"
 
+#include "cmd/partd/admission/request_gate.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 
@@ -49,6 +50,7 @@ MapTracker::Events Serving::map_events() {
   events.install = std::bind_front(&Tables::install, &tables_);
   events.installed = [this](const std::string& table) {
     peers_.links().want(tables_.partners());
+    gate_->map_installed(table);
     parked_.unpark(table);
   };
   events.listed = [this] { parked_.refuse_unlisted(); };
@@ -99,7 +101,8 @@ RepairParts Serving::repair_parts() {
           peers_.links(),
           std::bind_front(&Tables::by_uuid, &tables_),
           version_seen,
-          std::bind_front(&PushHost::version_limit, &push_)};
+          std::bind_front(&PushHost::version_limit, &push_),
+          [this] { return gate_->congested(); }};
 }
 
 void Serving::start() {
@@ -117,6 +120,8 @@ void Serving::start() {
   admin_.add_handlers(server_);
   status_.add_handlers(server_);
   health_.add_handlers(server_);
+  gate_ = std::make_shared<RequestGate>(loop_, server_, storage_, peers_, tables_);
+  gate_->start();
   pusher_.start();
   collector_.start(server_);
   expiry_sweeper_.start();
@@ -127,6 +132,7 @@ void Serving::start() {
   status_.add_source(std::bind_front(&HorizonGuard::report, &guard_));
   status_.add_source(std::bind_front(&ExpirySweeper::report, &expiry_sweeper_));
   status_.add_source(std::bind_front(&Repair::report, &repair_));
+  status_.add_source(std::bind_front(&RequestGate::report, gate_.get()));
   status_.add_source(std::bind_front(&Watches::report, &watches_));
   status_.add_source(std::bind_front(&Transactions::report, &transactions_));
   status_.add_source(std::bind_front(&Health::report, &health_));
@@ -201,6 +207,7 @@ void Serving::tick() {
   push_.input(push::Tick{});
   peers_.links().want(tables_.partners());
   parked_.expire_parked();
+  gate_->tick();
   transactions_.tick();
   watches_.tick();
   log_ends_.tick();

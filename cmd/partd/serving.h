@@ -21,6 +21,8 @@
 
 namespace cantle::partd {
 
+class RequestGate;
+
 class Serving {
  public:
   struct Start {
@@ -125,6 +127,7 @@ class Serving {
   StorageRequests storage_requests_{engine_, storage_.identity()};
   TrashRequests trash_requests_{storage_, session_, layout_};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
+  std::shared_ptr<RequestGate> gate_;  // from start()
   base::Lifetime lifetime_;
 };
 

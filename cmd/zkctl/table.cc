@@ -625,6 +625,9 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
     TRY(undrop::accept_incomplete(tool, flags.name, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
+  if (op.value && model::option_format(flags.option) == model::kLimitsFormat)
+    base::log(base::Level::warn, "old-clients",
+              {{"problem", "clients of release 0.5.0 and older cannot use the table while this option is set"}});
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},
                                        {"value", op.value.value_or(model::default_option(flags.option))},

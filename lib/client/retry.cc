@@ -5,6 +5,7 @@
 #include "lib/base/backoff.h"
 #include "lib/base/bytes.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/limit_messages.h"
 #include "lib/model/txn_failure.h"
 
 namespace cantle::client {
@@ -13,6 +14,8 @@ using base::Code;
 using base::Duration;
 
 namespace {
+
+constexpr Duration kBusyAttemptTime = std::chrono::seconds(2);
 
 // After a refusal the client tries the other replicas. One that is down, or only points to the leader, explains less.
 bool hides_cause(const base::Error& error, const base::Error& earlier) {
@@ -47,8 +50,16 @@ Next Attempts::failed(const base::Error& error, base::Instant now, size_t others
     case Code::unavailable: return again(now, pause(), true, true);
     case Code::catching_up:
     case Code::no_quorum:  // this server may be the one that is cut off
-    case Code::read_only: return error.detail == model::kStandbyDetail ? Next{} : again(now, pause(), false, true);
-    case Code::overloaded: return again(now, std::max(told, backoff(random)), false, false);
+    case Code::read_only:
+      if (error.detail == model::kStandbyDetail || model::is_table_full(error)) return {};
+      return again(now, pause(), false, true);
+    case Code::overloaded: {
+      // A busy server would not finish a last-moment attempt, whose outcome would then be unknown.
+      const auto left = deadline_ - std::min(options_.deadline / 4, kBusyAttemptTime) - now;
+      const auto least = backoff(random);
+      // Failing at once on a long hint would let the caller send its next request without any pause.
+      return least > left ? Next{} : again(now, std::clamp(told, least, left), false, false);
+    }
     case Code::outcome_unknown: {
       maybe_happened_ = true;
       if (const auto raw = base::from_hex(error.detail); raw && !version_)

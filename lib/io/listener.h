@@ -26,7 +26,7 @@
 
 namespace cantle::io {
 
-constexpr int kBacklog = 511;
+constexpr int kBacklog = 4096;
 constexpr int kAcceptsPerTurn = 64;
 constexpr base::Duration kAcceptPause = std::chrono::milliseconds(200);
 // Descriptors that connections leave for files and the coordination service: this many, or a quarter of a small limit.

@@ -65,7 +65,7 @@ base::Result<std::shared_ptr<SSL_CTX>> make_context(const TlsSettings& settings)
   // No session resumption: every connection is verified against the current CAs.
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+  SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN | SSL_MODE_RELEASE_BUFFERS);
   X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);  // a trusted CA need not be a root
   const int required = settings.client_auth == "require" ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
   SSL_CTX_set_verify(context, settings.client_auth == "none" ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | required, nullptr);

@@ -25,6 +25,7 @@ Hello hello_of(const Identity& identity) {
   hello.token = identity.token;
   hello.from.value = identity.id;
   if (identity.token_only) hello.token_only = true;
+  if (identity.role == "zkctl" || identity.role == "routegen" || identity.role == "splitter") hello.admin = true;
   return hello;
 }
 

@@ -17,7 +17,8 @@ struct Hello {
   std::string token;
   wire::Text from;
   std::optional<bool> token_only{};
-  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only)
+  std::optional<bool> admin{};  // asks for a reserved connection
+  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin)
 };
 struct HelloReply {
   uint32_t protocol = 0;  // the highest that both speak

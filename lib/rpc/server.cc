@@ -31,7 +31,7 @@ base::Status Server::Core::add_listener(const std::function<base::Status(io::Lis
       std::make_unique<io::Listener>(loop, [this](std::unique_ptr<io::Conn> conn) { accept(std::move(conn)); });
   listener->set_room([this, one = listener.get()] {
     const bool local = one->address().kind == io::Address::Kind::local;
-    return sessions.size() < limits.connections + (local ? kLocalExtra : 0);
+    return sessions.size() < client_limit(local) + limits.reserve;
   });
   TRY(open(*listener));
   const auto address = listener->address();
@@ -48,7 +48,19 @@ void Server::Core::accept(std::unique_ptr<io::Conn> conn) {
   ++counters.accepted;
   auto session = std::make_shared<Session>(*this, number, std::move(conn));
   sessions.emplace(number, session);
+  session->set_slot(clients < client_limit(session->caller.local) ? Session::Slot::client : Session::Slot::unidentified);
   session->start();
+  // Silent connections must not use up the reserve.
+  if (unidentified.size() > 1 + limits.reserve / 6) sessions.at(*unidentified.begin())->drop();
+}
+
+size_t Server::Core::client_limit(bool local) const { return limits.connections + (local ? kLocalExtra : 0); }
+
+void Server::Core::count_refusal() {
+  ++counters.refused;
+  if (full_gate.open(loop.now()))
+    base::log(base::Level::warn, "connections-full",
+              {{"limit", limits.connections}, {"refused", counters.refused}, {"missed", full_gate.take_missed()}});
 }
 
 void Server::Core::serve_later(std::shared_ptr<Session> session) {
@@ -112,7 +124,8 @@ void Server::Core::check_drained() {
   if (!draining) return;
   if (inflight > 0) return;
   std::vector<std::shared_ptr<Session>> all;
-  for (const auto& [number, session] : sessions) all.push_back(session);
+  if (!std::exchange(finished_all, true))
+    for (const auto& [number, session] : sessions) all.push_back(session);
   for (const auto& session : all) session->finish();
   if (sessions.empty()) end_drain();
 }
@@ -141,6 +154,10 @@ std::vector<io::Address> Server::addresses() const {
 }
 
 void Server::handle(std::string method, Handler handler) { core_->handlers[std::move(method)] = std::move(handler); }
+const Server::Handler* Server::handler(std::string_view method) const {
+  const auto found = core_->handlers.find(method);
+  return found == core_->handlers.end() ? nullptr : &found->second;
+}
 void Server::handle_notify(std::string method, NotifyHandler handler) {
   core_->notify_handlers[std::move(method)] = std::move(handler);
 }
@@ -169,6 +186,12 @@ void Server::stop_accepting() {
   for (const auto& listener : core_->listeners) listener->close();
 }
 
+void Server::limit_connections(size_t clients, size_t reserve) {
+  core_->limits.connections = clients;
+  core_->limits.reserve = reserve;
+}
+
+bool Server::full() const { return core_->clients >= core_->limits.connections; }
 size_t Server::connections() const { return core_->sessions.size(); }
 size_t Server::inflight() const { return core_->inflight; }
 

@@ -45,12 +45,14 @@ class Guard;
 struct Session;
 
 struct ServerLimits {
-  size_t connections = 1000;               // fewer where descriptors run short (io/listener.h)
+  size_t connections = 10000;              // of clients; fewer where descriptors run short (io/listener.h)
   size_t inflight = 1024;                  // requests of one connection not yet answered
   size_t output = size_t{64} << 20;        // answers of one connection waiting: it does not read; closed
   size_t input_total = size_t{128} << 20;  // bytes of unfinished frames, all connections together
   base::Duration frame_timeout = std::chrono::seconds(30);  // for a frame to arrive, plus a second for each 64 KiB
   base::Duration eof_grace = std::chrono::seconds(3);       // for answers, once a peer has shut down its sending side
+  // Further connections, for servers and administrators. They must say who they are in hello, or are closed again.
+  size_t reserve = 0;
 };
 constexpr size_t kCallsPerTurn = 256;  // of one connection
 
@@ -71,12 +73,14 @@ struct Caller {
   bool table_scoped = false;  // its roles may not cover tables other than the one that the request names
   // Set if roles are enforced.
   std::shared_ptr<const model::access::Principal> principal{};
+  bool server = false;  // a daemon of the cluster
 };
 
 struct Call {
   std::string_view method;
   std::string_view params;  // the encoded map, empty for none; ends with the handler
   const Caller& caller;
+  base::Instant arrived{};  // of a request: when it was read from the socket
 };
 
 // A request that has just been answered, for metrics and the slow-request log.
@@ -103,6 +107,14 @@ class Responder {
   // Attributes the request to the local replica that serves it.
   void set_partition(const model::PartitionId& partition) const;
 
+  // These three need an unanswered request that came over a connection.
+  const Caller& caller() const;
+  // Calls `fn` once, from inside whatever answers the request.
+  void on_answer(std::function<void()> fn) const;
+  // A request in a queue with its own limits does not count against ServerLimits::inflight. Otherwise the requests
+  // after it would wait in the socket, where nothing checks their deadlines.
+  void set_queued(bool queued) const;
+
  private:
   friend class Server;
   friend struct Session;
@@ -126,6 +138,7 @@ class Server {
   std::vector<io::Address> addresses() const;  // as bound
 
   void handle(std::string method, Handler handler);
+  const Handler* handler(std::string_view method) const;          // null: none
   void handle_notify(std::string method, NotifyHandler handler);  // unknown notifications are ignored
   // Called when a connection is gone: for what was kept for it.
   void on_gone(std::function<void(uint64_t connection)> fn);
@@ -143,6 +156,8 @@ class Server {
   void drain(base::Duration limit, std::function<void()> done);
   void stop_accepting();
 
+  void limit_connections(size_t clients, size_t reserve);
+  bool full() const;  // new clients are refused
   size_t connections() const;
   size_t inflight() const;
   Counters counters() const;

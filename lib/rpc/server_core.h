@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -42,16 +43,22 @@ struct Server::Core {
   std::map<uint64_t, std::shared_ptr<Session>> sessions;
   std::shared_ptr<std::vector<std::shared_ptr<Session>>> ready =
       std::make_shared<std::vector<std::shared_ptr<Session>>>();
+  size_t clients = 0;               // sessions that count against limits.connections
+  std::set<uint64_t> unidentified;  // sessions over that limit that may yet claim the reserve
+  uint64_t turn = 0;
+  size_t turn_calls = 0;  // of all sessions
   uint64_t next_number = 1;
   size_t inflight = 0;
   size_t input_bytes = 0;  // of unfinished frames
   io::Timer sweeper, drain_timer;
   std::function<void()> drained;
-  bool draining = false;
-  io::LogGate malformed_gate, hello_gate;
+  bool draining = false, finished_all = false;
+  io::LogGate malformed_gate, hello_gate, full_gate;
 
   base::Status add_listener(const std::function<base::Status(io::Listener&)>& open);
   void accept(std::unique_ptr<io::Conn> conn);
+  size_t client_limit(bool local) const;
+  void count_refusal();
   void closed(Session& session);
   // When all have been read of whom something came. A system call between two requests costs the second what the first
   // had brought near: with 64 connections, a third of a get.

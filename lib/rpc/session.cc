@@ -12,6 +12,9 @@ namespace {
 constexpr size_t kSlowestBytesPerSecond = size_t{64} << 10;
 // What came at once and is larger is not a bundle of small requests, and is served where it lies.
 constexpr size_t kGatheredMax = size_t{16} << 10;
+// Once a loop iteration has served this many calls, each client gets only a few, so that heartbeats stay on time.
+constexpr size_t kLongTurnCalls = 8192, kCallsPerLongTurn = 16;
+constexpr base::Duration kIdentifyWithin = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -23,6 +26,8 @@ Responder::Pending::~Pending() {
 }
 
 void Responder::Pending::report(size_t bytes_out, const base::Error* error) const {
+  if (queued) --session->queued;
+  if (on_answer) on_answer();
   if (auditor) auditor->audit_result(audit_id, error);
   if (session->core && session->core->observer)
     session->core->observer({method, session->caller, arrived, partition, bytes_in, bytes_out, error});
@@ -30,6 +35,14 @@ void Responder::Pending::report(size_t bytes_out, const base::Error* error) cons
 
 void Responder::set_partition(const model::PartitionId& partition) const {
   if (pending_) pending_->partition = partition;
+}
+
+const Caller& Responder::caller() const { return pending_->session->caller; }
+void Responder::on_answer(std::function<void()> fn) const { pending_->on_answer = std::move(fn); }
+
+void Responder::set_queued(bool queued) const {
+  if (std::exchange(pending_->queued, queued) == queued) return;
+  queued ? ++pending_->session->queued : --pending_->session->queued;
 }
 
 Responder Responder::local(std::function<void(base::Status)> done) {
@@ -67,6 +80,32 @@ Session::Session(Server::Core& server, uint64_t number, std::unique_ptr<io::Conn
   caller.connection = number;
   caller.local = conn_->kind() == io::Address::Kind::local;
   caller.peer = conn_->peer();
+  accepted_at_ = core->loop.now();
+}
+
+void Session::set_slot(Slot slot) {
+  if (slot_ == Slot::client) --core->clients;
+  if (slot_ == Slot::unidentified) core->unidentified.erase(caller.connection);
+  slot_ = slot;
+  if (slot_ == Slot::client) ++core->clients;
+  if (slot_ == Slot::unidentified) core->unidentified.insert(caller.connection);
+}
+
+// Without roles every caller may do everything, so its word is enough.
+void Session::claim_reserve(bool as_server, bool as_admin) {
+  const bool trusted = !core->enforces_roles() || login_.principal->permissive || login_.principal->is_server;
+  caller.server = as_server && trusted;
+  if (caller.server || (as_admin && (trusted || login_.principal->is_operator))) set_slot(Slot::reserve);
+}
+
+base::Status Session::require_slot() {
+  if (slot_ != Slot::unidentified) return base::ok();
+  if (core->clients >= core->client_limit(caller.local))
+    return base::fail(base::Code::unavailable, "server " + core->identity.id + " has too many connections (limit " +
+                                                   std::to_string(core->limits.connections) +
+                                                   "); close idle clients or raise --max-connections");
+  set_slot(Slot::client);
+  return base::ok();
 }
 
 void Session::on_bytes(io::Conn&, std::string_view bytes) {
@@ -97,7 +136,8 @@ void Session::serve() {
 
 // Half a frame, or frames that must wait.
 void Session::keep(std::string_view rest) {
-  if (core->input_bytes + rest.size() > core->limits.input_total) {
+  // Clients must not be able to break the links between servers.
+  if (core->input_bytes + rest.size() > core->limits.input_total * (caller.server ? 2 : 1)) {
     ++core->counters.refused;
     return say_last({base::Code::overloaded, "too many unfinished requests on this server; retry later"});
   }
@@ -147,12 +187,16 @@ size_t Session::consume(std::string_view bytes) {
 
 // Backpressure: the limits of one connection.
 bool Session::must_wait() {
-  if (inflight >= core->limits.inflight || conn_->unsent() >= io::kOutputHigh) return true;
+  if (inflight - queued >= core->limits.inflight || conn_->unsent() >= io::kOutputHigh) return true;
   if (turn_ != core->loop.turns()) {
     turn_ = core->loop.turns();
     turn_calls_ = 0;
+    if (std::exchange(core->turn, turn_) != turn_) core->turn_calls = 0;
   }
-  if (turn_calls_ < kCallsPerTurn) return false;
+  // Deferred calls stay buffered, so they are not deferred if the buffers are filling up.
+  const bool long_turn =
+      core->turn_calls >= kLongTurnCalls && !caller.server && core->input_bytes < core->limits.input_total / 2;
+  if (turn_calls_ < (long_turn ? kCallsPerLongTurn : kCallsPerTurn)) return false;
   resume_later();
   return true;
 }
@@ -165,7 +209,7 @@ void Session::hold() {
 
 void Session::resume() {
   if (!held_ || consuming_ || !core || !connected()) return;
-  if (inflight > core->limits.inflight / 2 || conn_->unsent() >= io::kOutputHigh) return;
+  if (inflight - queued > core->limits.inflight / 2 || conn_->unsent() >= io::kOutputHigh) return;
   held_ = false;
   const auto alive = shared_from_this();
   consume_pending();
@@ -187,6 +231,7 @@ void Session::resume_later() {
 
 void Session::dispatch(const wire::Frame& frame) {
   ++turn_calls_;
+  ++core->turn_calls;
   switch (frame.type) {
     case wire::Frame::Type::request: return request(frame);
     case wire::Frame::Type::response: return reject("unexpected response message");
@@ -239,11 +284,13 @@ void Session::request(const wire::Frame& frame) {
   const Responder responder(std::make_shared<Responder::Pending>(shared_from_this(), frame.msgid));
   responder.pending_->arrived = read_at_;
   responder.pending_->bytes_in = frame.size;
-  const Call call{frame.method, frame.params, caller};
+  const Call call{frame.method, frame.params, caller, read_at_};
   const auto found = core->handlers.find(frame.method);
   const bool registered = found != core->handlers.end();
   if (registered) responder.pending_->method = found->first;
   if (const auto allowed = authorize(call, registered); !allowed) return responder.fail(allowed.error());
+  if (slot_ == Slot::unidentified)
+    if (const auto room = require_slot(); !room) return responder.fail(room.error());
   if (core->draining) return responder.fail({base::Code::unavailable, "shutting down"});
   if (!registered) {
     ++core->counters.unknown_methods;
@@ -272,6 +319,9 @@ base::Result<std::string> Session::greet(std::string_view params) {
   }
   TRY(log_in(said.token));
   if (core->enforces_roles() && login_.principal->anonymous()) reply.anonymous = true;
+  claim_reserve(!said.from.value.empty(), said.admin.value_or(false));
+  // A local caller that only a certificate can identify needs this reply to try TCP.
+  if (!caller.local || !reply.anonymous) TRY(require_slot());
   caller.greeted = true;
   caller.from = said.from.value;
   return wire::encode(reply);
@@ -280,7 +330,7 @@ base::Result<std::string> Session::greet(std::string_view params) {
 void Session::hello(const wire::Frame& frame) {
   const auto reply = greet(frame.params);
   if (reply) return answer(frame.msgid, *reply);
-  ++core->counters.denied;
+  if (reply.error().code != base::Code::unavailable) ++core->counters.denied;
   if (core->hello_gate.open(core->loop.now()))
     base::log(base::Level::notice, "hello-refused",
               {{"peer", caller.peer}, {"error", reply.error().text}, {"missed", core->hello_gate.take_missed()}});
@@ -331,7 +381,7 @@ void Session::answered() {
     core->loop.defer([weak = weak_from_this()] {
       if (const auto session = weak.lock()) session->drop();
     });
-  } else if (held_ && !consuming_ && inflight <= core->limits.inflight / 2) {
+  } else if (held_ && !consuming_ && inflight - queued <= core->limits.inflight / 2) {
     resume_later();
   }
   core->answered();
@@ -346,6 +396,7 @@ void Session::notify(std::string_view method, std::string_view params) {
 
 void Session::sweep(base::Instant now) {
   if (!connected()) return;
+  if (now - accepted_at_ >= kIdentifyWithin && !require_slot()) return finish();
   const auto bytes = conn_->bytes_in() + conn_->bytes_out();
   if (std::exchange(bytes_swept_, bytes) == bytes) {
     conn_->trim();
@@ -367,6 +418,8 @@ void Session::drop() {
   if (!conn_) return;
   const auto alive = shared_from_this();
   conn_.reset();
+  if (core && slot_ == Slot::unidentified) core->count_refusal();
+  if (core) set_slot(Slot::reserve);
   auto* server = std::exchange(core, nullptr);
   if (!server) return;
   server->input_bytes -= accounted_;
@@ -387,7 +440,10 @@ void Session::on_eof(io::Conn&) {
   shut_if_idle();
 }
 
-void Session::on_drained(io::Conn&) { resume(); }
+void Session::on_drained(io::Conn&) {
+  if (core) read_at_ = core->loop.now();  // its requests waited for the link, not for this server
+  resume();
+}
 
 void Session::on_closed(io::Conn&, const base::Error&) { drop(); }
 

@@ -33,10 +33,16 @@ struct Responder::Pending {
   std::shared_ptr<Guard> auditor;  // null unless the request is in the audit log
   uint64_t audit_id = 0;
   std::function<void(base::Result<std::string_view>)> local;  // instead of a session
+  std::function<void()> on_answer;
+  bool queued = false;
 };
 
 struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   Session(Server::Core& server, uint64_t number, std::unique_ptr<io::Conn> connection);
+
+  // Which of the server's connection limits it counts against.
+  enum class Slot : uint8_t { reserve, client, unidentified };
+  void set_slot(Slot slot);
 
   void start() { conn_->start(*this); }
   bool connected() const { return conn_ && !conn_->finishing(); }
@@ -59,6 +65,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   Server::Core* core;
   Caller caller;
   size_t inflight = 0;
+  size_t queued = 0;  // of those; see Responder::set_queued()
 
  private:
   size_t consume(std::string_view bytes);  // how many bytes of whole frames were taken
@@ -74,12 +81,16 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   base::Result<std::string> greet(std::string_view params);
   base::Status log_in(std::string_view token);
   base::Status authorize(const Call& call, bool registered);
+  void claim_reserve(bool as_server, bool as_admin);
+  base::Status require_slot();
   void reject(std::string_view problem);
   void say_last(const base::Error& error);
   void answered();
   void account();
 
   std::unique_ptr<io::Conn> conn_;
+  Slot slot_ = Slot::reserve;
+  base::Instant accepted_at_{};
   Login login_;
   bool logged_in_ = false, token_only_ = false;
   wire::FrameScanner scanner_;

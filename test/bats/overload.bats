@@ -1,9 +1,24 @@
 #!/usr/bin/env bats
-# Writers that are faster than the store.
+# More writes, connections or disk space than a server has by default.
 load ../lib/cluster
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }
-teardown() { own_cluster_down; }
+teardown() {
+  kill_jobs TERM
+  own_cluster_down
+  if [ -n "${MOUNTED:-}" ]; then umount -l "$MOUNTED"; fi
+}
+
+LIB=$BATS_TEST_DIRNAME/../lib
+count_of() { "$LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" status | jq -e ".counts[] | select(.name == \"$2\").value"; }
+# hold SERVER CONNECTIONS: sets SERVED.
+hold() {
+  local address log=$BATS_TEST_TMPDIR/hold-$1
+  address=$("$LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" servers | jq -er ".servers[] | select(.server == \"$1\").tcp")
+  spawn "$log" "$LIB/flood.py" "$address" --hold "$2"
+  wait_for 120 grep served "$log"
+  read -r SERVED _ <"$log"
+}
 
 @test "a full memtable delays quorum writes instead of failing them" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --overlay-mib=1
@@ -13,4 +28,55 @@ teardown() { own_cluster_down; }
   assert_output "400 ok"
   run -0 partc count q
   assert_output 400
+}
+
+@test "clients at the connection limit lock out neither peers nor zkctl" {
+  cluster_up --servers 2 --mdservers 1 --tcp-only --partd-arg --max-connections=20
+  zkctl table create q --replication push --replicas 2
+  zkctl table create only --replicas 1 --servers p1
+  server stop p2
+  hold p1 30
+  assert_equal "$SERVED" 20
+  server start p2
+  wait_for 30 "$LIB/rpc.py" "$CLUSTER_DIR/run/p2.sock" put '{"table": "q", "key": "k", "value": "v", "level": 3}'
+  wait_for 30 fails_with 'too many connections \(limit 20\)' partc put only k v --timeout 300ms
+  run -2 zkctl status -x
+  assert_output --partial 'p1: connections-full'
+  kill "$SPAWN_PID"
+  partc put only k v
+}
+
+# bats test_tags=full
+@test "a server serves 10,000 clients by default" {
+  [ "$(ulimit -Hn)" -ge 14000 ] || skip "needs a hard limit of 14,000 open files"
+  cluster_up --servers 1 --mdservers 1
+  hold p1 10010
+  assert_equal "$SERVED" 10000
+  server stop p1
+}
+
+# bats test_tags=full
+@test "writes that cannot start in time are refused and never applied, while another table works" {
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create q --replication push --replicas 3
+  zkctl table create other --replicas 1 --servers p1
+  partc put q k0 v --level all
+  server pause p2 p3
+  "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" q 200 500000 600 >"$BATS_TEST_TMPDIR/outcomes"
+  partc put other k v
+  server resume p2 p3
+  shed=$(awk '/OVERLOADED.*too busy.*retry_after_ms/ { n += $1 } END { print n + 0 }' "$BATS_TEST_TMPDIR/outcomes")
+  ((shed > 0))
+  assert_equal "$(count_of p1 requests_shed)" "$shed"
+  assert_equal "$(count_of p1 requests_queued)" 0
+  (($(partc count q --level all --timeout 60s) <= 200 - shed))
+}
+
+# bats test_tags=full
+@test "the index may grow to the size of a disk above 1 TiB" {
+  mkdir "$BATS_TEST_TMPDIR/disk"
+  mount -t tmpfs -o size=3T tmpfs "$BATS_TEST_TMPDIR/disk" || skip "needs to mount a tmpfs"
+  MOUNTED=$BATS_TEST_TMPDIR/disk
+  cluster_up --servers 1 --mdservers 1 --partd-arg "--index-dir=$MOUNTED/index"
+  assert_equal "$(count_of p1 index_map_bytes)" $((3 << 40))
 }

@@ -4,6 +4,8 @@
 #   test/bench/http.sh [SECONDS [CONNECTIONS [KEYS]]]     default: 10 64 10000
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=test/bench/etcd.bash
+source "$here/etcd.bash"
 PATH=${CANTLE_BIN:-$here/../../build/release/bin}:$PATH
 seconds=${1:-10} connections=${2:-64} keys=${3:-10000}
 work=$(mktemp -d)
@@ -17,7 +19,6 @@ cleanup() {
 }
 trap cleanup EXIT
 cd "$work"
-export ETCDCTL_API=3 no_proxy='*'
 
 # measure SYSTEM URL PID
 measure() {
@@ -39,25 +40,16 @@ for n in range(int(sys.argv[1])):
 END
 printf '%-14s %11s %8s %8s %9s\n' '' requests/s 'p50 ms' 'p99 ms' 'peak MiB'
 
-mapfile -t urls < <(python3 -c '
-import socket
-for s in [socket.create_server(("127.0.0.1", 0)) for _ in range(6)]: print("http://%s:%d" % s.getsockname())')
-for n in 0 1 2; do
-  etcd --name "e$n" --data-dir "e$n" --listen-client-urls "${urls[n]}" --advertise-client-urls "${urls[n]}" \
-    --listen-peer-urls "${urls[n + 3]}" --initial-advertise-peer-urls "${urls[n + 3]}" --logger zap --log-level error \
-    --initial-cluster "e0=${urls[3]},e1=${urls[4]},e2=${urls[5]}" --max-txn-ops 1000 >"e$n.log" 2>&1 &
-  etcd_pids+=($!)
-done
+etcd_up
 split -l 1000 records.tsv part.
 for part in part.*; do
   awk 'BEGIN { print "" } { print "put", $1, $2 } END { print "\n" }' "$part" |
     etcdctl --endpoints "${urls[0]}" --dial-timeout 30s --command-timeout 60s txn >/dev/null
 done
-leader=$(etcdctl --endpoints "${urls[0]},${urls[1]},${urls[2]}" endpoint status | awk -F', ' '$5 == "true" { print NR - 1 }')
+leader=$(etcd_leader)
 [ "$(etcdctl --endpoints "${urls[leader]}" get k --prefix --limit 1 -w json | jq .count)" = "$keys" ]
 measure etcd "${urls[leader]}" "${etcd_pids[leader]}"
-{ kill -KILL "${etcd_pids[@]}" && wait; } 2>/dev/null
-etcd_pids=()
+etcd_down
 
 cantle-local --dir cluster up --mdservers 1 --http --tcp-only >up.log 2>&1
 eval "$(cantle-local --dir cluster env)"

@@ -155,6 +155,33 @@ bool tune(Drill& d) {
   return true;
 }
 
+// Makes a table full, and lifts the limit again.
+bool limit(Drill& d) {
+  const Site site = d.primary();
+  const auto table = d.pick(d.sites[site].tables);
+  if (!d.clients(site).takes_writes(table)) return false;
+  const auto set = [&](const std::string& option) {
+    d.shell.perform({site, "zkctl table set " + table + " " + option});
+  };
+  const auto await = [&](const std::function<bool()>& holds, const std::string& otherwise) {
+    for (const auto began = d.now(); !holds(); d.wait_up_to(1s)) require(d.now() < began + 60'000, otherwise);
+  };
+  // The model expects every restored or promoted table to take writes, so no copy may get the size limit.
+  const bool mirrored = d.shell.stop_service("mirror"), archived = d.shell.stop_service(archive_job(site));
+  set("max_bytes 1");
+  await([&] { return !d.clients(site).takes_writes(table); }, table + " takes writes above its max_bytes");
+  await(
+      [&] {
+        return d.shell.run({site, "zkctl status"}, {0, kExitFindings}).status != 0;
+      },
+      "zkctl status does not report that " + table + " is full");
+  set("max_bytes --default");
+  await([&] { return d.clients(site).takes_writes(table); }, table + " stays full without a limit");
+  if (mirrored) d.shell.start_service("mirror", mirror_command(d));
+  if (archived) d.shell.start_service(archive_job(site), archive_command(site));
+  return true;
+}
+
 bool split(Drill& d) {
   const Site site = draw_site(d);
   const auto map = find_map(d, site, d.pick(kTableNames));
@@ -545,14 +572,19 @@ struct Action {
 };
 
 const std::vector<Action> kActions{
-    {"create", 6, create},         {"drop", 3, drop},          {"undrop", 2, undrop},
-    {"recreate", 2, recreate},     {"alter", 2, alter},        {"split", 3, split},
-    {"move", 2, move_replicas},    {"recover", 3, recover},    {"accept", 2, accept_rollback},
-    {"rebuild", 2, rebuild, true}, {"backup", 2, back_up},     {"archive", 3, archive},
-    {"prune", 2, prune},           {"restore", 4, restore},    {"mirror", 2, mirror_once},
-    {"open", 2, open_table},       {"resync", 3, resync},      {"switchover", 4, switchover},
-    {"failover", 3, failover},     {"failback", 10, failback}, {"restart", 3, restart_service},
-    {"status", 4, read_status},    {"tune", 3, tune},          {"slow", 5, slow_down},
+    {"create", 6, create},         {"drop", 3, drop},
+    {"undrop", 2, undrop},         {"recreate", 2, recreate},
+    {"alter", 2, alter},           {"split", 3, split},
+    {"limit", 2, limit},           {"move", 2, move_replicas},
+    {"recover", 3, recover},       {"accept", 2, accept_rollback},
+    {"rebuild", 2, rebuild, true}, {"backup", 2, back_up},
+    {"archive", 3, archive},       {"prune", 2, prune},
+    {"restore", 4, restore},       {"mirror", 2, mirror_once},
+    {"open", 2, open_table},       {"resync", 3, resync},
+    {"switchover", 4, switchover}, {"failover", 3, failover},
+    {"failback", 10, failback},    {"restart", 3, restart_service},
+    {"status", 4, read_status},    {"tune", 3, tune},
+    {"slow", 5, slow_down},
 };
 
 bool step(Drill& d, const std::string& name) {

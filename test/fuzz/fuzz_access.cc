@@ -5,6 +5,7 @@
 #include "lib/rpc/access/params.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cantle;
@@ -18,7 +19,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CHECK(agrees(wire::decode_get(bytes)) && agrees(wire::decode_put(bytes)) && agrees(wire::decode_batch(bytes)));
     CHECK(agrees(wire::decode_cas(bytes)) && agrees(wire::decode<model::ScanRequest>(bytes)));
     CHECK(rpc::table_field(wire::pass_on(bytes, {})).value_or(*table) == *table);
+    CHECK(wire::peek_table(bytes) == *table);
   }
+  std::string queued(bytes);
+  wire::replace_deadline(queued, wire::peek_deadline(bytes));
+  CHECK(wire::peek_deadline(queued) == wire::peek_deadline(bytes));
+  CHECK(wire::peek_txn_table(queued) == wire::peek_txn_table(bytes));
+  CHECK(rpc::table_field(queued) == rpc::table_field(bytes));
   CHECK(rpc::describe_change("md.change", bytes).has_value());
   return 0;
 }

@@ -1,7 +1,11 @@
 #!/usr/bin/python3
-"""flood.py SOCKET TABLE COUNT BYTES: sends COUNT puts at once, without retries, and counts the outcomes."""
+"""flood.py ADDRESS TABLE COUNT BYTES [DEADLINE_MS]: sends COUNT puts at once, without retries; counts the outcomes.
+flood.py ADDRESS --hold COUNT: opens connections, prints how many were served, and keeps them until it is killed.
+"""
 import collections
 import itertools
+import resource
+import signal
 import sys
 
 import msgpack
@@ -9,12 +13,31 @@ import msgpack
 sys.dont_write_bytecode = True
 import rpc  # noqa: E402
 
-address, table, count, size = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
-connection = rpc.connect(address)
-connection.settimeout(60)
-for n in range(count):
-    put = {"table": table, "key": f"k{n}", "value": b"x" * size, "deadline_ms": 30000}
-    connection.sendall(msgpack.packb([0, n, "put", [put]]))
-answers = itertools.islice(rpc.answers(connection), count)
-for outcome, n in collections.Counter(str(rpc.plain(a[2]) or "ok") for a in answers).items():
-    print(n, outcome)
+
+def put_all(address, table, count, size, deadline_ms=30000):
+    connection = rpc.connect(address)
+    connection.settimeout(60)
+    for n in range(count):
+        put = {"table": table, "key": f"k{n}", "value": b"x" * size, "deadline_ms": deadline_ms}
+        connection.sendall(msgpack.packb([0, n, "put", [put]]))
+    answers = itertools.islice(rpc.answers(connection), count)
+    for outcome, n in collections.Counter(str(rpc.plain(a[2]) or "ok") for a in answers).items():
+        print(n, outcome)
+
+
+def hold(address, count):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    held = []
+    for _ in range(count):
+        connection = rpc.connect(address)
+        connection.sendall(msgpack.packb([0, 1, "servers", [{}]]))
+        if next(rpc.answers(connection))[2] is None:
+            held.append(connection)
+    print(len(held), "served", flush=True)
+    signal.pause()
+
+
+if sys.argv[2] == "--hold":
+    hold(sys.argv[1], int(sys.argv[3]))
+else:
+    put_all(sys.argv[1], sys.argv[2], *map(int, sys.argv[3:]))

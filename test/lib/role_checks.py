@@ -32,7 +32,7 @@ ALLOWED = {
         pipe.ack quorum.beacon quorum.suspect quorum.release quorum.outside quorum.snapshot quorum.blocks
         link.delay
         quorum.lend push.reads pipe.part pipe.relay quorum.retain txn.prepare txn.resolve txn.read txn.status
-        mark.step""",
+        table.size activity mark.step""",
 }
 RULES = {method: who.split() for who, methods in ALLOWED.items() for method in methods.split()}
 

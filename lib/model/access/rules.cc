@@ -22,7 +22,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   // Their handlers check the tables.
   add({kAnyReader | kOperator}, {"mark", "job.report"});
   add({.roles = kOperator, .audited = true}, {"fence"});
-  add({kServer}, {"mark.step"});
+  add({kServer}, {"mark.step", "table.size", "activity"});
   add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find"});
   add({kAnyReader | kOperator | kServer}, {"servers", "tables"});
 

@@ -134,6 +134,21 @@ TEST(Attempts, waits_as_long_as_it_was_told) {
   }
 }
 
+TEST(Attempts, leaves_a_busy_server_time_for_the_last_attempt) {
+  base::SeededRandom random(1);
+  Attempts attempts({.deadline = 4s}, t0);
+  EXPECT_EQ(attempts.failed(error(Code::overloaded, 4500), t0, 0, random).delay, 3s);
+  EXPECT_FALSE(attempts.failed(error(Code::overloaded, 10), t0 + 3s, 0, random).retry);
+  EXPECT_EQ(attempts.answer().code, Code::overloaded);
+}
+
+TEST(Attempts, does_not_retry_on_a_full_table) {
+  Try t;
+  auto full = error(Code::read_only, 0);
+  full.detail = "max_bytes";
+  EXPECT_FALSE(t.failed(full, t0, 2).retry);
+}
+
 TEST(Attempts, leaves_a_server_without_a_majority_at_once) {
   Try t;
   const auto next = t.failed(error(Code::no_quorum, 700), t0, 2);

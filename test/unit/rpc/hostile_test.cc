@@ -328,6 +328,47 @@ TEST_F(Hostile, connections_beyond_the_limit_are_closed_and_the_others_live) {
   EXPECT_TRUE(wait([&] { return answers_in(next.got()) == 1; }));
 }
 
+TEST_F(Hostile, silent_clients_leave_the_reserve_to_servers_and_administrators) {
+  serve({.connections = 3, .reserve = 12});
+  all_gone();
+  std::vector<std::unique_ptr<Raw>> silent;
+  for (int i = 0; i < 40; ++i) silent.push_back(std::make_unique<Raw>(loop, address));
+  ASSERT_TRUE(wait([&] { return server->counters().accepted == 41; }));
+  EXPECT_TRUE(server->full());
+  const auto call_as = [&](const Identity& identity) {
+    Peer caller(loop, address, {.identity = identity});
+    return call_sync(loop, caller, "echo", {}, 30s);
+  };
+  EXPECT_TRUE(call_as({.token = "t", .role = "partd", .id = "p2"}));
+  EXPECT_TRUE(call_as({.token = "t", .role = "zkctl"}));
+  for (const char* token : {"t", ""}) {  // with and without hello
+    const auto refused = call_as({.token = token, .role = "client"});
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error().code, Code::unavailable);
+    EXPECT_NE(refused.error().text.find("too many connections (limit 3)"), std::string::npos);
+  }
+  silent.clear();
+  all_gone();
+  EXPECT_TRUE(call_as({}));
+}
+
+TEST_F(Hostile, queued_requests_do_not_stop_the_connection_from_being_read) {
+  serve({.inflight = 4});
+  size_t answered = 0;
+  std::vector<Responder> kept;
+  server->handle("echo", [&](const Call&, const Responder& r) {
+    r.set_queued(true);
+    r.on_answer([&] { ++answered; });
+    kept.push_back(r);
+  });
+  Raw raw(loop, address);
+  for (uint32_t i = 1; i <= 10; ++i) raw.send(echo(i));
+  ASSERT_TRUE(wait([&] { return kept.size() == 10; }));
+  kept[0].ok();
+  kept.clear();
+  EXPECT_EQ(answered, 10u);
+}
+
 TEST_F(Hostile, unfinished_frames_together_have_a_limit) {
   serve({.input_total = size_t{4} << 20});
   std::string params = "\x81\xa1k";

@@ -1,0 +1,212 @@
+#include "cmd/partd/admission/request_gate.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "lib/model/expiry.h"
+#include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
+
+namespace cantle::partd {
+namespace {
+
+// Small requests skip the accounting while the server has no more than this many in progress.
+constexpr size_t kUngatedRequests = 2048, kUngatedBytes = size_t{4} << 10;
+// A request that was read longer ago has its deadline checked.
+constexpr base::Duration kGateFresh = std::chrono::milliseconds(100);
+constexpr base::Duration kGateTick = std::chrono::milliseconds(50);
+constexpr size_t kGateStartsPerTurn = 2048;
+
+constexpr base::Duration kActivityPeriod = std::chrono::milliseconds(250);
+constexpr base::Duration kActivityPerPeer = std::chrono::milliseconds(25);
+constexpr uint64_t kInteractiveRequests = 5;  // per period
+
+}  // namespace
+
+struct RequestGate::Waiting final : Queue::Job {
+  const Route* route = nullptr;
+  std::string params;
+  rpc::Responder responder;
+  base::Instant deadline;
+};
+
+RequestGate::RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, Peers& peers, const Tables& tables)
+    : loop_(loop),
+      server_(server),
+      storage_(storage),
+      peers_(peers),
+      tables_(tables),
+      limits_(loop, storage.engine(), peers, tables),
+      pacing_timer_(loop, [this] { pump(); }) {}
+
+void RequestGate::start() {
+  using proto::admission::RequestKind;
+  const auto wrap = [this](const std::string& name, RequestKind kind, TableLimits::DecodeWrite decode) {
+    for (const auto& method : {name, name + std::string(model::kTtlMethodSuffix)}) {
+      const auto* handler = server_.handler(method);
+      if (handler == nullptr) continue;
+      routes_.push_back({kind, decode, method == "txn", method, *handler});
+      server_.handle(method, [this, route = &routes_.back()](const rpc::Call& call, rpc::Responder&& responder) {
+        serve(*route, call, std::move(responder));
+      });
+    }
+  };
+  wrap("get", RequestKind::get, nullptr);
+  wrap("scan", RequestKind::scan, nullptr);
+  wrap("txn", RequestKind::write, nullptr);
+  wrap("put", RequestKind::write, wire::decode_put);
+  wrap("delete", RequestKind::write, wire::decode_delete);
+  wrap("cas", RequestKind::write, wire::decode_cas);
+  wrap("append", RequestKind::write, wire::decode_append);
+  wrap("incr", RequestKind::write, wire::decode_incr);
+  wrap("update", RequestKind::write, wire::decode_update);
+  wrap("touch", RequestKind::write, wire::decode_touch);
+  wrap("batch", RequestKind::batch, wire::decode_batch);
+  wrap("batch.fenced", RequestKind::batch, wire::decode_batch);
+  limits_.add_handlers(server_);
+  server_.handle("activity", [this](const rpc::Call&, const rpc::Responder& responder) {
+    responder.ok(wire::encode(model::ActivityReply{interactive_}));
+  });
+}
+
+void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder) {
+  using proto::admission::RequestKind;
+  if (!call.caller.server) {
+    if (!limits_.empty()) {
+      const auto allowed = route.txn ? limits_.admit_txn(call.params)
+                                     : limits_.admit(call.params, route.decode, route.kind == RequestKind::scan);
+      if (!allowed) return responder.fail(allowed.error());
+    }
+    if (route.kind == RequestKind::scan || route.kind == RequestKind::batch) return schedule(route, call, responder);
+    // A load sends a group of one record as a put, and must not pace itself.
+    if (batch_table_.empty() || route.decode == nullptr || wire::peek_table(call.params) != batch_table_)
+      interactive_requests_++;
+    if (congested() || call.params.size() > kUngatedBytes || server_.inflight() > kUngatedRequests ||
+        loop_.now() - call.arrived > kGateFresh)
+      return schedule(route, call, responder);
+  }
+  route.handler(call, std::move(responder));
+}
+
+void RequestGate::schedule(const Route& route, const rpc::Call& call, const rpc::Responder& responder) {
+  const auto now = loop_.now();
+  auto table = route.txn ? wire::peek_txn_table(call.params) : wire::peek_table(call.params);
+  if (!tables_.installed(table)) table = "";  // unknown tables share one lane
+  auto request = queue_.arrive(table, route.kind, call.params.size(), now);
+  if (request.batch) {
+    batch_table_ = table;
+    batch_at_ = now;
+  }
+  if (now - call.arrived <= kGateFresh && queue_.try_start(request, now)) return run(route, call, responder, request);
+  // A write that started later would risk an unknown outcome, which is worse for the client than a refusal.
+  const auto timeout = wire::peek_deadline(call.params);
+  const auto expires = call.arrived + timeout / 2;
+  if (!queue_.may_wait(request, expires, now)) return refuse(request, responder);
+  auto waiting = std::make_unique<Waiting>();
+  waiting->route = &route;
+  waiting->params = call.params;
+  waiting->responder = responder;
+  waiting->deadline = call.arrived + timeout;
+  responder.set_queued(true);
+  queue_.push(request, std::move(waiting), expires, now);
+  pump_soon();
+}
+
+void RequestGate::run(const Route& route, const rpc::Call& call, const rpc::Responder& responder,
+                      const Queue::Request& request) {
+  responder.on_answer(lifetime_.guard([this, started = request] {
+    queue_.finish(started, loop_.now());
+    pump_soon();
+  }));
+  route.handler(call, responder);
+}
+
+void RequestGate::refuse(const Queue::Request& request, const rpc::Responder& responder) {
+  refused_++;
+  base::Error error(base::Code::overloaded, "server " + peers_.self().name +
+                                                " is too busy to serve the request in time; lower the concurrency");
+  // Clients wait exactly this long, so the jitter is added here.
+  const auto least = static_cast<uint64_t>(base::to_ms(Queue::retry_after(request, loop_.now())));
+  error.retry_after_ms = static_cast<uint32_t>(least + loop_.random().below(2 * least));
+  responder.fail(error);
+}
+
+void RequestGate::resume(const Queue::Popped& popped) {
+  auto& waiting = static_cast<Waiting&>(*popped.job);
+  const auto& responder = waiting.responder;
+  responder.set_queued(false);
+  if (!popped.started || !responder.alive()) {
+    if (popped.started) queue_.finish(popped.request, loop_.now());
+    return refuse(popped.request, responder);
+  }
+  wire::replace_deadline(waiting.params, waiting.deadline - loop_.now());
+  run(*waiting.route, {waiting.route->method, waiting.params, responder.caller(), loop_.now()}, responder,
+      popped.request);
+}
+
+void RequestGate::pump_soon() {
+  if (!congested() || std::exchange(pump_planned_, true)) return;
+  loop_.next_turn(lifetime_.guard([this] {
+    pump_planned_ = false;
+    pump();
+  }));
+}
+
+void RequestGate::pump() {
+  const auto now = loop_.refresh_now();
+  for (size_t i = 0; i < kGateStartsPerTurn; i++) {
+    const auto popped = queue_.pop(now);
+    if (!popped) {
+      if (congested() && queue_.pacing() && !pacing_timer_.active()) pacing_timer_.start(std::chrono::milliseconds(1));
+      return;
+    }
+    resume(*popped);
+  }
+  pump_soon();
+}
+
+void RequestGate::tick() {
+  if (loop_.now() < tick_at_) return;
+  tick_at_ = loop_.now() + kGateTick;
+  limits_.tick();
+  for (const auto& expired : queue_.tick(loop_.now())) resume(expired);
+  update_pacing();
+  pump_soon();
+}
+
+// A bulk load also occupies its other replicas, so it is paced for the clients of those servers too.
+void RequestGate::update_pacing() {
+  const auto now = loop_.now();
+  if (now - batch_at_ > kActivityPeriod) batch_table_.clear();
+  if (now >= sample_at_) {
+    sample_at_ = now + kActivityPeriod;
+    interactive_ = std::exchange(interactive_requests_, 0) >= kInteractiveRequests;
+  }
+  queue_.set_pacing(queue_.loading(now) && (interactive_ || now < peer_interactive_until_));
+  if (!queue_.loading(now) || now < ask_peers_at_ || storage_.identity().format < model::kLimitsFormat) return;
+  const auto partners = tables_.partners();
+  const auto period = std::max(kActivityPeriod, kActivityPerPeer * std::ssize(partners));
+  ask_peers_at_ = now + period;
+  for (const auto& server : partners)
+    peers_.links().call(server, "activity", {}, 2 * period,
+                        lifetime_.guard([this, period](const base::Result<std::string_view>& reply) {
+                          const auto activity = wire::decode<model::ActivityReply>(reply.value_or(""));
+                          if (activity && activity->interactive) peer_interactive_until_ = loop_.now() + 2 * period;
+                        }));
+}
+
+void RequestGate::report(model::StatusReply& status) const {
+  status.counts.push_back({"requests_queued", queue_.size()});
+  status.counts.push_back({"requests_shed", refused_});
+  limits_.report(status);
+  if (server_.full())
+    status.problems.push_back(
+        {"connections-full",
+         {},
+         {},
+         "the server has reached its limit of client connections and refuses new ones",
+         "close idle clients, or restart it with a higher --max-connections and open file limit"});
+}
+
+}  // namespace cantle::partd

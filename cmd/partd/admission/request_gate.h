@@ -1,0 +1,66 @@
+// RequestGate applies table limits and the FairQueue to clients' requests before their handlers see them.
+//
+// A request that it refuses has had no effect. A request forwarded by another server has already passed that server's
+// gate. Replication, elections and administration never pass through it.
+#pragma once
+
+#include <list>
+#include <string>
+
+#include "cmd/partd/admission/logic/fair_queue.h"
+#include "cmd/partd/admission/table_limits.h"
+#include "cmd/partd/storage.h"
+#include "lib/base/lifetime.h"
+#include "lib/io/timer.h"
+
+namespace cantle::partd {
+
+class RequestGate {
+ public:
+  RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, Peers& peers, const Tables& tables);
+
+  // Wraps the handlers of client requests, which must be registered by now.
+  void start();
+  void map_installed(const std::string& table) { limits_.map_installed(table); }
+  void tick();
+  void report(model::StatusReply& status) const;
+  // Clients are waiting, so background work should slow down.
+  bool congested() const { return queue_.size() != 0; }
+
+ private:
+  using Queue = proto::admission::FairQueue;
+  struct Route {
+    proto::admission::RequestKind kind;
+    TableLimits::DecodeWrite decode;
+    bool txn;
+    std::string method;
+    rpc::Server::Handler handler;
+  };
+  struct Waiting;
+
+  void serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder);
+  void schedule(const Route& route, const rpc::Call& call, const rpc::Responder& responder);
+  void run(const Route& route, const rpc::Call& call, const rpc::Responder& responder, const Queue::Request& request);
+  void refuse(const Queue::Request& request, const rpc::Responder& responder);
+  void resume(const Queue::Popped& popped);
+  void pump_soon();
+  void pump();
+  void update_pacing();
+
+  io::Loop& loop_;
+  rpc::Server& server_;
+  const Storage& storage_;
+  Peers& peers_;
+  const Tables& tables_;
+  TableLimits limits_;
+  std::list<Route> routes_;
+  Queue queue_;
+  std::string batch_table_;  // of the last batch, if that was recent
+  bool pump_planned_ = false, interactive_ = false;
+  uint64_t interactive_requests_ = 0, refused_ = 0;
+  base::Instant tick_at_, sample_at_, batch_at_, ask_peers_at_, peer_interactive_until_;
+  io::Timer pacing_timer_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace cantle::partd

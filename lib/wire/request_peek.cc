@@ -1,0 +1,54 @@
+#include "lib/wire/request_peek.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "lib/model/messages/client_messages.h"
+#include "lib/wire/msgpack.h"
+
+namespace cantle::wire {
+namespace {
+
+// Leaves `in` at the field's value.
+bool seek_field(Reader& in, std::string_view wanted) {
+  uint32_t fields = 0;
+  if (!in.map(&fields)) return false;
+  for (std::string_view name; fields > 0 && in.text(&name); fields--) {
+    if (name == wanted) return true;
+    if (!in.skip()) break;
+  }
+  return false;
+}
+
+}  // namespace
+
+std::string_view peek_table(std::string_view params) {
+  Reader in(params);
+  std::string_view table;
+  return seek_field(in, "table") && in.text(&table) ? table : std::string_view();
+}
+
+std::string_view peek_txn_table(std::string_view params) {
+  Reader in(params);
+  uint32_t count = 0;
+  return seek_field(in, "ops") && in.array(&count) && count > 0 ? peek_table(in.rest()) : std::string_view();
+}
+
+base::Duration peek_deadline(std::string_view params) {
+  Reader in(params);
+  uint64_t ms = 0;
+  if (!seek_field(in, "deadline_ms") || !in.uint(&ms) || ms == 0) ms = model::kDeadlineDefaultMs;
+  return std::chrono::milliseconds(std::min<uint64_t>(ms, model::kDeadlineMaxMs));
+}
+
+void replace_deadline(std::string& params, base::Duration deadline) {
+  Reader in(params);
+  if (!seek_field(in, "deadline_ms")) return;
+  const size_t left = in.rest().size();
+  if (uint64_t old = 0; !in.uint(&old) || old > UINT32_MAX) return;
+  std::string value;
+  Writer(value).uint(static_cast<uint64_t>(std::max<int64_t>(1, base::to_ms(deadline))));
+  params.replace(params.size() - left, left - in.rest().size(), value);
+}
+
+}  // namespace cantle::wire
