@@ -5,6 +5,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/io/loop.h"
 #include "lib/model/first_leader.h"
+#include "lib/model/messages/limit_messages.h"
 
 namespace cantle::client {
 
@@ -167,7 +168,8 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   const bool told = error.code == Code::outcome_unknown && !error.detail.empty();  // the server itself said so
   if ((error.code == Code::unavailable || error.code == Code::outcome_unknown) && !told && !server.name.empty())
     client_.health_.failed(server, now);
-  if ((error.code == Code::no_quorum || error.code == Code::read_only) && !server.name.empty()) {
+  if ((error.code == Code::no_quorum || error.code == Code::read_only) && !server.name.empty() &&
+      !model::is_table_full(error)) {
     client_.health_.failed(server, now);
     client_.servers_.refresh([] {});
   }
@@ -237,6 +239,7 @@ void Flow::learn_leader(const model::ServerId& server, const base::Error& error)
 // What a server says of itself is not enough to act on: where it is, and who is not there.
 void Flow::give_up(const base::Error& last) {
   auto error = attempts_.answer(last);
+  if (model::is_table_full(error)) return failed(error);
   switch (error.code) {
     case Code::unavailable:
     case Code::no_quorum:

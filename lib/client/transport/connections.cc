@@ -6,13 +6,14 @@
 #include "lib/io/loop.h"
 #include "lib/rpc/hello.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
 
 namespace cantle::client {
 
 namespace {
 
 constexpr size_t kHeldCallsMax = 8192;  // per server
-constexpr base::Duration kReviewServersEvery = std::chrono::seconds(2);
+constexpr base::Duration kReviewPauseMin = std::chrono::seconds(2), kReviewPauseMax = std::chrono::seconds(6);
 
 }  // namespace
 
@@ -24,7 +25,11 @@ bool suits_clients(const ServerEntry& server) {
 }
 
 Connections::Connections(io::Loop& loop, Servers& servers, rpc::Identity identity)
-    : loop_(loop), servers_(servers), identity_(std::move(identity)), reviewed_(loop.now()) {}
+    : loop_(loop),
+      servers_(servers),
+      identity_(std::move(identity)),
+      review_pause_(kReviewPauseMin, kReviewPauseMax),
+      review_at_(loop.now() + kReviewPauseMin) {}
 
 const rpc::Identity& Connections::identity() {
   if (identity_.cluster.none()) identity_.cluster = servers_.cluster();
@@ -93,8 +98,9 @@ void Connections::hold(const model::ServerId& server, Call request, rpc::Peer::D
       done(base::fail(base::Code::overloaded, "too many pending calls to " + server.name + "; retry later"));
     });
   const auto timeout = request.options.timeout;
-  link.held.emplace(++held_count_, Held{std::move(request), loop_.now() + timeout, std::move(done)});
-  timers_.after(timeout, [this, server, &link, id = held_count_] {
+  link.held.emplace(++held_count_, Held{std::move(request), loop_.now(), std::move(done)});
+  // A write that started later would risk an unknown outcome.
+  timers_.after(timeout / 2, [this, server, &link, id = held_count_] {
     const auto late = link.held.extract(id);
     if (!late) return;
     send_held(server, link);
@@ -109,7 +115,11 @@ void Connections::send_held(const model::ServerId& server, Link& link) {
     if (!channel) return;
     auto next = std::move(first);
     link.held.erase(link.held.begin());
-    next.request.options.timeout = std::max<base::Duration>(next.deadline - loop_.now(), std::chrono::milliseconds(1));
+    const auto less_wait = [&](base::Duration limit) {
+      return std::max(limit - (loop_.now() - next.since), limit / 2);
+    };
+    next.request.options.timeout = less_wait(next.request.options.timeout);
+    wire::replace_deadline(next.request.params, less_wait(wire::peek_deadline(next.request.params)));
     send_ordered(server, *channel, std::move(next.request), std::move(next.done));
   }
 }
@@ -144,8 +154,9 @@ void Connections::wake_waiters() {
 }
 
 void Connections::review_servers() {
-  if (loop_.now() < reviewed_ + kReviewServersEvery) return;
-  reviewed_ = loop_.now();
+  if (loop_.now() < review_at_) return;
+  if (loop_.now() > review_at_ + kReviewPauseMax) review_pause_.reset();
+  review_at_ = loop_.now() + review_pause_.next();
   servers_.refresh([] {});
 }
 

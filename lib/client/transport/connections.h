@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/backoff.h"
 #include "lib/base/lifetime.h"
 #include "lib/client/servers.h"
 #include "lib/client/transport/logic/distances.h"
@@ -54,7 +55,7 @@ class Connections {
  private:
   struct Held {
     Call request;
-    base::Instant deadline;
+    base::Instant since;
     rpc::Peer::Done done;
   };
   struct Link {
@@ -83,7 +84,8 @@ class Connections {
   uint64_t held_count_ = 0;
   Distances distances_;
   std::list<Waiter> waiters_;
-  base::Instant reviewed_;
+  base::Backoff review_pause_;
+  base::Instant review_at_;
   coord::LoopTimers timers_{loop_};
   base::Lifetime lifetime_;
 };
