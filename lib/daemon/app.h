@@ -74,6 +74,7 @@ struct DaemonFlags {
   // From load_access() and read_coord_auth(). listen_all() installs the guard.
   std::shared_ptr<rpc::Guard> guard{};
   std::vector<std::string> coord_auth{};
+  uint32_t max_connections = 10000;  // of clients
 };
 
 void add_global_flags(CLI::App& app, GlobalFlags& flags);

@@ -53,6 +53,10 @@ void add_daemon_flags(CLI::App& app, DaemonFlags& flags) {
       ->delimiter(',');
   app.add_option("--advertise", flags.advertise, "Address (host:port) that clients and other servers connect to");
   app.add_option("--socket", flags.socket, "Path of the Unix socket");
+  app.add_option("--max-connections", flags.max_connections,
+                 "Maximum number of client connections; servers and administrators have a reserve")
+      ->check(CLI::Range(1, 1000000))
+      ->capture_default_str();
   app.add_flag("--tcp-only", flags.tcp_only, "Do not advertise the Unix socket, so that local clients also use TCP");
   app.add_option("--drain-seconds", flags.drain_seconds, "Maximum time to wait for requests in progress on shutdown")
       ->capture_default_str();

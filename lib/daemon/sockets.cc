@@ -1,7 +1,9 @@
 #include "lib/daemon/sockets.h"
 
+#include <sys/resource.h>
 #include <systemd/sd-daemon.h>
 
+#include <algorithm>
 #include <cstdlib>
 
 #include "lib/base/log.h"
@@ -18,6 +20,21 @@ void note(Listening& result, const io::Address& address) {
   } else if (result.tcp.empty()) {
     result.tcp = to_string(address);
   }
+}
+
+// Of the descriptors that clients cannot take, half are the reserve; the rest are for files and outgoing connections.
+void limit_connections(rpc::Server& server, rlim_t clients) {
+  constexpr rlim_t kSpareDescriptors = 8192;
+  rlimit files{RLIM_INFINITY, RLIM_INFINITY};
+  if (::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < clients + kSpareDescriptors) {
+    const rlimit raised{std::min(files.rlim_max, clients + kSpareDescriptors), files.rlim_max};
+    if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) files = raised;
+  }
+  const auto allowed = std::min(clients, files.rlim_cur - std::min(files.rlim_cur / 4, kSpareDescriptors));
+  if (allowed < clients)
+    base::log(base::Level::warn, "max-connections-lowered",
+              {{"to", allowed}, {"fix", "raise the open file limit to " + std::to_string(clients + kSpareDescriptors)}});
+  server.limit_connections(allowed, std::min(files.rlim_cur - allowed, kSpareDescriptors) / 2);
 }
 
 base::Status listen_passed(rpc::Server& server, const std::vector<PassedSocket>& passed) {
@@ -60,6 +77,7 @@ std::vector<PassedSocket> take_passed_sockets() {
 base::Result<Listening> listen_all(rpc::Server& server, const DaemonFlags& flags, const std::string& role,
                                    uint16_t default_port) {
   server.set_guard(flags.guard);
+  limit_connections(server, flags.max_connections);
   const auto passed = take_passed_sockets();
   if (passed.empty())
     TRY(listen_configured(server, flags, role, default_port));
