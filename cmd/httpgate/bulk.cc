@@ -72,9 +72,10 @@ base::Status delete_prefix(const CallPtr& call) {
       return call->respond(
           {.body = json.object().member("count", *count).member("dry_run", dry_run).end().str() + "\n"});
     }
-    // 503 would promise that nothing was deleted.
+    // These statuses would promise that nothing was deleted.
     auto& error = count.error();
-    if (!dry_run && (status_of(error) == 503 || status_of(error) == 409)) error.code = base::Code::outcome_unknown;
+    if (!dry_run && (status_of(error) == 503 || status_of(error) == 429 || status_of(error) == 409))
+      error.code = base::Code::outcome_unknown;
     call->fail(error);
   });
   return base::ok();

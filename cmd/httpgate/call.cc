@@ -3,6 +3,7 @@
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/limit_messages.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::httpgate {
@@ -10,6 +11,8 @@ namespace cantle::httpgate {
 using base::Code;
 
 int status_of(const base::Error& error) {
+  if (model::is_rate_limited(error)) return 429;
+  if (model::is_table_full(error)) return 507;
   switch (error.code) {
     case Code::malformed:
     case Code::invalid: return 400;
@@ -95,7 +98,8 @@ void Call::fail(base::Error error) {
   if (response.status == 412 && !error.detail.empty())
     response.add_header("ETag", '"' + base::escape(error.detail) + '"');
   // The random part spreads the retries after an outage.
-  if (response.status == 503 || (response.status == 504 && (command.sequence || !command.is_write())))
+  if (response.status == 429 || response.status == 503 ||
+      (response.status == 504 && (command.sequence || !command.is_write())))
     response.add_header("Retry-After", std::to_string(1 + (error.retry_after_ms / 1000) + loop_.random().below(2)));
   respond(response);
 }

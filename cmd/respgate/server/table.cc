@@ -2,6 +2,7 @@
 
 #include "lib/base/retryable.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/limit_messages.h"
 
 namespace cantle::respgate {
 
@@ -20,6 +21,7 @@ base::Error resp_error(const base::Error& error, bool wrote) {
   if (error.code == Code::denied && error.detail == rpc::kUnauthenticated)
     return {error.code, "NOAUTH Authentication required."};
   if (error.code == Code::denied) return {error.code, "NOPERM " + error.text};
+  if (model::is_table_full(error)) return {error.code, "OOM " + error.text};
   if (error.code == Code::outcome_unknown && wrote)
     return {error.code, "OUTCOMEUNKNOWN the command may or may not have been applied: " + error.text};
   return {error.code, (is_try_again(error.code) ? "TRYAGAIN " : "ERR ") + error.text};
