@@ -220,6 +220,18 @@ struct ExpectView {
   bool present = false;
 };
 
+// One run of a read-then-write transaction that keeps other writers off what it reads. Only progress depends on it.
+constexpr uint32_t kReservationDefaultMs = 1000, kReservationMaxMs = 4000;
+struct Reservation {
+  uint64_t id = 0;          // random, and new for each run
+  uint64_t started_ms = 0;  // Unix time of the first run; the oldest transaction goes first
+  uint64_t age_ms = 0;      // since then; used if the client's clock is wrong
+  // Reserve what this request reads, for this long from the run's first read of each partition.
+  // 0: this request commits or abandons the run, and ends its reservations on the partitions that it names.
+  uint32_t hold_ms = 0;
+  CANTLE_FIELDS(id, started_ms, age_ms, hold_ms)
+};
+
 // --- scan -----------------------------------------------------------------------------------------
 // Records of [begin, end) in key order, or from the end downwards. An answer covers at most one
 // partition; go on with its cursor until there is none. The cursor names the last key and the LSN it
@@ -247,8 +259,11 @@ struct ScanRequest {
   // With `consistent`: kScanKeptMost does not apply, and a push table returns one replica's snapshot with tombstones.
   std::optional<bool> backup{};
   std::optional<std::string> box{};  // spatial tables: only records inside it, as "5:15,47:55" (space/box.h)
+  // For transactions: quorum tables at level linearizable, without `consistent`.
+  std::optional<bool> with_stamp{};
+  std::optional<Reservation> reservation{};
   CANTLE_FIELDS(table, begin, end, reverse, limit, bytes, cursor, level, keys_only, txnseq, hop, deadline_ms, session,
-                consistent, backup, box)
+                consistent, backup, box, with_stamp, reservation)
 };
 struct ScanRecord {
   std::string key, value;
@@ -264,7 +279,8 @@ struct ScanReply {
   TxnSeq txnseq;
   std::optional<uint64_t> lag_ms{};    // as in GetReply
   std::optional<uint64_t> examined{};  // with a box: the records that all replicas read for this page
-  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined)
+  std::optional<std::string> stamp{};  // with_stamp: for a check that this page's range is unchanged
+  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined, stamp)
 };
 
 // What a cursor says. Forward: go on at `bound`, inclusive. Reverse: go on below `bound` (empty: from the

@@ -1,7 +1,7 @@
 // The `txn` request and its reply. cantle-txn(7) describes the guarantees and cantle-protocol(7) the fields.
 //
-// A transaction has checks, and either writes or gets. Checks see the state before its writes. Several writes to one
-// key apply in order. The request goes to the leader of the first operation's partition, which coordinates it.
+// Checks and gets see the state before the transaction's writes. Several writes to one key apply in order. The request
+// goes to the leader of txn_home()'s partition, which coordinates it.
 #pragma once
 
 #include <cstdint>
@@ -14,13 +14,25 @@
 namespace cantle::model {
 
 constexpr uint32_t kTxnFormat = 5;
-constexpr size_t kTxnKeysMax = 1000;                  // distinct keys
-constexpr size_t kTxnOpsMax = 4000;                   // operations
-constexpr size_t kTxnBytesMax = size_t{2} << 20;      // keys and values in the request
-constexpr size_t kTxnReadBytesMax = size_t{4} << 20;  // values in the reply
+constexpr uint32_t kTxnExtendedFormat = 6;                         // see extended_txn_feature()
+constexpr size_t kTxnKeysMax = 10000;                              // distinct keys, and ranges
+constexpr size_t kTxnOpsMax = 40000;                               // operations
+constexpr size_t kTxnBasicKeysMax = 1000, kTxnBasicOpsMax = 4000;  // before kTxnExtendedFormat
+constexpr size_t kTxnBytesMax = size_t{2} << 20;                   // keys and values in the request
+constexpr size_t kTxnReadBytesMax = size_t{4} << 20;               // values in the reply
 
-enum class TxnOpKind : uint8_t { check = 1, put = 2, del = 3, incr = 4, append = 5, get = 6 };
-constexpr bool is_write(TxnOpKind kind) { return kind != TxnOpKind::check && kind != TxnOpKind::get; }
+enum class TxnOpKind : uint8_t {
+  check = 1,
+  put = 2,
+  del = 3,
+  incr = 4,
+  append = 5,
+  get = 6,
+  compare = 7,    // a check of the value as a number; an absent key counts as 0
+  unchanged = 8,  // a check that nothing was written since `stamp`: to `key` or, without one, to a scan page's range
+};
+constexpr bool is_write(TxnOpKind kind) { return kind >= TxnOpKind::put && kind <= TxnOpKind::append; }
+constexpr bool is_check(TxnOpKind kind) { return !is_write(kind) && kind != TxnOpKind::get; }
 
 struct TxnOp {
   static constexpr size_t kListMax = kTxnOpsMax;
@@ -34,16 +46,23 @@ struct TxnOp {
   std::optional<uint64_t> expires_ms{};   // Unix time; overrides ttl_ms. 0: never expires
   bool keep_ttl = false;                  // put: an existing record keeps its expiry time
   std::optional<TableUuid> table_uuid{};  // STALE_ROUTE with txnseq 0 if the table has been recreated
-  CANTLE_FIELDS(op, table, key, value, expect, by, ttl_ms, expires_ms, keep_ttl, table_uuid)
+  std::optional<int64_t> min{}, max{};    // compare: inclusive; at least one
+  std::optional<std::string> stamp{};     // unchanged: from TxnValue or ScanReply
+  std::optional<uint32_t> head{};         // get: return the value's length, and at most this many of its first bytes
+  std::optional<bool> with_stamp{};       // get, in a transaction without writes
+  CANTLE_FIELDS(op, table, key, value, expect, by, ttl_ms, expires_ms, keep_ttl, table_uuid, min, max, stamp, head,
+                with_stamp)
 };
+inline bool is_range_check(const TxnOp& op) { return op.op == TxnOpKind::unchanged && op.key.empty(); }
 
 struct TxnRequest {
   std::vector<TxnOp> ops;
-  TxnSeq txnseq;  // of the caller's map of the first operation's table
+  TxnSeq txnseq;  // of the caller's map of txn_home()'s table
   bool hop = true;
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};  // as in PutRequest; ignored without writes
-  CANTLE_FIELDS(ops, txnseq, hop, deadline_ms, client, series, series_low, age_ms)
+  std::optional<Reservation> reservation{};  // with hold_ms, only in a transaction without writes
+  CANTLE_FIELDS(ops, txnseq, hop, deadline_ms, client, series, series_low, age_ms, reservation)
 };
 
 // The state of a key.
@@ -52,21 +71,32 @@ struct TxnValue {
   std::string value{};
   Version version{};
   std::optional<uint64_t> expires_ms{};  // Unix time; absent: never
-  CANTLE_FIELDS(found, value, version, expires_ms)
+  std::optional<uint64_t> length{};      // with `head`, if found. An older server omits it and returns the whole value
+  std::optional<std::string> stamp{};    // with_stamp, from kTxnExtendedFormat on
+  CANTLE_FIELDS(found, value, version, expires_ms, length, stamp)
   friend bool operator==(const TxnValue&, const TxnValue&) = default;
 };
 
 struct TxnReply {
   bool committed = false;  // false: a check failed and nothing was applied
-  // The failed check's index in `ops`, and its key's state. Absent in the repeat of a reply that had them.
+  // The failed check's index in `ops`, and its key's state if it has a key. Absent in a repeat.
   std::optional<uint32_t> failed{};
   std::optional<TxnValue> current{};
-  std::vector<TxnValue> values{};  // one for each get, in order
-  std::optional<bool> repeat{};    // true: an earlier request with this sequence number had this outcome
-  CANTLE_FIELDS(committed, failed, current, values, repeat)
+  std::vector<TxnValue> values{};                 // one for each get, in order
+  std::optional<bool> repeat{};                   // true: an earlier request with this sequence number had this outcome
+  std::optional<std::vector<int64_t>> results{};  // the new value after each incr, in order
+  // true: it committed, but `values` and `results` are missing, because this is a repeat or a server is older.
+  std::optional<bool> results_lost{};
+  CANTLE_FIELDS(committed, failed, current, values, repeat, results, results_lost)
 };
 
 // invalid or too_large, naming the operation: the list breaks a limit or a rule above.
 base::Status check_txn(const std::vector<TxnOp>& ops);
+// Names what in a valid transaction needs kTxnExtendedFormat; null if nothing does.
+const char* extended_txn_feature(const std::vector<TxnOp>& ops);
+// The first operation with a key, or else the first one.
+const TxnOp& txn_home(const std::vector<TxnOp>& ops);
+// The routing key whose partition evaluates a valid operation.
+std::string txn_routing_key(const Metadata& map, const TxnOp& op);
 
 }  // namespace cantle::model
