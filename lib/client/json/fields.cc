@@ -14,20 +14,78 @@ namespace {
 
 constexpr size_t kJsonFieldsMax = 16;
 
-// The size of the first element in the contents of a JSON array. The element's own parser checks its syntax.
-size_t json_element_size(std::string_view text) {
-  int depth = 0;
-  bool quoted = false;
+// Calls visit(character, quoted) until it returns false, and returns that position.
+template <class Visit>
+size_t walk_json(std::string_view text, const Visit& visit) {
+  bool quoted = false, escaped = false;
   for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (c == '"') quoted = !quoted;
-    if (quoted && c == '\\') ++i;
-    if (quoted) continue;
-    if (c == '{' || c == '[') ++depth;
-    if (c == '}' || c == ']') --depth;
-    if (c == ',' && depth == 0) return i;
+    if (!visit(text[i], quoted)) return i;
+    if (text[i] == '"' && !escaped) quoted = !quoted;
+    escaped = quoted && !escaped && text[i] == '\\';
   }
   return text.size();
+}
+
+// The text up to the first of `ends` outside brackets and strings. The item's own parser checks its syntax.
+std::string_view first_json_item(std::string_view text, std::string_view ends) {
+  int depth = 0;
+  const auto inside = [&](char c, bool quoted) {
+    if (quoted) return true;
+    if (depth <= 0 && ends.find(c) != std::string_view::npos) return false;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '}' || c == ']') --depth;
+    return true;
+  };
+  return text.substr(0, walk_json(text, inside));
+}
+
+std::string without_json_space(std::string_view text) {
+  const auto among = [](char c, std::string_view set) { return set.find(c) != std::string_view::npos; };
+  std::string out;
+  bool gap = false;
+  walk_json(trim_json_space(text), [&](char c, bool quoted) {
+    const bool after_gap = std::exchange(gap, !quoted && among(c, " \t\r\n"));
+    if (gap) return true;
+    if (after_gap && !among(c, "{}[]:,") && !among(out.back(), "{}[]:,")) out += ' ';  // "1 2" must not become 12
+    out += c;
+    return true;
+  });
+  return out;
+}
+
+using EachJsonItem = std::function<base::Status(const JsonItem&)>;
+
+// `text` is one or more arrays.
+base::Status for_each_json_element(std::string_view text, const EachJsonItem& each) {
+  const auto unclosed = [] { return base::fail(base::Code::invalid, "the JSON array does not end with ']'"); };
+  if (!text.ends_with(']')) return unclosed();
+  for (size_t number = 0; !text.empty(); text = trim_json_space(text.substr(1))) {
+    if (!text.starts_with('['))
+      return base::fail(base::Code::invalid, "unexpected " + base::excerpt(text) + " after the JSON array");
+    do {
+      const bool first = text.starts_with('[');
+      const auto item = first_json_item(text.substr(1), ",]");
+      text.remove_prefix(1 + item.size());
+      if (first && text.starts_with(']') && trim_json_space(item).empty()) break;
+      TRY(each({without_json_space(item), true, ++number}));
+    } while (text.starts_with(','));
+    if (text.empty()) return unclosed();
+  }
+  return base::ok();
+}
+
+base::Status for_each_json_object(std::string_view text, const EachJsonItem& each) {
+  bool indented = false;
+  for (size_t line = 1; !text.empty();) {
+    const auto item = first_json_item(text, "\n");
+    const auto breaks = static_cast<size_t>(std::ranges::count(item, '\n'));
+    indented = indented || breaks > 0;
+    if (!trim_json_space(item).empty())
+      TRY(indented ? each({without_json_space(item), false, line}) : each({item, false, line}));
+    text.remove_prefix(std::min(item.size() + 1, text.size()));
+    line += breaks + 1;
+  }
+  return base::ok();
 }
 
 }  // namespace
@@ -103,22 +161,30 @@ base::Status for_each_json_item(std::string_view text, std::string_view syntax_h
                                 const std::function<base::Status(const JsonItem&)>& each) {
   if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
   const auto trimmed = trim_json_space(text);
-  const bool array = trimmed.starts_with('[');
-  if (array && !trimmed.ends_with(']')) return base::fail(base::Code::invalid, "the JSON array does not end with ']'");
-  if (array) text = trim_json_space(trimmed.substr(1, trimmed.size() - 2));
-  bool more = !text.empty();
-  for (size_t number = 1; more; ++number) {
-    const auto item = text.substr(0, array ? json_element_size(text) : text.find('\n'));
-    more = item.size() < text.size();
-    text.remove_prefix(item.size() + (more ? 1 : 0));
-    if (!array && trim_json_space(item).empty()) continue;
-    const JsonItem numbered{item, array, number};
-    auto status = each(numbered);
-    if (status) continue;
+  const auto named = [&](const JsonItem& item) -> base::Status {
+    auto status = each(item);
+    if (status) return status;
     if (status.error().text.starts_with("not JSON")) status.error().text.append("; ").append(syntax_hint);
-    return base::fail(std::move(status.error()).wrap(numbered.place()));
-  }
-  return base::ok();
+    return base::fail(std::move(status.error()).wrap(item.place()));
+  };
+  return trimmed.starts_with('[') ? for_each_json_element(trimmed, named) : for_each_json_object(text, named);
+}
+
+std::string to_token_text(std::string_view bytes) {
+  auto text = daemon::to_base64(bytes);
+  std::erase(text, '=');
+  std::ranges::replace(text, '+', '-');
+  std::ranges::replace(text, '/', '_');
+  return text;
+}
+
+base::Result<std::string> from_token_text(std::string_view text) {
+  std::string padded(text);
+  std::ranges::replace(padded, '-', '+');
+  std::ranges::replace(padded, '_', '/');
+  auto bytes = from_base64(padded.append((4 - text.size() % 4) % 4, '='));
+  if (!bytes) return base::fail(base::Code::invalid, "it is damaged; pass it exactly as it was returned");
+  return bytes;
 }
 
 }  // namespace cantle::client

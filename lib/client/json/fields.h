@@ -1,4 +1,4 @@
-// Strict reading of requests that are JSON lines or a JSON array, with the field names of partc's output.
+// Strict reading of requests that are JSON objects or arrays of them, with the field names of partc's output.
 //
 // Each take_ function removes the fields that it reads, so the fields that are left are unknown.
 #pragma once
@@ -24,8 +24,8 @@ struct JsonItem {
   size_t number = 0;  // from 1
   std::string place() const { return (in_array ? "element " : "line ") + std::to_string(number); }
 };
-// Calls `each` for every non-blank line or, if `text` is a JSON array, for every element. An error names the item,
-// and a syntax error ends with `syntax_hint`.
+// Calls `each` for every line, indented object or array element. As in partc load, only JSON lines keep the white space
+// between their tokens. An error names the item, and a syntax error ends with `syntax_hint`.
 base::Status for_each_json_item(std::string_view text, std::string_view syntax_hint,
                                 const std::function<base::Status(const JsonItem&)>& each);
 std::string_view trim_json_space(std::string_view text);
@@ -41,6 +41,10 @@ base::Result<std::optional<bool>> take_json_boolean(JsonFields& fields, const st
 base::Result<model::Point> take_json_point(JsonFields& fields, size_t dimensions);
 // `expires_ms`.
 base::Result<std::optional<uint64_t>> take_json_expiry(JsonFields& fields);
+
+// Opaque bytes as text that needs no escaping in JSON, a URL or a shell: base64url without padding.
+std::string to_token_text(std::string_view bytes);
+base::Result<std::string> from_token_text(std::string_view text);
 
 // Writes `key` and, unless it is empty, `point`.
 void add_json_key(daemon::Json& json, std::string_view name, const model::Point& point);

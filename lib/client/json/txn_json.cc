@@ -177,4 +177,11 @@ std::string txn_result_json(const TxnInput& input, const model::TxnReply& reply)
   return json.end().end().str();
 }
 
+std::string lock_check_json(const std::string& table, std::string_view key, size_t dimensions, std::string_view value) {
+  const auto parts = model::split_point_key(dimensions, key);
+  daemon::Json json;
+  add_json_key(json.object().key("check").object().member("table", table), parts.name, parts.point);
+  return json.bytes("value", value).end().end().str();
+}
+
 }  // namespace cantle::client

@@ -22,4 +22,7 @@ base::Error failed_check_error(const TxnInput& input, const model::TxnReply& rep
 // One JSON object. If a check failed, it also has the fields of an error.
 std::string txn_result_json(const TxnInput& input, const model::TxnReply& reply);
 
+// The operation that checks that a lock is still held. `key` includes its point, and `value` is Lock::value().
+std::string lock_check_json(const std::string& table, std::string_view key, size_t dimensions, std::string_view value);
+
 }  // namespace cantle::client

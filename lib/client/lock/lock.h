@@ -43,6 +43,8 @@ class Lock : public std::enable_shared_from_this<Lock> {
   void acquire(Done<model::Version> done, Lost lost);
   // Stops renewing and deletes the record; also cancels a pending acquire(). condition_failed: the lock was lost.
   void release(Done<base::Nothing> done);
+  // The record has this value for as long as the lock is held, whereas each renewal changes its version.
+  const std::string& value() const { return value_; }
   // In the loop's time; in the past unless the lock is held. Any thread may read it.
   std::shared_ptr<const std::atomic<base::Instant>> held_until() const { return held_until_; }
 
