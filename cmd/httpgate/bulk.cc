@@ -26,9 +26,15 @@ void get_group(const CallPtr& call, const SharedKeys& keys, std::vector<std::str
   client::get_many(call->client(), c.table, std::vector(first, last), {.level = c.level, .timeout = c.timeout},
                    [call, keys, first, last](base::Result<client::Values> values) {
                      if (!values) return call->fail(values.error());
-                     std::string lines;
+                     const bool object = call->command.one_object;
+                     std::string lines = object && first == keys->begin() ? "{\"records\":[" : "";
                      auto key = first;
-                     for (auto& value : *values) lines += lookup_line(*key++, std::move(value), call->dimensions());
+                     for (auto& value : *values) {
+                       if (object && key != keys->begin()) lines += ',';
+                       lines += lookup_line(*key++, std::move(value), call->dimensions());
+                       if (object) lines.pop_back();
+                     }
+                     if (object && last == keys->end()) lines += "]}\n";
                      call->stream(lines);
                      if (last == keys->end()) return call->exchange().end_stream();
                      call->exchange().when_writable([call, keys, last] { get_group(call, keys, last); });

@@ -64,7 +64,7 @@ void Call::respond(const http::Response& response) {
 void Call::stream(std::string_view lines) {
   if (!exchange_->streaming()) {
     observe(200);
-    http::Response head{.content_type = "application/x-ndjson"};
+    http::Response head{.content_type = command.one_object ? "application/json" : "application/x-ndjson"};
     // Otherwise nginx holds events back until its buffer is full.
     if (command.operation == Operation::watch) head.add_header("X-Accel-Buffering", "no");
     exchange_->start_stream(head, R"({"type":"error","code":"UNAVAILABLE","error":"the gateway is shutting down"})"

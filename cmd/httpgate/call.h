@@ -25,7 +25,7 @@ class Call {
   base::Result<std::string> stored_key(std::string_view name) const;
 
   void respond(const http::Response& response);
-  // Sends JSON lines. The first call starts a response with status 200.
+  // Sends JSON lines, or part of one object. The first call starts a response with status 200.
   void stream(std::string_view lines);
   // Responds with the error, or ends a stream with an error line.
   void fail(base::Error error);

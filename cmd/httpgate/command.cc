@@ -6,6 +6,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
+#include "lib/client/json/fields.h"
 #include "lib/daemon/duration.h"
 #include "lib/model/expiry.h"
 
@@ -92,6 +93,7 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "end") c.end = value;
   if (name == "after") c.after = value;
   if (name == "box") c.box = value;
+  if (name == "cursor") return assign(c.cursor, client::from_token_text(value));
   if (name == "from") c.from = value;
   return base::ok();
 }
@@ -206,7 +208,30 @@ base::Status read_body(const http::Request& request, Command& command) {
   return base::ok();
 }
 
+// Many libraries send "application/json, */*" unasked, so a wildcard of the same weight selects JSON lines.
+bool prefers_one_object(std::string_view accept) {
+  double object = 0, wildcard = 0;
+  std::optional<double> lines;
+  bool object_first = false;
+  while (!accept.empty()) {
+    auto item = take_until(accept, ',');
+    const auto type = client::trim_json_space(take_until(item, ';'));
+    double weight = 1;
+    while (!item.empty())
+      if (const auto q = client::trim_json_space(take_until(item, ';')); q.starts_with("q="))
+        std::from_chars(q.data() + 2, q.data() + q.size(), weight);
+    if (type == "*/*" || http::equals_ignoring_case(type, "application/*")) wildcard = weight;
+    if (http::equals_ignoring_case(type, "application/json")) object = weight;
+    if (!http::equals_ignoring_case(type, "application/x-ndjson")) continue;
+    lines = weight;
+    object_first = object > 0 && object >= weight;
+  }
+  return object_first || object > lines.value_or(wildcard);
+}
+
 base::Status check_combination(const Command& c) {
+  if (!c.cursor.empty() && !c.one_object)
+    return base::fail(Code::invalid, "a cursor needs the header Accept: application/json; resume a stream with after");
   if ((c.expect || c.keep_ttl || c.report_existed) && c.level != model::Level::unspecified &&
       c.level != model::Level::majority)
     return base::fail(Code::invalid, "a conditional write, keep_ttl and report_existed always use level majority");
@@ -239,6 +264,8 @@ base::Result<Command> parse_command(const http::Request& request) {
   TRY_ASSIGN(command.key, percent_decode(resource.substr(route->path.size())));
   TRY(read_query(request.query(), *route, command));
   TRY(read_body(request, command));
+  if (command.operation == Operation::scan || command.operation == Operation::multi_get)
+    command.one_object = prefers_one_object(request.header("accept").value_or(""));
   if (command.is_write() || command.operation == Operation::delete_prefix) {
     TRY(read_sequence(request, command));
     TRY(read_condition(request, command));

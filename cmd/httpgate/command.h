@@ -27,9 +27,10 @@ struct Command {
   bool per_partition = false, keep_ttl = false, report_existed = false, dry_run = false;
 
   // Scans and watches.
-  std::string prefix, begin, end, after, box, from;
+  std::string prefix, begin, end, after, box, from, cursor;
   uint64_t limit = 0;  // 0: none
   bool reverse = false, keys_only = false, consistent = false, initial = false;
+  bool one_object = false;  // scans and multi-gets: the caller prefers application/json to JSON lines
 
   bool is_write() const { return httpgate::is_write(operation); }
 };

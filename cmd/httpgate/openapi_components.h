@@ -37,12 +37,14 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "begin": {"name": "begin", "in": "query", "schema": {"type": "string"}, "description": "Inclusive lower bound."},
   "end": {"name": "end", "in": "query", "schema": {"type": "string"}, "description": "Exclusive upper bound."},
   "after": {"name": "after", "in": "query", "schema": {"type": "string"}, "description": "Resume after this key."},
-  "limit": {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 0},
-    "description": "Maximum number of records; 0 means no limit."},
+  "cursor": {"name": "cursor", "in": "query", "schema": {"type": "string"},
+    "description": "The field next of the previous page. Repeat the other parameters."},
+  "limit": {"name": "limit", "in": "query", "schema": {"type": "integer", "format": "int64", "minimum": 0},
+    "description": "Maximum number of records in the response; 0 means no limit."},
   "reverse": {"name": "reverse", "in": "query", "schema": {"type": "boolean"}},
   "keys_only": {"name": "keys_only", "in": "query", "schema": {"type": "boolean"}},
   "consistent": {"name": "consistent", "in": "query", "schema": {"type": "boolean"},
-    "description": "Read each partition from its own snapshot. Partitions are read at different times."},
+    "description": "Read all records, on all pages, at one instant. Quorum tables only."},
   "from": {"name": "from", "in": "query", "schema": {"type": "string"}, "description": "The cursor to resume from."},
   "initial": {"name": "initial", "in": "query", "schema": {"type": "boolean"},
     "description": "Without a cursor, start with the current contents."},
@@ -52,9 +54,11 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "description": "With *, the record must not exist. A read also takes ETags."},
   "Cantle-Client": {"name": "Cantle-Client", "in": "header", "schema": {"type": "string", "maxLength": 128},
     "description": "A unique client ID. With Cantle-Series, it makes retries safe on a quorum table."},
-  "Cantle-Series": {"name": "Cantle-Series", "in": "header", "schema": {"type": "integer", "minimum": 1},
+  "Cantle-Series": {"name": "Cantle-Series", "in": "header",
+    "schema": {"type": "integer", "format": "int64", "minimum": 1},
     "description": "The write's sequence number."},
-  "Cantle-Age-Ms": {"name": "Cantle-Age-Ms", "in": "header", "schema": {"type": "integer", "minimum": 0},
+  "Cantle-Age-Ms": {"name": "Cantle-Age-Ms", "in": "header",
+    "schema": {"type": "integer", "format": "int64", "minimum": 0},
     "description": "The time since the write was first sent."}
 },
 "requestBodies": {
@@ -72,8 +76,9 @@ constexpr std::string_view kOpenApiComponents = R"json({
 },
 "responses": {
   "Value": {"description": "The value.",
-    "headers": {"ETag": {"schema": {"type": "string"}}, "Cantle-Expires-Ms": {"schema": {"type": "integer"}},
-      "Cantle-Lag-Ms": {"schema": {"type": "integer"}}},
+    "headers": {"ETag": {"schema": {"type": "string"}},
+      "Cantle-Expires-Ms": {"schema": {"type": "integer", "format": "int64"}},
+      "Cantle-Lag-Ms": {"schema": {"type": "integer", "format": "int64"}}},
     "content": {"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}}},
   "Written": {"description": "The write was applied.", "headers": {"ETag": {"schema": {"type": "string"}}},
     "content": {"application/json": {"schema": {"$ref": "#/components/schemas/WriteResult"}}}},
@@ -88,10 +93,12 @@ constexpr std::string_view kOpenApiComponents = R"json({
       "committed": {"type": "boolean", "enum": [false]},
       "repeat": {"type": "boolean", "description": "An earlier attempt failed; failed and current are absent."},
       "code": {"type": "string"}, "error": {"type": "string"},
-      "failed": {"type": "integer", "description": "The index of the check among the operations, from 0."},
+      "failed": {"type": "integer", "format": "int64",
+        "description": "The index of the check among the operations, from 0."},
       "current": {"$ref": "#/components/schemas/TxnRecord"}}}}}},
-  "Records": {"description": "One record per line. After a failure, the response is truncated.",
-    "content": {"application/x-ndjson": {"schema": {"anyOf": [
+  "Records": {"description": "One object, or one record per line. After a failure, the response is truncated.",
+    "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Page"}},
+    "application/x-ndjson": {"schema": {"anyOf": [
       {"$ref": "#/components/schemas/Record"}, {"$ref": "#/components/schemas/Error"}]}}}},
   "Events": {"description": "One event per line. After a failure, the response is truncated.",
     "content": {"application/x-ndjson": {"schema": {"anyOf": [
@@ -103,8 +110,9 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "type": "object", "required": ["tables"],
     "properties": {"tables": {"type": "array", "items": {"$ref": "#/components/schemas/Table"}}}}}}},
   "Health": {"description": "The gateway is running.", "content": {"application/json": {"schema": {
-    "type": "object", "properties": {"status": {"type": "string"}, "connections": {"type": "integer"},
-      "tokens": {"type": "integer"}, "watches": {"type": "integer"}}}}}},
+    "type": "object", "properties": {"status": {"type": "string"},
+      "connections": {"type": "integer", "format": "int64"},
+      "tokens": {"type": "integer", "format": "int64"}, "watches": {"type": "integer", "format": "int64"}}}}}},
   "Description": {"description": "This document.", "content": {"application/json": {"schema": {"type": "object"}}}}
 },
 "schemas": {
@@ -146,10 +154,10 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "WriteResult": {"type": "object", "properties": {
     "version": {"type": "string"},
     "versions": {"type": "array", "items": {"type": "string"}, "description": "batch: of each record, in order."},
-    "operations": {"type": "integer", "description": "batch: the number of records."},
+    "operations": {"type": "integer", "format": "int64", "description": "batch: the number of records."},
     "warning": {"type": "string", "description": "batch: the records have version fields."},
     "value": {"type": "integer", "format": "int64", "description": "incr: the new value."},
-    "length": {"type": "integer", "description": "append: the new length."},
+    "length": {"type": "integer", "format": "int64", "description": "append: the new length."},
     "existed": {"type": "boolean", "description": "delete with report_existed."},
     "expires_ms": {"type": "integer", "format": "int64", "description": "Unix time, or 0 for never."},
     "repeat": {"type": "boolean", "description": "An earlier request with this Cantle-Series was applied."}}},
@@ -159,6 +167,9 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},
     "expires_ms": {"type": "integer", "format": "int64"},
     "found": {"type": "boolean", "description": "multi-get: false for a missing key, otherwise absent."}}},
+  "Page": {"type": "object", "required": ["records"], "properties": {
+    "records": {"type": "array", "items": {"$ref": "#/components/schemas/Record"}},
+    "next": {"type": "string", "description": "scan: the cursor of the next page; absent on the last one."}}},
   "Event": {"type": "object", "required": ["type"], "properties": {
     "type": {"type": "string", "enum": ["put", "delete", "synced", "progress"]}, "cursor": {"type": "string"},
     "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
@@ -167,7 +178,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "expires_ms": {"type": "integer", "format": "int64"}, "expired": {"type": "boolean"}}},
   "Table": {"type": "object", "properties": {
     "name": {"type": "string"}, "replication": {"type": "string", "enum": ["push", "quorum"]},
-    "keyspace": {"type": "string"}, "partitions": {"type": "integer"},
+    "keyspace": {"type": "string"}, "partitions": {"type": "integer", "format": "int64"},
     "ttl_ms": {"type": "integer", "format": "int64", "description": "The default TTL, or 0 for none."}}}
 }})json";
 

@@ -48,7 +48,7 @@ struct Route {
 };
 
 constexpr std::string_view kScanParameters =
-    "prefix begin end after point box limit reverse keys_only consistent level timeout";
+    "prefix begin end after cursor point box limit reverse keys_only consistent level timeout";
 inline constexpr std::array<Route, 18> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",

@@ -1,4 +1,4 @@
-// Scans as streams. The next page is fetched only when the connection has room for it.
+// Scans, as one page of JSON or as a stream. A stream continues only when the connection has room.
 #pragma once
 
 #include "cmd/httpgate/call.h"

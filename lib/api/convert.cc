@@ -171,6 +171,7 @@ base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const mod
   request.consistent = options.consistent;
   request.level = options.level == Level::table_default ? model::default_read_level(map, model::Level::majority)
                                                         : to_internal(options.level);
+  if (options.consistent && options.level == Level::table_default) request.level = model::Level::majority;
   return request;
 }
 

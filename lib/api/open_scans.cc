@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "lib/client/scan_release.h"
+#include "lib/client/scan/instant_scan.h"
 #include "lib/io/loop.h"
 
 namespace cantle::api {
@@ -16,7 +16,7 @@ void OpenScans::advance(const std::string& table, const std::string& from, const
 
 void OpenScans::release(const std::string& table, const std::string& cursor, std::function<void()> done) {
   by_cursor_.erase(cursor);
-  client::release_scan(client_, table, cursor, std::move(done));
+  client::end_paged_scan(client_, table, cursor, std::exchange(done, nullptr));
 }
 
 void OpenScans::release_all(const std::function<void()>& done) {
@@ -25,7 +25,7 @@ void OpenScans::release_all(const std::function<void()>& done) {
     if (--*left == 0) done();
   };
   for (const auto& [cursor, scan] : std::exchange(by_cursor_, {}))
-    client::release_scan(client_, scan.table, cursor, released);
+    client::end_paged_scan(client_, scan.table, cursor, released);
   released();
 }
 

@@ -1,4 +1,4 @@
-// OpenScans: the unfinished consistent scans of one public Client, each of which holds a snapshot on a server.
+// OpenScans: the unfinished consistent scans of one public Client, each of which holds snapshots on servers.
 // Threads: the loop's.
 #pragma once
 

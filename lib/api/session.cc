@@ -4,6 +4,7 @@
 
 #include "lib/api/convert.h"
 #include "lib/client/bulk.h"
+#include "lib/client/scan/instant_scan.h"
 #include "lib/client/scanned_table.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
@@ -98,7 +99,8 @@ void Session::scan(const std::string& table, const ScanOptions& options, const C
       if (!same) return to_public(same.error());
       return make_page(std::move(reply), model::dimensions(keyspace));
     };
-    client_.scan(std::move(request), left, converting(done, convert));
+    client::scan_page(client_, std::make_shared<const model::Metadata>(map), std::move(request), left,
+                      converting(done, convert));
     return base::ok();
   });
 }

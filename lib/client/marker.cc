@@ -1,15 +1,30 @@
 #include "lib/client/marker.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "lib/base/backoff.h"
 #include "lib/base/retryable.h"
 #include "lib/client/await.h"
+#include "lib/client/transport/connections.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
+
+namespace {
+
+// A loaded cluster gets more time for each step.
+uint32_t mark_lapse_ms(unsigned failures) {
+  return std::min(model::kMarkLapseMinMs << std::min(failures / 2, 4U), model::kMarkLapseMaxMs);
+}
+
+base::Duration mark_time_limit(unsigned failures) {
+  return std::chrono::milliseconds(3 * mark_lapse_ms(failures) + 2000);
+}
+
+}  // namespace
 
 model::MarkRequest mark_request(const std::vector<MapPtr>& tables) {
   model::MarkRequest request;
@@ -33,33 +48,48 @@ base::Result<model::ServerId> any_server(Client& client) {
   auto servers = client.servers().all();
   std::erase_if(servers, [](const auto& s) { return !s.live || s.active.role != coord::Role::partd; });
   if (servers.empty()) return base::fail(base::Code::unavailable, "no partition server is running");
+  if (std::ranges::any_of(servers, suits_clients)) std::erase_if(servers, std::not_fn(suits_clients));
   return servers[client.loop().random().below(servers.size())].id;
 }
 
 base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
-  for (auto& table : request.tables) table.timeline = table.timeline.value_or(model::Timeline{});
-  // A loaded cluster gets more time for each step.
-  request.lapse_ms = std::min(model::kMarkLapseMinMs << std::min(failures_ / 2, 4U), model::kMarkLapseMaxMs);
-  const auto limit = std::chrono::milliseconds(3 * request.lapse_ms + 2000);
   const auto now = client_.loop().refresh_now();
-  const auto since = refused_since_.value_or(now);
-  request.waited_ms = static_cast<uint32_t>(std::min<int64_t>(base::to_ms(now - since), UINT32_MAX));
+  const bool time_only = request.tables.empty();
   if (failures_ > 0)
     (void)await<base::Nothing>(client_.loop(), kMapTimeout,
                                [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });
-  auto mark = any_server(client_).and_then([&](const model::ServerId& server) {
-    return await<model::Mark>(client_.loop(), 2 * limit, [&](const auto& done) {
-      client_.call(server, request.fence != 0 ? "fence" : "mark", wire::encode(request), limit,
-                   [done](const base::Result<std::string_view>& bytes) {
-                     done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
-                   });
-    });
+  const auto begin = [&](const auto& done) { send(std::move(request), done); };
+  return conclude(await<model::Mark>(client_.loop(), 2 * mark_time_limit(failures_), begin), now, time_only);
+}
+
+void Marker::attempt_async(model::MarkRequest request, const Done<model::Mark>& done) {
+  const bool time_only = request.tables.empty();
+  if (failures_ > 0) client_.servers().refresh([] {});
+  send(std::move(request), [this, done, time_only, now = client_.loop().now()](base::Result<model::Mark> mark) {
+    done(conclude(std::move(mark), now, time_only));
   });
+}
+
+void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) const {
+  for (auto& table : request.tables) table.timeline = table.timeline.value_or(model::Timeline{});
+  request.lapse_ms = mark_lapse_ms(failures_);
+  const auto now = client_.loop().now();
+  request.waited_ms =
+      static_cast<uint32_t>(std::min<int64_t>(base::to_ms(now - refused_since_.value_or(now)), UINT32_MAX));
+  const auto server = any_server(client_);
+  if (!server) return done(base::fail(server.error()));
+  client_.call(*server, request.fence != 0 ? "fence" : "mark", wire::encode(request), mark_time_limit(failures_),
+               [done](const base::Result<std::string_view>& bytes) {
+                 done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
+               });
+}
+
+base::Result<model::Mark> Marker::conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only) {
+  const auto since = refused_since_.value_or(sent);
   failures_ = mark ? 0 : failures_ + 1;
   refused_since_ = !mark && mark.error().code == base::Code::overloaded ? std::optional(since) : std::nullopt;
   // With roles, a release that lacks the method denies it.
-  if (!mark && request.tables.empty() &&
-      (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))
+  if (!mark && time_only && (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))
     return model::Mark{client_.loop().wall_ms()};
   if (mark || !is_transient(mark.error())) return mark;
   return base::fail(base::Code::unavailable, "cannot find a consistent instant: " + mark.error().text);

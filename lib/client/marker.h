@@ -15,7 +15,7 @@ bool is_transient(const base::Error& error);
 // Repeats `attempt`, with growing pauses, until it succeeds, fails for good or `timeout` has passed.
 base::Status retry_transient(io::Loop& loop, base::Duration timeout, const std::function<base::Status()>& attempt);
 
-// A partition server that is running, chosen at random.
+// A partition server that is running, chosen at random; a fit one if possible.
 base::Result<model::ServerId> any_server(Client& client);
 
 class Marker {
@@ -25,11 +25,16 @@ class Marker {
   // model::is_unknown_method(): a server is too old. Without tables, the mark has only the cluster's time, or this
   // host's if the server is too old.
   base::Result<model::Mark> attempt(model::MarkRequest request);
+  // The same without running the loop. This object must live until `done`, which may be called from inside the call.
+  void attempt_async(model::MarkRequest request, const Done<model::Mark>& done);
   base::Result<model::Mark> take(const model::MarkRequest& request, base::Duration timeout);
   // Gives all partitions one new fence, which every range of the result has. After an error, some may have it.
   base::Result<model::Mark> fence(const std::vector<MapPtr>& tables, bool closed, base::Duration timeout);
 
  private:
+  void send(model::MarkRequest request, const Done<model::Mark>& done) const;
+  base::Result<model::Mark> conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only);
+
   Client& client_;
   unsigned failures_ = 0;  // consecutive
   std::optional<base::Instant> refused_since_;

@@ -4,6 +4,7 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/server/caller.h"
 #include "lib/base/bytes.h"
+#include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
 
@@ -22,6 +23,7 @@ struct Walk {
   bool with_values = false;
   std::function<void(const std::vector<model::ScanRecord>&, const Next&)> on_page{};  // calls Next, or responds
   Next at_end{};
+  std::unique_ptr<client::ReadAhead> pages{};
 };
 
 void read_page(const std::shared_ptr<const Walk>& walk, std::string cursor) {
@@ -31,7 +33,7 @@ void read_page(const std::shared_ptr<const Walk>& walk, std::string cursor) {
   request.limit = walk->page_keys;
   request.keys_only = !walk->with_values;
   request.level = model::Level::linearizable;
-  walk->table.client().scan(std::move(request), walk->table.timeout(), [walk](base::Result<model::ScanReply> page) {
+  walk->pages->scan(std::move(request), walk->table.timeout(), [walk](base::Result<model::ScanReply> page) {
     if (!page) return walk->done(base::fail(resp_error(page.error(), false)));
     walk->on_page(page->records,
                   [walk, next = page->cursor] { next.empty() ? walk->at_end() : read_page(walk, next); });
@@ -39,6 +41,8 @@ void read_page(const std::shared_ptr<const Walk>& walk, std::string cursor) {
 }
 
 void start_walk(Walk walk) {
+  walk.pages = std::make_unique<client::ReadAhead>(walk.table.client(),
+                                                   client::ReadAheadOptions{.memory = client::kGatewayReadAhead});
   model::ScanCursor cursor;
   base::put_u32_be(cursor.bound, walk.from_hash);
   read_page(std::make_shared<const Walk>(std::move(walk)), model::encode_cursor(cursor));

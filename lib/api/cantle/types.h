@@ -123,7 +123,7 @@ struct ScanOptions {
   uint32_t limit = 0;    // records per page; 0: the server's maximum
   bool reverse = false;
   bool keys_only = false;
-  bool consistent = false;  // quorum tables: read one snapshot per partition
+  bool consistent = false;  // quorum tables: all pages show one instant
   Level level = Level::table_default;
   std::optional<Duration> timeout{};
 };

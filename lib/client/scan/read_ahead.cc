@@ -217,9 +217,10 @@ namespace {
 
 class FullPage : public std::enable_shared_from_this<FullPage> {
  public:
-  FullPage(Client& client, model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done)
+  FullPage(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
+           Done<model::ScanReply> done)
       : loop_(client.loop()),
-        pages_(client, {.memory = kGatewayReadAhead}),
+        pages_(client, std::move(options)),
         request_(std::move(request)),
         timeout_(timeout),
         done_(std::move(done)) {
@@ -265,7 +266,12 @@ class FullPage : public std::enable_shared_from_this<FullPage> {
 void scan_full_page(Client& client, model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
   if (request.consistent) return client.scan(std::move(request), timeout, std::move(done));
   if (timeout.count() <= 0) timeout = client.default_timeout();
-  std::make_shared<FullPage>(client, std::move(request), timeout, std::move(done))->read();
+  scan_full_page(client, {.memory = kGatewayReadAhead}, std::move(request), timeout, std::move(done));
+}
+
+void scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
+                    Done<model::ScanReply> done) {
+  std::make_shared<FullPage>(client, std::move(options), std::move(request), timeout, std::move(done))->read();
 }
 
 }  // namespace cantle::client

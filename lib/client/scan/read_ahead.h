@@ -57,5 +57,8 @@ class ReadAhead {
 // Client::scan() for a caller that keeps only a cursor between pages. It fills the page from several partitions, unless
 // the scan is consistent. The page can hold 1.5 times the requested bytes.
 void scan_full_page(Client& client, model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);
+// The same from another source, which may be consistent. `timeout` is positive.
+void scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
+                    Done<model::ScanReply> done);
 
 }  // namespace cantle::client
