@@ -99,7 +99,7 @@ void Loader::pump() {
   }
   // Filling every small gap in the window would cut the batches into ever smaller ones.
   const size_t room_min = std::max<size_t>(1, std::min(options_.group.records, options_.window / 2));
-  while (!failed_ && queue_.ready() && queue_.out() + room_min <= options_.window && byte_window_.has_room()) {
+  while (!failed_ && queue_.ready() && queue_.out() + room_min <= options_.window && transfer_.has_room()) {
     const uint64_t allowed = pacer_.allowed(client_.loop().now());
     if (allowed == 0) {
       wake_.start(std::max(pacer_.next() - client_.loop().now(), base::Duration(1)));
@@ -118,7 +118,7 @@ void Loader::pump() {
 
 void Loader::feed() {
   if (asked_ || input_over_ || failed_ || queue_.waiting() > 2 * options_.window) return;
-  if (queue_.waiting_bytes() >= ByteWindow::kMax) return;
+  if (queue_.waiting_bytes() >= base::TransferLimits{}.window_max) return;
   asked_ = true;
   hooks_.hungry();
 }
@@ -133,13 +133,13 @@ void Loader::send(WriteQueue::Group&& group) {
                    .expires_ms = w.expiry(client_.loop().wall_ms())});
   const auto now = client_.loop().refresh_now();
   gaps_.sent(now);
-  const auto request = byte_window_.send(group.bytes, now);
+  const auto request = transfer_.sent(now, group.bytes);
   ++figures_.requests;
   client_.batch(options_.table, std::move(ops),
                 {.level = options_.level, .timeout = options_.timeout, .may_divide = true, .ttl_ms = options_.ttl_ms},
                 lifetime_.guard([this, request, group = std::make_shared<WriteQueue::Group>(std::move(group))](
                                     const base::Result<model::WriteReply>& result) {
-                  byte_window_.ended(request, client_.loop().now());
+                  result ? transfer_.delivered(client_.loop().now(), request) : transfer_.cancel(request);
                   ended(std::move(*group), request.sent, result);
                 }));
 }

@@ -11,7 +11,7 @@
 //   * An input that begins with kHopeless entries, none of which can be read, is of another format: the load fails,
 //     and only the first of them is named.
 //   * At most `window` records are under way. A batch is never larger than that.
-//   * A ByteWindow limits the bytes in flight, and input is read only while under ByteWindow::kMax bytes are waiting.
+//   * A base::Transfer limits the bytes in flight. Input is read only while less than its largest window is waiting.
 // Threads: the loop's.
 #pragma once
 
@@ -19,11 +19,11 @@
 #include <memory>
 #include <string>
 
-#include "cmd/partc/bulk/byte_window.h"
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/bulk/stats.h"
 #include "cmd/partc/bulk/write_queue.h"
 #include "lib/base/lifetime.h"
+#include "lib/base/transfer.h"
 #include "lib/client/client.h"
 
 namespace cantle::client {
@@ -90,7 +90,7 @@ class Loader {
   const LoadOptions options_;
   LoadHooks hooks_;
   WriteQueue queue_;
-  ByteWindow byte_window_;
+  base::Transfer transfer_;
   WriteQueue::PartitionOf partition_of_;
   MapPtr map_;
   Pacer pacer_;

@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include "cmd/partc/bulk/byte_window.h"
 #include "cmd/partc/bulk/stats.h"
 #include "lib/base/random.h"
+#include "lib/base/transfer.h"
 
 namespace cantle::client {
 namespace {
@@ -150,21 +150,21 @@ TEST(WriteQueue, counts_the_bytes_of_waiting_records) {
 }
 
 // The link carries one request at a time, and each reply takes another 100 ms.
-TEST(ByteWindow, fills_a_link_without_queueing_past_the_attempt_limit) {
+TEST(LoadWindow, fills_a_link_without_queueing_past_the_attempt_limit) {
   constexpr size_t kRequest = 200'000, kRequests = 5000;
   for (const base::Duration transfer : {1ms, 10ms, 100ms, 300ms}) {
-    ByteWindow window;
+    base::Transfer window;
     base::Instant now{}, link_free{};
-    std::deque<std::pair<ByteWindow::Request, base::Instant>> in_flight;
+    std::deque<std::pair<base::Transfer::Ticket, base::Instant>> in_flight;
     for (size_t n = 0; n < kRequests; ++n) {
       while (window.has_room()) {
         link_free = std::max(link_free, now) + transfer;
-        in_flight.emplace_back(window.send(kRequest, now), link_free + 100ms);
+        in_flight.emplace_back(window.sent(now, kRequest), link_free + 100ms);
       }
       const auto [request, answered] = in_flight.front();
       in_flight.pop_front();
       ASSERT_LT(answered - request.sent, 2s) << transfer.count();
-      window.ended(request, answered);
+      window.delivered(answered, request);
       now = answered;
     }
     EXPECT_LT(now.since_boot, kRequests * transfer + 1s) << transfer.count();
