@@ -91,6 +91,8 @@ class BatchFlow final : public WriteFlow {
         give_up({Code::conflict,
                  "a batch with a sequence number must stay within one partition; if it was sent before a split, it "
                  "may have been applied: read its keys, then send one batch per partition"});
+      else if (has_drawn_number() && attempts_.maybe_happened() && writer == 0)
+        resolve_earlier_attempt();
       else if (options_.may_divide)
         divide(map);
       else
@@ -101,6 +103,34 @@ class BatchFlow final : public WriteFlow {
       return nullptr;
     }
     return partition;
+  }
+
+  // No partition accepts the whole batch any more, but each child has inherited its result, if there is one. A cas that
+  // cannot succeed, sent with the batch's sequence number, returns that result or records that there will be none.
+  // A closed table would refuse the cas; it has a single writer, so a repeated batch overwrites no other write there.
+  void resolve_earlier_attempt() {
+    model::CasRequest numbered;
+    add_number(numbered);
+    const model::Expect impossible{.version = model::quorum_version(model::Epoch{1}, model::Lsn{UINT64_MAX}), .value = {}};
+    const UpdateOptions probe{.timeout = time_left(),
+                              .sequence = Sequence{*numbered.client, *numbered.series, *numbered.age_ms},
+                              .dimensions = dimensions_};
+    client_.cas(table_, ops_.front().key, impossible, std::nullopt, probe,
+                [this, self = shared_from_this()](base::Result<model::WriteReply> reply) {
+                  if (reply) {
+                    saw_lsn(reply->lsn.value);
+                    reply->expires_ms.reset();
+                    finish(*reply);
+                    return hand_over()(std::move(reply));
+                  }
+                  if (reply.error().code != Code::condition_failed) return give_up(reply.error());
+                  end_number();
+                  attempts_ = Attempts({.deadline = time_left(), .repeat_unknown = false}, client_.loop().now());
+                  wait_for_map(table_);
+                });
+  }
+  base::Duration time_left() const {
+    return std::max<base::Duration>(attempts_.deadline() - client_.loop().now(), std::chrono::milliseconds(1));
   }
 
   // Each part goes on with the attempts so far: its deadline, what is known of its outcome, its version. Not with the

@@ -181,24 +181,31 @@ TEST_F(OnceTest, the_parts_of_a_divided_batch_have_numbers_of_their_own) {
   for (const auto& n : cluster.numbers) EXPECT_GE(*n.series_low, 3u);
 }
 
-TEST_F(OnceTest, a_batch_that_may_have_happened_is_not_written_again_in_parts_unless_that_is_allowed) {
-  for (const bool repeat : {false, true}) {
-    options.retry.repeat_unknown = repeat;
-    made.reset();
-    cluster.maps = {quorum_map_of(1, {""})};
-    cluster.served_txnseq = 0;
-    cluster.lost = [&](const std::string&) -> std::optional<Error> {
-      if (cluster.served_txnseq != 0) return std::nullopt;
-      cluster.maps.push_back(quorum_map_of(3, {"", "g", "m"}));
-      cluster.served_txnseq = 3;
-      return Error(Code::outcome_unknown, "x");
-    };
-    const auto reply = batch({"b", "h"});
-    EXPECT_EQ(reply.has_value(), repeat);
-    if (!reply) {
-      EXPECT_EQ(reply.error().code, Code::outcome_unknown) << to_string(reply.error());
+TEST_F(OnceTest, a_batch_with_an_unknown_outcome_is_applied_once_across_a_split) {
+  for (const bool repeat : {false, true})
+    for (const bool applied : {false, true}) {
+      options.retry.repeat_unknown = repeat;
+      made.reset();
+      cluster.maps = {quorum_map_of(1, {""})};
+      cluster.served_txnseq = 0;
+      cluster.records.clear();
+      cluster.versions.clear();
+      const auto split = [&](bool now) -> std::optional<Error> {
+        if (!now || cluster.served_txnseq != 0) return std::nullopt;
+        cluster.maps.push_back(quorum_map_of(3, {"", "g", "m"}));
+        cluster.served_txnseq = 3;
+        cluster.records["b"] = "other";
+        return Error(Code::outcome_unknown, "x");
+      };
+      cluster.before = [&](const std::string&, std::string_view) { return split(!applied); };
+      cluster.lost = [&](const std::string&) { return split(applied); };
+      const auto reply = batch({"b", "h"});
+      ASSERT_TRUE(reply) << to_string(reply.error());
+      EXPECT_EQ(reply->versions->size(), 2u);
+      EXPECT_EQ(cluster.versions.size(), applied ? 1u : 2u);  // the whole batch, or its two parts
+      EXPECT_EQ(cluster.records["b"], applied ? "other" : "vb");
+      EXPECT_EQ(cluster.records["h"], "vh");
     }
-  }
 }
 
 TEST_F(OnceTest, an_increment_and_an_append_whose_answers_are_lost_happen_once) {
