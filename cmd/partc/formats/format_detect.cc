@@ -61,14 +61,19 @@ JsonOutline outline_of(const std::vector<std::string>& lines) {
 }
 
 // Recognizes the exports of other programs, unless the options say how to read the objects.
-std::optional<Format> known_export(const std::string& outline, bool array, const ParserOptions& options) {
+std::optional<Format> known_export(const std::vector<std::string>& lines, bool array, const ParserOptions& options) {
+  const auto outline = outline_of(lines).text;
   const auto has = [&](std::string_view part) { return outline.find(part) != std::string::npos; };
   const bool spatial = options.dimensions != 0, unnamed = options.key_field.empty();
   if (!options.records.empty()) return std::nullopt;
+  if (!array && has(R"("type":"FeatureCollection")")) return Format::geojson;
   // With sorted members, the type of a long collection comes after the sample.
-  const bool collection = has(R"("type":"FeatureCollection")") || outline.ends_with(R"("features":)");
-  if (collection && !array && (spatial || unnamed)) return Format::geojson;
-  if (has(R"("type":"Feature")") && (unnamed || (spatial && options.point_fields.empty()))) return Format::geojson;
+  const auto has_geometry = [](const std::string& line) { return line.find(R"("geometry")") != std::string::npos; };
+  if (!array && outline.ends_with(R"("features":)") && (spatial || unnamed || std::ranges::any_of(lines, has_geometry)))
+    return Format::geojson;
+  const bool property_key = options.key_field.find('.') == std::string::npos && !has('"' + options.key_field + "\":");
+  if (has(R"("type":"Feature")") && (unnamed || property_key || (spatial && options.point_fields.empty())))
+    return Format::geojson;
   if (!unnamed) return std::nullopt;
   if (!array && has(R"("header":)") && (has(R"("kvs":)") || outline == R"({"header":})")) return Format::etcd;
   if (array && has(R"("key":)") && has(R"("flags":)") && has(R"("value":)") &&
@@ -131,7 +136,7 @@ class DetectingParser final : public Parser {
     if (inner_) return;
     if (json_) {
       const bool array = daemon::trim_blanks(lines_.front()).starts_with('[');
-      return choose(known_export(outline_of(lines_).text, array, options()).value_or(*json_));
+      return choose(known_export(lines_, array, options()).value_or(*json_));
     }
     if (lines_.empty() && has_row_options()) return choose(Format::csv);
     if (lines_.empty())  // of the formats that are inferred, only presets take a value field without a key field
@@ -144,7 +149,7 @@ class DetectingParser final : public Parser {
     };
     if (!has_row_options()) {
       const auto second = lines_.size() > 1 ? json_format(lines_[1], true) : std::nullopt;
-      const bool exported = second && known_export(outline_of({lines_[1]}).text, false, options());
+      const bool exported = second && known_export({lines_[1]}, false, options());
       if (!exported && most([](const std::string& text) { return text.starts_with("{\""); }))
         return choose(Format::jsonl);
       if (exported || second == Format::json)

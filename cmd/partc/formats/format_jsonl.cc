@@ -12,9 +12,27 @@
 namespace cantle::client {
 namespace {
 
-class JsonlParser final : public Parser {
+// Warns if the input's only object seems to enclose the real records.
+class JsonObjectsParser : public Parser {
+ protected:
+  JsonObjectsParser(Sink sink, const ParserOptions& options) : Parser(std::move(sink), options) {}
+
+  void count_object(std::string_view object, uint64_t at) {
+    if (std::exchange(last_line_, at) != 0) return warning_.clear();
+    warning_ = enclosed_records_warning(object, options());
+  }
+  void end() override {
+    if (!warning_.empty()) warn(last_line_, warning_);
+  }
+
+ private:
+  uint64_t last_line_ = 0;
+  std::string warning_;
+};
+
+class JsonlParser final : public JsonObjectsParser {
  public:
-  JsonlParser(const ParserOptions& options, Sink sink) : Parser(std::move(sink), options) {}
+  JsonlParser(const ParserOptions& options, Sink sink) : JsonObjectsParser(std::move(sink), options) {}
 
  private:
   void line(std::string_view text, bool) override {
@@ -25,6 +43,7 @@ class JsonlParser final : public Parser {
     auto record = read_json_record(text, Format::jsonl, options());
     if (!record)
       return reject(line_number(), record.error().text + (content.starts_with('{') ? "" : "; check --format"));
+    count_object(text, line_number());
     record->entry.line = line_number();
     emit_at(record->point, std::move(record->entry));
   }
@@ -35,10 +54,10 @@ class JsonlParser final : public Parser {
 //
 // A map is split into objects of one member. With a records path, the array or map is inside an enclosing object, the
 // envelope, which is kept without the records and checked when it ends.
-class JsonArrayParser final : public Parser {
+class JsonArrayParser final : public JsonObjectsParser {
  public:
   JsonArrayParser(Format format, const ParserOptions& options, Sink sink)
-      : Parser(std::move(sink), options),
+      : JsonObjectsParser(std::move(sink), options),
         format_(format),
         map_(format == Format::map),
         open_(map_ ? '{' : '['),
@@ -81,6 +100,7 @@ class JsonArrayParser final : public Parser {
       stop(current_line_,
            std::string("the JSON ") + (map_ ? "map" : "array") + " is not closed; the input may be truncated");
     if (envelope_depth_ > 0) stop(envelope_begins_, "the JSON object is not closed; the input may be truncated");
+    JsonObjectsParser::end();
   }
 
   void take(char c) {
@@ -151,6 +171,7 @@ class JsonArrayParser final : public Parser {
     auto record = read_json_record(object, format_, options());
     if (!record) return reject(at, record.error().text);
     if (record->warning) warn(at, record->warning);
+    if (next_ == Next::document) count_object(object, at);
     record->entry.line = at;
     emit_at(record->point, std::move(record->entry));
   }
@@ -188,7 +209,7 @@ class JsonArrayParser final : public Parser {
     const std::string envelope = std::exchange(envelope_, {});
     const bool found = std::exchange(found_, false);
     if (!found && format_ == Format::geojson) return take_object(envelope, envelope_begins_);  // a single feature
-    const auto members = parse_json_object(envelope);
+    const auto members = parse_input_object(envelope);
     if (!members) return stop(envelope_begins_, base::is_utf8(envelope) ? members.error().text : kNotUtf8);
     const auto has = [&](std::string_view name) {
       return std::any_of(members->begin(), members->end(), [&](const auto& m) { return m.name == name; });

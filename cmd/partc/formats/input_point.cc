@@ -4,14 +4,19 @@
 #include <cctype>
 #include <sstream>
 
+#include "cmd/partc/formats/json_record.h"
 #include "lib/base/printable.h"
 #include "lib/client/json/json.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/space/point.h"
 
 namespace cantle::client {
 namespace {
 
 using Numbers = std::vector<std::string>;
+
+// Enough to reject a point with too many coordinates, even after a measure is dropped.
+constexpr size_t kPointNumbersMax = model::kDimensionsMax + 2;
 
 tl::unexpected<base::Error> bad_point(std::string_view text, const std::string& problem) {
   return base::fail(base::Code::invalid, "point " + base::excerpt(text) + " " + problem);
@@ -30,7 +35,7 @@ Numbers without_altitude(Numbers numbers, size_t dimensions) {
 }
 
 base::Result<Numbers> array_numbers(std::string_view text) {
-  TRY_ASSIGN(const auto elements, parse_json_array(text));
+  TRY_ASSIGN(const auto elements, parse_json_array(text, 0, kPointNumbersMax));
   Numbers numbers;
   for (const auto& element : elements) {
     if (element.kind == JsonMember::Kind::nested || element.text.find(',') != std::string::npos)
@@ -41,7 +46,7 @@ base::Result<Numbers> array_numbers(std::string_view text) {
 }
 
 base::Result<Numbers> geometry_numbers(std::string_view text) {
-  TRY_ASSIGN(const auto members, parse_json_object(text));
+  TRY_ASSIGN(const auto members, parse_input_object(text));
   std::string type, coordinates;
   for (const auto& member : members) {
     if (member.name == "type") type = member.text;
@@ -66,7 +71,7 @@ base::Result<Numbers> wkt_numbers(std::string_view text) {
     return bad_point(text, "is not a WKT point, such as POINT (13.4 52.52)");
   std::istringstream words(std::string(text.substr(open + 1, text.size() - open - 2)));
   Numbers numbers;
-  for (std::string word; words >> word;) numbers.push_back(word);
+  for (std::string word; numbers.size() < kPointNumbersMax && words >> word;) numbers.push_back(word);
   if (!numbers.empty() && (tag.ends_with('M') || numbers.size() == 4)) numbers.pop_back();
   return numbers;
 }

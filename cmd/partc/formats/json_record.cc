@@ -1,6 +1,7 @@
 #include "cmd/partc/formats/json_record.h"
 
 #include <algorithm>
+#include <charconv>
 #include <optional>
 #include <vector>
 
@@ -64,8 +65,11 @@ base::Result<std::optional<JsonMember>> find_path(JsonMembers& members, std::str
   for (size_t dot = path.find('.'); dot != std::string_view::npos; dot = path.find('.', dot + 1)) {
     TRY_ASSIGN(const auto* outer, find_field(members, path.substr(0, dot)));
     if (!outer || outer->kind != Kind::nested) continue;
-    TRY_ASSIGN(auto inner,
-               outer->json.starts_with('[') ? parse_json_array(outer->json) : parse_json_object(outer->json));
+    const auto rest = path.substr(std::min(path.find_first_not_of('.', dot), path.size()));
+    size_t index = 0;
+    std::from_chars(rest.data(), rest.data() + rest.size(), index);
+    TRY_ASSIGN(auto inner, outer->json.starts_with('[') ? parse_json_array(outer->json, index, 1)
+                                                        : parse_input_object(outer->json));
     TRY_ASSIGN(auto found, find_path(inner, path.substr(dot + 1)));
     if (found) return found;
   }
@@ -146,6 +150,10 @@ class ObjectReader {
   }
 
   base::Status read_named(std::string_view text) {
+    const auto collection = [](const auto& m) { return m.name == "type" && m.text == "FeatureCollection"; };
+    if (format_ == Format::geojson && std::ranges::any_of(members_, collection))
+      return base::fail(base::Code::invalid,
+                        "expected a GeoJSON feature but found a collection; use --format json to store it whole");
     TRY_ASSIGN(auto key, field(options_.key_field));
     if (!key && format_ == Format::geojson)
       return bad_field(options_.key_field, "is missing from the GeoJSON feature; name a property with --key-field");
@@ -168,7 +176,7 @@ class ObjectReader {
     members_.clear();
     if (!options_.value_field.empty() || !options_.ttl_field.empty() || options_.dimensions != 0) {
       if (!member.json.starts_with('{')) return bad_field(member.name, "must be an object to have fields");
-      TRY_ASSIGN(members_, parse_json_object(member.json));
+      TRY_ASSIGN(members_, parse_input_object(member.json));
     }
     if (!options_.value_field.empty()) return read_value();
     TRY_ASSIGN(record_.entry.value, take_field(member, false));
@@ -214,8 +222,28 @@ class ObjectReader {
 
 }  // namespace
 
+base::Result<JsonMembers> parse_input_object(std::string_view text) {
+  constexpr size_t kMembersMax = model::kValueMax / 4;
+  auto members = parse_json_object(text, kMembersMax);
+  if (members || members.error().text.find("too many fields") == std::string::npos) return members;
+  return base::fail(base::Code::invalid, "an object has more than " + std::to_string(kMembersMax) +
+                                             " fields; use --format map if their names are the keys");
+}
+
+std::string enclosed_records_warning(std::string_view text, const ParserOptions& options) {
+  if (options.key_field.empty() || !options.records.empty()) return "";
+  for (const auto& member : parse_input_object(text).value_or(JsonMembers{})) {
+    if (!member.json.starts_with('[')) continue;
+    auto first = parse_json_array(member.json, 0, 1).value_or(JsonMembers{});
+    if (const auto key = find_path(first, "0." + options.key_field); key && *key)
+      return "the whole input is one record; if the array " + base::excerpt(member.name) +
+             " holds the records, name it with --records";
+  }
+  return "";
+}
+
 base::Result<JsonRecord> read_json_record(std::string_view text, Format format, const ParserOptions& options) {
-  auto members = parse_json_object(text);
+  auto members = parse_input_object(text);
   if (!members)
     return base::fail(base::Code::invalid, base::is_utf8(text) ? members.error().text : std::string(kNotUtf8));
   return ObjectReader(std::move(*members), format, options).read(text);

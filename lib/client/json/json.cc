@@ -37,24 +37,26 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
   }
   bool EndObject(rapidjson::SizeType) {
     if (--depth_ != 1) return true;
-    value(JsonMember::Kind::nested, "");
-    members.back().json = text_.substr(nested_begin_, stream_.Tell() - nested_begin_);
-    return true;
+    return value(JsonMember::Kind::nested, text_.substr(nested_begin_, stream_.Tell() - nested_begin_));
   }
   bool StartArray() { return StartObject(); }
   bool EndArray(rapidjson::SizeType count) { return EndObject(count); }
 
   std::vector<JsonMember> members;
-  size_t members_max = 0;
+  size_t members_max = 0, first_element = 0;
   bool array = false;  // the outermost value
   const char* problem = nullptr;
 
  private:
   bool value(JsonMember::Kind kind, std::string_view text) {
     if (depth_ != 1) return true;
-    if (array) members.push_back({.name = std::to_string(members.size()), .text = {}});
+    if (array) {
+      const size_t index = elements_++;
+      if (index < first_element || members.size() == members_max) return true;
+      members.push_back({.name = std::to_string(index), .text = {}});
+    }
     members.back().kind = kind;
-    members.back().text = text;
+    (kind == JsonMember::Kind::nested ? members.back().json : members.back().text) = text;
     return true;
   }
   // Checked after decoding, because RapidJSON accepts an escaped low surrogate on its own.
@@ -66,7 +68,7 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
 
   std::string_view text_;
   rapidjson::InsituStringStream& stream_;
-  size_t nested_begin_ = 0;
+  size_t nested_begin_ = 0, elements_ = 0;
   int depth_ = 0;
 };
 
@@ -98,7 +100,8 @@ tl::unexpected<base::Error> not_json(std::string what, size_t offset) {
   return base::fail(base::Code::invalid, "not JSON: " + what + " at byte " + std::to_string(offset + 1));
 }
 
-base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char bracket, size_t members_max) {
+base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char bracket, size_t members_max,
+                                                    size_t first_element = 0) {
   const size_t first = std::min(text.find_first_not_of(" \t\r\n"), text.size());
   if (!text.substr(first).starts_with(bracket)) return not_json(std::string("'") + bracket + "' is missing", first);
   std::string copy(text);
@@ -106,6 +109,7 @@ base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char 
   rapidjson::InsituStringStream stream(copy.data());
   MemberCollector collector(text, stream);
   collector.members_max = members_max;
+  collector.first_element = first_element;
   collector.array = bracket == '[';
   collector.members.reserve(8);
   const auto result =
@@ -129,6 +133,10 @@ base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, s
 
 base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text) {
   return parse_members(text, '[', SIZE_MAX);
+}
+
+base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text, size_t first, size_t count) {
+  return parse_members(text, '[', count, first);
 }
 
 base::Result<std::string> from_base64(std::string_view text) {

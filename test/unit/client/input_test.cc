@@ -322,6 +322,44 @@ TEST(Input, geojson_features_become_records) {
                       "not a Point"));
 }
 
+TEST(Input, a_collection_is_split_even_if_it_has_the_key_field) {
+  const std::string feature = R"({"geometry":null,"properties":{"title":"ford"},"type":"Feature"})";
+  const ParserOptions options{.key_field = "title"};
+  const auto collection = R"({"type":"FeatureCollection","title":"river","features":[)" + feature + "]}";
+  for (const auto& text : {collection, feature, "[" + feature + "]"})
+    EXPECT_EQ(load(text, options), Lines{"ford=" + feature}) << text;
+  EXPECT_EQ(load(collection, options, Format::json), Lines{"river=" + collection});
+  EXPECT_TRUE(ends_in(load("[" + collection + "]", options, Format::geojson), "rejected 1", "a collection"));
+  std::string sorted = "{\"features\":[\n";
+  for (int i = 0; i < 120; ++i) sorted += feature + ",\n";
+  sorted += feature + R"(],"title":"river","type":"FeatureCollection"})";
+  EXPECT_EQ(load(sorted, options), Lines(121, "ford=" + feature));
+}
+
+TEST(Input, a_single_object_that_encloses_records_causes_a_warning) {
+  const std::string page = R"({"id":"page","rows":[{"id":1},{"id":2}]})";
+  for (const auto format : {Format::jsonl, Format::json}) {
+    std::string warning;
+    const ParserOptions options{.key_field = "id", .warn = [&](const std::string& text) { warning = text; }};
+    load(std::string(page).append("\n").append(page), options, format);
+    load(R"({"id":"page","rows":[{"n":1}]})", options, format);
+    EXPECT_EQ(warning, "");
+    EXPECT_EQ(load(page, options, format), Lines{"page=" + page});
+    EXPECT_NE(warning.find("'rows' holds the records"), std::string::npos) << warning;
+  }
+}
+
+TEST(Input, long_arrays_and_objects_are_not_kept_element_by_element) {
+  const auto part = parse_json_array(R"([[0],"a",{"b":1},[3]])", 1, 2).value();
+  ASSERT_EQ(part.size(), 2U);
+  EXPECT_EQ(part[0].name + part[0].text + part[1].name + part[1].json, R"(1a2{"b":1})");
+  EXPECT_FALSE(parse_json_array("[1,2,]", 0, 1));
+  EXPECT_EQ(load(R"({"a":[0,["k"],"v"]})", {.key_field = "a.1.0", .value_field = "a.2"}), Lines{"k=v"});
+  std::string wide = "{";
+  for (int i = 0; i < 262144; ++i) wide += R"("":0,)";
+  EXPECT_TRUE(ends_in(load_in_pieces(wide + R"("":0})", {}, Format::jsonl, SIZE_MAX), "rejected 1", "262144 fields"));
+}
+
 TEST(Input, a_comment_before_a_one_line_export_is_named) {
   const ParserOptions named{.key_field = "", .value_field = "n", .dimensions = 2};
   const std::string features = R"({"type":"FeatureCollection","features":[]})";
