@@ -7,6 +7,7 @@
 
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/descriptor.h"
+#include "lib/daemon/text_input.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -207,11 +208,12 @@ std::vector<std::string> split_list(const std::string& text) {
   std::vector<std::string> words;
   std::string word;
   for (const char c : text + ",") {
-    if (c == ' ' || c == '\t') continue;
-    if (c != ',')
+    if (c != ',') {
       word += c;
-    else if (!word.empty())
-      words.push_back(std::exchange(word, ""));
+      continue;
+    }
+    if (const auto trimmed = daemon::trim_blanks(word); !trimmed.empty()) words.emplace_back(trimmed);
+    word.clear();
   }
   return words;
 }

@@ -9,6 +9,7 @@
 #include "lib/coord/layout.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/sockets.h"
+#include "lib/daemon/text_input.h"
 #include "lib/io/address.h"
 
 namespace cantle::zkctl::setup {
@@ -49,6 +50,10 @@ std::string Host::name() const {
 base::Status Plan::add_host(const std::string& argument) {
   const size_t equals = argument.find('=');
   Host host{argument.substr(0, equals), equals == std::string::npos ? "" : argument.substr(equals + 1)};
+  for (auto* part : {&host.address, &host.rack}) *part = std::string(daemon::trim_blanks(*part));
+  if (host.address.find_first_of(" \t\n") != std::string::npos ||
+      host.rack.find('=', host.rack.find(' ')) != std::string::npos)
+    return bad_plan(base::excerpt(argument) + " is not one host; separate hosts with commas, or remove the quotes");
   for (auto& c : host.address) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   TRY(validate_host(host.address));
   TRY(check_quotable(host.rack));
