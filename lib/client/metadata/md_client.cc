@@ -44,6 +44,9 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
   const auto join = [weak = weak_from_this(), replies, table, retry, done = std::move(done)] {
     const auto self = weak.lock();
     if (!self || !replies->synced || !replies->node) return;
+    // An invalid name can also make an invalid znode path.
+    if (const auto valid = model::validate_table_name(table); !valid)
+      return done(base::fail(*replies->synced ? Code::no_such_table : Code::invalid, valid.error().text));
     if (!*replies->synced) return retry(replies->synced->error(), done);
     const auto& node = *replies->node;
     if (!node && node.error().code == Code::not_found)

@@ -135,7 +135,13 @@ base::Status Env::open_files(const std::string& dir) {
   mdb_env_set_maxdbs(env_, 8);
   mdb_env_set_mapsize(env_, kMapBytes);
   mdb_env_set_maxreaders(env_, kReadersMax);
-  if (const int rc = mdb_env_open(env_, dir.c_str(), MDB_NOTLS, kFileMode)) return fail(lmdb_error("open", rc));
+  if (const int rc = mdb_env_open(env_, dir.c_str(), MDB_NOTLS, kFileMode)) {
+    auto error = lmdb_error("open", rc);
+    if (rc == ENOMEM)
+      error.text += "; the embedded backend maps " + std::to_string(kMapBytes >> 30) +
+                    " GiB of address space; raise ulimit -v or LimitAS, or use --endpoints in clients";
+    return fail(std::move(error));
+  }
   for (const char* name : {"/data.mdb", "/lock.mdb"}) base::inherit_owner(dir + name);
   int fd = -1;
   if (mdb_env_get_fd(env_, &fd) == 0) ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // LMDB forgets this one

@@ -580,6 +580,12 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   mdb_env_set_mapsize(env->env, std::max(least, reads ? size + 3 * std::min(size, 4 * kIndexMapBytes) : 0));
   mdb_env_set_maxreaders(env->env, options.readers);
   rc = mdb_env_open(env->env, dir.c_str(), MDB_NOTLS | MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY), 0640);
+  if (rc == ENOMEM) {
+    auto error = env->error("open", rc);
+    error.text += "; the index maps at least " + std::to_string(least >> 30) +
+                  " GiB of address space; raise ulimit -v or LimitAS";
+    return fail(std::move(error));
+  }
   if (rc != 0) return fail(env->error("open", rc));
   int fd = -1;
   mdb_env_get_fd(env->env, &fd);
