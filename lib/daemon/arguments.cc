@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
+#include <span>
 
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
@@ -110,9 +111,41 @@ std::pair<const CLI::Option*, size_t> split_option(const CLI::App* app, const st
   }
 }
 
+// Refuses arguments of `app` that leave any doubt about where its command starts or whose flags follow.
+void check_command_start(const CLI::App& app, std::span<const std::string> words) {
+  const auto operands = app.get_options([](const CLI::Option* option) { return option->get_positional(); });
+  if (operands.empty() || operands.back()->get_name() != "command") return;
+  const auto refuse = [&](const std::string& problem) {
+    auto text = problem + "; expected " + app.get_name();
+    for (const auto* operand : operands)
+      text += (operand == operands.back() ? " [flags] -- " : " ") + operand->get_name();
+    throw CLI::ParseError(text, CLI::ExitCodes::ExtrasError);
+  };
+  const size_t own = operands.size() - 1;
+  std::vector<std::string> given;
+  for (size_t i = 0; i < words.size(); ++i) {
+    const auto& word = words[i];
+    if (word == "--") {
+      if (given.size() < own) refuse("the " + operands[given.size()]->get_name() + " is missing before --");
+      if (given.size() > own) refuse("unexpected " + base::excerpt(given[own]) + " before --");
+      return;
+    }
+    if (!is_option_word(word)) {
+      given.push_back(word);
+      continue;
+    }
+    if (given.size() > own) refuse(base::excerpt(word) + " follows " + base::excerpt(given[own]) + " without --");
+    const auto [option, value_at] = split_option(&app, word);
+    if (option == nullptr || is_help_word(word)) return;
+    if (option->get_items_expected_min() > 0 && value_at == std::string::npos && ++i < words.size() && words[i] == "--")
+      refuse(word + " has no value");
+  }
+}
+
 std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::string>& arguments) {
   std::vector<std::string> marked;
-  bool only_data = false, in_list = false;
+  bool only_data = false, in_list = false, help_verb = false;
+  size_t help_at = 0;  // right after the subcommand, where no option can take it as a value
   const bool help = std::find(arguments.begin(), arguments.end(), "--help") != arguments.end();
   for (size_t i = 0; i < arguments.size(); ++i) {
     const auto& word = arguments[i];
@@ -120,9 +153,19 @@ std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::s
     if (!only_data && word == "--") {
       only_data = subcommands.empty();
       if (in_list || !only_data) marked.push_back(word);  // it also ends the values of a list option
+    } else if (word == "help" && !subcommands.empty()) {
+      help_verb = true;
+      help_at = marked.size();
     } else if (only_data || !is_option_word(word)) {
-      for (const auto* sub : subcommands)
-        if (sub->check_name(word)) app = sub, in_list = false;
+      const auto named = std::ranges::find_if(subcommands, [&](const CLI::App* s) { return s->check_name(word); });
+      if (named != subcommands.end()) {
+        app = *named;
+        in_list = false;
+        if (help_verb) help_at = marked.size() + 1;
+        check_command_start(*app, std::span(arguments).subspan(i + 1));
+      } else if (help_verb && !subcommands.empty()) {
+        throw CLI::ParseError("unknown subcommand " + base::excerpt(word), CLI::ExitCodes::ExtrasError);
+      }
       marked.push_back(subcommands.empty() ? kDataMark + word : word);
     } else if (const auto [option, value_at] = split_option(app, word); option != nullptr) {
       in_list = option->get_allow_extra_args();
@@ -136,6 +179,7 @@ std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::s
       throw CLI::ParseError("unknown option " + base::excerpt(word) + kDashHint, CLI::ExitCodes::ExtrasError);
     }
   }
+  if (help_verb) marked.insert(marked.begin() + static_cast<ptrdiff_t>(help_at), "--help");
   return marked;
 }
 

@@ -2,6 +2,9 @@
 //
 // On its own, CLI11 2.1 splits "[a,b]" into a list, treats "++" as syntax, ignores "--" once a list has an element,
 // takes the next argument for "--flag=", reads "-hello" as -h, and converts "010" as octal.
+//
+// "help SUBCOMMAND" means "SUBCOMMAND --help". A last positional named "command" is another program's command line: it
+// must start right after "--", which may be omitted if none of its words starts with a dash.
 #pragma once
 
 #include <string>

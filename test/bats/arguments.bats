@@ -21,7 +21,7 @@ config() {
 @test "brackets, commas and subcommand names are data" {
   partc put q a keep
   partc put q b keep
-  for word in '[a,b]' '[a]' '[]' '{}' a,b ++ %% get config '"a"' $'\001a' -5; do
+  for word in '[a,b]' '[a]' '[]' '{}' a,b ++ %% get config help '"a"' $'\001a' -5; do
     partc put q --literal "$word" "$word"
     assert_equal "$(partc get q --literal "$word")" "$word"
     partc delete q --literal "$word"

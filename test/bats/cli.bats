@@ -50,6 +50,16 @@ bash_completes() { # LINE
   json_error 3 NO_SUCH_TABLE zkctl table show t
 }
 
+@test "help SUBCOMMAND prints what --help prints" {
+  assert_equal "$(partc help)" "$(partc --help)"
+  assert_equal "$(partc help lock)" "$(partc lock --help)"
+  assert_equal "$(partc help delete t --prefix k)" "$(partc delete --help)"
+  assert_equal "$(zkctl help table drop)" "$(zkctl table drop --help)"
+  assert_equal "$(zkctl table help drop)" "$(zkctl table drop --help)"
+  run -64 partc help nonsense
+  assert_output --partial "unknown subcommand 'nonsense'"
+}
+
 # bats test_tags=full
 @test "run --help lists every option of each daemon" {
   local program flag
