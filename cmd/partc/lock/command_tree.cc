@@ -1,5 +1,8 @@
 #include "cmd/partc/lock/command_tree.h"
 
+#include <dirent.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -9,9 +12,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <map>
 #include <set>
 
@@ -20,17 +20,45 @@
 namespace cantle::partc {
 namespace {
 
-std::multimap<pid_t, pid_t> children_by_parent() {
-  std::multimap<pid_t, pid_t> children;
-  std::error_code error;
-  for (std::filesystem::directory_iterator it("/proc", error), end; !error && it != end; it.increment(error)) {
-    const pid_t pid = std::atoi(it->path().filename().c_str());
-    std::string stat;  // "PID (NAME) STATE PARENT ..."; the name may contain any character
-    if (pid > 0) std::getline(std::ifstream(it->path() / "stat"), stat, '\0');
-    if (const size_t at = stat.rfind(')'); at != std::string::npos && at + 4 < stat.size())
-      children.emplace(std::atoi(stat.c_str() + at + 4), pid);
+// Returns 0 if the process is gone.
+pid_t parent_process(int proc, const char* pid) {
+  char stat[256] = "";  // "PID (NAME) STATE PARENT ..."; the name may contain any character
+  const int directory = ::openat(proc, pid, O_PATH | O_CLOEXEC);
+  const int file = ::openat(directory, "stat", O_RDONLY | O_CLOEXEC);
+  (void)!::read(file, stat, sizeof stat - 1);
+  ::close(file);
+  ::close(directory);
+  const char* name_end = std::strrchr(stat, ')');
+  return name_end != nullptr && std::strlen(name_end) > 4 ? std::atoi(name_end + 4) : 0;
+}
+
+// Calls visit(pid, parent). It does not allocate, so a signal handler may use it.
+template <class Visit>
+void for_each_process(Visit visit) {
+  const int proc = ::open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (proc < 0) return;
+  alignas(dirent64) char entries[4096];
+  for (ssize_t size = 0; (size = ::getdents64(proc, entries, sizeof entries - sizeof(dirent64))) > 0;)
+    for (ssize_t at = 0; at < size;) {
+      const auto* entry = reinterpret_cast<const dirent64*>(entries + at);
+      at += entry->d_reclen;
+      if (const pid_t pid = std::atoi(entry->d_name); pid > 0) visit(pid, parent_process(proc, entry->d_name));
+    }
+  ::close(proc);
+}
+
+// Each round kills the children of this process, which then inherits theirs.
+void kill_tree_and_crash(int number) {
+  constexpr int kRounds = 200, kPauseMs = 10;
+  for (int round = 0, reaped = 0; round < kRounds && reaped == 0; ++round) {
+    for_each_process([self = ::getpid()](pid_t pid, pid_t parent) {
+      if (parent == self) ::kill(pid, SIGKILL);
+    });
+    ::poll(nullptr, 0, kPauseMs);
+    while ((reaped = ::waitpid(-1, nullptr, WNOHANG)) > 0) continue;
   }
-  return children;
+  std::signal(number, SIG_DFL);
+  ::raise(number);
 }
 
 }  // namespace
@@ -42,6 +70,7 @@ base::Status CommandTree::start(std::vector<std::string> arguments) {
   argv.push_back(nullptr);
   const auto name = base::excerpt(arguments.at(0));
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  for (const int number : kCrashSignals) std::signal(number, kill_tree_and_crash);
   const pid_t parent = ::getpid();
   command_ = ::fork();
   if (command_ < 0) return base::fail(base::errno_error("cannot start " + name, errno));
@@ -66,8 +95,13 @@ bool CommandTree::reap() {
   }
 }
 
+void CommandTree::signal_command(int number) const {
+  if (!exit_status_) ::kill(command_, number);
+}
+
 void CommandTree::signal_all(int number) const {
-  const auto children = children_by_parent();
+  std::multimap<pid_t, pid_t> children;
+  for_each_process([&](pid_t pid, pid_t parent) { children.emplace(parent, pid); });
   std::set<pid_t> found;
   if (!exit_status_) found.insert(command_);  // even without /proc
   std::vector<pid_t> parents{::getpid(), found.empty() ? ::getpid() : command_};

@@ -6,9 +6,12 @@
 #include <csignal>
 #include <cstdlib>
 #include <list>
+#include <utility>
 
 #include "cmd/partc/lock/command_tree.h"
 #include "cmd/partc/points.h"
+#include "lib/base/lifetime.h"
+#include "lib/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/lock/lock.h"
 #include "lib/daemon/duration.h"
@@ -19,6 +22,8 @@ namespace cantle::partc {
 namespace {
 
 constexpr base::Duration kKillWait = std::chrono::seconds(10), kKillRepeat = std::chrono::milliseconds(50);
+constexpr base::Duration kQuietLockWait = std::chrono::seconds(3);
+constexpr base::Duration kSuspendGrace = std::chrono::milliseconds(100);  // for the command to restore the terminal
 
 base::Result<client::LockOptions> parse_lock_options(const LockFlags& flags) {
   client::LockOptions options{.owner = flags.owner};
@@ -61,8 +66,37 @@ bool stop_tree(io::Loop& loop, CommandTree& tree, base::Duration grace) {
   return false;
 }
 
+// The signals that end a process by default, other than crashes and requests to terminate.
+std::vector<int> application_signals() {
+  std::vector<int> numbers{SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGPWR, SIGXCPU, SIGXFSZ};
+#ifdef SIGSTKFLT
+  numbers.push_back(SIGSTKFLT);
+#endif
+  for (int number = SIGRTMIN; number <= SIGRTMAX; ++number) numbers.push_back(number);
+  return numbers;
+}
+
+// A suspended process cannot renew the lock, so the command is suspended too. Returns when this process continues.
+void suspend_with_tree(io::Loop& loop, const CommandTree& tree, const client::Lock& lock, int number) {
+  tree.signal_all(SIGSTOP);
+  tree.signal_all(SIGSTOP);  // reaches the children that were started during the first pass
+  struct sigaction by_default {
+  }, handler{};
+  by_default.sa_handler = SIG_DFL;
+  ::sigaction(number, &by_default, &handler);
+  ::raise(number);
+  ::sigaction(number, &handler, nullptr);
+  tree.signal_all(loop.refresh_now() < lock.held_until()->load() ? SIGCONT : SIGKILL);
+}
+
+std::string describe_holder(const base::Result<model::GetReply>& record) {
+  if (!record) return record.error().code == base::Code::not_found ? "" : ": " + record.error().text;
+  if (record->expires_ms) return ", which is held by " + base::excerpt(record->value);
+  return ": its record " + base::excerpt(record->value) + " never expires; delete it or use another key";
+}
+
 // Runs the command until it ends or `lost` is set, and returns its exit status.
-base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, base::Duration grace,
+base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client::Lock& lock, base::Duration grace,
                             const std::optional<base::Error>& lost) {
   CommandTree tree;
   bool interrupted = false;
@@ -74,6 +108,23 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, base::Durati
         interrupted = true;
         if (!came_from_terminal(number)) tree.signal_all(number);
       });
+  for (const int number : application_signals())
+    if (!is_ignored(number))
+      handlers.emplace_back(loop, number, [&, number] {
+        interrupted = true;
+        tree.signal_command(number);
+      });
+  int suspend_by = 0;
+  io::Timer suspend(loop, [&] { suspend_with_tree(loop, tree, lock, std::exchange(suspend_by, 0)); });
+  for (const int number : {SIGTSTP, SIGTTIN, SIGTTOU})
+    if (!is_ignored(number))
+      handlers.emplace_back(loop, number, [&, number] {
+        if (std::exchange(suspend_by, number) == 0) suspend.start(kSuspendGrace);
+      });
+  handlers.emplace_back(loop, SIGCONT, [&] {
+    suspend_by = 0;
+    suspend.stop();
+  });
   TRY(tree.start(flags.command));
   run_until(loop, [&] { return lost || tree.exit_status(); });
   // A command that ends normally may leave background processes on purpose.
@@ -95,17 +146,24 @@ base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
   std::optional<base::Error> lost;
   lock->acquire([&](base::Result<model::Version> result) { token = std::move(result); },
                 [&](const base::Error& why) { lost = why; });
+  const base::Lifetime lifetime;
+  if (!loop.run_for(kQuietLockWait, [&] { return token.has_value(); }))
+    client->get(flags.table, key, {.level = model::Level::linearizable, .timeout = kQuietLockWait},
+                lifetime.guard([&](const base::Result<model::GetReply>& record) {
+                  if (!token) warn("waiting for lock " + base::excerpt(flags.key) + describe_holder(record));
+                }));
   run_until(loop, [&] { return token.has_value(); });
   const auto release = [&] {
     return client::await<base::Nothing>(loop, options.timeout + kSlack, [&](auto done) { lock->release(done); });
   };
   if (!*token) {
     (void)release();  // in case a write with an unknown outcome took effect
+    if (flags.busy_status && token->error().code == base::Code::condition_failed) return *flags.busy_status;
     return base::fail(token->error());
   }
   ::setenv("CANTLE_LOCK_TOKEN", to_string(**token).c_str(), 1);
   // The lock is given up with a third of its TTL left, so SIGKILL comes before the record expires.
-  auto status = supervise(loop, flags, options.ttl / 5, lost);
+  auto status = supervise(loop, flags, *lock, options.ttl / 5, lost);
   const auto released = release();
   if (!status || released) return status;
   if (released.error().code == base::Code::condition_failed)
