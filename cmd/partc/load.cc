@@ -14,6 +14,7 @@
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/interrupt.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
 
@@ -70,10 +71,16 @@ base::Status check_file(LoadFlags flags) {
   if (found != 0 || !S_ISREG(file.st_mode) || flags.keep_going) return base::ok();
   const off_t position = from_stdin ? ::lseek(STDIN_FILENO, 0, SEEK_CUR) : 0;
   uint64_t valid = 0, rejected = 0;
+  Progress progress(flags.progress);
+  progress.due(base::SystemClock().now());  // a short check shows nothing
   const auto status = read_records(
       flags.file, flags,
       {.entry = [&](client::Entry&&) { ++valid; }, .rejected = [&](client::Rejected&&) { ++rejected; }},
-      [&] { return valid == 0 && rejected >= client::kHopeless ? base::fail(base::Code::cancelled, "") : base::ok(); });
+      [&] {
+        if (progress.due(base::SystemClock().now())) progress.show("load: checking the file");
+        return valid == 0 && rejected >= client::kHopeless ? base::fail(base::Code::cancelled, "") : base::ok();
+      });
+  progress.end();
   if (from_stdin) ::lseek(STDIN_FILENO, position, SEEK_SET);
   return status || status.error().code == base::Code::cancelled ? base::ok() : status;
 }
@@ -127,10 +134,13 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   io::Signal interrupted(loop, SIGINT, [&] {
     loader.stop({base::Code::cancelled, "interrupted; the acknowledged records are stored"});
   });
+  daemon::set_interrupt_note("run the load again to complete it");
   loader.start();
-  while (!loop.run_for(std::chrono::milliseconds(200), [&] { return result.has_value(); }))
+  while (!loop.run_for(std::chrono::milliseconds(200), [&] { return result.has_value(); })) {
+    daemon::set_interrupt_progress("stored at least " + std::to_string(loader.figures().acknowledged) + " records");
     if (const auto now = loop.now(); progress.due(now))
       progress.show(progress_line(loader.figures(), *c, feed->size(), parsed, now));
+  }
   progress.end();
 
   const auto& f = loader.figures();

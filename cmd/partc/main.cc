@@ -11,6 +11,7 @@
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/interrupt.h"
 
 namespace {
 
@@ -175,6 +176,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
       ->add_flag("--dry-run", f.remove.dry_run,
                  "With --prefix or --box: print the number of records and delete nothing")
       ->excludes(keys);
+  remove->add_flag("--progress", f.remove.progress, "Show progress even if stderr is not a terminal");
   remove->footer("example: partc delete orders --prefix 2023-");
 
   auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
@@ -286,6 +288,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   add_range(count, f.count);
   count->add_option("begin", f.count.begin, "First key");
   count->add_option("end", f.count.end, "End key (exclusive)");
+  count->add_flag("--progress", f.count.progress, "Show progress even if stderr is not a terminal");
   count->footer("example: partc count packages --prefix lib");
 
   auto* dump = verbs.add("dump", "Write all records to a file or stdout", f.dump, partc::dump);
@@ -376,6 +379,9 @@ void add_lock_verb(Verbs& verbs, LockFlags& f) {
   lock->add_option("command", f.command, "Command and arguments, after --")->required();
   lock->add_option("--ttl", f.lock_ttl, "How long a dead holder keeps the lock (1s to 24h)")->capture_default_str();
   lock->add_option("--wait", f.wait, "How long to wait for another holder; 0: try once (default: no limit)");
+  lock->add_option("-E,--busy-status", f.busy_status, "Exit silently with this status if --wait passes")
+      ->check(CLI::Range(0, 255))
+      ->needs("--wait");
   lock->add_option("--owner", f.owner, "Holder's name, stored in the record (default: host name and process ID)");
   add_timeout(lock, f, "10s");
   add_key_options(lock, f);
@@ -572,6 +578,24 @@ void add_bench_verb(Verbs& verbs, AllFlags& f) {
   bench->footer("example: partc bench put orders --connections 16 --in-flight 16 --duration 30s");
 }
 
+// What SIGINT or SIGTERM leaves behind. Empty for short commands and for those that run until they are stopped.
+const char* interrupt_note(const std::string& verb, const AllFlags& f) {
+  if (verb == "delete") return f.remove.dry_run ? "nothing was deleted" : "run the command again to delete the rest";
+  if (verb == "load") return "nothing was stored";
+  if (verb == "lock") return "the command was not started";
+  if (verb == "batch" || verb == "txn") return "if the request was already sent, it may still be applied";
+  if (verb == "count") return "the count is incomplete";
+  if (verb == "scan") return "the output is incomplete; resume with --after";
+  if (verb == "dump") return "the dump is incomplete; a file given as an argument keeps its old content";
+  if (verb == "verify" || f.restore.check || f.archive.verify) return "the check is incomplete";
+  if (verb == "backup" || f.archive.once) return "completed backups remain usable; run the command again";
+  if (verb == "restore") return "the tables may be incomplete; run the command again to resume";
+  if (verb == "repair") return "completed repairs remain; run the command again to finish";
+  if (verb == "mirror" && f.mirror.action != "status" && (f.mirror.action != "run" || f.mirror.once))
+    return "see partc mirror status, and run the command again to finish";
+  return "";
+}
+
 // Other commands end when their terminal hangs up.
 bool runs_unattended(const CLI::App& app, const AllFlags& f) {
   if (app.got_subcommand("archive")) return !f.archive.list && !f.archive.verify;
@@ -609,6 +633,7 @@ int main(int argc, char** argv) {
     if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
       TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
+    daemon::set_interrupt_note(interrupt_note(app.get_subcommands().front()->get_name(), flags));
     return verbs.run();
   });
 }

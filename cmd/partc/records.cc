@@ -2,6 +2,7 @@
 #include "cmd/partc/direct.h"
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
+#include "cmd/partc/record_counter.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -85,11 +86,15 @@ base::Result<int> remove_existing(Tool& tool, const DeleteFlags& flags, const Co
   const auto send = [&](size_t i, client::Done<client::Removed> done) {
     c->remove_existing(flags.table, keys[i], {.timeout = common.timeout}, std::move(done));
   };
+  RecordCounter counter(flags.progress, "deleted");
   const auto take = [&](size_t i, const base::Result<client::Removed>& removed) -> base::Status {
     if (!removed) return base::fail(base::Error(removed.error()).wrap("deleting " + columns.describe(keys[i])));
     if (removed->existed) {
+      counter.add();
+      if (tool.flags().format != daemon::Format::table) counter.hide();
       say_version(tool, dimensions, keys[i], removed->reply);
     } else {
+      counter.hide();
       tool.report(Code::not_found, columns.describe(keys[i]) + ": the key does not exist");
       status = daemon::kExitNotThere;
     }
@@ -207,9 +212,12 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
   const auto send = [&](size_t i, client::Done<model::WriteReply> done) {
     c->remove(flags.table, keys[i], {.level = common.level, .timeout = common.timeout}, std::move(done));
   };
+  RecordCounter counter(flags.progress, "deleted");
   const auto take = [&](size_t i, const base::Result<model::WriteReply>& reply) -> base::Status {
     if (!reply)
       return base::fail(base::Error(reply.error()).wrap("deleting " + KeyColumns{dimensions}.describe(keys[i])));
+    counter.add();
+    if (tool.flags().format != daemon::Format::table) counter.hide();
     say_version(tool, dimensions, keys[i], *reply);
     return base::ok();
   };

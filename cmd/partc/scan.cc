@@ -7,6 +7,7 @@
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/points.h"
+#include "cmd/partc/record_counter.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -225,10 +226,13 @@ base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
   auto keys = flags;
   keys.keys_only = true;
   uint64_t records = 0;
+  RecordCounter counter(flags.progress, "counted");
   TRY(walk(tool, keys, [&](const model::ScanRecord&) {
+    counter.add();
     ++records;
     return base::Result<bool>(true);
   }));
+  counter.hide();
   print_count(tool, "records", records);
   return daemon::kExitDone;
 }
@@ -243,10 +247,16 @@ base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
   TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   TRY(key_columns(tool, keys));
+  RecordCounter counter(flags.progress, flags.dry_run ? "counted" : "deleted");
+  options.progress = [&](uint64_t records) {
+    counter.set(records);
+    return true;
+  };
   std::optional<base::Result<uint64_t>> count;
   client::remove_range(*c, range, options, [&](base::Result<uint64_t> result) { count = std::move(result); });
   while (!count) tool.loop().run_for(kSlack, [&] { return count.has_value(); });  // each request has a deadline
   TRY(*count);
+  counter.hide();
   print_count(tool, flags.dry_run ? "would_delete" : "deleted", **count);
   return daemon::kExitDone;
 }

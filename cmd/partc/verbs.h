@@ -28,7 +28,7 @@ struct DeleteFlags : CommonFlags {
   std::vector<std::string> keys;
   std::string prefix;
   std::optional<std::string> box{};
-  bool must_exist = false, dry_run = false;
+  bool must_exist = false, dry_run = false, progress = false;
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
@@ -65,7 +65,7 @@ struct ScanFlags : CommonFlags {
   bool reverse = false, keys_only = false, consistent = false;
   uint64_t limit = 0;
   std::optional<std::string> box{};
-  bool stats = false;
+  bool stats = false, progress = false;
 };
 base::Result<int> scan(Tool& tool, const ScanFlags& flags);
 base::Result<int> count_records(Tool& tool, const ScanFlags& flags);
@@ -73,7 +73,6 @@ base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags);
 
 struct DumpFlags : ScanFlags {
   std::string file = "-", format = "jsonl";
-  bool progress = false;
 };
 base::Result<int> dump(Tool& tool, const DumpFlags& flags);
 

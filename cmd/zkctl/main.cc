@@ -12,6 +12,7 @@
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/interrupt.h"
 
 namespace {
 
@@ -434,6 +435,7 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below")->required();
   add_timeout(wait, f.wait.timeout);
+  wait->add_flag("--progress", f.wait.progress, "Show progress even if stderr is not a terminal");
   wait->footer(
       "table:NAME:exists|gone|available|settled  node:ID:active|gone|ready|readwrite\n"
       "op:ATTEMPT:done  md:ID:current\n"
@@ -495,5 +497,11 @@ int main(int argc, char** argv) {
   for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup)})
     sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
-  return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
+  return daemon::run(app, argc, argv, global, [&] {
+    if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
+    if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||
+        app.get_subcommand("quorum")->got_subcommand("recover"))
+      daemon::set_interrupt_note("any changes made so far remain; run the command again to finish");
+    return verbs.run();
+  });
 }

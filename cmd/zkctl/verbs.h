@@ -37,6 +37,7 @@ struct SetFlags {
 struct WaitFlags {
   std::vector<std::string> conditions;
   std::string timeout = "60s";
+  bool progress = false;
 };
 struct StatusFlags {
   bool problems_only = false;

@@ -2,13 +2,18 @@
 //
 //   table:NAME:exists | gone | available | settled      op:ATTEMPT:done
 //   node:ID:active | gone | ready | readwrite           md:ID:current
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdio>
+#include <utility>
 
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 
+#include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/interrupt.h"
 
 namespace cantle::zkctl {
 
@@ -126,6 +131,7 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
   }
   TRY(tool.cluster());
   const auto deadline = tool.loop().refresh_now() + timeout;
+  std::string shown;
   for (;;) {
     std::string why;
     for (const auto& c : open) {
@@ -136,6 +142,9 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
     if (why.empty()) return daemon::kExitDone;
     if (tool.loop().refresh_now() >= deadline)
       return fail(Code::cancelled, "timed out after " + flags.timeout + ": " + why);
+    daemon::set_interrupt_note("still waiting: " + why);
+    if (std::exchange(shown, why) != why && (flags.progress || ::isatty(STDERR_FILENO) == 1))
+      std::fprintf(stderr, "zkctl: waiting: %s\n", base::printable(why).c_str());
     tool.loop().run_for(kLookEvery, [] { return false; });
   }
 }

@@ -14,6 +14,7 @@
 #include "lib/daemon/arguments.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
+#include "lib/daemon/interrupt.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/reload.h"
 #include "lib/io/held_signal.h"
@@ -43,6 +44,16 @@ void prepare_process() {
   (void)setrlimit(RLIMIT_NOFILE, &files);
 }
 
+std::string error_line(const std::string& program, const base::Error& error, Format format) {
+  if (format != Format::json)
+    return program + ": " + base::printable(error.text) + " (" + std::string(base::code_name(error.code)) + ")\n";
+  Json json;
+  json.object().member("program", program).member("code", base::code_name(error.code)).member("error", error.text);
+  if (!error.detail.empty()) json.member("detail", error.detail);
+  if (error.retry_after_ms != 0) json.member("retry_after_ms", error.retry_after_ms);
+  return json.end().str() + "\n";
+}
+
 // Errors go to people, or to the journal, which wants a severity in front.
 void say(const std::string& program, base::Error error) {
   if (std::getenv("NOTIFY_SOCKET") != nullptr && error.text.find(std::strerror(EROFS)) != std::string::npos)
@@ -50,8 +61,7 @@ void say(const std::string& program, base::Error error) {
   if (std::getenv("JOURNAL_STREAM") != nullptr || std::getenv("NOTIFY_SOCKET") != nullptr)
     return base::log(base::Level::fatal, "exit",
                      {{"program", program}, {"code", base::code_name(error.code)}, {"error", error.text}});
-  const auto line =
-      program + ": " + base::printable(error.text) + " (" + std::string(base::code_name(error.code)) + ")\n";
+  const auto line = error_line(program, error, Format::table);
   (void)!::write(STDERR_FILENO, line.data(), line.size());
 }
 
@@ -153,11 +163,7 @@ base::Status apply(GlobalFlags& flags) {
 
 void print_error(const std::string& program, const base::Error& error, Format format) {
   if (format != Format::json) return say(program, error);
-  Json json;
-  json.object().member("program", program).member("code", base::code_name(error.code)).member("error", error.text);
-  if (!error.detail.empty()) json.member("detail", error.detail);
-  if (error.retry_after_ms != 0) json.member("retry_after_ms", error.retry_after_ms);
-  const auto line = json.end().str() + "\n";
+  const auto line = error_line(program, error, format);
   (void)!::write(STDERR_FILENO, line.data(), line.size());
 }
 
@@ -234,7 +240,12 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     if (*tls) TRY((*tls)->reload(flags.tls));
     return apply(flags);
   };
+  const char* erase_progress = ::isatty(STDERR_FILENO) == 1 ? "\r\033[K" : "";
+  enable_interrupt_reports([program, erase_progress, format = flags.format](const std::string& text) {
+    return erase_progress + error_line(program, {base::Code::cancelled, text}, format);
+  });
   const auto result = body();
+  set_interrupt_note("");
   flags.reload = nullptr;
   io::set_default_tls(nullptr);
   return result ? *result : refuse(result.error());

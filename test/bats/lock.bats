@@ -39,8 +39,75 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   run -3 partc lock missing plain -- true
   zkctl table create pushed
   run -1 partc lock pushed plain -- touch ran
-  assert_output --partial "quorum table"
+  assert_output --partial "a lock requires a quorum table"
   assert_not_exists ran
+}
+
+@test "an ambiguous command line runs nothing" {
+  run -64 partc lock locks -- env touch ran
+  assert_output --partial "the key is missing before --"
+  run -64 partc lock locks my env -- touch ran
+  assert_output --partial "unexpected 'env' before --"
+  run -64 partc lock locks k --owner -- touch ran
+  run -64 partc lock locks k touch ran --wait 1s
+  assert_output --partial "'--wait' follows 'touch' without --"
+  run -64 partc lock locks k touch ran --help
+  assert_not_exists ran
+  run -0 partc lock --wait 30s locks k --owner=me echo help
+  assert_output help
+}
+
+@test "--busy-status applies only to a busy lock" {
+  run -42 partc lock locks busy -- partc lock locks busy --wait 0 -E 42 -- touch ran
+  refute_output --partial CONDITION_FAILED
+  run -0 partc lock locks busy -- partc lock locks busy --wait 0 --busy-status 0 -- touch ran
+  assert_not_exists ran
+  run -4 partc lock locks busy --wait 0 -E 42 -- sh -c 'exit 4'
+  run -3 partc lock missing busy --wait 0 -E 0 -- true
+  run -64 partc lock locks busy --wait 0 -E 256 -- true
+}
+
+@test "a command that handles SIGUSR1 gets it and keeps the lock" {
+  run -4 partc lock locks handled -- bash -c 'trap "exec partc lock locks handled --wait 0 -- true" USR1
+    kill -USR1 $PPID; for _ in {1..300}; do sleep 0.1; done'
+}
+
+# bats test_tags=full
+@test "no process of the command survives a signal that can be caught" {
+  local signal
+  ulimit -c 0
+  for signal in USR2 RTMIN+1 ABRT SEGV; do
+    rm -f child
+    hold "$signal" --ttl 8s
+    kill "-$signal" "$HOLDER"
+    holder_exits $((128 + $(kill -l "$signal")))
+    gone command
+    gone child
+  done
+}
+
+# bats test_tags=full
+@test "SIGTSTP suspends the command, which does not resume without the lock" {
+  set -m # an orphaned process group would discard the signal
+  hold suspended --ttl 5s
+  set +m
+  kill -TSTP "$HOLDER"
+  run partc lock locks suspended --wait 60s -- grep '^State:.T' "/proc/$(<child)/status"
+  kill -CONT "$HOLDER"
+  assert_success
+  wait_for 30 grep -q "lost the lock" holder.log
+  gone child
+}
+
+# bats test_tags=full
+@test "a long wait names the record that blocks it" {
+  partc put locks permanent note
+  spawn holder.log partc lock locks permanent -- touch ran
+  HOLDER=$SPAWN_PID
+  wait_for 30 grep -q "lock 'permanent': its record 'note' never expires" holder.log
+  kill -TERM "$HOLDER"
+  holder_exits 143
+  assert_file_contains holder.log "the command was not started"
 }
 
 @test "holders take turns, with rising tokens" {

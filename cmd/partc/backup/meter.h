@@ -4,6 +4,7 @@
 #include <string>
 
 #include "cmd/partc/stream.h"
+#include "lib/daemon/interrupt.h"
 
 namespace cantle::backup {
 
@@ -20,13 +21,14 @@ class Meter {
 
   void count() {
     if (++records_ % 64 == 0 && line_.due(base::SystemClock().now())) show();
+    if (records_ % 1000 == 0) daemon::set_interrupt_progress(text());
   }
   void rewind(uint64_t records) { records_ = records; }
 
  private:
-  void show() {
-    line_.show(phase_ + " " + std::to_string(records_) + (total_ != 0 ? " of " + std::to_string(total_) : "") +
-               " records");
+  void show() { line_.show(text()); }
+  std::string text() const {
+    return phase_ + " " + std::to_string(records_) + (total_ != 0 ? " of " + std::to_string(total_) : "") + " records";
   }
 
   partc::Progress line_;
