@@ -14,11 +14,14 @@ teardown() {
   cluster_diagnose
 }
 
+start_lock() {
+  spawn holder.log partc lock locks "$@"
+  HOLDER=$SPAWN_PID
+}
 # hold KEY FLAG...: the command has a child that ignores SIGTERM, and runs until the file `stop` exists.
 hold() {
-  spawn holder.log partc lock locks "$@" -- bash -c 'echo "$CANTLE_LOCK_TOKEN" >token; echo $$ >command
+  start_lock "$@" -- bash -c 'echo "$CANTLE_LOCK_TOKEN" >token; echo $$ >command
     (trap "" TERM; echo $BASHPID >child; until [ -e stop ] || [ ! -e token ]; do sleep 0.1; done) & wait'
-  HOLDER=$SPAWN_PID
   wait_for 30 test -s child
 }
 holder_exits() {
@@ -102,8 +105,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 # bats test_tags=full
 @test "a long wait names the record that blocks it" {
   partc put locks permanent note
-  spawn holder.log partc lock locks permanent -- touch ran
-  HOLDER=$SPAWN_PID
+  start_lock permanent -- touch ran
   wait_for 30 grep -q "lock 'permanent': its record 'note' never expires" holder.log
   kill -TERM "$HOLDER"
   holder_exits 143

@@ -13,6 +13,7 @@
 #include "lib/base/lifetime.h"
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
+#include "lib/client/json/txn_json.h"
 #include "lib/client/lock/lock.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -138,7 +139,7 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client
 base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
   TRY_ASSIGN(const auto options, parse_lock_options(flags));
   TRY_ASSIGN(auto key, parse_key(flags.key, flags));
-  TRY(add_point(tool, flags, {&key, 1}));
+  TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* client, tool.client({.deadline = options.timeout}));
   auto& loop = tool.loop();
   const auto lock = std::make_shared<client::Lock>(*client, flags.table, key, options);
@@ -162,6 +163,7 @@ base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
     return base::fail(token->error());
   }
   ::setenv("CANTLE_LOCK_TOKEN", to_string(**token).c_str(), 1);
+  ::setenv("CANTLE_LOCK_CHECK", client::lock_check_json(flags.table, key, dimensions, lock->value()).c_str(), 1);
   // The lock is given up with a third of its TTL left, so SIGKILL comes before the record expires.
   auto status = supervise(loop, flags, *lock, options.ttl / 5, lost);
   const auto released = release();
