@@ -304,6 +304,7 @@ FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc cmd/
 FUZZ_SOURCES += lib/proto/watch/cursor.cc $(wildcard cmd/partd/engine/*.cc cmd/partd/engine/*/*.cc)
 FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc segment.cc time_text.cc) cmd/partc/mirror/state.cc cmd/partc/mirror/logic/plan.cc
 FUZZ_SOURCES += $(addprefix cmd/partc/storage/,location.cc rclone_log.cc)
+FUZZ_SOURCES += $(wildcard lib/client/txn/logic/*.cc) lib/client/scan/logic/instant_cursor.cc
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/data/value.cc
 FUZZ_OBJ := build/fuzz/obj

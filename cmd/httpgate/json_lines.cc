@@ -92,13 +92,9 @@ base::Result<std::vector<std::string>> parse_keys(std::string_view body, size_t 
 }
 
 std::string record_line(const model::ScanRecord& record, size_t dimensions, bool keys_only) {
-  const auto key = model::split_point_key(dimensions, record.key);
   daemon::Json json;
-  client::add_json_key(json.object(), key.name, key.point);
-  if (!keys_only) json.bytes("value", record.value);
-  json.member("version", to_string(record.version));
-  if (record.expires_ms) json.member("expires_ms", *record.expires_ms);
-  return json.end().str() + "\n";
+  client::add_json_record(json, record, dimensions, keys_only);
+  return json.str() + "\n";
 }
 
 std::string lookup_line(const std::string& key, std::optional<model::GetReply> reply, size_t dimensions) {

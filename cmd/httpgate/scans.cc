@@ -20,7 +20,7 @@ namespace {
 
 constexpr uint32_t kPageBytes = uint32_t{256} << 10;
 constexpr uint64_t kPageRecords = 2000;
-constexpr size_t kNextMarkerMax = size_t{24} << 10;  // it must fit in a request line
+constexpr size_t kPageCursorMax = size_t{18} << 10;  // in base64, it must fit in a request line
 
 base::Status check_page(Call& call, const base::Result<model::ScanReply>& page, bool first) {
   if (!page) return base::fail(page.error());
@@ -77,20 +77,15 @@ class ScanStream : public std::enable_shared_from_this<ScanStream> {
 void answer_page(const CallPtr& call, const base::Result<model::ScanReply>& page) {
   const auto& c = call->command;
   if (const auto valid = check_page(*call, page, c.cursor.empty()); !valid) return call->fail(valid.error());
-  const auto next = client::to_token_text(page->cursor);
-  if (next.size() > kNextMarkerMax || call->exchange().closed())
-    client::end_paged_scan(call->client(), c.table, page->cursor, {});
-  if (next.size() > kNextMarkerMax)
+  const bool too_long = page->cursor.size() > kPageCursorMax;
+  if (too_long || call->exchange().closed()) client::end_paged_scan(call->client(), c.table, page->cursor, {});
+  if (too_long)
     return call->fail(
         {base::Code::too_large,
          "the scan has too many partitions for consistent pages; stream it with Accept: application/x-ndjson"});
   daemon::Json json;
-  json.object().key("records").array();
-  for (const auto& record : page->records)
-    json.raw(client::trim_json_space(record_line(record, call->dimensions(), c.keys_only)));
-  json.end();
-  if (!next.empty()) json.member("next", next);
-  call->respond({.body = json.end().str() + "\n"});
+  client::add_json_page(json, *page, call->dimensions(), c.keys_only);
+  call->respond({.body = json.str() + "\n"});
 }
 
 }  // namespace

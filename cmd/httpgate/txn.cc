@@ -5,6 +5,7 @@
 
 #include "cmd/httpgate/json_lines.h"
 #include "lib/client/json/txn_json.h"
+#include "lib/client/txn/execute.h"
 
 namespace cantle::httpgate {
 
@@ -12,13 +13,15 @@ base::Status run_txn(const CallPtr& call) {
   TRY_ASSIGN(auto parsed, client::parse_txn_json(std::exchange(call->exchange().request().body, {}), kJsonBodyHint));
   const auto input = std::make_shared<const client::TxnInput>(std::move(parsed));
   auto& command = call->command;
-  command.table = input->ops.front().table;  // for the slow-request log
-  call->client().txn(
-      input->ops, {.timeout = command.timeout, .sequence = command.sequence, .dimensions = input->dimensions},
-      [call, input](const base::Result<model::TxnReply>& reply) {
-        if (!reply) return call->fail(reply.error());
-        call->respond({.status = reply->committed ? 200 : 412, .body = client::txn_result_json(*input, *reply) + "\n"});
-      });
+  if (!input->scans.empty()) command.table = input->scans.front().table;  // for the slow-request log
+  if (!input->ops.empty()) command.table = input->ops.front().table;
+  const client::TxnBuilder& txn = *input;
+  client::execute_txn(call->client(), txn, {.timeout = command.timeout, .sequence = command.sequence},
+                      [call, input](const base::Result<client::TxnOutcome>& outcome) {
+                        if (!outcome) return call->fail(outcome.error());
+                        call->respond({.status = outcome->reply.committed ? 200 : 412,
+                                       .body = client::txn_outcome_json(*input, *outcome) + "\n"});
+                      });
   return base::ok();
 }
 

@@ -11,6 +11,7 @@
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/messages/unknown_method.h"
+#include "lib/model/prefix.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -194,9 +195,8 @@ void get_many(Client& client, const std::string& table, std::vector<std::string>
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix) {
   model::ScanRequest range;
   range.table = table;
-  range.begin = range.end = prefix;
-  range.end.erase(range.end.find_last_not_of('\xff') + 1);
-  if (!range.end.empty()) range.end.back() = static_cast<char>(static_cast<unsigned char>(range.end.back()) + 1);
+  range.begin = prefix;
+  range.end = model::prefix_keys(prefix).end;
   return range;
 }
 

@@ -103,6 +103,7 @@ struct TxnOptions {
   std::optional<Sequence> sequence{};  // ignored without writes
   // By table: the number of coordinates that the caller encoded in its keys. invalid: the table has another number.
   std::map<std::string, size_t> dimensions{};
+  std::optional<model::Reservation> reservation{};  // see lib/client/txn/logic/contention.h
 };
 struct Removed {
   bool existed = false;

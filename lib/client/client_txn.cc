@@ -21,15 +21,17 @@ namespace cantle::client {
 class TxnFlow final : public NumberedFlow {
  public:
   TxnFlow(Client& client, std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done)
-      : NumberedFlow(client, ops.front().table, options.timeout, options.sequence), done_(std::move(done)) {
+      : NumberedFlow(client, model::txn_home(ops).table, options.timeout, options.sequence), done_(std::move(done)) {
     request_.ops = std::move(ops);
     request_.hop = false;
+    request_.reservation = options.reservation;
     for (const auto& op : request_.ops) {
       const auto [table, added] = dimensions_.try_emplace(op.table);
       if (const auto given = options.dimensions.find(op.table); added && given != options.dimensions.end())
         table->second = given->second;
       writes_ = writes_ || model::is_write(op.op);
       gets_ += op.op == model::TxnOpKind::get;
+      increments_ += op.op == model::TxnOpKind::incr;
     }
     attempts_.repeatable();
   }
@@ -51,7 +53,7 @@ class TxnFlow final : public NumberedFlow {
       }
     }
     for (auto& op : request_.ops) op.table_uuid = client_.map_in_hand(op.table)->table;
-    const auto* partition = model::find_by_key(map, request_.ops.front().key);
+    const auto* partition = map.find(model::txn_routing_key(map, model::txn_home(request_.ops)));
     if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
     return partition;
   }
@@ -72,7 +74,7 @@ class TxnFlow final : public NumberedFlow {
                           (current == 0 ? "take no point" : "need a point of dimension " + std::to_string(current)));
   }
 
-  uint64_t spread() const override { return base::hash128(request_.ops.front().key).low; }
+  uint64_t spread() const override { return base::hash128(model::txn_home(request_.ops).key).low; }
   std::string_view method() const override { return "txn"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     sent_once_ = true;
@@ -88,13 +90,40 @@ class TxnFlow final : public NumberedFlow {
   base::Status succeeded(std::string_view result) override {
     auto reply = wire::decode<model::TxnReply>(result);
     if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable reply: " + reply.error().text);
-    if ((reply->committed && reply->values.size() != gets_) || reply->failed.value_or(0) >= request_.ops.size())
+    if ((reply->committed && !writes_ && reply->values.size() != gets_) ||
+        reply->failed.value_or(0) >= request_.ops.size())
       return base::fail(base::Code::outcome_unknown, "the reply does not match the transaction's operations");
+    if (reply->committed) complete_results(*reply);
     for (const auto& value : reply->values) client_.saw(value.version);
     open_session_gaps();
     end_number();
     done_(std::move(*reply));
     return base::ok();
+  }
+
+  // A server of release 0.5.0 returns no results and ignores `head`.
+  void complete_results(model::TxnReply& reply) const {
+    reply.results_lost.reset();
+    if (reply.values.size() != gets_ || (reply.results ? reply.results->size() : 0) != increments_) {
+      reply.results_lost = true;
+      reply.results.reset();
+      return reply.values.clear();
+    }
+    auto next = reply.values.begin();
+    for (const auto& op : request_.ops) {
+      if (op.op != model::TxnOpKind::get) continue;
+      auto& state = *next++;
+      if (!op.head || !state.found || state.length) continue;
+      state.length = state.value.size();
+      state.value.resize(std::min<size_t>(state.value.size(), *op.head));
+    }
+  }
+
+  // How release 0.5.0 refuses operations that check_txn() has accepted here.
+  static bool is_old_refusal(const base::Error& error) {
+    const auto says = [&](const char* words) { return error.text.find(words) != std::string::npos; };
+    return error.code == base::Code::malformed || says("unknown operation") || says("both gets and writes") ||
+           says("keys; the limit is 1000;");
   }
 
   void failed(const base::Error& error) override {
@@ -103,6 +132,9 @@ class TxnFlow final : public NumberedFlow {
     if (model::is_unknown_method(error)) {
       reported.text = "the server does not support transactions; upgrade all servers, then run zkctl upgrade";
       reported.detail = coord::kFormatRefused;
+    } else if (const char* feature = is_old_refusal(error) ? model::extended_txn_feature(request_.ops) : nullptr) {
+      reported.text +=
+          std::string(" (") + feature + " needs cluster format 6; upgrade all servers, then run zkctl upgrade)";
     }
     if (error.code == base::Code::outcome_unknown && !writes_) reported.code = base::Code::unavailable;
     done_(base::fail(std::move(reported)));
@@ -111,14 +143,15 @@ class TxnFlow final : public NumberedFlow {
   void open_session_gaps() {
     for (const auto& op : request_.ops) {
       auto& table = client_.tables_[op.table];
-      if (const auto* partition = model::find_by_key(*table.map, op.key)) table.gaps.open(partition->id);
+      if (const auto* partition = table.map->find(model::txn_routing_key(*table.map, op)))
+        table.gaps.open(partition->id);
     }
   }
 
   model::TxnRequest request_;
   std::map<std::string, std::optional<size_t>> dimensions_;  // for every table of the transaction
   bool writes_ = false, sent_once_ = false;
-  size_t gets_ = 0;
+  size_t gets_ = 0, increments_ = 0;
   Done<model::TxnReply> done_;
 };
 

@@ -55,13 +55,15 @@ std::string without_json_space(std::string_view text) {
 
 using EachJsonItem = std::function<base::Status(const JsonItem&)>;
 
-// `text` is one or more arrays.
+// `text` is one or more arrays, each starting on a new line.
 base::Status for_each_json_element(std::string_view text, const EachJsonItem& each) {
   const auto unclosed = [] { return base::fail(base::Code::invalid, "the JSON array does not end with ']'"); };
+  const auto trailing = [](std::string_view rest) {
+    return base::fail(base::Code::invalid, "unexpected " + base::excerpt(rest) + " after the JSON array");
+  };
   if (!text.ends_with(']')) return unclosed();
   for (size_t number = 0; !text.empty(); text = trim_json_space(text.substr(1))) {
-    if (!text.starts_with('['))
-      return base::fail(base::Code::invalid, "unexpected " + base::excerpt(text) + " after the JSON array");
+    if (!text.starts_with('[')) return trailing(text);
     do {
       const bool first = text.starts_with('[');
       const auto item = first_json_item(text.substr(1), ",]");
@@ -70,6 +72,7 @@ base::Status for_each_json_element(std::string_view text, const EachJsonItem& ea
       TRY(each({without_json_space(item), true, ++number}));
     } while (text.starts_with(','));
     if (text.empty()) return unclosed();
+    if (!trim_json_space(text.substr(1, text.find('\n'))).empty()) return trailing(text.substr(1));
   }
   return base::ok();
 }
@@ -99,7 +102,7 @@ base::Result<std::optional<std::string>> take_json_bytes(JsonFields& fields, con
   if (const auto plain = fields.extract(name)) {
     auto& field = plain.mapped();
     if (field.kind == JsonMember::Kind::null ||
-        (name == "key" && field.kind != JsonMember::Kind::string && field.kind != JsonMember::Kind::number))
+        (name != "value" && field.kind != JsonMember::Kind::string && field.kind != JsonMember::Kind::number))
       return bad_json_field(name, "must be a string");
     text = std::move(field.kind == JsonMember::Kind::nested ? field.json : field.text);
   }
@@ -150,6 +153,23 @@ base::Result<JsonFields> parse_json_fields(std::string_view text) {
 void add_json_key(daemon::Json& json, std::string_view name, const model::Point& point) {
   json.bytes("key", name);
   if (!point.empty()) json.key("point").raw("[" + model::format_point(point) + "]");
+}
+
+void add_json_record(daemon::Json& json, const model::ScanRecord& record, size_t dimensions, bool keys_only) {
+  const auto key = model::split_point_key(dimensions, record.key);
+  add_json_key(json.object(), key.name, key.point);
+  if (!keys_only) json.bytes("value", record.value);
+  json.member("version", to_string(record.version));
+  if (record.expires_ms) json.member("expires_ms", *record.expires_ms);
+  json.end();
+}
+
+void add_json_page(daemon::Json& json, const model::ScanReply& page, size_t dimensions, bool keys_only) {
+  json.object().key("records").array();
+  for (const auto& record : page.records) add_json_record(json, record, dimensions, keys_only);
+  json.end();
+  if (!page.cursor.empty()) json.member("next", to_token_text(page.cursor));
+  json.end();
 }
 
 std::string_view trim_json_space(std::string_view text) {

@@ -12,6 +12,7 @@
 
 #include "lib/client/json/json.h"
 #include "lib/daemon/json.h"
+#include "lib/model/messages/client_messages.h"
 #include "lib/model/space/point.h"
 
 namespace cantle::client {
@@ -48,5 +49,8 @@ base::Result<std::string> from_token_text(std::string_view text);
 
 // Writes `key` and, unless it is empty, `point`.
 void add_json_key(daemon::Json& json, std::string_view name, const model::Point& point);
+// These write one object. A page has `records` and, unless it is the last, its cursor as `next`.
+void add_json_record(daemon::Json& json, const model::ScanRecord& record, size_t dimensions, bool keys_only);
+void add_json_page(daemon::Json& json, const model::ScanReply& page, size_t dimensions, bool keys_only);
 
 }  // namespace cantle::client

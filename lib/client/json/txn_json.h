@@ -13,7 +13,7 @@ struct TxnInput : TxnBuilder {
   std::vector<std::string> places{};  // of each operation: "line 3" or "element 3"
 };
 
-// `text` is JSON lines or a JSON array. An error names the first bad line or element.
+// `text` is as for for_each_json_item(). An error names the first bad line or element.
 base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint);
 
 // For a reply that is not committed: condition_failed, with the check's place and its key's state.
@@ -21,6 +21,7 @@ base::Error failed_check_error(const TxnInput& input, const model::TxnReply& rep
 
 // One JSON object. If a check failed, it also has the fields of an error.
 std::string txn_result_json(const TxnInput& input, const model::TxnReply& reply);
+std::string txn_outcome_json(const TxnInput& input, const TxnOutcome& outcome);
 
 // The operation that checks that a lock is still held. `key` includes its point, and `value` is Lock::value().
 std::string lock_check_json(const std::string& table, std::string_view key, size_t dimensions, std::string_view value);

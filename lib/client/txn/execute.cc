@@ -1,0 +1,131 @@
+#include "lib/client/txn/execute.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "lib/base/backoff.h"
+#include "lib/client/txn/reads.h"
+#include "lib/io/loop.h"
+#include "lib/model/series.h"
+
+namespace cantle::client {
+
+namespace {
+
+std::string retry_token_after(Contention contention, io::Loop& loop) {
+  contention.conflict(loop.wall_ms(), loop.random());
+  return encode_retry_token(contention);
+}
+
+// Servers number the operations that they get, but one stamp stands for many of them and a scan for none.
+base::Error renumbered(base::Error error, const std::vector<size_t>& origins) {
+  constexpr std::string_view kWord = "operation ";
+  if (!error.text.starts_with(kWord)) return error;
+  const auto digits = error.text.substr(kWord.size(), error.text.find(':') - kWord.size());
+  const auto index = static_cast<size_t>(model::parse_number(digits).value_or(0)) - 1;
+  if (index < origins.size()) error.text.replace(kWord.size(), digits.size(), std::to_string(origins[index] + 1));
+  return error;
+}
+
+class ReadOnlyTxn : public std::enable_shared_from_this<ReadOnlyTxn> {
+ public:
+  ReadOnlyTxn(Client& client, TxnBuilder txn, base::Duration timeout, Done<TxnOutcome> done)
+      : client_(client),
+        txn_(std::move(txn)),
+        deadline_(client.loop().now() + timeout),
+        reads_(std::make_shared<TxnReads>(client, timeout, txn_.contention.value_or(Contention{}),
+                                          model::kTxnReadBytesMax)),
+        done_(std::move(done)) {
+    for (auto& op : txn_.ops)
+      if (op.op == model::TxnOpKind::get && txn_.wants_stamp) op.with_stamp = true;
+  }
+
+  void advance() {
+    if (scans_.size() < txn_.scans.size())
+      return reads_->scan(txn_.scans[scans_.size()], std::bind_front(&ReadOnlyTxn::scanned, shared_from_this()));
+    const auto then = std::bind_front(&ReadOnlyTxn::confirmed, shared_from_this());
+    txn_.wants_stamp ? reads_->confirm(txn_, then) : reads_->commit(txn_, then);
+  }
+
+ private:
+  void scanned(base::Result<TxnScanResult> result) {
+    if (!result) {
+      reads_->abandon();
+      return done_(base::fail(result.error()));
+    }
+    scans_.push_back(std::move(*result));
+    advance();
+  }
+
+  void confirmed(base::Result<TxnReads::Verdict> verdict) {
+    if (!verdict) return done_(base::fail(renumbered(verdict.error(), txn_.origins)));
+    if (auto& reply = *verdict) return done_(outcome_of(std::move(*reply)));
+    if (client_.loop().now() >= deadline_)
+      return done_(base::fail(base::Code::unavailable,
+                              "the scanned ranges kept changing until the timeout; use a consistent scan"));
+    scans_.clear();
+    client_.after(backoff_.next(), std::bind_front(&ReadOnlyTxn::advance, shared_from_this()));
+  }
+
+  base::Result<TxnOutcome> outcome_of(model::TxnReply reply) {
+    TxnOutcome outcome{std::move(reply)};
+    if (!outcome.reply.committed && txn_.contention)
+      outcome.retry = retry_token_after(reads_->contention(), client_.loop());
+    if (!outcome.reply.committed) return outcome;
+    if (txn_.wants_stamp) {
+      TRY_ASSIGN(outcome.stamp, stamp_of(outcome.reply.values));
+    }
+    outcome.scans = std::move(scans_);
+    return outcome;
+  }
+
+  base::Result<std::string> stamp_of(const std::vector<model::TxnValue>& values) const {
+    ReadStamp stamp{reads_->contention(), reads_->checks(), txn_.dimensions};
+    for (size_t i = 0; i < scans_.size(); ++i) stamp.dimensions[txn_.scans[i].table] = scans_[i].dimensions;
+    auto value = values.begin();
+    for (const auto& op : txn_.ops) {
+      if (op.op != model::TxnOpKind::get) continue;
+      if (!value->found && !value->stamp)
+        return base::fail(
+            base::Code::invalid,
+            "the stamp of an absent key needs cluster format 6; upgrade all servers, then run zkctl upgrade");
+      stamp.checks.push_back(check_of_read(op.table, op.key, *value++));
+    }
+    if (stamp.checks.empty()) return base::fail(base::Code::invalid, "a stamp needs at least one get or scan");
+    return encode_read_stamp(stamp);
+  }
+
+  Client& client_;
+  TxnBuilder txn_;
+  const base::Instant deadline_;
+  const std::shared_ptr<TxnReads> reads_;
+  const Done<TxnOutcome> done_;
+  std::vector<TxnScanResult> scans_;
+  base::Backoff backoff_{std::chrono::milliseconds(1), std::chrono::milliseconds(200)};
+};
+
+}  // namespace
+
+void execute_txn(Client& client, TxnBuilder txn, TxnOptions options, const Done<TxnOutcome>& done) {
+  if (!txn.scans.empty() || txn.wants_stamp) {
+    if (std::ranges::any_of(txn.ops, model::is_write, &model::TxnOp::op))
+      return done(base::fail(base::Code::invalid,
+                             "a transaction that writes cannot scan or return a stamp; read with a stamp first, then "
+                             "write with the check unchanged"));
+    return std::make_shared<ReadOnlyTxn>(client, std::move(txn), options.timeout, done)->advance();
+  }
+  options.dimensions = std::move(txn.dimensions);
+  if (txn.contention) options.reservation = txn.contention->for_commit(client.loop().wall_ms());
+  client.txn(std::move(txn.ops), options,
+             [&client, contention = txn.contention, origins = std::move(txn.origins),
+              done](base::Result<model::TxnReply> reply) {
+               if (!reply) return done(base::fail(renumbered(reply.error(), origins)));
+               TxnOutcome outcome{std::move(*reply)};
+               if (!outcome.reply.committed && contention)
+                 outcome.retry = retry_token_after(*contention, client.loop());
+               done(std::move(outcome));
+             });
+}
+
+}  // namespace cantle::client

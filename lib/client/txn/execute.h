@@ -1,0 +1,13 @@
+// Client::txn() with what the client adds: scans, stamps and retry tokens. See cantle-txn(7).
+#pragma once
+
+#include "lib/client/client.h"
+#include "lib/client/txn_builder.h"
+
+namespace cantle::client {
+
+// Scans are repeated until they are confirmed together with the gets. `options.timeout` is positive and applies to each
+// request; nothing is repeated after it has passed. `done` may be called from inside the call.
+void execute_txn(Client& client, TxnBuilder txn, TxnOptions options, const Done<TxnOutcome>& done);
+
+}  // namespace cantle::client

@@ -1,0 +1,164 @@
+#include "lib/client/txn/reads.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/coord/format_survey.h"
+#include "lib/io/loop.h"
+#include "lib/model/map/table_config.h"
+
+namespace cantle::client {
+
+constexpr size_t kScannedRecordOverhead = 32;
+
+void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
+  const auto self = shared_from_this();
+  // Reserving keys one by one could outlast the first reservation. After an error, they are read as usual.
+  if (!expected_.empty())
+    return fetch({std::exchange(expected_, {})}, true,
+                 [self, gets, done](const base::Status&) { self->get(gets, done); });
+  TxnBuilder unread{.dimensions = gets.dimensions};
+  for (const auto& op : gets.ops)
+    if (!keys_.contains({op.table, op.key, op.head})) unread.ops.push_back(op);
+  fetch(unread, false, [self, gets, done](const base::Status& fetched) {
+    if (!fetched) return done(base::fail(fetched.error()));
+    std::vector<model::TxnValue> values;
+    for (const auto& op : gets.ops) {
+      auto& read = self->keys_.at({op.table, op.key, op.head});
+      read.used = true;
+      values.push_back(read.state);
+    }
+    done(std::move(values));
+  });
+}
+
+void TxnReads::fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done) {
+  if (gets.ops.empty()) return done(base::ok());
+  const auto keep = [self = shared_from_this(), ops = gets.ops, done](base::Result<model::TxnReply> reply) {
+    if (!reply) return done(base::fail(reply.error()));
+    if (reply->values.size() != ops.size()) return done(base::fail(base::Code::malformed, "incomplete read"));
+    ++self->requests_;
+    for (size_t i = 0; i < ops.size(); ++i)
+      self->keys_[{ops[i].table, ops[i].key, ops[i].head}].state = std::move(reply->values[i]);
+    done(base::ok());
+  };
+  if (!must_reserve) return send(gets, true, keep);
+  client_.txn(gets.ops, {.timeout = timeout_, .reservation = contention_.for_read(client_.loop().wall_ms())}, keep);
+}
+
+// Reserving needs the writer role; a reader goes on without.
+void TxnReads::send(const TxnBuilder& txn, bool hold, const Done<model::TxnReply>& done) {
+  const auto now = client_.loop().wall_ms();
+  const TxnOptions options{.timeout = timeout_,
+                           .dimensions = txn.dimensions,
+                           .reservation = hold ? contention_.for_read(now) : contention_.for_commit(now)};
+  if (!hold || !options.reservation) return client_.txn(txn.ops, options, done);
+  client_.txn(txn.ops, options, [self = shared_from_this(), txn, done](base::Result<model::TxnReply> reply) {
+    if (reply || reply.error().code != base::Code::denied) return done(std::move(reply));
+    self->client_.txn(txn.ops, {.timeout = self->timeout_, .dimensions = txn.dimensions}, done);
+  });
+}
+
+void TxnReads::scan(model::ScanRequest request, const Done<TxnScanResult>& done) {
+  request.level = model::Level::linearizable;
+  request.consistent = false;
+  request.with_stamp = true;
+  request.reservation = contention_.for_read(client_.loop().wall_ms());
+  scan_pages(request, std::make_shared<TxnScanResult>(), done);
+}
+
+void TxnReads::scan_pages(const model::ScanRequest& request, const std::shared_ptr<TxnScanResult>& result,
+                          const Done<TxnScanResult>& done) {
+  client_.scan(request, timeout_,
+               [self = shared_from_this(), request, result, done](base::Result<model::ScanReply> page) {
+                 auto next = request;
+                 if (!page && page.error().code == base::Code::denied && std::exchange(next.reservation, std::nullopt))
+                   return self->scan_pages(next, result, done);
+                 if (!page) return done(base::fail(page.error()));
+                 next.cursor = result->page.cursor = page->cursor;
+                 next.limit -= std::min(next.limit, static_cast<uint32_t>(page->records.size()));
+                 if (const auto added = self->add_page(request, std::move(*page), *result); !added)
+                   return done(base::fail(added.error()));
+                 if (next.cursor.empty() || (request.limit != 0 && next.limit == 0)) return done(std::move(*result));
+                 self->scan_pages(next, result, done);
+               });
+}
+
+base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result) {
+  if (!page.stamp) {
+    base::Error error(base::Code::invalid,
+                      "a scan in a transaction needs cluster format 6; upgrade all servers, then run zkctl upgrade");
+    error.detail = coord::kFormatRefused;
+    return base::fail(error);
+  }
+  result.dimensions = model::dimensions(client_.map_in_hand(request.table)->keyspace);
+  if (result.dimensions != 0 && !(request.begin.empty() && request.end.empty()))
+    return base::fail(base::Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
+  if (ranges_.size() == model::kTxnKeysMax)
+    return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(model::kTxnKeysMax) +
+                                                 " pages; scan fewer ranges or partitions");
+  ++requests_;
+  ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
+  for (auto& record : page.records) {
+    scan_bytes_ += record.key.size() + record.value.size() + kScannedRecordOverhead;
+    result.page.records.push_back(std::move(record));
+  }
+  if (scan_bytes_ <= scan_bytes_max_) return base::ok();
+  return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(scan_bytes_max_) +
+                                               " bytes; narrow the range, or use limit or keys_only");
+}
+
+std::vector<model::TxnOp> TxnReads::checks() const {
+  auto ops = ranges_;
+  for (const auto& [name, read] : keys_)
+    if (read.used) ops.push_back(check_of_read(std::get<0>(name), std::get<1>(name), read.state));
+  return ops;
+}
+
+void TxnReads::finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done) {
+  TxnBuilder all{txn.ops, txn.dimensions};
+  std::ranges::move(checks(), std::back_inserter(all.ops));
+  // One read request is consistent by itself.
+  if (all.ops.empty() || (txn.ops.empty() && requests_ <= 1 && (hold || !contention_.reserves())))
+    return done(Verdict(model::TxnReply{.committed = true}));
+  auto held = hold && contention_.reserves() ? all.ops : std::vector<model::TxnOp>();
+  send(all, hold,
+       [self = shared_from_this(), own = txn.ops.size(), hold, held, done](base::Result<model::TxnReply> reply) {
+         if (!hold || !reply || !reply->committed) self->release(held);
+         reply ? self->conclude(std::move(*reply), own, done) : done(base::fail(reply.error()));
+       });
+}
+
+void TxnReads::conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done) {
+  if (!reply.committed && (!reply.failed || *reply.failed >= own_ops)) {
+    next_run();
+    return done(Verdict());
+  }
+  if (reply.committed || contention_.reserves()) return done(Verdict(std::move(reply)));
+  // The caller's check may have failed only because it was computed from inconsistent reads.
+  commit({}, [reply, done](base::Result<Verdict> confirmed) {
+    if (confirmed && *confirmed) *confirmed = reply;
+    done(std::move(confirmed));
+  });
+}
+
+// A request ends the reservations only on the partitions that it names.
+void TxnReads::release(std::vector<model::TxnOp> reads) {
+  for (const auto& [name, read] : keys_)
+    if (!read.used) reads.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = 0});
+  if (contention_.reserves() && !reads.empty())
+    send({std::move(reads)}, false, [](const base::Result<model::TxnReply>&) {});
+}
+
+void TxnReads::next_run() {
+  contention_.conflict(client_.loop().wall_ms(), client_.loop().random());
+  expected_.clear();
+  for (const auto& [name, read] : keys_)
+    if (read.used && contention_.reserves())
+      expected_.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = std::get<2>(name)});
+  keys_.clear();
+  ranges_.clear();
+  requests_ = scan_bytes_ = 0;
+}
+
+}  // namespace cantle::client

@@ -1,0 +1,76 @@
+// TxnReads: the reads of a read-then-write transaction, and a commit that depends on them. After repeated conflicts it
+// reserves what it reads.
+//
+//   auto txn = std::make_shared<TxnReads>(client, timeout);
+//   txn->get({gets}, ...);  txn->scan(range, ...);  txn->commit({writes}, ...);   // after a conflict, read again
+//
+// Make one call at a time; `done` may be called from inside it. The timeout applies to each request. Reads can come
+// from different instants until commit() has confirmed them.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "lib/client/client.h"
+#include "lib/client/txn_builder.h"
+
+namespace cantle::client {
+
+constexpr size_t kTxnScanBytesMax = size_t{64} << 20;
+
+class TxnReads : public std::enable_shared_from_this<TxnReads> {
+ public:
+  // Unset: a conflict, and the next run has begun. Otherwise `failed` is an index into the caller's operations.
+  using Verdict = std::optional<model::TxnReply>;
+
+  // `scan_bytes_max` limits the records that one run scans.
+  TxnReads(Client& client, base::Duration timeout, const Contention& earlier = {},
+           size_t scan_bytes_max = kTxnScanBytesMax)
+      : client_(client), timeout_(timeout), scan_bytes_max_(scan_bytes_max), contention_(earlier) {}
+
+  // Repeatable within a run.
+  void get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
+  // Reads all pages, up to `limit` records if that is not 0.
+  void scan(model::ScanRequest request, const Done<TxnScanResult>& done);
+  // Applies `txn`, which may be empty, if the reads are unchanged.
+  void commit(const TxnBuilder& txn, const Done<Verdict>& done) { finish(txn, false, done); }
+  // The same without writes. If it succeeds, the run and its reservations continue.
+  void confirm(const TxnBuilder& txn, const Done<Verdict>& done) { finish(txn, true, done); }
+  // Ends the run's reservations in the background.
+  void abandon() { release(checks()); }
+
+  std::vector<model::TxnOp> checks() const;
+  const Contention& contention() const { return contention_; }
+
+ private:
+  using Name = std::tuple<std::string, std::string, std::optional<uint32_t>>;  // table, key and head
+  struct Read {
+    model::TxnValue state{};
+    bool used = false;
+  };
+
+  void fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done);
+  void send(const TxnBuilder& txn, bool hold, const Done<model::TxnReply>& done);
+  void scan_pages(const model::ScanRequest& request, const std::shared_ptr<TxnScanResult>& result,
+                  const Done<TxnScanResult>& done);
+  base::Status add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result);
+  void finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done);
+  void conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done);
+  void release(std::vector<model::TxnOp> reads);
+  void next_run();
+
+  Client& client_;
+  const base::Duration timeout_;
+  const size_t scan_bytes_max_;
+  Contention contention_;
+  std::map<Name, Read> keys_;
+  std::vector<model::TxnOp> ranges_;    // a check for each page
+  std::vector<model::TxnOp> expected_;  // the previous run's gets, to reserve in one request
+  size_t requests_ = 0, scan_bytes_ = 0;
+};
+
+}  // namespace cantle::client
