@@ -26,12 +26,14 @@ class HistoryChecker {
     for (size_t t = 0; t < history_.size(); ++t) {
       for (size_t i = 0; i < history_[t].appends.size(); ++i)
         CHECK(writers_.emplace(history_[t].appends[i].element, Writer{t, i}).second);
+      for (const auto& append : history_[t].appends) keys_.try_emplace(append.key);
       if (history_[t].outcome == Outcome::ok) note_committed(t);
     }
     while (!unread_.empty()) {
       const size_t t = unread_.front();
       unread_.pop_front();
       for (const auto& read : history_[t].reads) observe(t, read);
+      for (const auto& scan : history_[t].scans) observe_scan(t, scan);
     }
     if (verdict_.anomaly == Anomaly::none) add_dependencies();
     if (verdict_.anomaly != Anomaly::none) return verdict_;
@@ -63,6 +65,10 @@ class HistoryChecker {
     std::string text = "transaction " + std::to_string(t) + " (" + std::to_string(txn.begin) + "..";
     text += txn.outcome == Outcome::unknown ? "unknown" : std::to_string(txn.end);
     for (const auto& read : txn.reads) text += ", read " + read.key + " " + describe_list(read.list);
+    for (const auto& scan : txn.scans) {
+      text += ", scan " + scan.begin + ".." + scan.end;
+      for (const auto& row : scan.rows) text += " " + row.key + " " + describe_list(row.list);
+    }
     for (const auto& append : txn.appends) text += ", append " + append.key + " " + std::to_string(append.element);
     return text + ")";
   }
@@ -98,6 +104,17 @@ class HistoryChecker {
       key.order.push_back(*at);
       key.longest_reader = t;
     }
+  }
+
+  void observe_scan(size_t t, const Scan& scan) {
+    std::set<std::string> found;
+    for (const auto& row : scan.rows) {
+      if (row.key < scan.begin || row.key >= scan.end || row.list.empty() || !found.insert(row.key).second)
+        return report(Anomaly::stray_row, describe(t) + " cannot have found the row " + row.key);
+      observe(t, row);
+    }
+    for (auto it = keys_.lower_bound(scan.begin); it != keys_.end() && it->first < scan.end; ++it)
+      if (!found.contains(it->first)) it->second.reads.emplace_back(t, 0);
   }
 
   size_t writer_of(uint64_t element) const { return writers_.at(element).transaction; }

@@ -5,7 +5,7 @@
 // operation. The history is valid if each key has one order and the dependency graph has no cycle. Its edges are:
 //   write-write  an append precedes the next append to the key
 //   write-read   an append precedes the reads that end with it
-//   read-write   a read precedes the appends that it lacks
+//   read-write   a read precedes the appends that it lacks; a scan also precedes the inserts into its range
 //   real time    a transaction precedes those that began after it ended
 // The approach follows Adya's isolation graphs and the list-append test of Kingsbury and Alvaro's Elle.
 #pragma once
@@ -25,6 +25,11 @@ struct Read {
   std::string key{};
   List list{};
 };
+// Reads every key from `begin` to before `end`. The keys that `rows` lacks were absent, so their lists were empty.
+struct Scan {
+  std::string begin{}, end{};
+  std::vector<Read> rows{};
+};
 struct Append {
   std::string key{};
   uint64_t element = 0;
@@ -37,6 +42,7 @@ struct Transaction {
   std::vector<Append> appends{};
   int64_t begin = 0, end = 0;  // of one clock; equal instants are not ordered
   Outcome outcome = Outcome::ok;
+  std::vector<Scan> scans{};
 };
 
 enum class Anomaly : uint8_t {
@@ -48,6 +54,7 @@ enum class Anomaly : uint8_t {
   reordered,  // a transaction's appends to one key are out of order
   lost,       // no read has an append, although one began after it was acknowledged
   cycle,
+  stray_row,  // a scan has a row that is outside its range, empty or repeated
 };
 struct Verdict {
   Anomaly anomaly = Anomaly::none;

@@ -89,6 +89,73 @@ TEST(Serializable, impossible_lists_are_named) {
   EXPECT_EQ(anomaly_of({{{{"a", {1}}}, {{"a", 1}}, 0, 9}}), Anomaly::cycle);
 }
 
+Transaction scanner(int64_t begin, int64_t end, Scan scan, std::vector<Append> appends = {}) {
+  return {{}, std::move(appends), begin, end, Outcome::ok, {std::move(scan)}};
+}
+
+TEST(Serializable, a_scan_reads_the_absent_keys_of_exactly_its_range) {
+  const auto missing = [](const char* key) {
+    return anomaly_of({writer(0, 1, {{key, 1}}), scanner(2, 3, {"b", "d"})});
+  };
+  EXPECT_EQ(missing("a"), Anomaly::none);
+  EXPECT_EQ(missing("b"), Anomaly::lost);
+  EXPECT_EQ(missing("c"), Anomaly::lost);
+  EXPECT_EQ(missing("d"), Anomaly::none);
+}
+
+TEST(Serializable, impossible_rows_are_named) {
+  const auto with = [](std::vector<Read> rows) {
+    return anomaly_of({writer(0, 9, {{"a", 1}}), writer(0, 9, {{"b", 2}}), scanner(0, 9, {"a", "b", std::move(rows)})});
+  };
+  EXPECT_EQ(with({{"a", {1}}}), Anomaly::none);
+  EXPECT_EQ(with({{"b", {2}}}), Anomaly::stray_row);
+  EXPECT_EQ(with({{"a", {}}}), Anomaly::stray_row);
+  EXPECT_EQ(with({{"a", {1}}, {"a", {1}}}), Anomaly::stray_row);
+}
+
+TEST(Serializable, two_inserts_into_a_range_that_both_found_empty_are_a_cycle) {
+  EXPECT_EQ(check({scanner(0, 9, {"a", "b"}, {{"a1", 1}}), scanner(0, 9, {"a", "b"}, {{"a2", 2}})}).text,
+            "dependency cycle:\n"
+            "  transaction 0 (0..9, scan a..b, append a1 1) precedes the next by read-write\n"
+            "  transaction 1 (0..9, scan a..b, append a2 2) precedes the next by read-write");
+}
+
+Scan scan_of(const Lists& lists, const std::string& begin, const std::string& end) {
+  Scan scan{begin, end};
+  for (const auto& [key, list] : lists)
+    if (key >= begin && key < end && !list.empty()) scan.rows.push_back({key, list});
+  return scan;
+}
+
+// Concurrent transactions that each scan one of two ranges and insert a key. Transactions `pair` and `pair + 1` insert
+// into each other's range. With `stale`, the second one scans the state before the first, as under snapshot isolation.
+Transactions insert_history(uint64_t seed, bool same_range, bool stale) {
+  base::SeededRandom random(seed);
+  const uint64_t count = 2 + random.below(40), pair = random.below(count - 1);
+  const std::string other = same_range ? "a" : "b";
+  Transactions history;
+  Lists lists, previous;
+  for (uint64_t turn = 0; turn < count; ++turn) {
+    std::string scanned = random.chance(0.5) ? "a" : "b", key = random.chance(0.5) ? "a" : "b";
+    if (turn == pair) scanned = "a", key = other;
+    if (turn == pair + 1) scanned = other, key = "a";
+    key += std::to_string(turn);
+    history.push_back(
+        scanner(0, 9, scan_of(stale && turn == pair + 1 ? previous : lists, scanned, scanned + "~"), {{key, turn}}));
+    previous = lists;
+    lists[key] = {turn};
+  }
+  return history;
+}
+
+TEST(Serializable, seeded_phantoms_and_write_skew_over_ranges_are_rejected) {
+  for (uint64_t seed = 1; seed <= 100; ++seed)
+    for (const bool same_range : {true, false}) {
+      ASSERT_EQ(check(insert_history(seed, same_range, false)).text, "") << "seed " << seed;
+      ASSERT_EQ(anomaly_of(insert_history(seed, same_range, true)), Anomaly::cycle) << "seed " << seed;
+    }
+}
+
 // Runs random transactions one by one, and gives each an interval around its turn. The last one reads every key.
 Transactions serial_history(base::Random& random, int64_t count) {
   Transactions history;
@@ -103,6 +170,10 @@ Transactions serial_history(base::Random& random, int64_t count) {
     for (auto n = random.below(3); n > 0; --n) {
       const auto key = any_key();
       txn.reads.push_back({key, lists[key]});
+    }
+    if (random.chance(0.4)) {
+      const auto begin = any_key();
+      txn.scans.push_back(scan_of(lists, begin, random.chance(0.5) ? "c" : "d"));
     }
     for (auto n = random.below(3); n > 0; --n) txn.appends.push_back({any_key(), ++elements});
     const bool applied = random.chance(0.8);
@@ -129,6 +200,11 @@ bool has_serial_order(const Transactions& history, std::vector<bool>& placed, co
     if (placed[t] || txn.outcome == Outcome::fail || txn.begin > first_end) continue;
     auto next = lists;
     if (!std::ranges::all_of(txn.reads, [&](const Read& read) { return next[read.key] == read.list; })) continue;
+    const auto matches = [&](const Scan& scan) {
+      return std::ranges::equal(scan.rows, scan_of(lists, scan.begin, scan.end).rows,
+                                [](const Read& a, const Read& b) { return a.key == b.key && a.list == b.list; });
+    };
+    if (!std::ranges::all_of(txn.scans, matches)) continue;
     for (const auto& append : txn.appends) next[append.key].push_back(append.element);
     placed[t] = true;
     if (has_serial_order(history, placed, next)) return true;
@@ -139,6 +215,10 @@ bool has_serial_order(const Transactions& history, std::vector<bool>& placed, co
 
 void corrupt(base::Random& random, Transactions& history) {
   auto& txn = history[random.below(history.size())];
+  if (!txn.scans.empty() && !txn.scans[0].rows.empty() && random.chance(0.5)) {
+    auto& rows = txn.scans[0].rows;
+    return random.chance(0.5) ? rows.pop_back() : rows.front().list.pop_back();
+  }
   const auto kind = random.below(6);
   if (kind == 0) txn.outcome = static_cast<Outcome>(random.below(3));
   if (kind == 1) txn.begin = txn.end = static_cast<int64_t>(random.below(history.size() * 10));
@@ -171,7 +251,7 @@ TEST(Serializable, corrupted_histories_get_the_verdict_of_a_brute_force_search) 
         << "seed " << seed << ": " << verdict.text;
     ++counts[verdict.anomaly];
   }
-  EXPECT_EQ(counts.size(), static_cast<size_t>(Anomaly::cycle) + 1);
+  EXPECT_EQ(counts.size(), static_cast<size_t>(Anomaly::stray_row) + 1);
 }
 
 }  // namespace
