@@ -1,7 +1,8 @@
 #include "test/sim/txn/txn_clients.h"
 
 #include <algorithm>
-#include <sstream>
+#include <cstdlib>
+#include <tuple>
 
 #include "cmd/partd/service.h"
 #include "cmd/partd/serving.h"
@@ -19,20 +20,46 @@ using serializable::Outcome;
 constexpr size_t kSlotsMax = 5;
 constexpr uint64_t kUsesOfAKey = 25;
 constexpr Duration kCallTimeout = 1500ms;
+constexpr uint64_t kTxnClients = 32;
+constexpr int kBurstsPerSecond = 4;
+constexpr Duration kGapMin = 5ms, kGapMax = 120ms;
+constexpr std::pair kMirrorLog{"q1", "log"};
+
+// The keys of a slot sort by age.
+std::pair<std::string, std::string> list_key(size_t table, size_t slot, uint64_t uses) {
+  return {QuorumWorld::table_name(table),
+          "k" + std::to_string(slot) + "-" + std::to_string(1000 + (uses / kUsesOfAKey))};
+}
 
 // A list is stored as "12,13...,14,". The dots only fill the log.
 serializable::List parse_list(const std::string& value) {
   serializable::List list;
-  std::istringstream in(value);
-  for (std::string element; std::getline(in, element, ',');) list.push_back(std::stoull(element));
+  for (size_t at = 0; at < value.size(); at = std::min(value.find(',', at), value.size()) + 1)
+    list.push_back(std::strtoull(value.c_str() + at, nullptr, 10));
   return list;
 }
 
 std::string history_key(const std::string& table, const std::string& key) { return table + "/" + key; }
 
-bool check_holds(const model::Expect& expect, const model::TxnValue& state) {
-  if (!state.found) return expect.absent;
-  return expect.version == state.version || expect.value == state.value;
+bool is_mirror(const std::string& key) { return key.ends_with('m'); }
+int64_t number_in(const model::TxnValue& state) { return state.found ? std::stoll(state.value) : 0; }
+
+// A stamp can fail whatever the state is.
+bool must_pass(const TxnOp& check, const model::TxnValue& state) {
+  if (check.op == TxnOpKind::unchanged) return false;
+  if (check.op == TxnOpKind::compare)
+    return number_in(state) >= check.min.value_or(INT64_MIN) && number_in(state) <= check.max.value_or(INT64_MAX);
+  if (!state.found) return check.expect->absent;
+  return check.expect->version == state.version || check.expect->value == state.value;
+}
+
+model::ScanRequest linearizable_scan(const std::string& table, const std::string& begin, const std::string& end) {
+  model::ScanRequest request;
+  request.table = table;
+  request.begin = begin;
+  request.end = end;
+  request.level = model::Level::linearizable;
+  return request;
 }
 
 template <class T>
@@ -66,10 +93,12 @@ TxnClients::TxnClients(QuorumWorld& world, uint64_t seed)
   });
 }
 
-void TxnClients::start() {
+void TxnClients::start(uint64_t commits_per_second) {
   running_ = true;
-  for (uint64_t number = 3 + random_.below(3); number > 0; --number)
-    plan(clients_.emplace_back(world_.scheduler, number));
+  commits_per_second_ = commits_per_second;
+  started_ = world_.scheduler.now();
+  for (uint64_t number = 1; number <= kTxnClients; ++number) clients_.emplace_back(world_.scheduler, number);
+  tick();
 }
 
 Duration TxnClients::up_to(Duration most) {
@@ -78,17 +107,23 @@ Duration TxnClients::up_to(Duration most) {
 
 std::string TxnClients::any_server() { return world_.hosts[random_.below(world_.hosts.size())]->id.name; }
 
-TxnClients::Key TxnClients::key_at(size_t table, size_t slot) {
-  const uint64_t generation = uses_[{table, slot}]++ / kUsesOfAKey;
-  return {QuorumWorld::table_name(table), "k" + std::to_string(slot) + "-" + std::to_string(generation)};
+QuorumHost* TxnClients::leader_of(const Key& key) {
+  return world_.leader(model::find_by_key(*world_.map(QuorumWorld::table_number(key.first)), key.second)->id);
 }
+
+TxnClients::Key TxnClients::key_at(size_t table, size_t slot) { return list_key(table, slot, uses_[{table, slot}]++); }
 
 // May name a key twice.
 std::vector<TxnClients::Key> TxnClients::draw_keys(size_t most) {
   std::vector<Key> keys;
   for (size_t count = most - random_.below(std::min<size_t>(most, 3)); count > 0; --count) {
-    const size_t table = random_.below(2);
-    keys.push_back(key_at(table, random_.below(slots_)));
+    size_t table = 0, slot = 0;
+    for (int tries = random_.chance(0.95) ? 6 : 1; tries > 0; --tries) {
+      table = random_.below(2);
+      slot = random_.below(slots_);
+      if (leader_of(list_key(table, slot, uses_[{table, slot}])) != nullptr) break;
+    }
+    keys.push_back(key_at(table, slot));
   }
   return keys;
 }
@@ -101,7 +136,8 @@ std::vector<TxnClients::Key> TxnClients::mirrors() {
 
 bool TxnClients::crosses_partitions(const std::vector<TxnOp>& ops) const {
   const auto partition = [&](const TxnOp& op) {
-    return model::find_by_key(*world_.map(QuorumWorld::table_number(op.table)), op.key)->id;
+    const auto& map = *world_.map(QuorumWorld::table_number(op.table));
+    return map.find(model::txn_routing_key(map, op))->id;
   };
   return std::ranges::any_of(ops, [&](const TxnOp& op) { return partition(op) != partition(ops.front()); });
 }
@@ -113,7 +149,8 @@ void TxnClients::route(Request& request, const std::string& table) {
   if (random_.chance(0.2)) request.txnseq = world_.map(QuorumWorld::table_number(table))->txnseq;
 }
 
-void TxnClients::call(Client& client, Rpc rpc, Network::Reply done) {
+void TxnClients::call(Client& client, const Key& home, Rpc rpc, Network::Reply done) {
+  if (const auto* leader = leader_of(home); leader != nullptr && random_.chance(0.8)) client.server = leader->id.name;
   const auto server = client.server.empty() ? any_server() : client.server;
   world_.network.call(client.process, server + "/partd", std::move(rpc), kCallTimeout,
                       [this, &client, done = std::move(done)](const Network::Answer& answer) {
@@ -123,31 +160,46 @@ void TxnClients::call(Client& client, Rpc rpc, Network::Reply done) {
                       });
 }
 
-void TxnClients::plan(Client& client) {
-  if (client.persistent) return;
-  client.process.after(up_to(50ms), [this, &client] {
-    if (running_) act(client);
-  });
+void TxnClients::tick() {
+  if (!running_) return;
+  const auto bursts = static_cast<uint64_t>((world_.scheduler.now() - started_) / (1000ms / kBurstsPerSecond)) + 1;
+  const bool ahead = counts_.commits >= bursts * commits_per_second_ / kBurstsPerSecond;
+  gap_ = std::clamp(gap_ * 5 / 4, kGapMin, kGapMax);
+  if (const auto idle = std::ranges::find(clients_, false, &Client::busy); idle != clients_.end()) act(*idle);
+  closer_.process.after(up_to(ahead ? kGapMax : gap_), [this] { tick(); });
 }
 
 void TxnClients::act(Client& client) {
+  client.busy = true;
+  client.server.clear();
+  client.reservation.reset();
   const auto dice = random_.below(100);
-  if (dice < 15) return get(client, draw_keys(1).front());
-  if (dice < 20) return scan(client, key_at(0, random_.below(slots_)));
-  if (dice < 30) return append(client, draw_keys(1), true);
+  if (dice < 7) return get(client, draw_keys(1).front());
+  if (dice < 10) return scan(client, key_at(0, random_.below(slots_)));
+  if (dice < 15) return append(client, draw_keys(1), true);
   if (dice < 55) return append(client, draw_keys(4), false);
   if (dice < 62) return write_mirrors(client);
-  if (dice < 70)
+  if (dice < 65)
     return read(client, mirrors(), [this, &client](const Values& values) {
       check_mirrors(values);
-      plan(client);
+      client.busy = false;
     });
+  if (random_.chance(0.2))
+    client.reservation = {random_.u64(), client.process.wall_ms(), 0,
+                          random_.chance(0.9) ? 30U : model::kReservationDefaultMs};
+  if (dice < 69) return watch_mirror(client);
+  if (dice < 86) return scan_and_insert(client);
   const auto keys = draw_keys(4);
   read_lists(client, keys, [this, &client, keys](const Values& values) {
-    if (values.empty() || random_.chance(0.3)) return plan(client);
-    client.process.after(up_to(30ms), [this, &client, keys, values] {
-      if (running_) check_and_append(client, keys, values);
-    });
+    client.busy = !values.empty() && random_.chance(0.9);
+    if (client.busy) think(client, [this, &client, keys, values] { check_and_append(client, keys, values); });
+  });
+}
+
+// A long pause lets a stamp outlive a leader, a partition or a tombstone.
+void TxnClients::think(Client& client, std::function<void()> then) {
+  client.process.after(up_to(random_.chance(0.95) ? 2ms : 3000ms), [this, then = std::move(then)] {
+    if (running_) then();
   });
 }
 
@@ -163,33 +215,33 @@ void TxnClients::get(Client& client, const Key& key) {
   request.key = key.second;
   request.level = model::Level::linearizable;
   route(request, key.first);
-  call(client, {"get", wire::encode(request)}, [this, &client, key, begin = now()](const Network::Answer& answer) {
+  call(client, key, {"get", wire::encode(request)}, [this, &client, key, begin = now()](const Network::Answer& answer) {
     const auto reply = decode_answer<model::GetReply>(answer);
     if (reply || reply.error().code == Code::not_found) record_read(begin, key, reply ? reply->value : "");
-    plan(client);
+    client.busy = false;
   });
 }
 
 // Of a range that can hold only this key.
 void TxnClients::scan(Client& client, const Key& key) {
-  model::ScanRequest request;
-  request.table = key.first;
-  request.begin = key.second;
-  request.end = key.second + "!";
-  request.level = model::Level::linearizable;
+  auto request = linearizable_scan(key.first, key.second, key.second + "!");
   route(request, key.first);
-  call(client, {"scan", wire::encode(request)}, [this, &client, key, begin = now()](const Network::Answer& answer) {
-    const auto reply = decode_answer<model::ScanReply>(answer);
-    if (reply) record_read(begin, key, reply->records.empty() ? "" : reply->records.front().value);
-    plan(client);
-  });
+  call(client, key, {"scan", wire::encode(request)},
+       [this, &client, key, begin = now()](const Network::Answer& answer) {
+         const auto reply = decode_answer<model::ScanReply>(answer);
+         if (reply) record_read(begin, key, reply->records.empty() ? "" : reply->records.front().value);
+         client.busy = false;
+       });
 }
 
 void TxnClients::read(Client& client, const std::vector<Key>& keys, std::function<void(const Values&)> done) {
   model::TxnRequest request;
-  for (const auto& [table, key] : keys) request.ops.push_back({.op = TxnOpKind::get, .table = table, .key = key});
+  const bool stamps = !client.persistent && random_.chance(0.8);
+  for (const auto& [table, key] : keys)
+    request.ops.push_back({.op = TxnOpKind::get, .table = table, .key = key, .with_stamp = stamps});
+  request.reservation = client.reservation;
   route(request, keys.front().first);
-  call(client, {"txn", wire::encode(request)},
+  call(client, keys.front(), {"txn", wire::encode(request)},
        [this, ops = request.ops, done = std::move(done)](const Network::Answer& answer) {
          const auto reply = decode_answer<model::TxnReply>(answer);
          if (!reply) return done({});
@@ -210,17 +262,41 @@ void TxnClients::read_lists(Client& client, const std::vector<Key>& keys, std::f
   });
 }
 
+void TxnClients::scan_pages(Client& client, model::ScanRequest request, Scanned scanned,
+                            const std::function<void(Scanned)>& done) {
+  request.with_stamp = true;
+  request.reservation = client.reservation;
+  route(request, request.table);
+  request.hop = true;  // later pages may have other leaders
+  call(client, {request.table, request.begin}, {"scan", wire::encode(request)},
+       [this, &client, request, scanned = std::move(scanned), done](const Network::Answer& answer) mutable {
+         const auto page = decode_answer<model::ScanReply>(answer);
+         client.busy = page.has_value();
+         if (!page) return;
+         if (!page->stamp) return world_.violation("a page lacks its stamp");
+         scanned.checks.push_back({.op = TxnOpKind::unchanged, .table = request.table, .stamp = page->stamp});
+         for (const auto& record : page->records)
+           if (!is_mirror(record.key))
+             scanned.rows.push_back({history_key(request.table, record.key), parse_list(record.value)});
+         request.cursor = page->cursor;
+         if (request.cursor.empty()) return done(std::move(scanned));
+         scan_pages(client, request, std::move(scanned), done);
+       });
+}
+
 void TxnClients::check_mirrors(const Values& values) {
   for (const auto& value : values)
     if (value.found != values.front().found || value.value != values.front().value)
       world_.violation("keys that are written together were read as \"" + values.front().value + "\" and \"" +
                        value.value + "\"");
+    else if (value.expires_ms != values.front().expires_ms)
+      world_.violation("keys that are written with one TTL have different expiry times");
 }
 
 // --- writes ---
 
 void TxnClients::add_append(std::vector<TxnOp>& ops, serializable::Transaction& entry, const Key& key) {
-  const std::string padding(world_.chaos().forgets ? random_.below(300) : 0, '.');
+  const std::string padding(world_.chaos().forgets && key != Key(kMirrorLog) ? random_.below(100) : 0, '.');
   ops.push_back({TxnOpKind::append, key.first, key.second, std::to_string(++elements_) + padding + ","});
   entry.appends.push_back({history_key(key.first, key.second), elements_});
   written_.insert(key);
@@ -230,6 +306,11 @@ void TxnClients::append(Client& client, const std::vector<Key>& keys, bool plain
   std::vector<TxnOp> ops;
   serializable::Transaction entry;
   for (const auto& key : keys) add_append(ops, entry, key);
+  if (!plain && random_.chance(0.3)) {
+    const auto key = random_.chance(0.5) ? keys.back() : draw_keys(1).front();
+    ops.insert(ops.end(), 2, {TxnOpKind::get, key.first, key.second});
+    ops.back().head = static_cast<uint32_t>(random_.below(4));
+  }
   begin_write(client, std::move(ops), std::move(entry), plain);
 }
 
@@ -243,26 +324,95 @@ void TxnClients::check_and_append(Client& client, const std::vector<Key>& keys, 
     expect.absent = !values[i].found;
     if (values[i].found && random_.chance(0.7)) expect.version = values[i].version;
     if (values[i].found && !expect.version) expect.value = values[i].value;
-    ops.push_back({TxnOpKind::check, keys[i].first, keys[i].second, "", expect});
+    if (values[i].stamp && random_.chance(0.3))
+      ops.push_back(
+          {.op = TxnOpKind::unchanged, .table = keys[i].first, .key = keys[i].second, .stamp = values[i].stamp});
+    else
+      ops.push_back({TxnOpKind::check, keys[i].first, keys[i].second, "", expect});
     entry.reads.push_back({history_key(keys[i].first, keys[i].second), parse_list(values[i].value)});
     if (random_.chance(0.4) || (entry.appends.empty() && i + 1 == keys.size())) add_append(ops, entry, keys[i]);
   }
   begin_write(client, std::move(ops), std::move(entry), false);
 }
 
+// The range has the newest keys of a slot, and sometimes all of the next slot, which may be in another partition.
+void TxnClients::scan_and_insert(Client& client) {
+  const auto first = draw_keys(1).front();
+  auto request = linearizable_scan(first.first, first.second, first.second.substr(0, 2) + ".");
+  if (random_.chance(0.15))
+    ++request.end[1];
+  else if (random_.chance(0.3))
+    request.limit = 2;
+  request.reverse = random_.chance(0.3);
+  scan_pages(client, request, {}, [this, &client, first, end = request.end](Scanned scanned) {
+    auto& ops = scanned.checks;
+    serializable::Transaction entry;
+    entry.scans = {{history_key(first.first, first.second), history_key(first.first, end), std::move(scanned.rows)}};
+    if (random_.chance(0.9)) {
+      auto key = random_.chance(0.3) ? first : draw_keys(1).front();
+      key.second.append("+").append(std::to_string(elements_));
+      add_append(ops, entry, key);
+      if (random_.chance(0.4)) add_append(ops, entry, draw_keys(1).front());
+    }
+    shuffle_with(random_, ops);
+    think(client, [this, &client, ops, entry] { begin_write(client, ops, entry, false); });
+  });
+}
+
+// Only mirrors are deleted, so only they can show a check that misses a tombstone.
+void TxnClients::watch_mirror(Client& client) {
+  const auto key = mirrors().front();
+  if (random_.chance(0.5))
+    return scan_pages(client, linearizable_scan(key.first, key.second, key.second + "!"), {},
+                      [this, &client](const Scanned& scanned) { append_if_unchanged(client, scanned.checks); });
+  read(client, {key}, [this, &client, key](const Values& values) {
+    client.busy = !values.empty() && values[0].stamp;
+    if (client.busy)
+      append_if_unchanged(
+          client, {{.op = TxnOpKind::unchanged, .table = key.first, .key = key.second, .stamp = values[0].stamp}});
+  });
+}
+
+void TxnClients::append_if_unchanged(Client& client, const std::vector<TxnOp>& checks) {
+  read_lists(client, {kMirrorLog}, [this, &client, checks](const Values& values) {
+    client.busy = !values.empty();
+    if (!client.busy) return;
+    auto ops = checks;
+    serializable::Transaction entry;
+    entry.reads = {{history_key(kMirrorLog.first, kMirrorLog.second), parse_list(values[0].value)}};
+    add_append(ops, entry, draw_keys(1).front());
+    think(client, [this, &client, ops, entry] { begin_write(client, ops, entry, false); });
+  });
+}
+
 void TxnClients::write_mirrors(Client& client) {
   constexpr TxnOpKind kKinds[] = {TxnOpKind::put, TxnOpKind::incr, TxnOpKind::del};
-  const auto kind = kKinds[random_.below(3)];
-  const auto value = kind == TxnOpKind::put ? std::to_string(random_.below(1000000)) : "";
-  std::vector<TxnOp> ops;
-  for (const auto& [table, key] : mirrors()) ops.push_back({kind, table, key, value});
-  begin_write(client, std::move(ops), {}, false);
+  TxnOp op{kKinds[random_.below(3)]};
+  if (op.op == TxnOpKind::put) op.value = std::to_string(random_.below(1000000));
+  if (op.op != TxnOpKind::del && random_.chance(0.5)) op.ttl_ms = base::to_ms(1000h);
+  const auto keys = mirrors();
+  std::vector<TxnOp> ops{{TxnOpKind::get, keys[0].first, keys[0].second}};
+  if (random_.chance(0.5)) {
+    auto& compare = ops.emplace_back(TxnOp{TxnOpKind::compare, keys[1].first, keys[1].second});
+    auto& bound = random_.chance(0.5) ? compare.min : compare.max;
+    bound = static_cast<int64_t>(random_.below(2));
+  }
+  for (const auto& key : keys) {
+    std::tie(op.table, op.key) = key;
+    ops.push_back(op);
+  }
+  serializable::Transaction entry;
+  add_append(ops, entry, kMirrorLog);
+  shuffle_with(random_, ops);
+  begin_write(client, std::move(ops), std::move(entry), false);
 }
 
 void TxnClients::begin_write(Client& client, std::vector<TxnOp> ops, serializable::Transaction entry, bool plain) {
   client.write = {{}, plain, history_.size(), world_.scheduler.now()};
   auto& request = client.write.request;
   request.ops = std::move(ops);
+  request.reservation = client.reservation;
+  if (request.reservation) request.reservation->hold_ms = 0;
   request.client = client.id;
   request.series = request.series_low = ++client.series;
   entry.begin = now();
@@ -273,7 +423,7 @@ void TxnClients::begin_write(Client& client, std::vector<TxnOp> ops, serializabl
 
 Rpc TxnClients::encode_write(const Write& write) {
   auto request = write.request;
-  const auto& op = request.ops.front();
+  const auto& op = model::txn_home(request.ops);
   route(request, op.table);
   if (!write.plain) return {"txn", wire::encode(request)};
   return {"append", wire::encode(model::AppendRequest{op.table, op.key, op.value, request.txnseq, request.hop,
@@ -285,7 +435,9 @@ void TxnClients::send(Client& client) {
   auto& write = client.write;
   const auto age_ms = static_cast<uint64_t>(base::to_ms(world_.scheduler.now() - write.began));
   write.request.age_ms = std::exchange(write.sent, true) ? std::max<uint64_t>(age_ms, 1) : 0;
-  call(client, encode_write(write), [this, &client](const Network::Answer& answer) { answered(client, answer); });
+  const auto& home = model::txn_home(write.request.ops);
+  call(client, {home.table, home.key}, encode_write(write),
+       [this, &client](const Network::Answer& answer) { answered(client, answer); });
   if (!random_.chance(0.1)) return;
   write.maybe = true;
   client.process.after(up_to(random_.chance(0.7) ? 5ms : 2000ms), [this, &client, copy = encode_write(write)] {
@@ -312,24 +464,63 @@ void TxnClients::answered(Client& client, const Network::Answer& answer) {
   if (write.plain) return end_write(client, Outcome::ok);
   const auto reply = decode_answer<model::TxnReply>(answer).value();
   if (reply.repeat.value_or(false)) ++counts_.repeats;
-  if (!reply.committed) return refused(client, reply);
-  if (crosses_partitions(write.request.ops)) {
+  reply.committed ? committed(client, reply) : refused(client, reply);
+}
+
+void TxnClients::committed(Client& client, const model::TxnReply& reply) {
+  const auto& ops = client.write.request.ops;
+  if (std::ranges::any_of(ops, model::is_write, &TxnOp::op) && crosses_partitions(ops)) {
     ++counts_.commits;
-    if (!history_[write.entry].reads.empty()) ++counts_.checked_commits;
+    if (std::ranges::any_of(ops, model::is_check, &TxnOp::op)) ++counts_.checked_commits;
+    gap_ = {};
   }
+  if (std::ranges::any_of(ops, model::is_range_check)) ++counts_.ranges;
+  if (std::ranges::any_of(ops, [](const TxnOp& op) { return op.stamp && !op.key.empty(); })) ++counts_.stamps;
+  if (std::ranges::count(ops, TxnOpKind::compare, &TxnOp::op) != 0) ++counts_.compares;
+  if (client.reservation) ++counts_.reserved;
+  if (!reply.results_lost.value_or(false))
+    check_results(client.write, reply);
+  else if (!reply.repeat.value_or(false) || !reply.values.empty())
+    world_.violation("a reply with results_lost is no repeat, or has values");
   end_write(client, Outcome::ok);
+}
+
+void TxnClients::check_results(const Write& write, const model::TxnReply& reply) {
+  const auto& ops = write.request.ops;
+  const auto results = reply.results.value_or(std::vector<int64_t>{});
+  if (std::ssize(reply.values) != std::ranges::count(ops, TxnOpKind::get, &TxnOp::op) ||
+      std::ssize(results) != std::ranges::count(ops, TxnOpKind::incr, &TxnOp::op))
+    return world_.violation("a commit does not have one result for each get and incr");
+  if (reply.values.empty()) return;
+  ++counts_.results;
+  const auto& before = reply.values.front();
+  for (const int64_t result : results)
+    if (result != number_in(before) + 1)
+      world_.violation("incr of " + before.value + " gave " + std::to_string(result));
+  for (const auto& op : ops) {
+    if (op.op == TxnOpKind::compare && !must_pass(op, before))
+      world_.violation("a comparison passed for " + before.value);
+    if (op.op != TxnOpKind::get || is_mirror(op.key)) continue;
+    const auto& head = reply.values.back();
+    if (!op.head)
+      history_[write.entry].reads.push_back({history_key(op.table, op.key), parse_list(before.value)});
+    else if (head.value != before.value.substr(0, *op.head) || head.length.value_or(0) != before.value.size())
+      world_.violation("the head of " + op.key + " does not match its value");
+  }
 }
 
 void TxnClients::refused(Client& client, const model::TxnReply& reply) {
   const auto& write = client.write;
   const auto& ops = write.request.ops;
   ++counts_.refusals;
-  if (history_[write.entry].reads.empty()) return world_.violation("a transaction without checks was refused");
-  if (reply.failed && reply.current && *reply.failed < ops.size()) {
+  if (std::ranges::none_of(ops, model::is_check, &TxnOp::op))
+    return world_.violation("a transaction without checks was refused");
+  if (reply.failed && *reply.failed < ops.size()) {
     const auto& op = ops[*reply.failed];
-    if (!op.expect || check_holds(*op.expect, *reply.current))
+    if (!model::is_check(op.op) || (!op.key.empty() && (!reply.current || must_pass(op, *reply.current))))
       return world_.violation("a refusal names an operation that is not a failed check");
-    record_read(history_[write.entry].begin, {op.table, op.key}, reply.current->value);
+    if (!op.key.empty() && !is_mirror(op.key))
+      record_read(history_[write.entry].begin, {op.table, op.key}, reply.current->value);
   } else if (!reply.repeat.value_or(false)) {
     return world_.violation("a refusal does not name its check");
   }
@@ -350,7 +541,7 @@ void TxnClients::retry(Client& client) {
 void TxnClients::end_write(Client& client, Outcome outcome) {
   history_[client.write.entry].outcome = outcome;
   history_[client.write.entry].end = now();
-  plan(client);
+  client.busy = false;
 }
 
 // --- progress and the final check ---

@@ -2,11 +2,18 @@
 //
 // When the faults end, the clients disappear. The servers must then remove every lock and decision by themselves.
 #include <gtest/gtest.h>
+#include <sys/mman.h>
+
+#include <atomic>
+#include <cstdio>
+#include <new>
 
 #include "test/sim/txn/txn_clients.h"
 
 namespace cantle::sim {
 namespace {
+
+constexpr uint64_t kMeanCommitsMin = 200;  // per seed: acknowledged, across partitions, while the faults last
 
 class TxnWorld {
  public:
@@ -18,7 +25,7 @@ class TxnWorld {
   Verdict run() {
     world_.network.faults().late_max = kLateMax;
     world_.set_up();
-    clients_.start();
+    clients_.start(faults_ == Faults::all_kinds ? 36 : 24);
     if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
     world_.run_faults();
     // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
@@ -98,7 +105,27 @@ Verdict run_txn(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::all_kin
 Verdict run_txn_health(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::half_working).run(); }
 const Simulation txn_simulation("txn", run_txn), txn_health_simulation("txn_health", run_txn_health);
 
-TEST(SimTxn, transactions_are_strictly_serializable_under_every_fault) { run_seeds("txn", 200, run_txn); }
+TEST(SimTxn, transactions_are_strictly_serializable_under_every_fault) {
+  struct Totals {
+    std::atomic<uint64_t> runs{0}, commits{0};
+  };
+  // run_seeds() forks.
+  void* shared = ::mmap(nullptr, sizeof(Totals), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  ASSERT_NE(shared, MAP_FAILED);
+  auto* totals = new (shared) Totals;
+  run_seeds("txn", 200, [totals](uint64_t seed) {
+    TxnWorld world(seed, TxnWorld::Faults::all_kinds);
+    auto verdict = world.run();
+    ++totals->runs;
+    totals->commits += world.under_faults().commits;
+    return verdict;
+  });
+  const uint64_t runs = totals->runs, mean = runs == 0 ? 0 : totals->commits / runs;
+  ::munmap(shared, sizeof(Totals));
+  std::printf("txn: %s commits per seed\n", std::to_string(mean).c_str());
+  EXPECT_TRUE(runs < 50 || mean >= kMeanCommitsMin);  // a few seeds may all have long outages
+}
+
 TEST(SimTxn, transactions_commit_around_a_half_working_server) { run_seeds("txn_health", 100, run_txn_health); }
 
 TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
@@ -114,11 +141,17 @@ TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
     sum.refusals += counts.refusals;
     sum.repeats += counts.repeats;
     sum.abandoned += counts.abandoned;
+    sum.ranges += counts.ranges;
+    sum.stamps += counts.stamps;
+    sum.compares += counts.compares;
+    sum.results += counts.results;
+    sum.reserved += counts.reserved;
     rebuilds += world.rebuilds();
   }
   // Each floor is a third of the mean for 24 seeds, measured over seeds 1 to 120. Any change to the servers' timing
   // draws new schedules, and one seed's counts vary widely.
-  EXPECT_GT(sum.commits, 516U / 3);
+  EXPECT_GE(sum.commits, 24 * kMeanCommitsMin);
+  for (const auto count : {sum.ranges, sum.stamps, sum.compares, sum.results, sum.reserved}) EXPECT_GT(count, 24U);
   EXPECT_GT(sum.checked_commits, 102U / 3);
   EXPECT_GT(sum.reads, 340U / 3);
   EXPECT_GT(sum.refusals, 64U / 3);
