@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "lib/base/printable.h"
 
 namespace cantle::partd {
 
@@ -73,10 +74,21 @@ void Quorum::release_held(const model::PartitionId& partition) {
 bool Quorum::still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait) {
   const auto* r = replicas_.find(partition);
   if (r == nullptr || router_.draining()) return false;
+  if (const auto id = wait.blocker.reservation)
+    return r->machine->may_write() && waits_.reservations().holds(partition, *id);
+  if (const auto lsn = wait.blocker.uncommitted)
+    return r->machine->may_write() && engine_.visible(partition) < *lsn && writes_.judge(*r).last_uncommitted() >= *lsn;
   const auto is_it = [&](const model::TxnEntry& lock) { return lock.attempt == wait.blocker.attempt; };
   if (!wait.writes) return std::ranges::any_of(engine_.txn_entries().locks(partition, wait.blocker.key), is_it);
   return r->machine->may_write() && std::ranges::any_of(writes_.judge(*r).locks(wait.blocker.key).held,
                                                         [&](const model::TxnEntry* lock) { return is_it(*lock); });
+}
+
+std::string Quorum::name_key(const model::PartitionId& partition, std::string_view key) const {
+  const auto* r = replicas_.find(partition);
+  if (r == nullptr) return "a key";
+  if (key.empty()) return "a range of table " + r->name;
+  return "key " + base::excerpt(router_.mapping_of(r->name).user_key(key)) + " of table " + r->name;
 }
 
 void Quorum::map_came(const std::string& name, std::shared_ptr<const model::Metadata> map) {

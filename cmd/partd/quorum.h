@@ -97,9 +97,9 @@ class Quorum {
     reads_.get(std::move(request), params, std::move(responder));
   }
   using ScanPlace = quorum::ScanPlace;
-  void scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
+  void scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,
             rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here) {
-    reads_.scan(request, start, params, std::move(responder), here);
+    reads_.scan(request, range, params, std::move(responder), here);
   }
   QuorumRequests requests() { return {hooks_, tables_, replicas_, router_, waits_, writes_, reads_}; }
 
@@ -133,6 +133,7 @@ class Quorum {
   void perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect);
   void release_held(const model::PartitionId& partition);
   bool still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait);
+  std::string name_key(const model::PartitionId& partition, std::string_view key) const;
   void turn();
   void plan_turn();
   void look_around_soon();
@@ -153,9 +154,10 @@ class Quorum {
   quorum::Pipes pipes_{loop_, replicas_, transport_, log_, reports_};
   quorum::CatchUp catch_up_{loop_, engine_, tables_, replicas_, transport_, log_, reports_};
   quorum::Router router_;
-  quorum::LockWaits waits_{std::bind_front(&Quorum::still_blocked, this)};
+  quorum::LockWaits waits_{loop_, std::bind_front(&Quorum::still_blocked, this),
+                           std::bind_front(&Quorum::name_key, this)};
   quorum::Writes writes_{loop_, engine_, hooks_, tables_, replicas_, log_, router_, waits_};
-  quorum::Reads reads_{loop_, engine_, hooks_, tables_, replicas_, router_, waits_};
+  quorum::Reads reads_{loop_, engine_, hooks_, tables_, replicas_, router_, waits_, writes_};
   quorum::Lifecycle lifecycle_;
   quorum::Handover handover_{loop_, replicas_, writes_};
   io::Timer timer_{loop_, [this] { turn(); }};

@@ -9,6 +9,9 @@
 
 namespace cantle::model {
 
+// The detail of UNAVAILABLE if a request needs a key whose lock cannot be resolved now.
+constexpr const char* kStuckLock = "locked";
+
 // The detail is the operation's index. Other errors say nothing about the data.
 inline bool is_operation_error(const base::Error& error) {
   return (error.code == base::Code::invalid || error.code == base::Code::too_large) && parse_number(error.detail);

@@ -16,8 +16,8 @@
 
 namespace cantle::model {
 
-// A lock holds a whole value and names its home.
-constexpr size_t kTxnEntryMax = kValueMax + 4096;
+// A lock holds a whole value, and a decision lists all locks.
+constexpr size_t kTxnEntryMax = kBlockMax;
 constexpr size_t value_max(Op op) { return op == Op::txn_put ? kTxnEntryMax : kValueMax; }
 
 struct TxnKey {

@@ -25,6 +25,10 @@ using namespace cantle;
 
 template <class T>
 void decode_twice(std::string_view bytes) {
+  if constexpr (std::is_same_v<T, model::TxnRequest>) {
+    (void)model::stamp_begin(bytes);
+    if (const auto stamp = model::decode_stamp(bytes)) CHECK(model::encode_stamp(*stamp) == bytes);
+  }
   const auto once = wire::decode<T>(bytes);
   if (!once) return;
   if constexpr (std::is_same_v<T, model::TxnRequest>) (void)model::check_txn(once->ops);

@@ -285,6 +285,9 @@ Engine::Size Engine::size(const model::PartitionId& partition) const { return im
 void Engine::sweep(const model::PartitionId& partition, Sweep step, Swept done) {
   impl_->sweeper.sweep(partition, std::move(step), std::move(done));
 }
+model::Lsn Engine::erased_through(const model::PartitionId& partition) const {
+  return impl_->sweeper.erased_through(partition);
+}
 std::vector<model::PartitionId> Engine::with_tombstones() const { return impl_->sweeper.with_tombstones(); }
 std::map<model::PartitionId, Expiring> Engine::expiring() const { return impl_->sweeper.expiring(); }
 const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {
@@ -321,6 +324,7 @@ std::vector<Engine::Damage> Engine::damaged() const { return impl_->integrity.da
 base::Status Engine::replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
                              Done done) {
   done = impl_->changes.bypassing(partition, std::move(done));
+  impl_->sweeper.note_erased(partition, visible(partition));  // the source may have collected a tombstone
   return impl_->integrity.replace(partition, interval, std::move(records), std::move(done));
 }
 void Engine::usage(std::function<void(const model::StorageUsage&)> done) { impl_->reclaimer.usage(std::move(done)); }

@@ -521,6 +521,8 @@ class Engine {
   };
   using Swept = std::function<void(base::Result<SweepPage>)>;
   void sweep(const model::PartitionId& partition, Sweep step, Swept done);
+  // Quorum tables: since this process started, no row above this LSN has been removed without leaving a tombstone.
+  model::Lsn erased_through(const model::PartitionId& partition) const;
   // Live replicas whose index may hold tombstones, sorted.
   std::vector<model::PartitionId> with_tombstones() const;
   // Live replicas whose index holds records with a TTL. After a split, they appear as their records are recounted.

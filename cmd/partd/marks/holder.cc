@@ -37,13 +37,17 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
     if (!map || timeline_of(*map) < table.timeline) continue;
     for (const auto& partition : map->partitions) {
       const auto keys = partition.interval.intersect(table.keys);
-      if (keys.empty() || !leader_state(partition.id)) continue;
+      if (keys.empty() || !leader_state(partition.id, keys)) continue;
       ranges.push_back({.table = table.uuid, .keys = keys, .timeline = timeline_of(*map)});
       partitions.push_back(partition.id);
     }
   }
   if (ranges.empty()) return done(model::Mark{});
-  if (const auto admitted = admit(request.mark); !admitted) return done(base::fail(admitted.error()));
+  // Waiting for a stuck lock would only pause other transactions. A fence is raised all the same.
+  const auto unlocked = check_stuck_locks(partitions, ranges);
+  if (!unlocked && request.mark.fence == 0) return done(base::fail(unlocked.error()));
+  if (const auto admitted = admit(request.mark); !admitted)
+    return done(base::fail(unlocked ? admitted.error() : unlocked.error()));
   const auto now = loop_.refresh_now();
   const auto added = attempts_.emplace(
       request.id, Attempt{{std::move(ranges), request.mark, now}, request.mark, partitions, now, std::move(done)});
@@ -53,6 +57,14 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
     raise_fence(partitions[i], attempt.hold.ranges()[i].keys.begin, attempt);
   timer_.start(kCheckEvery);
   check(request.id);
+}
+
+base::Status Holder::check_stuck_locks(const std::vector<model::PartitionId>& partitions,
+                                       const std::vector<model::MarkRange>& ranges) const {
+  for (size_t i = 0; i < partitions.size(); i++)
+    for (const auto& lock : quorum_.reads.write_locks(partitions[i], {ranges[i].keys}))
+      if (quorum_.waits.is_stuck(lock)) return base::fail(quorum_.waits.error_for(partitions[i], lock));
+  return base::ok();
 }
 
 base::Status Holder::admit(const model::MarkRequest& request) {
@@ -66,14 +78,15 @@ base::Status Holder::admit(const model::MarkRequest& request) {
   return base::ok();
 }
 
-std::optional<proto::marks::LeaderState> Holder::leader_state(const model::PartitionId& partition) const {
+std::optional<proto::marks::LeaderState> Holder::leader_state(const model::PartitionId& partition,
+                                                              const model::Interval& keys) const {
   const auto* r = quorum_.replicas.find(partition);
   if (r == nullptr || r->machine->parked() || !r->machine->may_read(loop_.refresh_now())) return std::nullopt;
   const auto& log = r->machine->log();
   return proto::marks::LeaderState{log.end(),
                                    model::effective_fence(engine_.fence(partition), r->machine->starts_closed()),
                                    log.commit() == log.end().lsn && engine_.visible(partition) == log.end().lsn,
-                                   transactions_.has_write_locks(partition)};
+                                   transactions_.has_write_locks(partition, keys)};
 }
 
 // A failure shows as a lapse of the quiet step.
@@ -105,9 +118,13 @@ void Holder::check(uint64_t id) {
   auto& attempt = it->second;
   std::vector<std::optional<proto::marks::LeaderState>> leaders;
   if (attempt.waiting)
-    for (const auto& partition : attempt.partitions) leaders.push_back(leader_state(partition));
+    for (size_t i = 0; i < attempt.partitions.size(); i++)
+      leaders.push_back(leader_state(attempt.partitions[i], attempt.hold.ranges()[i].keys));
   const auto ready = attempt.hold.check(leaders, loop_.now());
-  if (!ready) return close(id, base::fail(ready.error()));
+  if (!ready) {
+    const auto unlocked = check_stuck_locks(attempt.partitions, attempt.hold.ranges());
+    return close(id, base::fail(unlocked ? ready.error() : unlocked.error()));
+  }
   if (!*ready) return;
   model::Mark mark{loop_.wall_ms(), attempt.hold.ranges()};
   if (attempt.hold.step() != MarkStep::release) return std::exchange(attempt.waiting, nullptr)(std::move(mark));

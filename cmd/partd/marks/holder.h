@@ -44,7 +44,10 @@ class Holder {
   };
   void open(const model::MarkStepRequest& request, Done done);
   base::Status admit(const model::MarkRequest& request);
-  std::optional<proto::marks::LeaderState> leader_state(const model::PartitionId& partition) const;
+  std::optional<proto::marks::LeaderState> leader_state(const model::PartitionId& partition,
+                                                        const model::Interval& keys) const;
+  base::Status check_stuck_locks(const std::vector<model::PartitionId>& partitions,
+                                 const std::vector<model::MarkRange>& ranges) const;
   void raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt);
   void pause(const Attempt& attempt, base::Instant quiet_until, bool hold);
   void check(uint64_t id);

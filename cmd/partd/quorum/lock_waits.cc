@@ -3,10 +3,34 @@
 #include <algorithm>
 #include <string>
 
+#include "lib/model/txn_failure.h"
+
 namespace cantle::partd::quorum {
+
+base::Error LockWaits::error_for(const model::PartitionId& partition, const proto::quorum::Blocker& blocker) const {
+  constexpr uint32_t kStuckRetryMs = 200;
+  base::Error error(base::Code::unavailable, name_key_(partition, blocker.key));
+  error.text += blocker.reservation   ? " is reserved by a transaction"
+                : blocker.uncommitted ? " has an uncommitted write"
+                                      : " is locked by transaction " + to_string(blocker.attempt);
+  if (is_stuck(blocker)) {
+    error.text += ", whose coordinating partition does not answer";
+    error.detail = model::kStuckLock;
+    error.retry_after_ms = kStuckRetryMs;
+  }
+  error.text += "; retry, or see zkctl status";
+  return error;
+}
+
+// A wait for a stuck lock ends early, so that the client learns the cause before its own timeout.
+bool LockWaits::is_late(const LockWait& wait, base::Instant now) const {
+  constexpr base::Duration kReplyMargin = std::chrono::milliseconds(250);
+  return now >= wait.deadline || (now + kReplyMargin >= wait.deadline && is_stuck(wait.blocker));
+}
 
 void LockWaits::add(const model::PartitionId& partition, LockWait wait) {
   constexpr uint32_t kFullRetryMs = 20;
+  if (is_late(wait, loop_.now())) return wait.done(base::fail(error_for(partition, wait.blocker)));
   if (size_ >= kLockWaitsMax || bytes_ + wait.bytes > kLockWaitBytesMax) {
     base::Error full(base::Code::overloaded, "too many requests are waiting for locked keys (limit " +
                                                  std::to_string(kLockWaitsMax) + "); retry later");
@@ -23,14 +47,15 @@ void LockWaits::add(const model::PartitionId& partition, LockWait wait) {
 void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {
   const auto found = size_ == 0 || waking_ ? waits_.end() : waits_.find(partition);
   if (found == waits_.end()) return;
-  std::vector<std::pair<decltype(LockWait::done), bool>> ended;  // and whether it timed out
+  std::vector<std::pair<decltype(LockWait::done), base::Status>> ended;
   auto& waits = found->second;
   size_t kept = 0;
   for (auto& wait : waits) {
     const bool blocked = still_blocked_(partition, wait);
-    if (!blocked || now >= wait.deadline) {
+    const bool late = blocked ? is_late(wait, now) : now >= wait.deadline;
+    if (!blocked || late) {
       bytes_ -= wait.bytes;
-      ended.emplace_back(std::move(wait.done), now >= wait.deadline);
+      ended.emplace_back(std::move(wait.done), late ? base::fail(error_for(partition, wait.blocker)) : base::ok());
     } else if (&waits[kept++] != &wait) {
       waits[kept - 1] = std::move(wait);
     }
@@ -39,14 +64,12 @@ void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {
   size_ -= ended.size();
   if (waits.empty()) waits_.erase(found);
   waking_ = true;
-  for (const auto& [done, late] : ended)
-    done(late ? base::fail(base::Code::unavailable,
-                           "timed out waiting for a key that a transaction has locked; retry, or see zkctl status")
-              : base::ok());
+  for (const auto& [done, status] : ended) done(status);
   waking_ = false;
 }
 
 void LockWaits::wake_all(base::Instant now) {
+  reservations_.expire(now);
   std::vector<model::PartitionId> partitions;
   partitions.reserve(waits_.size());
   for (const auto& [partition, waits] : waits_) partitions.push_back(partition);
@@ -56,8 +79,9 @@ void LockWaits::wake_all(base::Instant now) {
 
 bool LockWaits::has_write(const model::PartitionId& partition, std::string_view key) const {
   const auto found = waits_.find(partition);
-  return found != waits_.end() &&
-         std::ranges::any_of(found->second, [&](const LockWait& w) { return w.writes && w.blocker.key == key; });
+  return found != waits_.end() && std::ranges::any_of(found->second, [&](const LockWait& w) {
+           return w.writes && w.blocker.is_lock() && w.blocker.key == key;
+         });
 }
 
 }  // namespace cantle::partd::quorum

@@ -1,14 +1,18 @@
-// LockWaits: requests that wait for a transaction's lock. They wait here, outside the leader's queue, so that requests
-// for other keys go on.
+// LockWaits: requests that wait for a transaction's lock or reservation. They wait here, outside the leader's queue, so
+// that requests for other keys go on.
 #pragma once
 
 #include <functional>
+#include <set>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
 #include "cmd/partd/quorum/logic/quorum_judge.h"
+#include "cmd/partd/quorum/logic/reservations.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
+#include "lib/io/loop.h"
 
 namespace cantle::partd::quorum {
 
@@ -28,16 +32,33 @@ struct LockWait {
 class LockWaits {
  public:
   using StillBlocked = std::function<bool(const model::PartitionId&, const LockWait&)>;
-  explicit LockWaits(StillBlocked still_blocked) : still_blocked_(std::move(still_blocked)) {}
+  using NameKey = std::function<std::string(const model::PartitionId&, std::string_view key)>;
+  LockWaits(io::Loop& loop, StillBlocked still_blocked, NameKey name_key)
+      : loop_(loop), still_blocked_(std::move(still_blocked)), name_key_(std::move(name_key)) {}
 
   void add(const model::PartitionId& partition, LockWait wait);
   void wake(const model::PartitionId& partition, base::Instant now);
   void wake_all(base::Instant now);
+  // Whether a write waits for a lock on the key.
   bool has_write(const model::PartitionId& partition, std::string_view key) const;
   size_t size() const { return size_; }
 
+  // Call wake() right after a release, so that no new write overtakes a queued one.
+  proto::quorum::Reservations& reservations() { return reservations_; }
+  // The attempts whose locks cannot be resolved, because their home does not answer.
+  void set_stuck(std::set<model::AttemptId> attempts) { stuck_ = std::move(attempts); }
+  bool is_stuck(const proto::quorum::Blocker& blocker) const { return stuck_.contains(blocker.attempt); }
+  // UNAVAILABLE, naming the key.
+  base::Error error_for(const model::PartitionId& partition, const proto::quorum::Blocker& blocker) const;
+
  private:
+  bool is_late(const LockWait& wait, base::Instant now) const;
+
+  io::Loop& loop_;
   StillBlocked still_blocked_;
+  NameKey name_key_;
+  proto::quorum::Reservations reservations_;
+  std::set<model::AttemptId> stuck_;
   std::unordered_map<model::PartitionId, std::vector<LockWait>> waits_;  // by rank, then by arrival
   size_t size_ = 0, bytes_ = 0;
   bool waking_ = false;

@@ -120,15 +120,57 @@ bool Reads::waits_for_lock(const Replica& r, const wire::GetView& request, std::
   return true;
 }
 
-Reads::ScanWait Reads::locks_in_range(const Replica& r, const model::ScanRequest& request,
-                                      const model::ScanStart& start, base::Instant deadline) const {
-  const auto rest = start.below ? model::Interval{"", start.bound} : model::Interval{start.bound, ""};
-  const auto keys = router_.mapping_of(request.table).scan_interval({request.begin, request.end}).intersect(rest);
-  ScanWait wait{r.partition, {}, deadline};
-  engine_.txn_entries().each_lock(r.partition, keys, [&](const std::string& key, const model::TxnEntry& lock) {
-    if (lock.kind == model::TxnEntryKind::write_lock) wait.locks.push_back({key, lock.attempt});
+std::vector<proto::quorum::Blocker> Reads::write_locks(const model::PartitionId& partition,
+                                                       const proto::quorum::KeyRange& range) const {
+  std::vector<proto::quorum::Blocker> locks;
+  engine_.txn_entries().each_lock(partition, range.routing_keys,
+                                  [&](const std::string& key, const model::TxnEntry& lock) {
+                                    if (lock.kind == model::TxnEntryKind::write_lock && range.contains(key))
+                                      locks.push_back({key, lock.attempt});
+                                  });
+  return locks;
+}
+
+std::optional<LockWait> Reads::reserve(const Replica& r, const model::Reservation& reservation,
+                                       const proto::quorum::KeyRange& range, ScanWait& wait) {
+  if (wait.reserved) return std::nullopt;
+  // A scan that cannot finish must not hold up writers.
+  for (const auto& lock : write_locks(r.partition, range))
+    if (waits_.is_stuck(lock)) return std::nullopt;
+  if (!wait.priority) wait.priority = proto::quorum::priority_of(reservation, hooks_.expiry_time());
+  const auto until = loop_.now() + std::chrono::milliseconds(reservation.hold_ms);
+  if (auto older = waits_.reservations().take({r.partition, *wait.priority, until}, range))
+    return LockWait{std::move(*older), false, wait.priority->started_ms, 0, wait.deadline};
+  wait.reserved = true;
+  const auto tail = writes_.judge(r).last_uncommitted();
+  if (tail == model::Lsn{}) return std::nullopt;
+  return LockWait{{{}, {}, std::nullopt, tail}, false, 0, 0, wait.deadline};
+}
+
+// The scan may end before it reaches a lock. So after a short wait, `page` is cut off at the first lock, and only the
+// page that starts there waits for it. A snapshot has to wait for all locks in its range.
+std::optional<LockWait> Reads::lock_in_page(const model::ScanRequest& request, const proto::quorum::KeyRange& range,
+                                            ScanWait& wait, model::Interval& page) const {
+  constexpr base::Duration kPatience = std::chrono::milliseconds(200);
+  const auto& entries = engine_.txn_entries();
+  if (entries.empty() || (!model::is_linearizable(request.level) && request.level != model::Level::session))
+    return std::nullopt;
+  if (!wait.locks) {
+    wait.locks = write_locks(wait.partition, range);
+    wait.cut_at = loop_.now() + std::min(kPatience, (wait.deadline - loop_.now()) / 2);
+  }
+  std::erase_if(*wait.locks, [&](const proto::quorum::Blocker& lock) {
+    return std::ranges::count(entries.locks(wait.partition, lock.key), lock.attempt, &model::TxnEntry::attempt) == 0;
   });
-  return wait;
+  if (wait.locks->empty()) return std::nullopt;
+  const auto& first = request.reverse ? wait.locks->back() : wait.locks->front();
+  const auto before =
+      page.intersect(request.reverse ? model::Interval{first.key + '\0', ""} : model::Interval{"", first.key});
+  if (request.consistent || before.intersect(range.routing_keys).empty())
+    return LockWait{first, false, 0, 0, wait.deadline};
+  if (loop_.now() < wait.cut_at && !waits_.is_stuck(first)) return LockWait{first, false, 0, 0, wait.cut_at};
+  page = before;
+  return std::nullopt;
 }
 
 void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of) {
@@ -154,32 +196,33 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   answer_get(a, request.key, params, engine_.get(r->partition, request.key));
 }
 
-void Reads::scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
+void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,
                  rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here,
                  std::optional<ScanWait> wait) {
   const base::Duration timeout = std::chrono::milliseconds(
       request.deadline_ms == 0 ? model::kDeadlineDefaultMs : std::min(request.deadline_ms, model::kDeadlineMaxMs));
+  const model::ScanStart start{request.reverse ? range.routing_keys.end : range.routing_keys.begin, request.reverse};
   const auto where = tables_.where_scan(request.table, start, request.txnseq);
   const ClientCall call{"scan", params, where.txnseq, request.hop, timeout};
   const auto* r = router_.route(where, call, responder);
   if (r == nullptr) return;
   const auto may = may_answer(*r, request.level, request.session.value_or(0));
   if (!may) return refuse_read(*r, may.error(), call, responder);
-  if (const auto& entries = engine_.txn_entries();
-      !entries.empty() && (model::is_linearizable(request.level) || request.level == model::Level::session)) {
-    if (!wait || wait->partition != r->partition)
-      wait = locks_in_range(*r, request, start, wait ? wait->deadline : loop_.now() + timeout);
-    std::erase_if(wait->locks, [&](const proto::quorum::Blocker& lock) {
-      return std::ranges::count(entries.locks(r->partition, lock.key), lock.attempt, &model::TxnEntry::attempt) == 0;
-    });
-    if (!wait->locks.empty())
-      return waits_.add(r->partition, {wait->locks.back(), false, 0, params.size(), wait->deadline,
-                                       [=, this, kept = std::string(params)](const base::Status& status) {
-                                         status ? scan(request, start, kept, responder, here, wait)
-                                                : responder.fail(status.error());
-                                       }});
-  }
   ScanPlace place{r->partition, where.partition->interval, where.txnseq, nullptr, *may};
+  if (!wait || wait->partition != r->partition)
+    wait = ScanWait{r->partition, wait ? wait->deadline : loop_.now() + timeout};
+  auto blocked = request.reservation ? reserve(*r, *request.reservation, range, *wait) : std::nullopt;
+  if (!blocked) blocked = lock_in_page(request, range, *wait, place.interval);
+  if (blocked) {
+    blocked->bytes = params.size();
+    blocked->done = [=, this, kept = std::string(params),
+                     brief = blocked->deadline < wait->deadline](const base::Status& status) {
+      if (!status && (!brief || status.error().code != Code::unavailable)) return responder.fail(status.error());
+      scan(request, range, kept, responder, here, wait);
+    };
+    return waits_.add(r->partition, std::move(*blocked));
+  }
+  place.epoch = r->machine->election().leads().value_or(model::Epoch{});
   if (model::is_linearizable(request.level))
     place.may_answer = [this, alive = lifetime_.token(), id = r->assignment]() -> base::Status {
       auto* replica = alive ? replicas_.find(id) : nullptr;

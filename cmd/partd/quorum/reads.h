@@ -10,6 +10,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/router.h"
+#include "cmd/partd/quorum/writes.h"
 #include "lib/base/lifetime.h"
 #include "lib/wire/client_request.h"
 
@@ -18,35 +19,44 @@ namespace cantle::partd::quorum {
 // Where a scan may read now. `may_answer`, where it is set, says whether what was read may be answered.
 struct ScanPlace {
   model::PartitionId log;
-  model::Interval interval;
+  model::Interval interval;  // the partition's, up to a stuck lock
   model::TxnSeq txnseq;
   std::function<base::Status()> may_answer;
   std::optional<uint64_t> lag_ms;
+  model::Epoch epoch{};  // if this server leads
 };
 
 class Reads {
  public:
   Reads(io::Loop& loop, store::Engine& engine, const QuorumHooks& hooks, const proto::QuorumTables& tables,
-        const ReplicaSet& replicas, Router& router, LockWaits& waits)
+        const ReplicaSet& replicas, Router& router, LockWaits& waits, Writes& writes)
       : loop_(loop),
         engine_(engine),
         hooks_(hooks),
         tables_(tables),
         replicas_(replicas),
         router_(router),
-        waits_(waits) {}
+        waits_(waits),
+        writes_(writes) {}
 
   // `as_of` is the time by which records expire, if not the current one.
   void get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of = 0);
-  // The write locks that a scan page found on arrival. It does not wait for later ones.
+  // What a scan page has already done at a partition, before it had to wait.
   struct ScanWait {
     model::PartitionId partition;
-    std::vector<proto::quorum::Blocker> locks;
     base::Instant deadline;
+    base::Instant cut_at{};  // from then on, the page ends before its first lock
+    std::optional<proto::quorum::Priority> priority{};
+    bool reserved = false;
+    std::optional<std::vector<proto::quorum::Blocker>> locks{};  // found on arrival; it does not wait for later ones
   };
-  void scan(const model::ScanRequest& request, const model::ScanStart& start, std::string_view params,
+  // `range` is what is left of the scan.
+  void scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,
             rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here,
             std::optional<ScanWait> wait = std::nullopt);
+  // The committed write locks in the range, in key order.
+  std::vector<proto::quorum::Blocker> write_locks(const model::PartitionId& partition,
+                                                  const proto::quorum::KeyRange& range) const;
   base::Status may_read(const Replica& r, base::Instant now) const;
   // What is seen here, as the children of a split will count it, too.
   model::Lsn visible(const Replica& r) const;
@@ -55,8 +65,10 @@ class Reads {
   void refuse_read(const Replica& r, const base::Error& error, const ClientCall& call, const rpc::Responder& responder);
   bool waits_for_lock(const Replica& r, const wire::GetView& request, std::string_view params,
                       const rpc::Responder& responder, base::WallMs as_of);
-  ScanWait locks_in_range(const Replica& r, const model::ScanRequest& request, const model::ScanStart& start,
-                          base::Instant deadline) const;
+  std::optional<LockWait> reserve(const Replica& r, const model::Reservation& reservation,
+                                  const proto::quorum::KeyRange& range, ScanWait& wait);
+  std::optional<LockWait> lock_in_page(const model::ScanRequest& request, const proto::quorum::KeyRange& range,
+                                       ScanWait& wait, model::Interval& page) const;
   // May this replica answer at that level? A lag: it is not the leader that says so.
   base::Result<std::optional<uint64_t>> may_answer(const Replica& r, model::Level level, uint64_t session);
   struct Answering {
@@ -81,6 +93,7 @@ class Reads {
   const ReplicaSet& replicas_;
   Router& router_;
   LockWaits& waits_;
+  Writes& writes_;
   std::string answer_;
   base::Lifetime lifetime_;
 };

@@ -195,6 +195,11 @@ Writes::Batching& Writes::batching(const Replica& r) {
   state.fence = [this, id = r.partition, machine = r.machine.get()] {
     return model::effective_fence(engine_.fence(id), machine->starts_closed());
   };
+  state.last_write = [this, id = r.partition](std::string_view key) -> base::Result<model::Lsn> {
+    TRY_ASSIGN(const auto found, engine_.get(id, key));
+    return found ? model::quorum_lsn(found->version) : engine_.erased_through(id);
+  };
+  state.partition = r.partition;
   return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
 }
 
@@ -224,6 +229,12 @@ proto::quorum::Judged Writes::add_to_batch(const Replica& r, const proto::quorum
 proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest& write,
                                      const proto::quorum::WriteSlot& slot) {
   auto& request = requests_.at(slot.request);
+  // A reserving read waits for the deletes of expired records, so they must not wait for it.
+  if (const auto& reserved = waits_.reservations(); !reserved.empty() && write.kind != model::WriteKind::expire)
+    for (const auto& op : write.ops) {
+      request.blocker = reserved.blocker(r.partition, {}, op.key);
+      if (request.blocker) return {0, 0, {}, false};
+    }
   const auto verdict = judge(r).judge({write.kind, write.ops, write.expect, write.by, write.client, write.series,
                                        write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value, write.writer},
                                       slot.epoch, slot.first);

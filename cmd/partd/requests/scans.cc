@@ -4,6 +4,7 @@
 #include "cmd/partd/requests/asking.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
+#include "lib/model/read_stamp.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"
@@ -19,7 +20,7 @@ struct Scans::ScanPlan {
   model::ScanFilter filter;
   std::shared_ptr<const model::Box> box;
   model::PartitionId log;
-  model::Interval serve;  // the partition's, cut to nothing else
+  model::Interval serve;  // the partition's, up to a stuck lock
   model::TxnSeq txnseq;
   store::ScanRange range;
   bool nothing = false;                      // the range lies outside
@@ -30,8 +31,18 @@ struct Scans::ScanPlan {
   uint64_t kept = 0;
   model::ServerId server;
   bool tombstones = false, quorum = false;
-  base::WallMs as_of = 0;  // the time by which records expire
+  base::WallMs as_of = 0;        // the time by which records expire
+  proto::quorum::KeyRange keys;  // only its filter of user keys is set
+  model::Epoch epoch;
 
+  // Covers the keys up to the page's cursor. Empty if the client wants no stamp.
+  std::string stamp(const model::ScanFilter& page, const store::ScanEnd& end) const {
+    if (request.with_stamp != true) return "";
+    model::Interval read{range.from, range.to};
+    if (end.more || page.resume()) (request.reverse ? read.begin : read.end) = page.resume().value_or(end.resume);
+    return model::encode_stamp(
+        {log, epoch, end.at, model::ScannedRange{read, keys.user_keys, request.box.value_or("")}, as_of});
+  }
   bool backup() const { return request.consistent && request.backup.value_or(false); }
   // The cursor to go on with; empty at the end.
   std::string cursor(bool more, const std::string& resume, model::Lsn lsn) const {
@@ -67,7 +78,7 @@ base::Status check_scan(const model::ScanRequest& r) {
     return base::fail(Code::too_large,
                       "scan bound is longer than the key limit of " + std::to_string(model::kKeyMax) + " bytes");
   if (r.level > model::Level::any) return base::fail(Code::invalid, "level must be 1 (one) to 6 (any)");
-  return base::ok();
+  return r.reservation ? proto::quorum::check_reservation(*r.reservation) : base::ok();
 }
 
 base::Error no_states() {
@@ -117,11 +128,15 @@ class ScanAnswer {
     count_++;
   }
   std::string finish(std::string_view cursor, model::Lsn lsn, model::TxnSeq txnseq,
-                     std::optional<uint64_t> lag_ms = std::nullopt) const {
+                     std::optional<uint64_t> lag_ms = std::nullopt, std::string_view stamp = {}) const {
     std::string out;
     out.reserve(records_.size() + cursor.size() + 64);
     wire::Writer w(out);
-    w.map(4U + (lag_ms ? 1U : 0U) + (examined_ ? 1U : 0U));
+    w.map(4U + (lag_ms ? 1U : 0U) + (examined_ ? 1U : 0U) + (stamp.empty() ? 0U : 1U));
+    if (!stamp.empty()) {
+      w.str("stamp");
+      w.bin(stamp);
+    }
     if (examined_) {
       w.str("examined");
       w.uint(*examined_);
@@ -174,7 +189,9 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   const auto map = tables_.installed(request->table);
   if (map && !map->dropped)
     if (const auto same = wire::check_table_field(params, *map); !same) return responder.fail(same.error());
-  if (map) plan.filter = model::ScanFilter(model::key_mapping(*map), *request);
+  if (map) plan.keys.mapping = &model::key_mapping(*map);
+  if (!plan.keys.mapping->is_identity()) plan.keys.user_keys = {request->begin, request->end};
+  plan.filter = model::ScanFilter(*plan.keys.mapping, *request);
   auto start = model::scan_start(*request);
   if (!start) return responder.fail(start.error());
   if (map && !map->dropped) {
@@ -190,6 +207,12 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
       limited(r.deadline_ms == 0 ? model::kDeadlineDefaultMs : r.deadline_ms, model::kDeadlineMaxMs));
   if (r.level == model::Level::unspecified && map)
     plan.request.level = model::default_read_level(*map, model::Level::one);
+  if ((r.with_stamp == true || r.reservation) && map && !map->dropped) {
+    if (map->replication != model::Replication::quorum)
+      return responder.fail({Code::invalid, "transactions require quorum tables; " + map->name + " is a push table"});
+    if (!model::is_linearizable(r.level) || r.consistent)
+      return responder.fail({Code::invalid, "a scan in a transaction needs level linearizable and takes no snapshot"});
+  }
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
     plan.quorum = true;
     const bool has_map = parked || r.txnseq <= map->txnseq;
@@ -266,15 +289,21 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
       plan.request.consistent && cursor && cursor->kept != 0)
     return scan_kept(std::move(plan), *cursor, params, std::move(responder));
   const auto request = plan.request;
-  const auto start = plan.start;
-  quorum_.scan(request, start, params, std::move(responder),
+  auto keys = plan.keys;
+  keys.routing_keys = {request.reverse ? request.begin : plan.start.bound,
+                       request.reverse ? plan.start.bound : request.end};
+  keys.box = plan.box;
+  quorum_.scan(request, keys, params, std::move(responder),
                [this, plan = std::move(plan)](const Quorum::ScanPlace& place, rpc::Responder to) mutable {
                  plan.log = place.log;
                  plan.txnseq = place.txnseq;
                  plan.may_answer = place.may_answer;
                  plan.lag_ms = place.lag_ms;
+                 plan.epoch = place.epoch;
                  fit(plan, place.interval);
-                 if (plan.nothing) return to.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq));
+                 if (plan.nothing)
+                   return to.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq, std::nullopt,
+                                                         plan.stamp({}, {})));
                  if (plan.request.consistent) return scan_anew(std::move(plan), std::move(to));
                  scan_one(plan, std::move(to));
                });
@@ -363,10 +392,10 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
     if (!end) return read_failed(plan, end.error(), responder);
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-    return send_page(
-        plan, answer.expired(),
-        answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at, plan.txnseq, plan.lag_ms),
-        responder);
+    return send_page(plan, answer.expired(),
+                     answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at, plan.txnseq,
+                                   plan.lag_ms, plan.stamp(answer.filter(), *end)),
+                     responder);
   }
   engine_.scan_async(
       plan.log, plan.range, lifetime_.guard([this, plan = plan, responder](base::Result<store::Engine::ScanRows> rows) {
@@ -379,7 +408,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
           answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms);
         send_page(plan, answer.expired(),
                   answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
-                                rows->end.at, plan.txnseq, plan.lag_ms),
+                                rows->end.at, plan.txnseq, plan.lag_ms, plan.stamp(answer.filter(), rows->end)),
                   responder);
       }));
 }
@@ -389,12 +418,18 @@ void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::st
   const auto& request = plan.request;
   // A quorum table is read without its leader at levels session and any.
   if (expired.empty() || (plan.quorum && !model::is_linearizable(request.level))) return responder.ok(page);
+  // The deletes invalidate the page's stamp, so it is read again. On a full disk, nothing is deleted.
+  const auto is_stale = [this, stamped = request.with_stamp == true, log = plan.log, row = expired.front()] {
+    if (!stamped) return false;
+    const auto found = engine_.get(log, row.key);
+    return found && (!*found || (*found)->version != row.version);
+  };
   expiry_.confirm(request.table, request.level, expired,
                   [this, page = std::move(page), responder, snapshot = plan.pin.has_value(), params = plan.params,
-                   as_of = plan.as_of](const base::Status& status) {
+                   as_of = plan.as_of, is_stale](const base::Status& status) {
                     // A snapshot outlives leadership and cannot be read again.
-                    if (status || snapshot) return responder.ok(page);
-                    if (status.error().code != Code::conflict) return responder.fail(status.error());
+                    if ((status && !is_stale()) || snapshot) return responder.ok(page);
+                    if (!status && status.error().code != Code::conflict) return responder.fail(status.error());
                     scan(params, responder, true, as_of);  // at a fixed time, so that the retries end
                   });
 }

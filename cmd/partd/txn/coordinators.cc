@@ -7,6 +7,7 @@
 #include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
 #include "lib/model/space/point.h"
+#include "lib/model/txn_failure.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/series_check.h"
 
@@ -20,10 +21,41 @@ namespace {
 constexpr uint32_t kTxnRetryMs = 20;
 constexpr size_t kWaitedForAll = SIZE_MAX;  // for the tables, and for the map version of the client
 
+bool takes_reservation(const model::TxnRequest& request) {
+  return request.reservation && request.reservation->hold_ms != 0;
+}
+
 base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   TRY(model::check_txn(request.ops));
   TRY(wire::check_series(request.client.value_or(0), request.series.value_or(0), request.series_low.value_or(0)));
+  if (request.reservation) TRY(proto::quorum::check_reservation(*request.reservation));
+  if (takes_reservation(request) && std::ranges::any_of(request.ops, model::is_write, &model::TxnOp::op))
+    return base::fail(Code::invalid, "a transaction with writes ends its reservation; set hold_ms to 0");
+  if (format >= model::kTxnExtendedFormat) return base::ok();
+  if (const auto* feature = model::extended_txn_feature(request.ops))
+    return require_format(format, model::kTxnExtendedFormat, feature);
   return require_format(format, model::kTxnFormat, "a transaction");
+}
+
+// An older participant would return no stamp and could not end a reservation.
+void drop_extended_fields(model::TxnRequest& request) {
+  request.reservation.reset();
+  for (auto& op : request.ops) op.with_stamp.reset();
+}
+
+bool has_relative_ttl(const model::TxnOp& op) {
+  return op.op != model::TxnOpKind::del && !op.expires_ms && op.ttl_ms.value_or(0) != 0;
+}
+
+// The time from which all TTLs of an attempt count.
+base::Result<base::WallMs> ttl_base(const model::TxnRequest& request, const QuorumHooks& hooks) {
+  const auto op = std::ranges::find_if(request.ops, has_relative_ttl);
+  if (op == request.ops.end()) return 0;
+  wire::WriteRequest write;
+  write.ops.push_back({model::Op::put, op->key, {}});
+  write.ttl_ms = op->ttl_ms;
+  TRY(hooks.check_ttl(write));
+  return hooks.expiry_time();
 }
 
 base::Duration timeout_of(const model::TxnRequest& request) {
@@ -37,7 +69,7 @@ void locate_error(base::Error& error, const model::TxnOp& op, const QuorumReques
   constexpr Code kLocated[] = {Code::not_leader, Code::unavailable, Code::outcome_unknown, Code::no_quorum,
                                Code::read_only};
   const auto map = quorum.tables.installed(op.table);
-  const auto* partition = map ? map->find(op.key) : nullptr;
+  const auto* partition = map ? map->find(model::routed_key(op)) : nullptr;
   if (partition == nullptr || std::ranges::count(kLocated, error.code) == 0) return;
   size_t voters = 0, live = 0;
   std::string down;
@@ -84,6 +116,7 @@ struct Coordinators::Attempt {
   model::AttemptId id;
   model::AssignmentId home;
   model::Epoch epoch;
+  base::WallMs ttl_from;
   proto::txn::Coordinator machine;
 };
 
@@ -107,7 +140,7 @@ bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_v
     });
     return true;
   }
-  const auto& first = request.ops.front();
+  const auto& first = model::txn_home(request.ops);
   const auto map = parts_.tables.installed(first.table);
   if (!map || request.txnseq <= map->txnseq || first.table_uuid.value_or(map->table) != map->table) return false;
   parts_.parked.park(first.table, request.txnseq, deadline, params.size(), again(kWaitedForAll), [responder] {
@@ -126,9 +159,10 @@ base::Status Coordinators::bind_tables(model::TxnRequest& request) const {
     TRY(wire::check_table(named, *map));
     if (map->replication != model::Replication::quorum)
       return base::fail(Code::invalid, "transactions are for quorum tables, and " + op.table + " is a push table");
+    op.table_uuid = map->table;
+    if (model::is_range_check(op)) continue;
     if (const auto dimensions = model::dimensions(map->keyspace); dimensions != 0)
       TRY(model::check_point_key(dimensions, op.key));
-    op.table_uuid = map->table;
     op.key = model::key_mapping(*map).routing_key(op.key);
     if (!op.ttl_ms && model::is_write(op.op)) op.ttl_ms = model::default_ttl_ms(*map);
   }
@@ -153,6 +187,8 @@ void Coordinators::serve(std::string_view params, const rpc::Responder& responde
   request->deadline = parts_.loop.now() + timeout_of(*txn) * 9 / 10;
   const auto now_ms = parts_.quorum.hooks.expiry_time();
   request->started_ms = now_ms - std::min<uint64_t>({now_ms, txn->age_ms.value_or(0), model::kSeriesAgeMaxMs});
+  if (parts_.identity.format < model::kTxnExtendedFormat) drop_extended_fields(*txn);
+  if (txn->reservation) request->started_ms = proto::quorum::priority_of(*txn->reservation, now_ms).started_ms;
   request->txn = std::move(*txn);
   begin_attempt(request);
 }
@@ -160,17 +196,23 @@ void Coordinators::serve(std::string_view params, const rpc::Responder& responde
 base::Result<std::vector<std::vector<uint32_t>>> Coordinators::divide(const model::TxnRequest& request) const {
   std::vector<std::vector<uint32_t>> parts;
   std::map<model::PartitionId, size_t> index;
+  std::map<model::PartitionId, std::vector<uint32_t>> ranges;
   for (uint32_t i = 0; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
     const auto map = parts_.quorum.tables.installed(op.table);
     if (!map || map->dropped || map->table != op.table_uuid)
       return base::fail(Code::no_such_table, "table " + op.table + " was dropped");
-    const auto* partition = map->find(op.key);
+    const auto* partition = map->find(model::routed_key(op));
     if (partition == nullptr) return base::fail(Code::faulted, "no partition covers the key");
+    if (model::is_range_check(op)) {
+      ranges[partition->id].push_back(i);
+      continue;
+    }
     const auto [it, is_new] = index.try_emplace(partition->id, parts.size());
     if (is_new) parts.emplace_back();
     parts[it->second].push_back(i);
   }
+  for (auto& [id, checks] : ranges) parts.push_back(std::move(checks));
   return parts;
 }
 
@@ -180,8 +222,9 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   auto parts = divide(txn);
   if (!parts) return responder.fail(parts.error());
   const auto& quorum = parts_.quorum;
+  const auto& home = model::txn_home(txn.ops);
   // Only the first attempt needs the client's map to be current.
-  const auto where = quorum.tables.where(txn.ops.front().table, txn.ops.front().key, std::exchange(txn.txnseq, {}));
+  const auto where = quorum.tables.where(home.table, model::routed_key(home), std::exchange(txn.txnseq, {}));
   const quorum::ClientCall call{"txn", request->params, where.txnseq, txn.hop, timeout_of(txn)};
   const auto* r = quorum.router.route(where, call, responder);
   if (r == nullptr) return;
@@ -189,12 +232,16 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   if (const auto may = r->machine->may_write(); !may)
     return quorum.router.not_leader(r->partition, may.error(), call, responder);
   responder.set_partition(r->partition);
+  const auto ttl_from = ttl_base(txn, quorum.hooks);
+  if (!ttl_from) return retry(request, ttl_from.error());
+  // A reserving read needs no locks to get through.
   const proto::txn::Coordinator::Options options{txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0,
-                                                 request->conflicts};
+                                                 takes_reservation(txn) ? 0 : request->conflicts};
   const auto attempt = std::make_shared<Attempt>(Attempt{request,
                                                          model::AttemptId::draw(parts_.loop.random()),
                                                          r->assignment,
                                                          r->machine->election().leads().value_or(model::Epoch{}),
+                                                         *ttl_from,
                                                          {txn.ops, std::move(*parts), options}});
   parts_.attempts.insert(attempt->id);
   perform(attempt, attempt->machine.start());
@@ -207,7 +254,25 @@ void Coordinators::perform(const AttemptPtr& attempt, proto::txn::Next next) {
   for (const auto& each : next.sends) send(attempt, each);
   if (!next.answer) return;
   parts_.attempts.erase(attempt->id);
+  release_reservation(*attempt, next);
   next.retry ? retry(attempt->request, next.answer->error()) : answer(*attempt->request, *next.answer);
+}
+
+// One try is enough, because a reservation lapses.
+void Coordinators::release_reservation(const Attempt& attempt, const proto::txn::Next& ended) {
+  const auto& txn = attempt.request->txn;
+  if (!txn.reservation) return;
+  const auto& outcome = *ended.answer;
+  const bool goes_on = outcome ? takes_reservation(txn) : ended.retry && outcome.error().detail != model::kStuckLock;
+  if (goes_on) return;
+  for (size_t index = 0; index < attempt.machine.part_count(); index++) {
+    const auto& op = txn.ops[attempt.machine.part(index).front()];
+    model::TxnPartRequest part{op.table, *op.table_uuid};
+    part.ops.push_back({.op = op.op, .key = op.key, .stamp = op.stamp});
+    part.reservation = txn.reservation;
+    part.release = true;
+    parts_.calls.call(kRead, std::move(part), kPeerCallMost, [](const base::Result<model::TxnPartReply>&) {});
+  }
 }
 
 void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send) {
@@ -219,17 +284,21 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
   part.started_ms = request.started_ms;
   part.holds_locks = send.holds_locks;
   part.stamps_only = send.step == Step::read_again;
+  part.reservation = request.txn.reservation;
+  const bool prepare = send.step == Step::prepare || send.step == Step::prepare_home;
+  if (const auto& home = model::txn_home(ops); prepare) part.home = {home.table, *home.table_uuid, home.key};
+  part.ops.reserve(indexes.size());
   for (const auto index : indexes) {
     auto& op = part.ops.emplace_back(ops[index]);
     op.table.clear();
     op.table_uuid.reset();
+    if (has_relative_ttl(op)) op.expires_ms = model::expiry_after(*op.ttl_ms, attempt->ttl_from);
+    op.ttl_ms.reset();
   }
   const auto replied = [this, attempt, index = send.part](base::Result<model::TxnPartReply> reply) {
     perform(attempt, attempt->machine.replied(index, std::move(reply)));
   };
   if (!proto::txn::at_home(send.step)) {
-    const bool prepare = send.step == Step::prepare;
-    if (prepare) part.home = {ops.front().table, *ops.front().table_uuid, ops.front().key};
     return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), request.deadline - parts_.loop.now(),
                              [this, replied, &first = ops[indexes.front()]](base::Result<model::TxnPartReply> reply) {
                                if (!reply) locate_error(reply.error(), first, parts_.quorum);
@@ -238,11 +307,14 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
   }
   part.locks = attempt->machine.locks();
   part.commit = send.step == Step::commit;
-  Job job{send.step == Step::look_up       ? Action::look_up
+  part.read_bytes = attempt->machine.read_bytes();
+  Job job{prepare                          ? Action::prepare
+          : send.step == Step::look_up     ? Action::look_up
           : send.step == Step::read_locked ? Action::read
                                            : Action::decide,
           attempt->home, attempt->epoch, std::move(part)};
   job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
+  job.home_locks = attempt->machine.home_locks();
   job.cause = send.cause;
   job.deadline = request.deadline;
   job.done = lifetime_.guard([this, replied = replied](base::Result<model::TxnPartReply> reply) {
@@ -269,6 +341,7 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
     return timers_.after(delay, [this, request] { begin_attempt(request); });
   base::Error late(reason.code == Code::overloaded || reason.code == Code::no_quorum ? reason.code : Code::unavailable,
                    "the transaction timed out and applied nothing: " + reason.text);
+  if (reason.detail == model::kStuckLock) late.detail = reason.detail;
   late.retry_after_ms = kTxnRetryMs;
   request->responder.fail(late);
 }

@@ -46,6 +46,7 @@ class Coordinators {
   void begin_attempt(const RequestPtr& request);
   void perform(const AttemptPtr& attempt, proto::txn::Next next);
   void send(const AttemptPtr& attempt, const proto::txn::Send& send);
+  void release_reservation(const Attempt& attempt, const proto::txn::Next& ended);
   void retry(const RequestPtr& request, const base::Error& reason);
   void answer(const Request& request, const base::Result<model::TxnReply>& reply);
 

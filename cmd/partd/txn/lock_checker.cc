@@ -1,11 +1,14 @@
 #include "cmd/partd/txn/lock_checker.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/base/log.h"
 
 namespace cantle::partd::txn {
+
+constexpr base::Duration kStatusOverdue = std::chrono::milliseconds(500);
 
 void LockChecker::tick() {
   ticks_++;
@@ -24,6 +27,10 @@ void LockChecker::tick() {
       });
     }
   std::erase_if(watched_, [&](const auto& entry) { return !entry.second.busy && entry.second.seen != ticks_; });
+  std::set<model::AttemptId> stuck;
+  for (const auto& [id, watched] : watched_)
+    if (watched.unanswered || (watched.busy && now > watched.check_at + kStatusOverdue)) stuck.insert(id.second);
+  quorum_.waits.set_stuck(std::move(stuck));
   for (const auto& [id, locks] : due) check(id, watched_.at(id), locks);
 }
 
@@ -36,6 +43,7 @@ void LockChecker::check(const Id& id, Watched& watched, const std::vector<model:
   calls_.call(kStatus, std::move(request), kPeerCallMost,
               [this, &watched, attempt = id.second, locks](const base::Result<model::TxnPartReply>& status) {
                 watched.busy = false;
+                watched.unanswered = !status;
                 watched.check_at = loop_.now() + kLockCheckAfter;
                 if (status ? status->pending : status.error().code != base::Code::no_such_table) return;
                 if (!status)
@@ -44,9 +52,8 @@ void LockChecker::check(const Id& id, Watched& watched, const std::vector<model:
                              {"table", watched.table},
                              {"locks", std::to_string(locks.size())},
                              {"dropped_table", watched.home.table}});
-                std::vector<model::TxnKey> committed, aborted;
-                for (const auto& lock : locks)
-                  (status && std::ranges::count(status->locks, lock) != 0 ? committed : aborted).push_back(lock);
+                const auto [committed, aborted] =
+                    proto::txn::split_locks(locks, status ? status->locks : std::vector<model::TxnKey>());
                 calls_.resolve(attempt, committed, true, nullptr);
                 calls_.resolve(attempt, aborted, false, nullptr);
               });

@@ -30,7 +30,8 @@ class LockChecker {
     std::string table{};
     model::TxnKey home{};
     bool busy = false;
-    uint64_t seen = 0;  // the last tick that found it
+    bool unanswered = false;  // the last status request failed
+    uint64_t seen = 0;        // the last tick that found it
   };
   void check(const Id& id, Watched& watched, const std::vector<model::TxnKey>& locks);
 

@@ -19,8 +19,9 @@ constexpr size_t kRecordOverhead = 192;
 size_t log_bytes(const Job& job) {
   size_t bytes = 0;
   for (const auto& op : job.request.ops)
-    bytes += 2 * op.key.size() + op.value.size() + job.request.home.key.size() + kRecordOverhead;
-  for (const auto& lock : job.request.locks) bytes += lock.key.size() + kRecordOverhead;
+    bytes += 2 * op.key.size() + op.value.size() + job.request.home.key.size() + job.request.home.table.size() +
+             kRecordOverhead;
+  for (const auto& lock : job.request.locks) bytes += lock.key.size() + lock.table.size() + kRecordOverhead;
   for (const auto& decision : job.decisions) bytes += decision.key.size() + kRecordOverhead;
   return bytes;
 }
@@ -37,7 +38,20 @@ base::Error about_to_be_dropped(const std::string& table) {
 
 base::Error lost_leadership() { return {Code::unavailable, "the partition's leader changed during the transaction"}; }
 
+proto::quorum::Priority priority_of_step(const model::TxnPartRequest& request) {
+  return {request.started_ms, request.reservation ? std::optional(request.reservation->id) : std::nullopt};
+}
+
 }  // namespace
+
+void wait_or_fail(quorum::LockWaits& waits, const model::PartitionId& partition, quorum::LockWait wait,
+                  bool gives_way) {
+  const bool stuck = waits.is_stuck(wait.blocker);
+  if (!stuck && !gives_way) return waits.add(partition, std::move(wait));
+  auto error = waits.error_for(partition, wait.blocker);
+  if (!stuck) error.code = Code::conflict;
+  wait.done(base::fail(std::move(error)));
+}
 
 struct Participant::Running {
   Job job;
@@ -48,10 +62,10 @@ struct Participant::Running {
   std::map<std::string_view, bool> reserved{};  // its keys, and whether it writes them
 };
 
-bool Participant::has_write_locks(const model::PartitionId& partition) const {
+bool Participant::has_write_locks(const model::PartitionId& partition, const model::Interval& keys) const {
   const auto* r = quorum_.replicas.find(partition);
   bool found = r != nullptr && quorum_.writes.judge(*r).uncommitted_txns().has_write_lock();
-  engine_.txn_entries().each_lock(partition, {}, [&](const std::string&, const model::TxnEntry& lock) {
+  engine_.txn_entries().each_lock(partition, keys, [&](const std::string&, const model::TxnEntry& lock) {
     found = found || lock.kind == model::TxnEntryKind::write_lock;
   });
   return found;
@@ -136,6 +150,13 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
   // Another leader in between may have reported the attempt as aborted.
   if (job.epoch && *job.epoch != slot.epoch) return {base::fail(lost_leadership())};
   if (job.action == Action::look_up) return proto::txn::look_up(slot, job.sequence);
+  if (!job.home_locks.empty()) return proto::txn::decide_prepared(slot, job.request, job.sequence, job.home_locks);
+  if (auto reserved = older_reservation(running)) {
+    // The reserving read may be waiting for one of this transaction's locks.
+    proto::txn::Evaluation blocked;
+    (job.request.holds_locks ? blocked.conflict : blocked.blocker) = std::move(reserved);
+    return blocked;
+  }
   if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence, job.cause);
   if (job.action == Action::resolve) return proto::txn::resolve(slot, job.request);
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
@@ -170,11 +191,43 @@ bool Participant::is_reserved(const Running& asking, std::string_view key, bool 
   });
 }
 
+std::optional<proto::quorum::Blocker> Participant::older_reservation(const Running& running) const {
+  const auto& request = running.job.request;
+  const auto& reserved = quorum_.waits.reservations();
+  if (reserved.empty() || (running.job.action == Action::decide && !request.commit)) return std::nullopt;
+  for (const auto& op : request.ops)
+    if (model::is_write(op.op))
+      if (auto older = reserved.blocker(running.partition, priority_of_step(request), op.key)) return older;
+  return std::nullopt;
+}
+
+// Returns what the read must wait for: an older reservation, or a write that would invalidate it.
+std::optional<proto::quorum::Blocker> Participant::take_reservation(const Running& running, const quorum::Replica& r) {
+  const auto& request = running.job.request;
+  if (!request.reservation || request.reservation->hold_ms == 0 || request.stamps_only) return std::nullopt;
+  std::vector<std::string_view> keys;
+  keys.reserve(request.ops.size());
+  for (const auto& op : request.ops) keys.emplace_back(op.key);
+  const auto until = loop_.now() + std::chrono::milliseconds(request.reservation->hold_ms);
+  if (auto older = quorum_.waits.reservations().take({r.partition, priority_of_step(request), until}, keys))
+    return older;
+  if (!quorum_.waits.reservations().holds(r.partition, request.reservation->id)) return std::nullopt;
+  const auto& judge = quorum_.writes.judge(r);
+  for (const auto key : keys)
+    if (const auto lsn = judge.last_uncommitted(key); lsn != model::Lsn{})
+      return proto::quorum::Blocker{std::string(key), {}, std::nullopt, lsn};
+  return std::nullopt;
+}
+
 void Participant::read(const RunningPtr& running, const quorum::Replica& r) {
   auto& job = running->job;
   if (const auto may = quorum_.reads.may_read(r, loop_.now()); !may) return job.done(base::fail(may.error()));
   const auto epoch = r.machine->election().leads();
   if (!epoch || (job.epoch && job.epoch != epoch)) return job.done(base::fail(lost_leadership()));
+  if (auto blocker = take_reservation(*running, r)) {
+    running->evaluation = {.blocker = std::move(blocker)};
+    return evaluated(running);
+  }
   const auto now = running->expired_by != 0 ? running->expired_by : quorum_.hooks.expiry_time();
   const auto& e = running->evaluation = proto::txn::read(quorum_.writes.judge(r), *epoch, job.request, now);
   if (const auto may = r.machine->may_read(loop_.refresh_now()); !may) return job.done(base::fail(may.error()));
@@ -194,11 +247,13 @@ void Participant::evaluated(const RunningPtr& running) {
   const auto again = [this, running](const base::Status& status) {
     status ? step(running) : running->job.done(base::fail(status.error()));
   };
-  if (e.blocker) {
-    reserve_keys(running);
-    const uint64_t rank = job.action == Action::prepare ? std::max<uint64_t>(job.request.started_ms, 1) : 0;
-    return quorum_.waits.add(running->partition, {std::move(*e.blocker), job.action != Action::read, rank,
-                                                  log_bytes(job), running->wait_until, again});
+  if (const auto& blocker = e.blocker ? e.blocker : e.conflict) {
+    if (e.blocker && blocker->is_lock()) reserve_keys(running);
+    const bool reads = job.action == Action::read;
+    const bool ranked = job.action == Action::prepare || (reads && blocker->reservation);
+    const uint64_t rank = ranked ? std::max<uint64_t>(job.request.started_ms, 1) : 0;
+    return wait_or_fail(quorum_.waits, running->partition,
+                        {*blocker, !reads, rank, log_bytes(job), running->wait_until, again}, !e.blocker);
   }
   if (e.reply || !store::is_record_damage(e.reply.error())) return job.done(std::move(e.reply));
   loop_.defer(lifetime_.guard([this, running, again] {

@@ -30,10 +30,15 @@ struct Job {
   model::TxnPartRequest request{};
   proto::txn::Sequence sequence{};
   int64_t cause = 0;                                // decide
+  std::vector<model::TxnKey> home_locks{};          // decide, if the home was prepared
   std::vector<proto::txn::DecisionId> decisions{};  // forget
   base::Instant deadline{};
   PartDone done{};  // may be called from inside the write path
 };
+
+// Queues a step, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own locks
+// would block requests that do not need that key.
+void wait_or_fail(quorum::LockWaits& waits, const model::PartitionId& partition, quorum::LockWait wait, bool gives_way);
 
 class Participant {
  public:
@@ -42,8 +47,8 @@ class Participant {
 
   void run(Job job);
 
-  // Committed or not.
-  bool has_write_locks(const model::PartitionId& partition) const;
+  // Committed ones in `keys`, or any uncommitted one.
+  bool has_write_locks(const model::PartitionId& partition, const model::Interval& keys) const;
   void refuse_prepares(const model::PartitionId& partition, base::Instant until);
   // Adds no lock or decision to the table for model::kTxnDrainTime.
   void drain(const model::TableUuid& table);
@@ -58,6 +63,8 @@ class Participant {
   proto::txn::Evaluation evaluate(const Running& running, const proto::txn::Slot& slot) const;
   void reserve_keys(const RunningPtr& running);
   bool is_reserved(const Running& asking, std::string_view key, bool exclusive) const;
+  std::optional<proto::quorum::Blocker> older_reservation(const Running& running) const;
+  std::optional<proto::quorum::Blocker> take_reservation(const Running& running, const quorum::Replica& r);
   void read(const RunningPtr& running, const quorum::Replica& r);
   void evaluated(const RunningPtr& running);
 

@@ -5,6 +5,7 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/frame.h"
 
 namespace cantle::partd::txn {
 
@@ -20,9 +21,13 @@ std::vector<std::string_view> keys_of(std::string_view method, const model::TxnP
   } else if (method == kResolve) {
     for (const auto& lock : request.locks) keys.emplace_back(lock.key);
   } else {
-    for (const auto& op : request.ops) keys.emplace_back(op.key);
+    for (const auto& op : request.ops) keys.emplace_back(model::routed_key(op));
   }
   return keys;
+}
+
+bool checks_ranges(std::string_view method, const model::TxnPartRequest& request) {
+  return method == kRead && std::ranges::all_of(request.ops, model::is_range_check);
 }
 
 // Whatever passes fits in a record and a block.
@@ -30,7 +35,8 @@ bool within_limits(std::string_view method, const model::TxnPartRequest& request
   const auto keys = keys_of(method, request);
   const auto bad_key = [](std::string_view key) { return key.empty() || key.size() > model::kRoutingKeyMax; };
   const auto bad_value = [](const model::TxnOp& op) { return op.value.size() > model::kValueMax; };
-  return !keys.empty() && request.locks.size() <= model::kTxnKeysMax && std::ranges::none_of(keys, bad_key) &&
+  return !keys.empty() && request.locks.size() <= model::kTxnKeysMax &&
+         (checks_ranges(method, request) || std::ranges::none_of(keys, bad_key)) &&
          std::ranges::none_of(request.ops, bad_value) &&
          (method != kPrepare || (!bad_key(request.home.key) && model::validate_table_name(request.home.table)));
 }
@@ -129,12 +135,23 @@ void PeerCalls::serve(std::string_view method, std::string_view params, const rp
     return quorum_.router.not_leader(r->partition, may.error(), routed, responder);
   responder.set_partition(r->partition);
   if (method == kStatus) return serve_status(*r, *request, responder);
+  if (request->release == true && request->reservation) {
+    const auto partition = r->partition;
+    quorum_.waits.reservations().release(partition, request->reservation->id);
+    quorum_.waits.wake(partition, loop_.now());
+    return responder.ok(wire::encode(model::TxnPartReply{}));
+  }
   Job job{method == kPrepare ? Action::prepare : method == kResolve ? Action::resolve : Action::read, r->assignment};
   job.request = std::move(*request);
   job.deadline = loop_.now() + timeout;
   job.done = [responder](const base::Result<model::TxnPartReply>& reply) {
-    reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+    constexpr size_t kFrameHeaderRoom = 1024;
+    if (!reply) return responder.fail(reply.error());
+    const auto bytes = wire::encode(*reply);
+    if (bytes.size() + kFrameHeaderRoom <= wire::kFrameMax) return responder.ok(bytes);
+    responder.fail({Code::too_large, "the keys and values read exceed the message limit; divide the transaction"});
   };
+  if (checks_ranges(method, job.request)) return ranges_.run(*map, std::move(job));
   participant_.run(std::move(job));
 }
 

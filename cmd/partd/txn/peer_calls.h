@@ -10,6 +10,7 @@
 
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/txn/participant.h"
+#include "cmd/partd/txn/range_checks.h"
 #include "lib/base/lifetime.h"
 
 namespace cantle::partd::txn {
@@ -51,6 +52,7 @@ class PeerCalls {
   ParkedRequests& parked_;
   Participant& participant_;
   const Attempts& attempts_;
+  RangeChecks ranges_{loop_, engine_, quorum_};
   base::Lifetime lifetime_;
 };
 

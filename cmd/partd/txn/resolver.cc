@@ -4,6 +4,8 @@
 
 namespace cantle::partd::txn {
 
+constexpr size_t kForgetMax = 4000;  // decisions deleted in one block
+
 void Resolver::begin(const model::AttemptId& attempt, const std::vector<model::TxnKey>& locks) {
   if (const auto [it, is_new] = work_.try_emplace(attempt, Work{locks}); is_new) resolve(attempt, it->second);
 }
@@ -43,7 +45,7 @@ void Resolver::tick() {
         if (work.busy) return;
         if (!work.left.empty())
           unresolved.push_back(decision.attempt);
-        else if (finished[replica].size() < model::kTxnKeysMax * 4)
+        else if (finished[replica].size() < kForgetMax)
           finished[replica].push_back({key, decision.attempt});
       });
     }

@@ -1,21 +1,54 @@
 #include "lib/model/messages/txn_messages.h"
 
+#include <algorithm>
 #include <set>
 #include <string_view>
 #include <utility>
 
 #include "lib/model/expiry.h"
+#include "lib/model/key_mapping.h"
+#include "lib/model/read_stamp.h"
 
 namespace cantle::model {
 
 namespace {
 
+// Encoded bytes per key in a block of locks, or in a decision's block, apart from names, keys and values.
+constexpr size_t kTxnKeyOverhead = 128;
+
+using TxnKeys = std::set<std::pair<std::string_view, std::string_view>>;
+
+// A range is represented by its stamp.
+TxnKeys distinct_txn_keys(const std::vector<TxnOp>& ops) {
+  TxnKeys keys;
+  for (const auto& op : ops) keys.emplace(op.table, is_range_check(op) ? *op.stamp : op.key);
+  return keys;
+}
+
+base::Status check_read_fields(const TxnOp& op) {
+  using base::Code;
+  if ((op.head || op.with_stamp) && op.op != TxnOpKind::get)
+    return base::fail(Code::invalid, "only get takes head and with_stamp");
+  if ((op.min || op.max) != (op.op == TxnOpKind::compare))
+    return base::fail(Code::invalid, "a numeric check needs min or max, and no other operation takes them");
+  if (op.min && op.max && *op.min > *op.max) return base::fail(Code::invalid, "min is greater than max");
+  if (op.stamp.has_value() != (op.op == TxnOpKind::unchanged))
+    return base::fail(Code::invalid, "the check 'unchanged' needs a stamp, and no other operation takes one");
+  if (!op.stamp) return base::ok();
+  TRY_ASSIGN(const auto stamp, decode_stamp(*op.stamp));
+  if (stamp.range.has_value() == op.key.empty()) return base::ok();
+  return base::fail(Code::invalid,
+                    stamp.range ? "the stamp of a scan takes no key" : "the stamp of a get needs its key");
+}
+
 base::Status check_txn_op(const TxnOp& op) {
   using base::Code;
-  if (op.op < TxnOpKind::check || op.op > TxnOpKind::get)
-    return base::fail(Code::invalid, "unknown operation; use check, put, delete, incr, append or get");
+  if (op.op < TxnOpKind::check || op.op > TxnOpKind::unchanged)
+    return base::fail(Code::invalid,
+                      "unknown operation; use check, put, delete, incr, append, get, compare or unchanged");
   if (op.table.empty()) return base::fail(Code::invalid, "the table is missing");
-  if (op.key.empty()) return base::fail(Code::invalid, "the key is empty");
+  TRY(check_read_fields(op));
+  if (op.key.empty() && !is_range_check(op)) return base::fail(Code::invalid, "the key is empty");
   if (op.key.size() > kKeyMax)
     return base::fail(Code::too_large, "the key has " + std::to_string(op.key.size()) + " bytes; the limit is " +
                                            std::to_string(kKeyMax));
@@ -47,24 +80,56 @@ base::Status check_txn(const std::vector<TxnOp>& ops) {
   };
   if (ops.empty()) return base::fail(Code::invalid, "the transaction has no operations");
   if (ops.size() > kTxnOpsMax) return over(ops.size(), "operations", kTxnOpsMax);
-  std::set<std::pair<std::string_view, std::string_view>> keys;
-  size_t bytes = 0;
-  bool writes = false, gets = false;
+  size_t bytes = 0, log_bytes = 0, gets = 0;
+  bool writes = false, stamps = false;
   for (const auto& op : ops) {
     if (auto valid = check_txn_op(op); !valid)
       return base::fail(valid.error().code,
                         "operation " + std::to_string(&op - ops.data() + 1) + ": " + valid.error().text);
-    keys.emplace(op.table, op.key);
+    if (op.stamp) bytes += op.stamp->size();
+    log_bytes += op.value.size();
     bytes += op.key.size() + op.value.size() + (op.expect && op.expect->value ? op.expect->value->size() : 0);
+    writes = writes || is_write(op.op);
+    stamps = stamps || op.with_stamp == true;
+    gets += op.op == TxnOpKind::get;
+  }
+  const auto keys = distinct_txn_keys(ops);
+  if (keys.size() > kTxnKeysMax) return over(keys.size(), "keys", kTxnKeysMax);
+  if (bytes > kTxnBytesMax) return over(bytes, "bytes of keys and values", kTxnBytesMax);
+  if (gets > kTxnKeysMax) return over(gets, "gets", kTxnKeysMax);
+  if (writes && stamps)
+    return base::fail(Code::invalid, "a transaction with writes returns no stamps; read in a separate transaction");
+  // The worst division among partitions counts, so that a split cannot break a working application.
+  const auto& home = txn_home(ops);
+  for (const auto& [table, key] : keys)
+    log_bytes +=
+        kTxnKeyOverhead + key.size() + std::max({key.size(), table.size(), home.table.size() + home.key.size()});
+  if (log_bytes > kBatchBytesMax) return over(log_bytes, "bytes of locks and values", kBatchBytesMax);
+  return base::ok();
+}
+
+const char* extended_txn_feature(const std::vector<TxnOp>& ops) {
+  bool writes = false, gets = false;
+  for (const auto& op : ops) {
+    if (op.op == TxnOpKind::compare) return "a numeric check";
+    if (op.op == TxnOpKind::unchanged) return "a scan or the check 'unchanged' in a transaction";
     writes = writes || is_write(op.op);
     gets = gets || op.op == TxnOpKind::get;
   }
-  if (keys.size() > kTxnKeysMax) return over(keys.size(), "keys", kTxnKeysMax);
-  if (bytes > kTxnBytesMax) return over(bytes, "bytes of keys and values", kTxnBytesMax);
-  if (writes && gets)
-    return base::fail(Code::invalid,
-                      "a transaction cannot have both gets and writes; read first, then write with version checks");
-  return base::ok();
+  if (writes && gets) return "a transaction with both gets and writes";
+  if (ops.size() > kTxnBasicOpsMax ||
+      (ops.size() > kTxnBasicKeysMax && distinct_txn_keys(ops).size() > kTxnBasicKeysMax))
+    return "a transaction with more than 1000 keys or 4000 operations";
+  return nullptr;
+}
+
+const TxnOp& txn_home(const std::vector<TxnOp>& ops) {
+  const auto keyed = std::ranges::find_if_not(ops, is_range_check);
+  return keyed == ops.end() ? ops.front() : *keyed;
+}
+
+std::string txn_routing_key(const Metadata& map, const TxnOp& op) {
+  return is_range_check(op) ? std::string(stamp_begin(*op.stamp)) : key_mapping(map).routing_key(op.key);
 }
 
 }  // namespace cantle::model

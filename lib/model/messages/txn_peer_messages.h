@@ -9,6 +9,7 @@
 
 #include "lib/base/time.h"
 #include "lib/model/messages/txn_messages.h"
+#include "lib/model/read_stamp.h"
 #include "lib/model/txn_state.h"
 
 namespace cantle::model {
@@ -22,7 +23,7 @@ struct TxnPartRequest {
   uint32_t deadline_ms = 0;
   AttemptId attempt{};
   // txn.prepare and txn.read
-  std::vector<TxnOp> ops{};  // with routing keys, and with the table's default TTL filled in
+  std::vector<TxnOp> ops{};  // with routing keys, and with expiry times instead of TTLs
   uint64_t started_ms = 0;
   bool holds_locks = false;  // elsewhere, so it must not wait for an older transaction
   bool stamps_only = false;  // txn.read: return no values
@@ -30,10 +31,18 @@ struct TxnPartRequest {
   TxnKey home{};
   // txn.resolve and txn.status
   std::vector<TxnKey> locks{};
-  bool commit = false;  // txn.resolve: apply the writes
+  bool commit = false;                       // txn.resolve: apply the writes
+  std::optional<Reservation> reservation{};  // txn.prepare and txn.read; its start time is `started_ms` above
+  std::optional<bool> release{};             // txn.read: only end the reservation
+  std::optional<uint64_t> read_bytes{};      // of the values that other partitions have returned
   CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,
-                locks, commit)
+                locks, commit, reservation, release, read_bytes)
 };
+
+// Locates an operation whose key is already a routing key.
+inline std::string_view routed_key(const TxnOp& op) {
+  return is_range_check(op) && op.stamp ? stamp_begin(*op.stamp) : std::string_view(op.key);
+}
 
 struct TxnPartReply {
   TxnReply result{};              // `failed` indexes the request's `ops`
@@ -46,6 +55,12 @@ struct TxnPartReply {
 inline base::Error txn_reply_too_large() {
   return {base::Code::too_large,
           "the values exceed " + std::to_string(kTxnReadBytesMax) + " bytes; read fewer keys in one transaction"};
+}
+// `op` is the index of a get.
+inline base::Error txn_reply_too_large(size_t op) {
+  auto error = txn_reply_too_large();
+  error.detail = std::to_string(op);
+  return error;
 }
 
 // For kTxnDrainTime, a server adds no lock or decision to the table, so that the table can be dropped.

@@ -21,17 +21,26 @@ tl::unexpected<base::Error> denial(std::string text, const char* detail) {
 std::string txn_objection(const access::Principal& who, std::string_view params) {
   const auto request = wire::decode<model::TxnRequest>(params);
   if (!request || request->ops.empty()) return "txn must have a valid list of operations";
+  const bool reserves = request->reservation && request->reservation->hold_ms != 0;
   for (const auto& op : request->ops) {
-    const access::Rule rule{model::is_write(op.op) ? access::kWriter : access::kReader};
+    const access::Rule rule{reserves || model::is_write(op.op) ? access::kWriter : access::kReader};
     if (!model::validate_table_name(op.table) || !access::allows(who, rule, op.table))
       return "txn requires the " + access::least_role(rule) + " role on table " + base::excerpt(op.table);
   }
   return {};
 }
 
+// A reservation delays writers, so a reader may not take one.
+bool is_reserving_scan(const Call& call) {
+  if (call.method != "scan") return false;
+  const auto request = wire::decode<model::ScanRequest>(call.params);
+  return request && request->reservation;
+}
+
 // Why the call is not allowed, or an empty string if it is.
 std::string objection(const access::Principal& who, const Call& call, bool registered) {
-  const auto rule = access::rule_for(call.method);
+  const auto rule =
+      is_reserving_scan(call) ? access::Rule{access::kWriter | access::kServer} : access::rule_for(call.method);
   if (access::allows_all_tables(who, rule)) return {};
   // During a rolling upgrade, servers and tools rely on the "unknown method" error.
   if (!registered && (who.is_server || who.is_operator)) return {};

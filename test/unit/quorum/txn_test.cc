@@ -1,8 +1,11 @@
 // The steps of transactions against a judge, and the coordinator's decisions.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/quorum/logic/reservations.h"
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/logic/evaluate.h"
+#include "lib/base/random.h"
+#include "lib/wire/block.h"
 
 namespace cantle::proto::txn {
 namespace {
@@ -102,6 +105,104 @@ TEST(TxnSteps, a_large_resolve_is_done_in_several_blocks) {
   const auto second = p.take(resolve(p.slot(), all));
   EXPECT_TRUE(second.reply);
   EXPECT_EQ(second.records.size(), 4U);
+}
+
+TEST(TxnSteps, numeric_checks_are_inclusive_and_an_absent_key_is_zero) {
+  TxnPartition p;
+  p.stored = {{"five", {{}, "5"}}, {"text", {{}, "5 pears"}}};
+  const auto between = [](const char* key, int64_t min, int64_t max) {
+    return TxnOp{.op = TxnOpKind::compare, .key = key, .min = min, .max = max};
+  };
+  const auto outcome = [&](std::vector<TxnOp> ops) { return decide(p.slot(), p.request(1, std::move(ops)), {}).reply; };
+  EXPECT_TRUE(outcome({between("five", 5, 5), between("none", 0, 0)}).value().result.committed);
+  for (const auto& check : {between("five", 6, 9), between("five", -9, 4), between("none", 1, 9)})
+    EXPECT_EQ(outcome({between("text", 0, 9), check}).value().result.failed, 1U);
+  const auto invalid = outcome({txn_put("k", "v"), between("text", 0, 9)});
+  ASSERT_FALSE(invalid);
+  EXPECT_EQ(invalid.error().detail, "1");
+  EXPECT_EQ(p.judge.pending(), 0U);
+  auto refusal = p.request(1, {between("text", 0, 9)});
+  refusal.commit = false;
+  EXPECT_EQ(decide(p.slot(), refusal, {7, 1, 1}, 2).records.at(0).value, "2");
+}
+
+TEST(TxnSteps, a_get_can_return_the_length_and_the_first_bytes) {
+  TxnPartition p;
+  p.stored["k"] = {{}, "value"};
+  const auto got = p.lock(p.request(1, {{.key = "k", .head = 2}})).reply.value().result.values.at(0);
+  EXPECT_EQ(got.value, "va");
+  EXPECT_EQ(got.length, 5U);
+}
+
+TEST(TxnSteps, the_largest_valid_transactions_fit_in_blocks) {
+  for (const size_t key_size : {8U, 140U, 480U}) {
+    std::vector<TxnOp> ops;
+    for (size_t i = 0; i < model::kTxnKeysMax; i++) {
+      ops.push_back({.op = TxnOpKind::put, .table = "t", .key = std::to_string(i), .value = "v", .ttl_ms = 1000});
+      ops.back().key.resize(key_size, '-');
+    }
+    while (!model::check_txn(ops)) ops.resize(ops.size() - 250);
+    EXPECT_EQ(ops.size() == model::kTxnKeysMax, key_size != 480);
+    TxnPartition p;
+    auto request = p.request(1, ops);
+    request.home.key = ops.front().key;
+    const auto locks = p.lock(request).reply.value().locks;
+    const auto middle = locks.begin() + std::ssize(locks) / 10;
+    request.locks = {middle, locks.end()};
+    const auto decided = decide_prepared(p.slot(), request, {}, {locks.begin(), middle});
+    ASSERT_TRUE(decided.reply);
+    EXPECT_EQ(decided.records.front().op, model::Op::txn_del);
+    EXPECT_EQ(decided.records.back().op, model::Op::txn_put);
+    std::string block;
+    for (const auto& record : decided.records) wire::append_record(block, record);
+    EXPECT_LE(block.size(), model::kBlockMax);
+  }
+}
+
+TEST(TxnStamps, a_damaged_or_misplaced_stamp_is_invalid) {
+  const model::ReadStamp stamp{{}, {3}, {4}, model::ScannedRange{{"a", "b"}, {"c", "d"}, "1:2"}, 5};
+  const auto bytes = model::encode_stamp(stamp);
+  EXPECT_EQ(model::decode_stamp(bytes).value(), stamp);
+  EXPECT_EQ(model::stamp_begin(bytes), "a");
+  const auto valid = [](const char* key, const std::string& text) {
+    return model::check_txn({{.op = TxnOpKind::unchanged, .table = "t", .key = key, .stamp = text}}).has_value();
+  };
+  EXPECT_TRUE(valid("", bytes));
+  EXPECT_FALSE(valid("k", bytes));
+  EXPECT_FALSE(valid("", model::encode_stamp({})));
+  for (size_t i = 0; i < bytes.size(); i++) {
+    auto damaged = bytes;
+    damaged[i] ^= 1;
+    EXPECT_FALSE(valid("", damaged) || valid("", bytes.substr(0, i))) << i;
+  }
+}
+
+TEST(TxnReservations, a_request_waits_exactly_for_the_older_holders_of_its_keys) {
+  base::SeededRandom random(1);
+  quorum::Reservations reservations;
+  std::map<uint64_t, std::set<std::string>> held;  // a lower ID is older
+  for (int step = 0; step < 2000; step++) {
+    const uint64_t id = random.below(5);
+    const auto key = std::to_string(random.below(6));
+    const auto has_key = [&](const auto& holder) { return holder.second.contains(key); };
+    ASSERT_EQ(reservations.blocker({}, {}, key).has_value(), std::ranges::any_of(held, has_key));
+    const quorum::Reservations::Claim claim{{}, {id, id}, {}};
+    const std::vector<std::string_view> keys{key};
+    const auto blocker = random.below(2) == 0 ? reservations.take(claim, keys)
+                                              : reservations.take(claim, quorum::KeyRange{{key, key + "z"}});
+    ASSERT_EQ(blocker.has_value(), std::any_of(held.begin(), held.lower_bound(id), has_key));
+    if (!blocker) held[id].insert(key);
+    if (random.below(3) != 0) continue;
+    reservations.release({}, id);
+    held.erase(id);
+  }
+  reservations.expire({});
+  EXPECT_TRUE(reservations.empty());
+}
+
+TEST(TxnReservations, a_wrong_client_clock_does_not_decide_the_priority) {
+  EXPECT_EQ(quorum::priority_of({1, 49900, 50}, 50000).started_ms, 49900U);
+  for (const uint64_t wrong : {0U, 99000U}) EXPECT_EQ(quorum::priority_of({1, wrong, 50}, 50000).started_ms, 49950U);
 }
 
 model::TxnPartReply txn_prepared() { return {{true}, {{"t", {}, "b"}}}; }

@@ -102,7 +102,21 @@ void Sweeper::select(const std::shared_ptr<Work>& work) {
       Lane::read, [work] { work->select_rows(); }, env_.lifetime.guard(selected));
 }
 
+void Sweeper::note_erased(const model::PartitionId& partition, model::Lsn lsn) {
+  if (!erased_.contains(partition))
+    std::erase_if(erased_, [&](const auto& entry) { return catalog_.find_log(entry.first) == nullptr; });
+  auto& highest = erased_[partition];
+  highest = std::max(highest, lsn);
+}
+
+model::Lsn Sweeper::erased_through(const model::PartitionId& partition) const {
+  const auto found = erased_.find(partition);
+  return found == erased_.end() ? model::Lsn{} : found->second;
+}
+
 void Sweeper::erase(const std::shared_ptr<Work>& work) {
+  if (const Log* replica = catalog_.find_log(work->partition); replica != nullptr && replica->row().quorum)
+    for (const auto& row : work->page.rows) note_erased(work->partition, model::quorum_lsn(row.version));
   // Before a scan can see the rows missing, and again in case the state was reloaded meanwhile.
   const auto mark = [this, work] {
     if (Log* log = catalog_.find_log(work->partition)) log->update_metadata([&](TenureRow& row) { work->mark(row); });

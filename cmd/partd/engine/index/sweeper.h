@@ -2,6 +2,7 @@
 // Rows are selected on a read thread, so a page with nothing to erase costs no write transaction.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -26,6 +27,8 @@ class Sweeper {
   std::vector<model::PartitionId> with_tombstones() const;
   std::map<model::PartitionId, Expiring> expiring() const;
   void change_state(const model::PartitionId& partition, Engine::TombstoneChange change, Done done);
+  void note_erased(const model::PartitionId& partition, model::Lsn lsn);
+  model::Lsn erased_through(const model::PartitionId& partition) const;
 
  private:
   struct Work;
@@ -39,6 +42,7 @@ class Sweeper {
   Readers& readers_;
   Applier& applier_;
   Checkpoints& checkpoints_;
+  std::map<model::PartitionId, model::Lsn> erased_;
 };
 
 }  // namespace cantle::store

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/model/messages/unknown_method.h"
+#include "lib/model/txn_failure.h"
 
 namespace cantle::proto::marks {
 
@@ -30,6 +31,7 @@ std::vector<Taker::Send> Taker::begin(MarkStep step) {
 std::vector<Taker::Send> Taker::on_reply(const Send& send, base::Result<model::Mark> reply) {
   if (result_ || send.step != step_ || waiting_.erase(send.to) == 0) return {};
   if (!reply) {
+    if (reply.error().detail == model::kStuckLock) return fail(reply.error());
     if (!error_ || !model::is_unknown_method(*error_)) error_ = reply.error();
     if (!model::is_unknown_method(*error_)) error_ = std::move(reply).error().wrap("server " + send.to.name);
     // In the first round, the server may turn out to lead nothing.

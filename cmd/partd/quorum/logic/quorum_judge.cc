@@ -60,6 +60,11 @@ KeyLocks Judge::locks(std::string_view key) const {
   return txns_.overlay(key, state_.locks ? state_.locks(key) : std::span<const model::TxnEntry>());
 }
 
+Lsn Judge::last_uncommitted(std::string_view key) const {
+  const auto it = newest_.find(key);
+  return std::max(it == newest_.end() ? Lsn{} : at(it->second).lsn, txns_.overlay(key, {}).after);
+}
+
 std::optional<Refusal> Judge::check_fence(uint64_t writer) const {
   uint64_t fence = state_.fence ? state_.fence() : 0;
   for (const auto& [lsn, pending] : fences_) fence = std::max(fence, pending);

@@ -79,6 +79,9 @@ struct CommittedState {
   std::function<base::WallMs()> wall_time{};  // called only for records with a TTL
   std::function<std::span<const model::TxnEntry>(std::string_view key)> locks{};
   std::function<uint64_t()> fence{};
+  // At least the LSN of the key's last put or delete, if that was during this leadership.
+  std::function<base::Result<model::Lsn>(std::string_view key)> last_write{};
+  model::PartitionId partition{};
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
@@ -107,10 +110,13 @@ struct Repeat {
   model::Lsn after;
   std::optional<base::WallMs> expires_ms{};  // of an incr, append or cas whose record is still the key's newest
 };
-// A lock that a request has to wait for.
+// What a request has to wait for: the lock of `attempt`, unless one of the later fields is set.
 struct Blocker {
   std::string key;
   model::AttemptId attempt;
+  std::optional<uint64_t> reservation{};
+  std::optional<model::Lsn> uncommitted{};
+  bool is_lock() const { return !reservation && !uncommitted; }
 };
 struct Refusal {
   base::Error error;
@@ -141,6 +147,10 @@ class Judge {
   };
   base::Result<Key> look(std::string_view key) const;
   KeyLocks locks(std::string_view key) const;
+  // The last uncommitted record of all, or of the key and its locks. Zero: none.
+  model::Lsn last_uncommitted() const { return pending_.empty() ? model::Lsn{} : pending_.back().lsn; }
+  model::Lsn last_uncommitted(std::string_view key) const;
+  model::Lsn shown() const { return shown_; }
   // Set if the fence at the end of the log does not admit this writer.
   std::optional<Refusal> check_fence(uint64_t writer) const;
   base::Result<std::vector<model::RecordView>> append(std::vector<model::Record> records, model::Epoch epoch,

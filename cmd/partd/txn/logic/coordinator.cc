@@ -18,6 +18,8 @@ bool allows_new_attempt(Code code) {
   return base::is_retryable_except(code, {Code::outcome_unknown}) || code == Code::conflict;
 }
 
+bool has_result(model::TxnOpKind kind) { return kind == model::TxnOpKind::get || kind == model::TxnOpKind::incr; }
+
 base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
   if (const auto cause = model::parse_number(refusal.detail)) return base::fail(model::decode_operation_error(*cause));
   return model::TxnReply{.repeat = true};
@@ -30,6 +32,7 @@ Coordinator::Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::
     : parts_(std::move(parts)), options_(options), replies_(parts_.size()) {
   for (const auto& op : ops) kinds_.push_back(op.op);
   writes_ = std::ranges::any_of(kinds_, model::is_write);
+  for (const auto& indexes : parts_) key_parts_ += !model::is_range_check(ops[indexes.front()]);
 }
 
 Next Coordinator::send(Step step, size_t first, size_t end, bool holds_locks) {
@@ -41,15 +44,20 @@ Next Coordinator::send(Step step, size_t first, size_t end, bool holds_locks) {
 }
 
 Next Coordinator::start() {
-  if (!writes_ && (parts_.size() == 1 || options_.conflicts < kOptimisticReads))
-    return send(Step::read, 0, parts_.size(), false);
+  if (key_parts_ == 0) return send(Step::check_ranges, 0, parts_.size(), false);
+  if (!writes_ && (key_parts_ == 1 || options_.conflicts < kOptimisticReads))
+    return send(Step::read, 0, key_parts_, false);
   if (writes_ && options_.resent && parts_.size() > 1) return send(Step::look_up, 0, 1, false);
   return prepare_or_commit();
 }
 
 Next Coordinator::prepare_or_commit() {
   if (parts_.size() == 1) return send(Step::commit, 0, 1, false);
-  return send(Step::prepare, 1, parts_.size(), parts_.size() > 2);
+  // Without locks at their homes, two transactions could each insert into the other's range.
+  const size_t first = writes_ && has_ranges() ? 0 : 1;
+  auto next = send(Step::prepare, first, key_parts_, key_parts_ - first > 1);
+  if (first == 0) next.sends.front().step = Step::prepare_home;
+  return next;
 }
 
 void Coordinator::note_failure(size_t part, const base::Result<model::TxnPartReply>& reply) {
@@ -74,6 +82,17 @@ void Coordinator::note_failure(size_t part, const base::Result<model::TxnPartRep
   if (!failure_) failure_ = base::fail(std::move(error));
 }
 
+void Coordinator::keep(size_t part, model::TxnPartReply reply) {
+  std::ranges::move(reply.locks, std::back_inserter(part == 0 ? home_locks_ : locks_));
+  for (const auto& got : reply.result.values) read_bytes_ += got.value.size();
+  if (read_bytes_ > model::kTxnReadBytesMax) {
+    const auto& indexes = parts_[part];
+    const auto get = std::ranges::find(indexes, model::TxnOpKind::get, [&](uint32_t op) { return kinds_[op]; });
+    return note_failure(part, base::fail(model::txn_reply_too_large(static_cast<size_t>(get - indexes.begin()))));
+  }
+  replies_[part] = std::move(reply);
+}
+
 Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) {
   if (at_home(step_) && step_ != Step::read_locked) return home_replied(reply);
   if (step_ == Step::read_again && reply) {
@@ -81,8 +100,7 @@ Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) 
       error_ = base::Error(Code::conflict, "a key changed while the transaction was reading");
   } else {
     note_failure(part, reply);
-    if (reply) std::ranges::move(reply->locks, std::back_inserter(locks_));
-    if (reply) replies_[part] = std::move(*reply);
+    if (reply) keep(part, std::move(*reply));
   }
   return --awaited_ == 0 ? round_ended() : Next{};
 }
@@ -90,25 +108,32 @@ Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) 
 Next Coordinator::round_ended() {
   // A failed check stands on its own. Any other failure counts only if all checks hold.
   if (error_ && (!failure_ || !*failure_)) return end(base::fail(*error_));
+  if (!failure_ && step_ == Step::prepare && !writes_) return send(Step::read_locked, 0, 1, true);
+  if (!failure_ && step_ == Step::read && key_parts_ > 1) return send(Step::read_again, 0, key_parts_, false);
+  if (has_ranges() && step_ != Step::check_ranges && step_ != Step::commit && (!failure_ || !*failure_))
+    return send(Step::check_ranges, key_parts_, parts_.size(), !locks_.empty() || !home_locks_.empty());
   if (failure_ && !writes_) return end(*failure_);
   if (failure_) {
     // The data may be that of an earlier attempt of the same request, which only the home knows.
     auto next = send(Step::refuse, 0, 1, false);
     if (!*failure_) next.sends.front().cause = model::encode_operation_error(failure_->error());
-    next.release = std::exchange(locks_, {});
+    next.release = take_locks();
     return next;
   }
-  if (step_ == Step::prepare) return send(writes_ ? Step::commit : Step::read_locked, 0, 1, true);
-  if (step_ == Step::read && parts_.size() > 1) return send(Step::read_again, 0, parts_.size(), false);
-  return end(values());
+  return writes_ ? send(Step::commit, 0, 1, true) : end(values());
 }
 
 Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
   if (!reply && reply.error().code == Code::outcome_unknown) {
     locks_.clear();
+    home_locks_.clear();
     return end(base::fail(reply.error()));
   }
-  if (reply && reply->result.repeat) return end(reply->result);
+  if (reply && reply->result.repeat) {
+    auto repeat = reply->result;
+    if (std::ranges::any_of(kinds_, has_result)) repeat.results_lost = true;
+    return end(std::move(repeat));
+  }
   if (!reply && reply.error().code == Code::condition_failed) return end(repeated_refusal(reply.error()));
   if (reply && step_ == Step::look_up) return prepare_or_commit();
   note_failure(0, reply);
@@ -117,37 +142,47 @@ Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
   if (!reply && step_ == Step::commit && options_.resent) return round_ended();
   if (failure_) return end(*failure_);
   auto decided = std::exchange(locks_, {});
-  auto next = end(reply->result);
+  if (home_locks_.empty()) replies_[0].result = reply->result;
+  home_locks_.clear();
+  auto next = end(values());
   next.resolve = std::move(decided);
   return next;
 }
 
 Next Coordinator::end(base::Result<model::TxnReply> answer) {
   Next next;
-  next.release = std::exchange(locks_, {});
+  next.release = take_locks();
   next.retry = !answer && allows_new_attempt(answer.error().code);
   next.answer = std::move(answer);
   return next;
 }
 
+std::vector<model::TxnKey> Coordinator::take_locks() {
+  std::ranges::move(home_locks_, std::back_inserter(locks_));
+  home_locks_.clear();
+  return std::exchange(locks_, {});
+}
+
+// Never fails for a transaction with writes, which has committed by now.
 base::Result<model::TxnReply> Coordinator::values() {
-  std::vector<model::TxnValue> by_op(kinds_.size());
-  for (size_t index = 0; index < parts_.size(); index++) {
-    auto& got = replies_[index].result.values;
-    size_t next = 0;
-    for (const auto op : parts_[index]) {
-      if (kinds_[op] != model::TxnOpKind::get) continue;
-      if (next == got.size()) return base::fail(Code::malformed, "a server returned too few values");
-      by_op[op] = std::move(got[next++]);
+  model::TxnReply reply{true};
+  if (std::ranges::none_of(kinds_, has_result)) return reply;
+  std::vector<size_t> part_of(kinds_.size());
+  for (size_t index = 0; index < parts_.size(); index++)
+    for (const auto op : parts_[index]) part_of[op] = index;
+  std::vector<std::pair<size_t, size_t>> taken(parts_.size());
+  for (size_t op = 0; op < kinds_.size(); op++) {
+    auto& got = replies_[part_of[op]].result;
+    auto& [gets, sums] = taken[part_of[op]];
+    if (kinds_[op] == model::TxnOpKind::get && gets < got.values.size()) {
+      reply.values.push_back(std::move(got.values[gets++]));
+    } else if (kinds_[op] == model::TxnOpKind::incr && got.results && sums < got.results->size()) {
+      (reply.results ? *reply.results : reply.results.emplace()).push_back((*got.results)[sums++]);
+    } else if (has_result(kinds_[op])) {
+      if (!writes_) return base::fail(Code::malformed, "a server returned too few values");
+      return model::TxnReply{.committed = true, .results_lost = true};
     }
   }
-  model::TxnReply reply{true};
-  size_t bytes = 0;
-  for (size_t op = 0; op < kinds_.size(); op++) {
-    bytes += by_op[op].value.size();
-    if (kinds_[op] == model::TxnOpKind::get) reply.values.push_back(std::move(by_op[op]));
-  }
-  if (bytes > model::kTxnReadBytesMax) return base::fail(model::txn_reply_too_large());
   return reply;
 }
 

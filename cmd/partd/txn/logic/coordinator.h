@@ -1,9 +1,13 @@
 // Coordinator: the state machine of one attempt of a transaction, at the leader of its home partition.
 //
 //   with writes   [look_up]  prepare the other parts  decide at the home  (then resolve the locks)
+//   with writes and range checks
+//                 [look_up]  prepare all parts  check the ranges  decide at the home  (then resolve the locks)
 //   read-only     read all parts  read them again, and compare the stamps
 //   read-only, after kOptimisticReads conflicts
 //                 prepare the other parts, with shared locks  read the home  (then release the locks)
+//
+// A read-only transaction checks its ranges last.
 //
 // The caller performs each Send and passes its result to replied(). Steps at the home (`at_home`) must run in the epoch
 // in which the attempt began, and are never forwarded.
@@ -24,9 +28,21 @@ namespace cantle::proto::txn {
 
 constexpr uint32_t kOptimisticReads = 3;
 
-enum class Step : uint8_t { look_up, prepare, commit, refuse, read, read_again, read_locked };
+enum class Step : uint8_t {
+  look_up,
+  prepare,
+  commit,
+  refuse,
+  read,
+  read_again,
+  read_locked,
+  prepare_home,
+  check_ranges
+};
+// prepare_home must not be a message either: a late duplicate would overwrite the decision's index row.
 constexpr bool at_home(Step step) {
-  return step == Step::look_up || step == Step::commit || step == Step::refuse || step == Step::read_locked;
+  return step == Step::look_up || step == Step::commit || step == Step::refuse || step == Step::read_locked ||
+         step == Step::prepare_home;
 }
 
 struct Send {
@@ -50,32 +66,39 @@ class Coordinator {
     bool resent = false;     // the client may have sent it before
     uint32_t conflicts = 0;  // of earlier attempts
   };
-  // `parts`: the indexes in `ops` for each partition, ascending. The first part is the home.
+  // `parts`: the indexes in `ops` for each partition, ascending. The first part is the home. Range checks are in
+  // parts of their own, after all others.
   Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::vector<uint32_t>> parts, Options options);
 
   Next start();
   Next replied(size_t part, base::Result<model::TxnPartReply> reply);
 
   const std::vector<uint32_t>& part(size_t index) const { return parts_[index]; }
-  const std::vector<model::TxnKey>& locks() const { return locks_; }
+  size_t part_count() const { return parts_.size(); }
+  const std::vector<model::TxnKey>& locks() const { return locks_; }  // outside the home
+  const std::vector<model::TxnKey>& home_locks() const { return home_locks_; }
+  size_t read_bytes() const { return read_bytes_; }
 
  private:
   Next send(Step step, size_t first, size_t end, bool holds_locks);
   Next prepare_or_commit();
   void note_failure(size_t part, const base::Result<model::TxnPartReply>& reply);
+  void keep(size_t part, model::TxnPartReply reply);
   Next round_ended();
   Next home_replied(const base::Result<model::TxnPartReply>& reply);
   Next end(base::Result<model::TxnReply> answer);
+  std::vector<model::TxnKey> take_locks();
   base::Result<model::TxnReply> values();
+  bool has_ranges() const { return key_parts_ < parts_.size(); }
 
   std::vector<model::TxnOpKind> kinds_;
   std::vector<std::vector<uint32_t>> parts_;
   Options options_;
   bool writes_ = false;
   Step step_ = Step::read;
-  size_t awaited_ = 0;
+  size_t awaited_ = 0, key_parts_ = 0, read_bytes_ = 0;
   std::vector<model::TxnPartReply> replies_;  // by part
-  std::vector<model::TxnKey> locks_;
+  std::vector<model::TxnKey> locks_, home_locks_;
   std::optional<base::Result<model::TxnReply>> failure_;  // caused by the data: a check, an increment, an append
   std::optional<base::Error> error_;                      // any other
 };

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "lib/model/expiry.h"
+#include "lib/model/read_stamp.h"
+#include "lib/model/txn_failure.h"
 
 namespace cantle::proto::txn {
 
@@ -22,11 +25,49 @@ constexpr size_t kResolveOverhead = 160;
 
 using Held = std::optional<HeldValue>;
 using Lookup = std::function<base::Result<Held>(const std::string& key)>;
+using Unchanged = std::function<base::Result<bool>(const model::TxnOp& op)>;
 using Writes = std::map<std::string_view, model::Record>;  // the result for each written key
 
-model::TxnValue value_of(const Held& held) {
+model::TxnValue value_of(const Held& held, std::optional<uint32_t> head = std::nullopt) {
   if (!held) return {};
-  return {true, std::string(held->value), held->version, model::expiry_field(held->expires_ms)};
+  model::TxnValue out{true, std::string(held->value.substr(0, head.value_or(UINT32_MAX))), held->version,
+                      model::expiry_field(held->expires_ms)};
+  if (head) out.length = held->value.size();
+  return out;
+}
+
+base::Result<int64_t> stored_number(bool exists, std::string_view value) {
+  if (!exists) return 0;
+  if (const auto number = model::parse_number(value)) return *number;
+  return base::fail(Code::invalid, "the value is not a signed 64-bit decimal integer");
+}
+
+base::Result<bool> is_unchanged_in_store(const quorum::Judge& judge, model::Epoch epoch, const model::TxnOp& op) {
+  TRY_ASSIGN(const auto stamp, model::decode_stamp(op.stamp.value_or("")));
+  TRY_ASSIGN(const auto written, judge.store().last_write(op.key));
+  return stamp.issued_by(judge.store().partition, epoch) && written <= stamp.lsn;
+}
+
+void add_stamps(const model::TxnPartRequest& request, const model::ReadStamp& stamp, model::TxnReply& reply) {
+  auto value = reply.values.begin();
+  for (const auto& op : request.ops) {
+    if (op.op != TxnOpKind::get || value == reply.values.end()) continue;
+    if (op.with_stamp == true) value->stamp = model::encode_stamp(stamp);
+    ++value;
+  }
+}
+
+// check_txn() cannot know the size of appended values, or which records have expired.
+base::Status check_block_size(const std::vector<model::Record>& records, const model::TxnPartRequest& request) {
+  constexpr size_t kEncodingBytes = 35, kExpiryBytes = 9;
+  size_t bytes = 0;
+  for (const auto& r : records)
+    bytes += kEncodingBytes + r.key.size() + r.value.size() + (r.expires_ms != 0 ? kExpiryBytes : 0);
+  if (bytes <= model::kBatchBytesMax) return base::ok();
+  base::Error error(Code::too_large, "the locks and resulting values exceed " + std::to_string(model::kBatchBytesMax) +
+                                         " bytes; divide the transaction");
+  error.detail = std::to_string(request.ops.size() - 1);
+  return base::fail(std::move(error));
 }
 
 bool check_holds(const model::Expect& e, const Held& held) {
@@ -34,28 +75,42 @@ bool check_holds(const model::Expect& e, const Held& held) {
   return !e.absent && (!e.version || *e.version == held->version) && (!e.value || *e.value == held->value);
 }
 
-// The first failed check, or else the values of the gets.
-base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& request, const Lookup& lookup) {
+// The first failed check, or else the first error that a value causes, or else the values of the gets.
+base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& request, const Lookup& lookup,
+                                              const Unchanged& unchanged) {
   model::TxnReply reply;
-  size_t bytes = 0;
+  std::optional<base::Error> error;
+  size_t bytes = request.read_bytes.value_or(0);
   for (uint32_t i = 0; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
-    if (model::is_write(op.op) || (op.op == TxnOpKind::get && request.stamps_only)) continue;
+    if (model::is_write(op.op) || (op.op == TxnOpKind::get && (request.stamps_only || error))) continue;
     TRY_ASSIGN(const auto held, lookup(op.key));
-    if (op.op == TxnOpKind::check) {
-      if (!check_holds(op.expect.value_or(model::Expect{}), held)) return model::TxnReply{false, i, value_of(held)};
-      continue;
+    bool holds = true;
+    if (op.op == TxnOpKind::get) {
+      reply.values.push_back(value_of(held, op.head));
+      bytes += reply.values.back().value.size();
+      if (bytes > model::kTxnReadBytesMax) error = model::txn_reply_too_large(i);
+    } else if (op.op == TxnOpKind::check) {
+      holds = check_holds(op.expect.value_or(model::Expect{}), held);
+    } else if (op.op == TxnOpKind::unchanged) {
+      TRY_ASSIGN(holds, unchanged(op));
+    } else if (const auto number = stored_number(held.has_value(), held ? held->value : "")) {
+      holds = *number >= op.min.value_or(INT64_MIN) && *number <= op.max.value_or(INT64_MAX);
+    } else if (!error) {
+      error = number.error();
+      error->detail = std::to_string(i);
     }
-    reply.values.push_back(value_of(held));
-    bytes += reply.values.back().value.size();
-    if (bytes > model::kTxnReadBytesMax) return base::fail(model::txn_reply_too_large());
+    if (holds) continue;
+    TRY_ASSIGN(const auto current, lookup(op.key));  // `unchanged` has called the store, which ends a view
+    return model::TxnReply{false, i, value_of(current)};
   }
+  if (error) return base::fail(std::move(*error));
   reply.committed = true;
   return reply;
 }
 
 // `record` has the key's state before the operation, if that is needed, and gets the state after it.
-base::Status apply_op(const model::TxnOp& op, model::Record& record, base::WallMs now) {
+base::Status apply_op(const model::TxnOp& op, model::Record& record, base::WallMs now, model::TxnReply& reply) {
   const bool exists = record.op == Op::put;
   if (op.op == TxnOpKind::del) {
     record.op = Op::del;
@@ -74,12 +129,12 @@ base::Status apply_op(const model::TxnOp& op, model::Record& record, base::WallM
                                              std::to_string(model::kValueMax) + " bytes");
     record.value += op.value;
   } else {
-    const auto number = exists ? model::parse_number(record.value) : base::Result<int64_t>(0);
-    if (!number) return base::fail(Code::invalid, "the value is not a signed 64-bit decimal integer");
+    TRY_ASSIGN(const auto number, stored_number(exists, record.value));
     int64_t sum = 0;
-    if (__builtin_add_overflow(*number, op.by, &sum))
+    if (__builtin_add_overflow(number, op.by, &sum))
       return base::fail(Code::invalid, "the sum does not fit in a signed 64-bit integer");
     record.value = std::to_string(sum);
+    (reply.results ? *reply.results : reply.results.emplace()).push_back(sum);
   }
   return base::ok();
 }
@@ -89,8 +144,9 @@ bool may_wait(const model::TxnPartRequest& request, std::string_view key, const 
               Evaluation& out) {
   out.after = {};
   out.reply = base::fail(Code::conflict, "a key is locked by another transaction");
-  if (request.holds_locks && std::tie(lock.started_ms, lock.attempt) <= std::tie(request.started_ms, request.attempt)) {
+  if (must_give_way(request, lock)) {
     out.blocker.reset();
+    out.conflict = {std::string(key), lock.attempt};
     return false;
   }
   if (!out.blocker) out.blocker = {std::string(key), lock.attempt};
@@ -108,9 +164,12 @@ class PartEvaluator {
   bool run(bool with_writes) {
     if (with_writes && is_fenced()) return false;
     if (meets_lock()) return false;
-    auto result = checks_and_gets(request_, std::bind_front(&PartEvaluator::look, this));
+    auto result = checks_and_gets(request_, std::bind_front(&PartEvaluator::look, this),
+                                  std::bind_front(&PartEvaluator::is_unchanged, this));
+    // The transaction has failed already, and only a failed check takes precedence.
+    if (!with_writes && !result && model::is_operation_error(result.error())) result = model::TxnReply{true};
     if (result && result->committed && with_writes)
-      if (const auto applied = apply_writes(); !applied) result = base::fail(applied.error());
+      if (const auto applied = apply_writes(*result); !applied) result = base::fail(applied.error());
     out_.reply = result ? base::Result<model::TxnPartReply>(model::TxnPartReply{std::move(*result)})
                         : base::fail(result.error());
     // Deleting an expired record is a write, even if the key is only checked.
@@ -129,6 +188,11 @@ class PartEvaluator {
     for (const auto& [key, expires_ms] : expired_)
       all.push_back({Op::del, std::string(key), {}, {}, 0, 0, 0, expires_ms});
     std::ranges::move(records, std::back_inserter(all));
+    if (const auto fits = check_block_size(all, request_); !fits) {
+      all.resize(expired_.size());
+      out_.reply = all.empty() ? base::fail(fits.error())
+                               : base::fail(Code::conflict, "expired records had to be deleted first");
+    }
     if (all.empty()) return std::move(out_);
     auto appended = slot_.judge.append(std::move(all), slot_.epoch, slot_.first);
     if (!appended) return {base::fail(appended.error())};
@@ -168,7 +232,13 @@ class PartEvaluator {
     return Held();
   }
 
-  base::Status apply_writes() {
+  base::Result<bool> is_unchanged(const model::TxnOp& op) const {
+    TRY_ASSIGN(const auto found, slot_.judge.look(op.key));
+    if (found.after != model::Lsn{} || expired_.contains(op.key)) return false;
+    return is_unchanged_in_store(slot_.judge, slot_.epoch, op);
+  }
+
+  base::Status apply_writes(model::TxnReply& reply) {
     size_t bytes = 0;
     for (const auto& op : request_.ops) {
       if (!model::is_write(op.op)) continue;
@@ -179,7 +249,7 @@ class PartEvaluator {
         TRY_ASSIGN(const auto held, look(op.key));
         if (held) record = {Op::put, op.key, std::string(held->value), {}, 0, 0, 0, held->expires_ms};
       }
-      auto applied = apply_op(op, record, now_);
+      auto applied = apply_op(op, record, now_, reply);
       bytes += record.value.size();
       if (applied && bytes > model::kTxnBytesMax)
         applied = base::fail(Code::too_large, "the resulting values exceed " + std::to_string(model::kTxnBytesMax) +
@@ -222,7 +292,35 @@ Evaluation append_only(const Slot& slot, std::vector<model::Record> records, Eva
   return out;
 }
 
+void add_decision(const model::TxnPartRequest& request, std::vector<model::Record>& records) {
+  if (request.locks.empty()) return;
+  model::TxnEntry decision{TxnEntryKind::decision, request.attempt};
+  decision.locks = request.locks;
+  records.push_back(model::txn_put_record(request.ops.front().key, decision));
+}
+
+void set_sequence(const Sequence& sequence, std::vector<model::Record>& records) {
+  if (records.empty()) return;
+  records.back().client = sequence.client;
+  records.back().series = sequence.series;
+}
+
 }  // namespace
+
+bool must_give_way(const model::TxnPartRequest& request, const model::TxnEntry& lock) {
+  return request.holds_locks &&
+         std::tie(lock.started_ms, lock.attempt) <= std::tie(request.started_ms, request.attempt);
+}
+
+std::pair<std::vector<model::TxnKey>, std::vector<model::TxnKey>> split_locks(
+    const std::vector<model::TxnKey>& locks, const std::vector<model::TxnKey>& listed) {
+  std::set<std::tuple<model::Version, model::TableUuid, std::string_view>> known;
+  for (const auto& lock : listed) known.emplace(lock.version, lock.table_uuid, lock.key);
+  std::pair<std::vector<model::TxnKey>, std::vector<model::TxnKey>> out;
+  for (const auto& lock : locks)
+    (known.contains({lock.version, lock.table_uuid, lock.key}) ? out.first : out.second).push_back(lock);
+  return out;
+}
 
 Evaluation look_up(const Slot& slot, const Sequence& sequence) {
   return settled(slot, sequence).value_or(Evaluation{});
@@ -249,6 +347,8 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
     records.push_back(model::txn_put_record(key, lock));
   }
   auto out = part.finish(std::move(records));
+  if (!out.reply) return out;
+  add_stamps(request, {slot.judge.store().partition, slot.epoch, slot.judge.last_uncommitted()}, out.reply->result);
   for (const auto& record : out.records)
     if (record.op == Op::txn_put)
       out.reply->locks.push_back({request.table, request.table_uuid, std::string(record.key), record.version});
@@ -263,21 +363,35 @@ Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const 
   std::vector<model::Record> records;
   if (request.commit && part.passed()) {
     for (auto& [key, write] : part.writes()) records.push_back(std::move(write));
-    if (!request.locks.empty()) {
-      model::TxnEntry decision{TxnEntryKind::decision, request.attempt};
-      decision.locks = request.locks;
-      records.push_back(model::txn_put_record(home, decision));
-    }
+    add_decision(request, records);
   } else if (sequence.client != 0 && sequence.age_ms > 0 && part.out().reply) {
     // An earlier copy of the request may still arrive, and must not commit after this one has failed.
     const auto value = part.passed() && cause != 0 ? std::to_string(cause) : "";
     records.push_back({Op::none, home, value, {}, 0, 0, model::result_flags(model::ResultKind::refused)});
   }
-  if (!records.empty()) {
-    records.back().client = sequence.client;
-    records.back().series = sequence.series;
-  }
+  set_sequence(sequence, records);
   return part.finish(std::move(records));
+}
+
+Evaluation decide_prepared(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence,
+                           const std::vector<model::TxnKey>& own) {
+  if (auto earlier = settled(slot, sequence)) return std::move(*earlier);
+  // The unlocks come first, because the home key's lock and the decision share an index row.
+  std::vector<model::Record> records, writes;
+  for (const auto& wanted : own) {
+    const auto held = slot.judge.locks(wanted.key).held;
+    const auto found = std::ranges::find(held, wanted.version, &model::TxnEntry::version);
+    if (found == held.end()) return {base::fail(Code::conflict, "the transaction has lost a lock")};
+    const auto& lock = **found;
+    records.push_back(model::txn_del_record(wanted.key, lock.kind, lock.attempt));
+    if (lock.kind == TxnEntryKind::write_lock)
+      writes.push_back({lock.op, wanted.key, lock.value, {}, 0, 0, 0, lock.expires_ms});
+  }
+  std::ranges::move(writes, std::back_inserter(records));
+  add_decision(request, records);
+  set_sequence(sequence, records);
+  if (const auto fits = check_block_size(records, request); !fits) return {base::fail(fits.error())};
+  return append_only(slot, std::move(records), {model::TxnPartReply{{true}}});
 }
 
 Evaluation resolve(const Slot& slot, const model::TxnPartRequest& request) {
@@ -318,17 +432,22 @@ Evaluation read(const quorum::Judge& judge, model::Epoch epoch, const model::Txn
     for (const auto& lock : judge.store().locks(op.key))
       if (lock.kind == TxnEntryKind::write_lock && !may_wait(request, op.key, lock, out)) return out;
   if (out.blocker) return out;
+  std::set<std::string_view> expired;
   const Lookup lookup = [&](const std::string& key) -> base::Result<Held> {
     auto held = judge.store().value(key);
     if (!held) out.damaged = key;
     if (!held || !*held || !model::has_expired((*held)->expires_ms, now)) return held;
-    if (std::ranges::count(out.expired, key, &model::RowVersion::key) == 0)
-      out.expired.push_back({key, (*held)->version, false, (*held)->expires_ms});
+    if (expired.insert(key).second) out.expired.push_back({key, (*held)->version, false, (*held)->expires_ms});
     return Held();
+  };
+  const Unchanged unchanged = [&](const model::TxnOp& op) -> base::Result<bool> {
+    if (expired.contains(op.key)) return false;
+    return is_unchanged_in_store(judge, epoch, op);
   };
   out.reply = [&]() -> base::Result<model::TxnPartReply> {
     model::TxnPartReply reply;
-    TRY_ASSIGN(reply.result, checks_and_gets(request, lookup));
+    TRY_ASSIGN(reply.result, checks_and_gets(request, lookup, unchanged));
+    add_stamps(request, {judge.store().partition, epoch, judge.shown()}, reply.result);
     for (const auto& op : request.ops) {
       TRY_ASSIGN(const auto held, lookup(op.key));
       // A tombstone can be collected, so it cannot show that a key was created and deleted again.
@@ -343,8 +462,7 @@ model::TxnPartReply status(const quorum::Judge& judge, const model::TxnPartReque
                            const model::TxnEntry* decision) {
   model::TxnPartReply reply;
   if (decision != nullptr) {
-    for (const auto& lock : request.locks)
-      if (std::ranges::count(decision->locks, lock) != 0) reply.locks.push_back(lock);
+    reply.locks = split_locks(request.locks, decision->locks).first;
     return reply;
   }
   reply.pending = running || judge.uncommitted_txns().has_decision(request.attempt);

@@ -10,6 +10,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cmd/partd/quorum/logic/quorum_judge.h"
@@ -22,10 +23,11 @@ struct Evaluation {
   base::Result<model::TxnPartReply> reply{};
   std::vector<model::RecordView> records{};  // valid until the next call of the judge
   model::Lsn after{};
-  bool repeat = false;                       // the reply is that of an earlier request, which may be uncommitted
-  std::optional<quorum::Blocker> blocker{};  // evaluate again when this lock is gone
-  std::string damaged{};                     // the key whose record could not be read
-  std::vector<model::RowVersion> expired{};  // read(): delete these and read again
+  bool repeat = false;                        // the reply is that of an earlier request, which may be uncommitted
+  std::optional<quorum::Blocker> blocker{};   // evaluate again when this is gone
+  std::optional<quorum::Blocker> conflict{};  // what the request had to give way to
+  std::string damaged{};                      // the key whose record could not be read
+  std::vector<model::RowVersion> expired{};   // read(): delete these and read again
 };
 
 struct Slot {
@@ -53,6 +55,11 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
 // (lib/model/txn_failure.h) if they hold.
 Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence, int64_t cause = 0);
 
+// At a home that has been prepared: applies and removes its locks `own`, and appends a decision that lists
+// `request.locks`.
+Evaluation decide_prepared(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence,
+                           const std::vector<model::TxnKey>& own);
+
 // Removes the locks that still have the given versions, and on commit applies their writes.
 Evaluation resolve(const Slot& slot, const model::TxnPartRequest& request);
 
@@ -65,6 +72,13 @@ Evaluation forget(const Slot& slot, const std::vector<DecisionId>& decisions);
 
 // Evaluates checks and gets against what is committed. `now` is the time by which records expire.
 Evaluation read(const quorum::Judge& judge, model::Epoch epoch, const model::TxnPartRequest& request, base::WallMs now);
+
+// True if waiting for the lock could deadlock.
+bool must_give_way(const model::TxnPartRequest& request, const model::TxnEntry& lock);
+
+// Those of `locks` that are in `listed`, and the others.
+std::pair<std::vector<model::TxnKey>, std::vector<model::TxnKey>> split_locks(const std::vector<model::TxnKey>& locks,
+                                                                              const std::vector<model::TxnKey>& listed);
 
 // At the home, under the lease: what became of an attempt. `decision` is the committed one, if any.
 model::TxnPartReply status(const quorum::Judge& judge, const model::TxnPartRequest& request, bool running,

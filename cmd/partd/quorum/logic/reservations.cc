@@ -1,0 +1,94 @@
+#include "cmd/partd/quorum/logic/reservations.h"
+
+#include <algorithm>
+
+namespace cantle::proto::quorum {
+
+Priority priority_of(const model::Reservation& reservation, base::WallMs now) {
+  constexpr uint64_t kClockSlackMs = 1000;
+  const uint64_t by_age = now - std::min<uint64_t>({now, reservation.age_ms, model::kSeriesAgeMaxMs});
+  const auto [low, high] = std::minmax(by_age, reservation.started_ms);
+  return {high - low <= kClockSlackMs ? reservation.started_ms : by_age, reservation.id};
+}
+
+base::Status check_reservation(const model::Reservation& reservation) {
+  if (reservation.hold_ms <= model::kReservationMaxMs) return base::ok();
+  return base::fail(base::Code::invalid, "the reservation's hold_ms is " + std::to_string(reservation.hold_ms) +
+                                             "; the limit is " + std::to_string(model::kReservationMaxMs));
+}
+
+std::span<const Reservations::Entry> Reservations::entries(const model::PartitionId& partition) const {
+  const auto found = partitions_.find(partition);
+  if (found == partitions_.end()) return {};
+  return found->second;
+}
+
+bool Reservations::holds(const model::PartitionId& partition, uint64_t id) const {
+  return std::ranges::any_of(entries(partition), [&](const Entry& e) { return e.priority.reservation == id; });
+}
+
+std::optional<Blocker> Reservations::blocker(const model::PartitionId& partition, const Priority& priority,
+                                             std::string_view key) const {
+  const auto has_key = [&](const KeyRange& range) { return range.contains(key); };
+  for (const auto& e : entries(partition))
+    if (e.precedes(priority) && (e.keys.contains(key) || std::ranges::any_of(e.ranges, has_key)))
+      return Blocker{std::string(key), {}, e.priority.reservation};
+  return std::nullopt;
+}
+
+Reservations::Entry* Reservations::make_room(const Claim& claim, size_t bytes) {
+  if (bytes_ + bytes > kReservedBytesMax) return nullptr;
+  auto& all = partitions_[claim.partition];
+  auto own =
+      std::ranges::find_if(all, [&](const Entry& e) { return e.priority.reservation == claim.priority.reservation; });
+  if (own == all.end()) {
+    if (all.size() == kReservationsMax) return nullptr;
+    own = all.insert(own, Entry{claim.priority, claim.until});
+  }
+  own->bytes += bytes;
+  bytes_ += bytes;
+  return &*own;
+}
+
+std::optional<Blocker> Reservations::take(const Claim& claim, std::span<const std::string_view> keys) {
+  constexpr size_t kKeyCost = 80;
+  for (const auto key : keys)
+    if (auto older = blocker(claim.partition, claim.priority, key)) return older;
+  auto* own = make_room(claim, sizeof(Entry));
+  for (const auto key : keys)
+    if (own != nullptr && !own->keys.contains(key) && make_room(claim, kKeyCost + key.size()) != nullptr)
+      own->keys.emplace(key);
+  return std::nullopt;
+}
+
+std::optional<Blocker> Reservations::take(const Claim& claim, const KeyRange& range) {
+  const auto has_key = [&](const std::string& key) { return range.contains(key); };
+  const auto overlaps = [&](const KeyRange& other) { return range.may_overlap(other); };
+  for (const auto& e : entries(claim.partition))
+    if (e.precedes(claim.priority) && (std::ranges::any_of(e.keys, has_key) || std::ranges::any_of(e.ranges, overlaps)))
+      return Blocker{{}, {}, e.priority.reservation};
+  auto* own = make_room(claim, sizeof(Entry) + 4 * model::kRoutingKeyMax);
+  if (own != nullptr && own->ranges.size() < kReservedRangesMax) own->ranges.push_back(range);
+  return std::nullopt;
+}
+
+void Reservations::release(const model::PartitionId& partition, uint64_t id) {
+  const auto found = partitions_.find(partition);
+  if (found == partitions_.end()) return;
+  auto& all = found->second;
+  const auto own = std::ranges::find_if(all, [&](const Entry& e) { return e.priority.reservation == id; });
+  if (own == all.end()) return;
+  bytes_ -= own->bytes;
+  all.erase(own);
+  if (all.empty()) partitions_.erase(found);
+}
+
+void Reservations::expire(base::Instant now) {
+  std::vector<std::pair<model::PartitionId, uint64_t>> lapsed;
+  for (const auto& [partition, all] : partitions_)
+    for (const auto& e : all)
+      if (now >= e.until) lapsed.emplace_back(partition, *e.priority.reservation);
+  for (const auto& [partition, id] : lapsed) release(partition, id);
+}
+
+}  // namespace cantle::proto::quorum
