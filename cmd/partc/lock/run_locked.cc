@@ -18,7 +18,6 @@
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
-#include "lib/model/map/table_config.h"
 
 namespace cantle::partc {
 namespace {
@@ -164,8 +163,6 @@ base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
     return base::fail(token->error());
   }
   ::setenv("CANTLE_LOCK_TOKEN", to_string(**token).c_str(), 1);
-  const size_t dimensions = model::dimensions(client->map_in_hand(flags.table)->keyspace);
-  ::setenv("CANTLE_LOCK_CHECK", client::lock_check_json(flags.table, key, dimensions, lock->value()).c_str(), 1);
   ::setenv("CANTLE_LOCK_CHECK", client::lock_check_json(flags.table, key, dimensions, lock->value()).c_str(), 1);
   // The lock is given up with a third of its TTL left, so SIGKILL comes before the record expires.
   auto status = supervise(loop, flags, *lock, options.ttl / 5, lost);
