@@ -1,7 +1,6 @@
 #include "lib/api/cantle/client.h"
 
-#include <atomic>
-
+#include "lib/api/client_impl.h"
 #include "lib/api/convert.h"
 #include "lib/api/io_thread.h"
 #include "lib/base/log.h"
@@ -31,12 +30,6 @@ void Watch::next_async(Duration wait, Callback<Changes> done) {
 Result<Changes> Watch::next(Duration wait) {
   return impl_->thread->wait<Changes>([&](auto done) { next_async(wait, done); });
 }
-
-struct Client::Impl {
-  std::shared_ptr<api::IoThread> thread;
-  std::atomic<uint64_t> last_watch = 0, last_lock = 0;
-  Duration timeout{0};
-};
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::Client(Client&&) noexcept = default;
@@ -75,8 +68,8 @@ Duration Client::timeout() const { return impl_->timeout; }
 Status Client::reload_tls() { return impl_->thread->reload_tls(); }
 
 struct Lock::Impl {
-  Impl(std::shared_ptr<api::IoThread> io, uint64_t number, api::Grant granted)
-      : thread(std::move(io)), id(number), grant(std::move(granted)) {}
+  Impl(std::shared_ptr<api::IoThread> io, uint64_t number, api::Grant granted, TxnOp condition)
+      : thread(std::move(io)), id(number), grant(std::move(granted)), check(std::move(condition)) {}
   ~Impl() {
     if (thread->inherited()) return;
     grant.holder->forget_callback();
@@ -85,6 +78,7 @@ struct Lock::Impl {
   std::shared_ptr<api::IoThread> thread;
   uint64_t id;
   api::Grant grant;
+  TxnOp check;
 };
 
 Lock::Lock(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -93,6 +87,8 @@ Lock& Lock::operator=(Lock&&) noexcept = default;
 Lock::~Lock() = default;
 
 const Version& Lock::token() const { return impl_->grant.token; }
+
+TxnOp Lock::check() const { return impl_->check; }
 
 bool Lock::held() const {
   return impl_ && !impl_->thread->inherited() && base::SystemClock().now() < impl_->grant.held_until->load();
@@ -110,8 +106,10 @@ Status Lock::release() {
 
 void Client::lock_async(std::string table, Key key, const LockOptions& options, Callback<Lock> done) {
   const uint64_t id = ++impl_->last_lock;
-  Callback<api::Grant> granted = [thread = impl_->thread, id, done = std::move(done)](Result<api::Grant> grant) {
-    Result<Lock> lock = grant ? Result<Lock>(Lock(std::make_unique<Lock::Impl>(thread, id, std::move(grant).value())))
+  Callback<api::Grant> granted = [thread = impl_->thread, id, table, key,
+                                  done = std::move(done)](const Result<api::Grant>& grant) {
+    Result<Lock> lock = grant ? Result<Lock>(Lock(std::make_unique<Lock::Impl>(
+                                    thread, id, grant.value(), TxnOp::check(table, key, Expect::value(grant->value)))))
                               : Result<Lock>(grant.error());
     if (done) done(std::move(lock));
   };
@@ -314,6 +312,14 @@ void Client::txn_async(std::vector<TxnOp> ops, const TxnOptions& options, Callba
 
 Result<TxnResult> Client::txn(std::vector<TxnOp> ops, const TxnOptions& options) {
   return impl_->thread->wait<TxnResult>([&](auto done) { txn_async(std::move(ops), options, done); });
+}
+
+void Client::execute_async(TxnRequest request, const TxnOptions& options, Callback<TxnResponse> done) {
+  impl_->thread->request(std::move(done), &api::Session::execute, std::move(request), options);
+}
+
+Result<TxnResponse> Client::execute(TxnRequest request, const TxnOptions& options) {
+  return impl_->thread->wait<TxnResponse>([&](auto done) { execute_async(std::move(request), options, done); });
 }
 
 }  // namespace v0

@@ -5,6 +5,8 @@
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/prefix.h"
+#include "lib/model/series.h"
 #include "lib/model/space/box.h"
 
 namespace cantle::api {
@@ -41,10 +43,22 @@ ErrorCode public_code(Code code) {
   }
 }
 
-std::string prefix_end(std::string prefix) {
-  prefix.erase(prefix.find_last_not_of('\xff') + 1);
-  if (!prefix.empty()) ++prefix.back();
-  return prefix;
+base::Result<model::ScanRequest> selected_records(const ScanOptions& options) {
+  const bool range = !options.begin.empty() || !options.end.empty(), prefix = !options.prefix.empty();
+  if (range && prefix) return base::fail(Code::invalid, "a scan takes a prefix or a key range, not both");
+  model::ScanRequest request;
+  request.begin = prefix ? options.prefix : options.begin;
+  request.end = prefix ? model::prefix_keys(options.prefix).end : options.end;
+  if (options.box) {
+    if (options.box->low.empty() || options.box->low.size() != options.box->high.size())
+      return base::fail(Code::invalid, "both corners of a box need one coordinate per dimension");
+    request.box = model::format_box(options.box->low, options.box->high);
+  }
+  request.cursor = options.cursor;
+  request.limit = options.limit;
+  request.reverse = options.reverse;
+  request.keys_only = options.keys_only;
+  return request;
 }
 
 model::TxnOpKind internal_kind(TxnOp::Kind kind) {
@@ -54,12 +68,16 @@ model::TxnOpKind internal_kind(TxnOp::Kind kind) {
     case TxnOp::Kind::remove: return model::TxnOpKind::del;
     case TxnOp::Kind::increment: return model::TxnOpKind::incr;
     case TxnOp::Kind::append: return model::TxnOpKind::append;
+    case TxnOp::Kind::check_number: return model::TxnOpKind::compare;
+    case TxnOp::Kind::unchanged: return model::TxnOpKind::unchanged;
+    case TxnOp::Kind::head:
     case TxnOp::Kind::get: break;
   }
   return model::TxnOpKind::get;
 }
 
 base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op) {
+  if (op.kind == TxnOp::Kind::unchanged) return txn.add_unchanged(op.value);
   model::TxnOp internal{.op = internal_kind(op.kind),
                         .table = op.table,
                         .key = op.key.name,
@@ -70,15 +88,22 @@ base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op) {
   if (op.expect) {
     TRY_ASSIGN(internal.expect, to_internal(*op.expect));
   }
+  if (op.kind == TxnOp::Kind::head) internal.head = static_cast<uint32_t>(op.by);
+  if (op.kind == TxnOp::Kind::check_number) {
+    const auto colon = op.value.find(':');
+    TRY_ASSIGN(internal.min, model::parse_number(op.value.substr(0, colon)));
+    TRY_ASSIGN(internal.max, model::parse_number(op.value.substr(colon + 1)));
+    internal.value.clear();
+  }
   return txn.add(std::move(internal), op.key.point);
 }
+
+}  // namespace
 
 std::optional<Record> txn_record(const Key& key, model::TxnValue state) {
   if (!state.found) return std::nullopt;
   return make_record(key, std::move(state.value), state.version, state.expires_ms.value_or(0));
 }
-
-}  // namespace
 
 Error to_public(const base::Error& error) { return {public_code(error.code), base::printable(to_string(error))}; }
 
@@ -106,13 +131,34 @@ Page make_page(model::ScanReply reply, size_t dimensions) {
 }
 
 TxnResult make_txn_result(const std::vector<TxnOp>& ops, model::TxnReply reply) {
-  TxnResult result{.committed = reply.committed, .failed = reply.failed};
-  if (reply.failed && reply.current) result.current = txn_record(ops.at(*reply.failed).key, std::move(*reply.current));
-  if (!reply.committed) return result;
-  for (const auto& op : ops)
-    if (op.kind == TxnOp::Kind::get)
-      result.records.push_back(txn_record(op.key, std::move(reply.values.at(result.records.size()))));
-  return result;
+  auto response = make_txn_response(make_txn(ops).value(), {std::move(reply)});
+  TxnResult& result = response;
+  return std::move(result);
+}
+
+TxnResponse make_txn_response(const client::TxnBuilder& txn, client::TxnOutcome outcome) {
+  const auto record_of = [&](const model::TxnOp& op, model::TxnValue& state) {
+    const auto key = model::split_point_key(txn.dimensions.at(op.table), op.key);
+    return txn_record({std::string(key.name), key.point}, std::move(state));
+  };
+  auto& reply = outcome.reply;
+  TxnResponse response;
+  response.committed = reply.committed;
+  response.results_lost = reply.results_lost == true;
+  response.stamp = std::move(outcome.stamp);
+  response.retry = std::move(outcome.retry);
+  if (reply.failed) response.failed = txn.origins.at(*reply.failed);
+  if (reply.failed && reply.current) response.current = record_of(txn.ops.at(*reply.failed), *reply.current);
+  if (!reply.committed || response.results_lost) return response;
+  if (reply.results) response.results = std::move(*reply.results);
+  for (const auto& op : txn.ops) {
+    if (op.op != model::TxnOpKind::get) continue;
+    auto& state = reply.values.at(response.records.size());
+    response.lengths.push_back(state.length.value_or(state.value.size()));
+    response.records.push_back(record_of(op, state));
+  }
+  for (auto& scan : outcome.scans) response.scans.push_back(make_page(std::move(scan.page), scan.dimensions));
+  return response;
 }
 
 base::Duration to_internal(Duration duration) {
@@ -152,22 +198,10 @@ base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& t
 }
 
 base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map) {
-  const bool range = !options.begin.empty() || !options.end.empty(), prefix = !options.prefix.empty();
-  if (range && prefix) return base::fail(Code::invalid, "a scan takes a prefix or a key range, not both");
-  if ((range || prefix) && model::dimensions(map.keyspace) != 0)
+  TRY_ASSIGN(auto request, selected_records(options));
+  if (!(request.begin.empty() && request.end.empty()) && model::dimensions(map.keyspace) != 0)
     return base::fail(Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
-  model::ScanRequest request;
-  request.begin = prefix ? options.prefix : options.begin;
-  request.end = prefix ? prefix_end(options.prefix) : options.end;
-  if (options.box) {
-    if (options.box->low.empty() || options.box->low.size() != options.box->high.size())
-      return base::fail(Code::invalid, "both corners of a box need one coordinate per dimension");
-    request.box = model::format_box(options.box->low, options.box->high);
-  }
-  request.cursor = options.cursor;
   request.limit = std::min(options.limit, model::kScanRecordsMax);
-  request.reverse = options.reverse;
-  request.keys_only = options.keys_only;
   request.consistent = options.consistent;
   request.level = options.level == Level::table_default ? model::default_read_level(map, model::Level::majority)
                                                         : to_internal(options.level);
@@ -179,8 +213,32 @@ base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops) {
   client::TxnBuilder txn;
   for (const auto& op : ops)
     if (auto added = add_txn_op(txn, op); !added)
-      return base::fail(std::move(added).error().wrap("operation " + std::to_string(txn.ops.size() + 1)));
+      return base::fail(std::move(added).error().wrap("operation " + std::to_string(txn.items + 1)));
   return txn;
 }
+
+base::Result<client::TxnBuilder> make_txn_request(const TxnRequest& request) {
+  TRY_ASSIGN(auto txn, make_txn(request.ops));
+  for (const auto& scan : request.scans) {
+    TRY_ASSIGN(auto range, make_txn_scan(scan.table, scan.options));
+    TRY(txn.add_scan(std::move(range)));
+  }
+  if (!request.stamp && !request.retry.empty())
+    return base::fail(Code::invalid, "retry needs stamp; pass it with the reads");
+  if (request.stamp) TRY(txn.request_stamp(request.retry));
+  return txn;
+}
+
+base::Result<model::ScanRequest> make_txn_scan(const std::string& table, const ScanOptions& options) {
+  if (options.consistent || options.level != Level::table_default || options.timeout)
+    return base::fail(Code::invalid,
+                      "a scan in a transaction does not accept the options consistent, level and timeout");
+  TRY_ASSIGN(auto request, selected_records(options));
+  request.table = table;
+  return request;
+}
+
+bool is_txn_read(const TxnOp& op) { return internal_kind(op.kind) == model::TxnOpKind::get; }
+bool is_txn_write(const TxnOp& op) { return model::is_write(internal_kind(op.kind)); }
 
 }  // namespace cantle::api

@@ -13,6 +13,8 @@ Record make_record(Key key, std::string value, const model::Version& version, ui
 Written make_written(const model::WriteReply& reply);
 Page make_page(model::ScanReply reply, size_t dimensions);
 TxnResult make_txn_result(const std::vector<TxnOp>& ops, model::TxnReply reply);
+TxnResponse make_txn_response(const client::TxnBuilder& txn, client::TxnOutcome outcome);
+std::optional<Record> txn_record(const Key& key, model::TxnValue state);
 
 // Clamped, so that Duration::max() cannot overflow a deadline.
 base::Duration to_internal(Duration duration);
@@ -21,5 +23,9 @@ base::Result<model::Expect> to_internal(const Expect& expect);
 base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl);
 base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map);
 base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops);
+base::Result<client::TxnBuilder> make_txn_request(const TxnRequest& request);
+base::Result<model::ScanRequest> make_txn_scan(const std::string& table, const ScanOptions& options);
+bool is_txn_read(const TxnOp& op);
+bool is_txn_write(const TxnOp& op);
 
 }  // namespace cantle::api

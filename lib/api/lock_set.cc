@@ -31,7 +31,7 @@ void LockSet::acquire(uint64_t id, std::string table, std::string key, const cli
           return done(to_public(token.error()));
         }
         entries_.at(id).holder = holder;
-        done(Grant{to_string(*token), until, holder});
+        done(Grant{to_string(*token), until, holder, entries_.at(id).lock->value()});
       },
       [holder](const base::Error& error) { holder->report_loss(to_public(error)); });
 }

@@ -26,6 +26,7 @@ struct Grant {
   Version token;
   std::shared_ptr<const std::atomic<base::Instant>> held_until;
   std::shared_ptr<LockHolder> holder;
+  std::string value{};  // of the record
 };
 
 class LockSet {

@@ -6,6 +6,7 @@
 #include "lib/client/bulk.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scanned_table.h"
+#include "lib/client/txn/execute.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
 
@@ -289,13 +290,23 @@ void Session::increment(const std::string& table, Key key, int64_t by, const Upd
 }
 
 void Session::txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callback<TxnResult>& done) {
-  auto built = make_txn(ops);
+  // A TxnResult cannot say that the values were lost with the first response.
+  if (std::ranges::any_of(ops, is_txn_read) && std::ranges::any_of(ops, is_txn_write))
+    return done(Error{ErrorCode::invalid, "txn() cannot have both gets and writes; use execute()"});
+  execute({std::move(ops)}, options, [done](Result<TxnResponse> response) {
+    if (!response) return done(response.error());
+    TxnResult& result = response.value();
+    done(std::move(result));
+  });
+}
+
+void Session::execute(const TxnRequest& request, const TxnOptions& options, const Callback<TxnResponse>& done) {
+  auto built = make_txn_request(request);
   if (!built) return done(to_public(built.error()));
-  client_.txn(std::move(built->ops),
-              {.timeout = to_internal(options.timeout.value_or(timeout_)), .dimensions = std::move(built->dimensions)},
-              converting(done, [sent = std::move(ops)](model::TxnReply reply) {
-                return make_txn_result(sent, std::move(reply));
-              }));
+  const auto sent = std::make_shared<const client::TxnBuilder>(std::move(*built));
+  client::execute_txn(
+      client_, *sent, {.timeout = to_internal(options.timeout.value_or(timeout_))},
+      converting(done, [sent](client::TxnOutcome outcome) { return make_txn_response(*sent, std::move(outcome)); }));
 }
 
 void Session::lock(uint64_t id, const std::string& table, Key key, const LockOptions& options,

@@ -40,6 +40,8 @@ class Session {
   void increment_counter(const std::string& table, Key key, int64_t by, const UpdateOptions& options,
                          const Callback<Counter>& done);
   void txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callback<TxnResult>& done);
+  void execute(const TxnRequest& request, const TxnOptions& options, const Callback<TxnResponse>& done);
+  client::Client& internal() { return client_; }
 
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }

@@ -1,17 +1,19 @@
-// Client::transact and Transaction: optimistic transactions on top of Client::txn. They run on the caller's thread.
+// Client::transact and Transaction: optimistic transactions on top of client::TxnReads. They run on the caller's
+// thread.
 
 #include <algorithm>
 #include <chrono>
 #include <exception>
-#include <map>
+#include <memory>
 #include <thread>
 #include <utility>
 
-#include "lib/api/cantle/client.h"
+#include "lib/api/client_impl.h"
 #include "lib/api/convert.h"
+#include "lib/api/write_buffer.h"
 #include "lib/base/backoff.h"
 #include "lib/base/random.h"
-#include "lib/model/series.h"
+#include "lib/client/txn/reads.h"
 #include "lib/model/space/point.h"
 
 namespace cantle {
@@ -21,134 +23,142 @@ namespace {
 
 constexpr uint64_t kConflictDoublingsMax = 6;
 
-// Competing transactions succeed only if their runs do not overlap, so the pause is measured in run times. The limit
-// leaves time for several more runs.
+// Without reservations, competing transactions succeed only if their runs do not overlap, so the pause is measured in
+// run times. The limit leaves time for several more runs.
 base::Duration pause_after_conflict(base::Duration run_time, uint64_t runs, base::Duration timeout) {
   const auto limit = base::Backoff(run_time, timeout / 4).after(std::min(runs - 1, kConflictDoublingsMax));
   return base::Duration(base::SystemRandom().below(static_cast<uint64_t>(limit.count())));
 }
 
-// What `write` will make of a record. Only the server can assign its version and expiry time.
-Result<std::optional<Record>> preview_write(const std::optional<Record>& before, const TxnOp& write) {
-  if (write.kind == TxnOp::Kind::remove) return std::optional<Record>();
-  Record after{write.key, write.value, {}, {}};
-  if (write.kind == TxnOp::Kind::append && before) after.value.insert(0, before->value);
-  if (write.kind == TxnOp::Kind::increment) {
-    const auto old = before ? model::parse_number(before->value) : int64_t{0};
-    int64_t sum = 0;
-    if (!old || __builtin_add_overflow(*old, write.by, &sum))
-      return api::to_public({base::Code::invalid, "cannot increment " + write.key.name + " in table " + write.table +
-                                                      ": the value or the sum is not a signed 64-bit number"});
-    after.value = std::to_string(sum);
-  }
-  return std::optional(std::move(after));
+template <class T>
+client::Done<T> with_public_error(const Callback<T>& done) {
+  return [done](base::Result<T> result) { result ? done(std::move(*result)) : done(api::to_public(result.error())); };
 }
-
-bool replaces_value(const TxnOp& write) { return write.kind == TxnOp::Kind::put || write.kind == TxnOp::Kind::remove; }
 
 }  // namespace
 
 struct Transaction::Impl {
-  struct Entry {
-    Key key{};
-    bool was_read = false;
-    std::optional<Record> stored{};  // if was_read
-    std::vector<TxnOp> writes{};
-    bool needs_read() const { return !was_read && std::none_of(writes.begin(), writes.end(), replaces_value); }
-  };
-
   Error fail(const Error& error) {
     if (!failure) failure = error;
     return error;
   }
+  Error fail(const base::Error& error) { return fail(api::to_public(error)); }
 
-  // Keys are compared in their stored form, in which equal points have equal bytes.
-  Result<Entry*> entry(const std::string& table, const Key& key) {
-    if (key.point.size() > model::kDimensionsMax)
-      return fail({ErrorCode::invalid, "the point has too many coordinates"});
-    const auto stored_key = model::join_point_key(key.point.size(), key.point, key.name);
-    if (!stored_key) return fail(api::to_public(stored_key.error()));
-    return &entries.try_emplace({table, *stored_key}, Entry{.key = key}).first->second;
+  // Runs begin(done) on the client's thread, and waits for `done`.
+  template <class T>
+  Result<T> call(const std::function<void(const client::Done<T>&)>& begin) {
+    const auto task = [this, begin](api::Session& session, const Callback<T>& done) {
+      if (!reads) reads = std::make_shared<client::TxnReads>(session.internal(), timeout);
+      const auto alive = reads;  // the caller continues as soon as `done` has run
+      begin(with_public_error(done));
+    };
+    return thread.wait<T>([&](auto done) { thread.request<T>(done, task); });
   }
 
   void write(TxnOp op) {
-    const auto found = entry(op.table, op.key);
-    if (!found) return;
-    auto& writes = found.value()->writes;
-    if (replaces_value(op) && !op.keep_ttl) writes.clear();
-    writes.push_back(std::move(op));
+    const auto stored = api::make_txn({TxnOp::get(op.table, op.key)});
+    if (stored) return buffer.add(stored->ops.front().key, std::move(op));
+    fail(stored.error());
   }
 
-  Result<Records> read(const std::string& table, const std::vector<Key>& keys) {
+  // `gets` are gets or heads.
+  Result<std::vector<std::optional<RecordHead>>> read(const std::vector<TxnOp>& gets) {
     if (failure) return *failure;
-    std::vector<Entry*> wanted, unread;
-    std::vector<TxnOp> gets;
-    for (const auto& key : keys) {
-      const auto found = entry(table, key);
-      if (!found) return found.error();
-      wanted.push_back(found.value());
-      if (!wanted.back()->needs_read()) continue;
-      unread.push_back(wanted.back());
-      gets.push_back(TxnOp::get(table, key));
-    }
-    if (!gets.empty()) {
-      auto result = client.txn(std::move(gets), options);
-      if (!result) return fail(result.error());
-      ++read_requests;
-      for (size_t i = 0; i < unread.size(); ++i) {
-        unread[i]->was_read = true;
-        unread[i]->stored = std::move(result->records.at(i));
-      }
-    }
-    Records records;
-    for (const auto* one : wanted) {
-      auto record = visible_record(*one);
-      if (!record) return fail(record.error());
-      records.push_back(std::move(record).value());
+    const auto wanted = api::make_txn(gets);
+    if (!wanted) return fail(wanted.error());
+    auto needed = *wanted;
+    std::erase_if(needed.ops, [&](const auto& op) { return buffer.replaces(op.table, op.key); });
+    for (auto& op : needed.ops)
+      if (buffer.changes(op.table, op.key)) op.head.reset();
+    auto values = call<std::vector<model::TxnValue>>([this, needed](const auto& done) { reads->get(needed, done); });
+    if (!values) return fail(values.error());
+
+    std::vector<std::optional<RecordHead>> records(gets.size());
+    auto next = values->begin();
+    for (size_t i = 0; i < gets.size(); ++i) {
+      const auto& op = wanted->ops[i];
+      auto state = buffer.replaces(op.table, op.key) ? model::TxnValue{} : std::move(*next++);
+      const auto stored_length = state.length;
+      auto visible = buffer.apply(op.table, op.key, api::txn_record(gets[i].key, std::move(state)));
+      if (!visible) return fail(visible.error());
+      auto& record = *visible;
+      if (!record) continue;
+      const auto length = stored_length.value_or(record->value.size());
+      if (op.head && *op.head < record->value.size()) record->value.resize(*op.head);
+      records[i] = RecordHead{std::move(*record), length};
     }
     return records;
   }
 
-  static Result<std::optional<Record>> visible_record(const Entry& one) {
-    Result<std::optional<Record>> record = one.stored;
-    for (auto op = one.writes.begin(); record && op != one.writes.end(); ++op)
-      record = preview_write(record.value(), *op);
-    return record;
+  Result<Page> scan(const std::string& table, const ScanOptions& options) {
+    if (failure) return *failure;
+    const auto request = api::make_txn_scan(table, options);
+    if (!request) return fail(request.error());
+    auto wider = *request;
+    wider.limit = buffer.read_limit(*request);
+    auto stored = call<client::TxnScanResult>([this, wider](const auto& done) { reads->scan(wider, done); });
+    if (!stored) return fail(stored.error());
+    auto page = buffer.apply(*stored->map, *request, std::move(stored->page));
+    if (!page) return fail(page.error());
+    return std::move(*page);
   }
 
-  // Confirms the reads and, if `commit` is set, applies the writes. False: a conflict.
+  // Confirms the reads and, if `commit` is set, applies the checks and writes. False: a conflict.
   Result<bool> finish(bool commit) {
-    std::vector<TxnOp> ops;
-    for (const auto& [name, one] : entries)
-      if (one.was_read)
-        ops.push_back(
-            TxnOp::check(name.first, one.key, one.stored ? Expect::version(one.stored->version) : Expect::absent()));
-    const size_t checks = ops.size();
-    if (commit)
-      for (auto& [name, one] : entries)
-        for (auto& op : one.writes) ops.push_back(std::move(op));
-    // One read request is consistent by itself.
-    if (ops.size() == checks && read_requests <= 1) return true;
-    const auto result = client.txn(std::move(ops), options);
-    if (!result) return result.error();
-    return result->committed;
+    auto ops = commit ? std::move(checks) : std::vector<TxnOp>();
+    if (commit) buffer.take(ops);
+    auto built = api::make_txn(ops);
+    if (!built) fail(built.error());
+    const auto txn = std::make_shared<const client::TxnBuilder>(std::move(built).value_or(client::TxnBuilder{}));
+    const auto verdict = call<client::TxnReads::Verdict>([this, txn](const auto& done) { reads->commit(*txn, done); });
+    if (!verdict) return verdict.error();
+    const auto& reply = verdict.value();
+    if (reply && reply->failed) {
+      const auto& op = txn->ops.at(*reply->failed);
+      const auto key = model::split_point_key(txn->dimensions.at(op.table), op.key).name;
+      fail(base::Error(base::Code::condition_failed, "the check of table " + op.table + (key.empty() ? "" : ", key ") +
+                                                         std::string(key) + " failed; nothing was applied"));
+    }
+    return reply.has_value();
   }
 
-  Client& client;
-  TxnOptions options{};
-  std::map<std::pair<std::string, std::string>, Entry> entries{};
-  size_t read_requests = 0;
+  api::IoThread& thread;
+  std::shared_ptr<client::TxnReads>& reads;  // shared by all runs; used only on the client's thread
+  base::Duration timeout;
+  api::WriteBuffer buffer{};
+  std::vector<TxnOp> checks{};
   std::optional<Error> failure{};  // the first; it prevents the commit even if the callback ignores it
 };
 
 Result<Records> Transaction::get_many(const std::string& table, const std::vector<Key>& keys) {
-  return impl_.read(table, keys);
+  std::vector<TxnOp> gets;
+  gets.reserve(keys.size());
+  for (const auto& key : keys) gets.push_back(TxnOp::get(table, key));
+  auto records = impl_.read(gets);
+  if (!records) return records.error();
+  return Records(std::make_move_iterator(records->begin()), std::make_move_iterator(records->end()));
 }
 
 Result<std::optional<Record>> Transaction::get(const std::string& table, const Key& key) {
-  auto records = impl_.read(table, {key});
+  auto records = get_many(table, {key});
   if (!records) return records.error();
-  return std::move(records.value().front());
+  return std::move(records->front());
+}
+
+Result<std::optional<RecordHead>> Transaction::head(const std::string& table, const Key& key, uint32_t bytes) {
+  auto records = impl_.read({TxnOp::head(table, key, bytes)});
+  if (!records) return records.error();
+  return std::move(records->front());
+}
+
+Result<Page> Transaction::scan(const std::string& table, const ScanOptions& options) {
+  return impl_.scan(table, options);
+}
+
+void Transaction::check(TxnOp condition) {
+  if (api::is_txn_read(condition) || api::is_txn_write(condition))
+    impl_.fail(Error{ErrorCode::invalid, "check() takes a check, not a read or a write"});
+  impl_.checks.push_back(std::move(condition));
 }
 
 void Transaction::put(std::string table, Key key, std::string value, std::optional<Duration> ttl) {
@@ -173,9 +183,10 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
   using Clock = std::chrono::steady_clock;
   const auto time_limit = api::to_internal(options.timeout.value_or(timeout()));
   const auto deadline = Clock::now() + time_limit;
+  std::shared_ptr<client::TxnReads> reads;
   for (uint64_t runs = 1;; ++runs) {
     const auto started = Clock::now();
-    Transaction::Impl state{.client = *this, .options = options};
+    Transaction::Impl state{*impl_->thread, reads, time_limit};
     Transaction transaction(state);
     Status outcome = std::monostate();
     std::exception_ptr thrown;
@@ -200,7 +211,9 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
       return api::to_public(
           {base::Code::unavailable, "the transaction conflicted with other writes until its timeout (" +
                                         std::to_string(runs) + " runs); nothing was applied"});
-    std::this_thread::sleep_until(std::min(deadline, now + pause_after_conflict(now - started, runs, time_limit)));
+    // The first run that reserves waits at the servers instead.
+    if (runs != client::kConflictsBeforeReserving)
+      std::this_thread::sleep_until(std::min(deadline, now + pause_after_conflict(now - started, runs, time_limit)));
   }
 }
 

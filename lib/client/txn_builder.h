@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -79,6 +80,7 @@ struct TxnBuilder {
 struct TxnScanResult {
   model::ScanReply page{};  // all records up to the limit; it has a cursor only if it reached the limit
   size_t dimensions = 0;
+  std::shared_ptr<const model::Metadata> map{};
 };
 
 struct TxnOutcome {

@@ -43,6 +43,8 @@ class Lock {
 
   // The fencing token. It stays the same while the lock is held, and is greater for every later holder.
   const Version& token() const;
+  // A check that holds while the servers still have this lock, also after renewals. For any transaction.
+  TxnOp check() const;
   // False once the lock is released or may be lost. Does not block.
   bool held() const;
   // condition_failed: the lock was lost or already released. After other errors it expires by itself.
@@ -66,6 +68,13 @@ class Transaction {
   // expiry time. After an error the transaction cannot commit.
   Result<std::optional<Record>> get(const std::string& table, const Key& key);
   Result<Records> get_many(const std::string& table, const std::vector<Key>& keys);  // one request
+  Result<std::optional<RecordHead>> head(const std::string& table, const Key& key, uint32_t bytes = 0);
+  // Returns all selected records, or the first `limit` and a cursor. Any later write in their range is a conflict.
+  // `consistent`, `level` and `timeout` are invalid.
+  Result<Page> scan(const std::string& table, const ScanOptions& options = {});
+
+  // Adds a check, which sees the state before the writes. If it fails, transact() returns condition_failed.
+  void check(TxnOp condition);
 
   // These send nothing and cause no conflicts. transact() reports their errors. `ttl` is as in UpdateOptions.
   void put(std::string table, Key key, std::string value, std::optional<Duration> ttl = {});
@@ -155,6 +164,9 @@ class Client {
   // TxnResult::committed.
   Result<TxnResult> txn(std::vector<TxnOp> ops, const TxnOptions& options = {});
   void txn_async(std::vector<TxnOp> ops, const TxnOptions& options, Callback<TxnResult> done);
+  // As txn(), but also with gets beside writes, the results of increments, scans and stamps.
+  Result<TxnResponse> execute(TxnRequest request, const TxnOptions& options = {});
+  void execute_async(TxnRequest request, const TxnOptions& options, Callback<TxnResponse> done);
   // Runs `body` on this thread, and commits its writes if it succeeds. If something that it read has changed, runs it
   // again instead, even if it returned an error or threw. unavailable: conflicts lasted until the timeout.
   Status transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options = {});

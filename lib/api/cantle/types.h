@@ -132,10 +132,16 @@ using Records = std::vector<std::optional<Record>>;  // unset: the key does not 
 
 // One operation of a transaction; see cantle-txn(7). `ttl` is as in UpdateOptions.
 struct TxnOp {
-  enum class Kind { check, put, remove, increment, append, get };
+  enum class Kind { check, put, remove, increment, append, get, check_number, unchanged, head };
   static TxnOp check(std::string in, Key at, Expect condition) {
     return {Kind::check, std::move(in), std::move(at), {}, 0, {}, false, std::move(condition)};
   }
+  // The value is a decimal number within these inclusive bounds. A missing key counts as 0.
+  static TxnOp check_number(std::string in, Key at, int64_t least, int64_t most = INT64_MAX) {
+    return {Kind::check_number, std::move(in), std::move(at), std::to_string(least) + ":" + std::to_string(most)};
+  }
+  // Nothing has been written to the keys and ranges behind a TxnResponse::stamp.
+  static TxnOp unchanged(std::string stamp) { return {Kind::unchanged, {}, {}, std::move(stamp)}; }
   static TxnOp put(std::string in, Key at, std::string bytes, std::optional<Duration> lifetime = {}) {
     return {Kind::put, std::move(in), std::move(at), std::move(bytes), 0, lifetime};
   }
@@ -150,12 +156,16 @@ struct TxnOp {
     return {Kind::append, std::move(in), std::move(at), std::move(bytes), 0, lifetime};
   }
   static TxnOp get(std::string in, Key at) { return {Kind::get, std::move(in), std::move(at)}; }
+  // A get that returns only the first bytes of the value.
+  static TxnOp head(std::string in, Key at, uint32_t bytes = 0) {
+    return {Kind::head, std::move(in), std::move(at), {}, bytes};
+  }
 
   Kind kind = Kind::get;
   std::string table{};
   Key key{};
-  std::string value{};  // put, append
-  int64_t by = 1;       // increment
+  std::string value{};  // put, append, check_number, unchanged
+  int64_t by = 1;       // increment, head
   std::optional<Duration> ttl{};
   bool keep_ttl = false;           // put
   std::optional<Expect> expect{};  // check
@@ -169,12 +179,38 @@ struct [[nodiscard]] TxnResult {
   bool committed = false;           // false: a check failed, and nothing was applied
   std::optional<size_t> failed{};   // that check's index; unset if the first response was lost
   std::optional<Record> current{};  // with `failed`: the record of its key, if there is one
-  Records records{};                // one for each get, in order
+  Records records{};                // one for each get or head, in order
 };
 
 struct Page {
   std::vector<Record> records;  // may be empty before the scan is complete
   std::string cursor;           // empty: the scan is complete
+};
+
+struct TxnScan {
+  std::string table;
+  ScanOptions options{};  // as for Transaction::scan()
+};
+
+struct TxnRequest {
+  std::vector<TxnOp> ops{};
+  // These three cannot be combined with writes.
+  std::vector<TxnScan> scans{};
+  bool stamp = false;   // return a stamp for TxnOp::unchanged()
+  std::string retry{};  // with `stamp`: from the commit that failed last; it reserves the reads after two conflicts
+};
+
+struct [[nodiscard]] TxnResponse : TxnResult {
+  bool results_lost = false;        // it committed, but `records`, `lengths` and `results` are empty
+  std::vector<uint64_t> lengths{};  // of the whole value of each of `records`
+  std::vector<int64_t> results{};   // the new value after each increment, in order
+  std::vector<Page> scans{};
+  std::string stamp{}, retry{};
+};
+
+// A record whose `value` has only the first bytes.
+struct RecordHead : Record {
+  uint64_t length = 0;
 };
 
 struct LockOptions {

@@ -91,7 +91,8 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
     error.detail = coord::kFormatRefused;
     return base::fail(error);
   }
-  result.dimensions = model::dimensions(client_.map_in_hand(request.table)->keyspace);
+  result.map = client_.map_in_hand(request.table);
+  result.dimensions = model::dimensions(result.map->keyspace);
   if (result.dimensions != 0 && !(request.begin.empty() && request.end.empty()))
     return base::fail(base::Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
   if (ranges_.size() == model::kTxnKeysMax)

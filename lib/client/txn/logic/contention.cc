@@ -4,8 +4,6 @@
 
 namespace cantle::client {
 
-constexpr uint64_t kConflictsBeforeReserving = 2;
-
 void Contention::conflict(uint64_t now_ms, base::Random& random) {
   if (conflicts++ == 0) first_conflict_ms = last_conflict_ms = now_ms;
   last_run_ms = now_ms - std::min(now_ms, last_conflict_ms);

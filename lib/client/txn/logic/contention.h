@@ -9,6 +9,8 @@
 
 namespace cantle::client {
 
+constexpr uint64_t kConflictsBeforeReserving = 2;
+
 struct Contention {
   // The current run has failed, and the next one starts.
   void conflict(uint64_t now_ms, base::Random& random);
