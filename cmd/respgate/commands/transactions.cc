@@ -6,6 +6,8 @@ namespace cantle::respgate {
 
 namespace {
 
+constexpr size_t kWatchedKeysMax = 1000;
+
 Outcome multi(Caller& caller, const Args&) {
   if (caller.multi) return refuse("MULTI calls can not be nested");
   caller.multi.emplace();
@@ -29,16 +31,18 @@ void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
       caller->watch_failed = true;
       return done(base::fail(resp_error(snapshot.error(), false)));
     }
-    for (const auto& [key, state] : *snapshot) caller->watched[key] = {.found = state.found, .version = state.version};
+    for (const auto& [key, state] : *snapshot)
+      caller->watched[key] = {
+          .found = state.found, .version = state.version, .stamp = state.found ? std::nullopt : state.stamp};
     done(Reply::ok());
   };
   Set keys;
   for (const auto& key : std::span(args).subspan(1))
     if (is_storable(key) && !caller->watched.contains(key)) keys.insert(key);
-  if (keys.size() + caller->watched.size() > model::kTxnKeysMax)
+  if (keys.size() + caller->watched.size() > kWatchedKeysMax)
     return record(base::fail(base::Code::too_large, "a connection can watch at most 1000 keys"));
   if (keys.empty()) return done(Reply::ok());
-  caller->table->read({keys.begin(), keys.end()}, caller->table->timeout(), record);
+  caller->table->read_stamps({keys.begin(), keys.end()}, {.timeout = caller->table->timeout()}, record);
 }
 
 }  // namespace

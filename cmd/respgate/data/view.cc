@@ -1,5 +1,6 @@
 #include "cmd/respgate/data/view.h"
 
+#include "lib/client/txn/logic/read_stamp.h"
 #include "lib/model/expiry.h"
 
 namespace cantle::respgate {
@@ -42,6 +43,8 @@ bool View::unchanged_since(const std::string& key, const model::TxnValue& before
   entry(key);
   const auto& slot = slots_[key];
   if (slot.written) return false;
+  if (slot.read != nullptr && !slot.read->found && !before.found && before.stamp)
+    watched_absent_.emplace_back(key, before);
   return slot.read == nullptr ||
          (slot.read->found == before.found && (!before.found || slot.read->version == before.version));
 }
@@ -85,14 +88,10 @@ base::Result<std::vector<model::TxnOp>> View::operations(const std::string& tabl
     TRY_ASSIGN(auto op, write_of(table, key, slot.entry));
     ops.push_back(std::move(op));
   }
-  if (ops.empty()) return ops;
-  for (const auto& [key, slot] : slots_) {
-    if (slot.read == nullptr) continue;
-    model::Expect expect;
-    expect.absent = !slot.read->found;
-    if (slot.read->found) expect.version = slot.read->version;
-    ops.push_back({.op = model::TxnOpKind::check, .table = table, .key = key, .expect = expect});
-  }
+  if (!ops.empty())
+    for (const auto& [key, slot] : slots_)
+      if (slot.read != nullptr) ops.push_back(client::check_of_read(table, key, *slot.read));
+  for (const auto& [key, before] : watched_absent_) ops.push_back(client::check_of_read(table, key, before));
   return ops;
 }
 

@@ -57,7 +57,7 @@ class View {
   // These do not read the key, so they do not conflict with other writers. A past expiry time erases it.
   void put(const std::string& key, Value value, Expiry expiry = {});
   void erase(const std::string& key) { put(key, {}); }
-  // Whether the key is still in the state `before`.
+  // Whether the key is still in the state `before`. If that has a stamp, operations() checks the rest.
   bool unchanged_since(const std::string& key, const model::TxnValue& before);
 
   // Counts memory that the transaction has added, and fails it at a limit.
@@ -68,7 +68,8 @@ class View {
   void exceed(std::string text);
   const std::optional<std::string>& exceeded() const { return exceeded_; }
   const std::vector<std::string>& missing() const { return missing_; }
-  // The writes, with a check for each key that was read. Empty if nothing was written. too_large: over a limit.
+  // The writes, with a check for each key that was read. Without writes, only the checks of watched absent keys.
+  // too_large: over a limit.
   base::Result<std::vector<model::TxnOp>> operations(const std::string& table) const;
 
   const int64_t now_ms;
@@ -86,6 +87,7 @@ class View {
   const Snapshot& snapshot_;
   std::map<std::string, Slot> slots_;
   std::vector<std::string> missing_;
+  std::vector<std::pair<std::string, model::TxnValue>> watched_absent_;
   size_t charged_ = 0;
   std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
   std::optional<std::string> exceeded_;

@@ -45,9 +45,9 @@ void Table::verify_until(base::Instant deadline, client::Done<base::Nothing> don
   });
 }
 
-void Table::read(std::vector<std::string> keys, base::Duration timeout, client::Done<Snapshot> done) const {
-  if (keys.size() == 1)
-    return client().get(name_, keys[0], {model::Level::linearizable, timeout},
+void Table::read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const {
+  if (keys.size() == 1 && !options.reservation)
+    return client().get(name_, keys[0], {model::Level::linearizable, options.timeout},
                         [key = keys[0], done = std::move(done)](base::Result<model::GetReply> reply) {
                           if (!reply && reply.error().code != Code::not_found) return done(base::fail(reply.error()));
                           Snapshot snapshot;
@@ -55,10 +55,20 @@ void Table::read(std::vector<std::string> keys, base::Duration timeout, client::
                           if (reply) state = {true, std::move(reply->value), reply->version, reply->expires_ms};
                           done(std::move(snapshot));
                         });
-  std::vector<model::TxnOp> ops;
-  ops.reserve(keys.size());
-  for (const auto& key : keys) ops.push_back({.op = model::TxnOpKind::get, .table = name_, .key = key});
-  client().txn(std::move(ops), {.timeout = timeout},
+  read_each({}, std::move(keys), options, std::move(done));
+}
+
+void Table::read_stamps(std::vector<std::string> keys, const client::TxnOptions& options,
+                        client::Done<Snapshot> done) const {
+  read_each({.head = 0, .with_stamp = true}, std::move(keys), options, std::move(done));
+}
+
+void Table::read_each(model::TxnOp get, std::vector<std::string> keys, const client::TxnOptions& options,
+                      client::Done<Snapshot> done) const {
+  get.table = name_;
+  std::vector ops(keys.size(), get);
+  for (size_t i = 0; i < keys.size(); ++i) ops[i].key = keys[i];
+  client().txn(std::move(ops), options,
                [keys = std::move(keys), done = std::move(done)](base::Result<model::TxnReply> reply) {
                  if (!reply) return done(base::fail(reply.error()));
                  if (reply->values.size() != keys.size()) return done(base::fail(Code::malformed, "incomplete read"));
@@ -68,11 +78,12 @@ void Table::read(std::vector<std::string> keys, base::Duration timeout, client::
                });
 }
 
-void Table::commit(std::vector<model::TxnOp> ops, base::Duration timeout, client::Done<model::TxnReply> done) const {
+void Table::commit(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
+                   client::Done<model::TxnReply> done) const {
   auto& op = ops.front();
-  if (ops.size() > 1 || op.op != model::TxnOpKind::put || op.expires_ms)
-    return client().txn(std::move(ops), {.timeout = timeout}, std::move(done));
-  client().put(name_, std::move(op.key), std::move(op.value), {.timeout = timeout, .ttl_ms = op.ttl_ms},
+  if (ops.size() > 1 || op.op != model::TxnOpKind::put || op.expires_ms || options.reservation)
+    return client().txn(std::move(ops), options, std::move(done));
+  client().put(name_, std::move(op.key), std::move(op.value), {.timeout = options.timeout, .ttl_ms = op.ttl_ms},
                [done = std::move(done)](const base::Result<model::WriteReply>& reply) {
                  done(reply.map([](const auto&) { return model::TxnReply{.committed = true}; }));
                });

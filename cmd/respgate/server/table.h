@@ -19,14 +19,19 @@ class Table {
   // Checks that the servers accept the token, and that this is a quorum table with a hash keyspace.
   void verify(client::Done<base::Nothing> done) const;
   // Reads the keys at one instant, linearizably.
-  void read(std::vector<std::string> keys, base::Duration timeout, client::Done<Snapshot> done) const;
-  void commit(std::vector<model::TxnOp> ops, base::Duration timeout, client::Done<model::TxnReply> done) const;
+  void read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
+  // The same, with stamps instead of values.
+  void read_stamps(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
+  void commit(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
+              client::Done<model::TxnReply> done) const;
 
   client::Client& client() const { return session_.client(); }
   const std::string& name() const { return name_; }
   base::Duration timeout() const { return timeout_; }
 
  private:
+  void read_each(model::TxnOp get, std::vector<std::string> keys, const client::TxnOptions& options,
+                 client::Done<Snapshot> done) const;
   void verify_until(base::Instant deadline, client::Done<base::Nothing> done) const;
 
   gateway::Session& session_;
