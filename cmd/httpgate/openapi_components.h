@@ -67,7 +67,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "Batch": {"required": true, "content": {
     "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/Write"}}},
     "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/Write"}}}},
-  "Txn": {"required": true, "description": "Checks, and either writes or gets. See cantle-txn(7).", "content": {
+  "Txn": {"required": true, "description": "Checks, reads and writes. See cantle-txn(7).", "content": {
     "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/TxnOperation"}}},
     "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/TxnOperation"}}}},
   "Keys": {"required": true, "content": {
@@ -86,6 +86,11 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "type": "object", "required": ["committed", "repeat", "records"], "properties": {
       "committed": {"type": "boolean", "enum": [true]},
       "repeat": {"type": "boolean", "description": "An earlier attempt was applied."},
+      "results": {"type": "array", "items": {"type": "integer", "format": "int64"},
+        "description": "The new value after each incr, in order."},
+      "results_lost": {"type": "boolean", "description": "A repeat has no records or results."},
+      "scans": {"type": "array", "items": {"$ref": "#/components/schemas/Page"}},
+      "stamp": {"type": "string", "description": "For the check unchanged."},
       "records": {"type": "array", "items": {"$ref": "#/components/schemas/TxnRecord"},
         "description": "One for each get, in order."}}}}}},
   "FailedCheck": {"description": "A check failed, and nothing was applied.", "content": {"application/json": {
@@ -95,6 +100,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
       "code": {"type": "string"}, "error": {"type": "string"},
       "failed": {"type": "integer", "format": "int64",
         "description": "The index of the check among the operations, from 0."},
+      "retry": {"type": "string", "description": "For the operation stamp of the next attempt."},
       "current": {"$ref": "#/components/schemas/TxnRecord"}}}}}},
   "Records": {"description": "One object, or one record per line. After a failure, the response is truncated.",
     "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Page"}},
@@ -133,8 +139,16 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "TxnOperation": {"type": "object", "minProperties": 1, "maxProperties": 1, "properties": {
     "check": {"$ref": "#/components/schemas/TxnArguments"}, "put": {"$ref": "#/components/schemas/TxnArguments"},
     "delete": {"$ref": "#/components/schemas/TxnArguments"}, "incr": {"$ref": "#/components/schemas/TxnArguments"},
-    "append": {"$ref": "#/components/schemas/TxnArguments"}, "get": {"$ref": "#/components/schemas/TxnArguments"}}},
-  "TxnArguments": {"type": "object", "required": ["table"], "properties": {
+    "append": {"$ref": "#/components/schemas/TxnArguments"}, "get": {"$ref": "#/components/schemas/TxnArguments"},
+    "scan": {"$ref": "#/components/schemas/TxnScan"},
+    "stamp": {"type": "object", "properties": {"retry": {"type": "string"}}}}},
+  "TxnScan": {"type": "object", "required": ["table"], "properties": {"table": {"type": "string"},
+    "prefix": {"type": "string"}, "prefix_b64": {"type": "string", "format": "byte"},
+    "begin": {"type": "string"}, "begin_b64": {"type": "string", "format": "byte"},
+    "end": {"type": "string"}, "end_b64": {"type": "string", "format": "byte"},
+    "box": {"type": "string"}, "cursor": {"type": "string"}, "limit": {"type": "integer", "format": "int64"},
+    "reverse": {"type": "boolean"}, "keys_only": {"type": "boolean"}}},
+  "TxnArguments": {"type": "object", "description": "Needs table and key, except with unchanged.", "properties": {
     "table": {"type": "string"}, "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"},
     "value": {"description": "check, put, append: a string, or other JSON as text."},
@@ -142,6 +156,10 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "version": {"type": "string", "description": "check: the record has this version."},
     "absent": {"type": "boolean", "enum": [true], "description": "check: the key does not exist."},
     "present": {"type": "boolean", "enum": [true], "description": "check: the key exists."},
+    "min": {"type": "integer", "format": "int64", "description": "check: the value is at least this number."},
+    "max": {"type": "integer", "format": "int64", "description": "check: the value is at most this number."},
+    "unchanged": {"type": "string", "description": "check: the reads that returned this stamp are still current."},
+    "head": {"type": "integer", "format": "int64", "description": "get: return the length and this many bytes."},
     "by": {"type": "integer", "format": "int64", "description": "incr: the amount; 1 if absent."},
     "ttl": {"type": "string", "example": "1h30m", "description": "put, incr, append: the lifetime, or never."},
     "expires_ms": {"type": "integer", "format": "int64", "description": "Instead of ttl: Unix time, or 0 for never."},
@@ -149,6 +167,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "TxnRecord": {"type": "object", "required": ["table", "key", "found"], "properties": {
     "table": {"type": "string"}, "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"}, "found": {"type": "boolean"},
+    "length": {"type": "integer", "format": "int64", "description": "With head: of the whole value."},
     "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
     "version": {"type": "string"}, "expires_ms": {"type": "integer", "format": "int64"}}},
   "WriteResult": {"type": "object", "properties": {

@@ -252,10 +252,10 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   incr->footer("example: partc incr counters visits --by=-2");
 
   auto* txn = verbs.add("txn", "Run a transaction across partitions and tables (quorum tables)", f.txn, run_txn);
-  txn->add_option("file", f.txn.file, "Operations as JSON lines; - for stdin")->capture_default_str();
+  txn->add_option("file", f.txn.file, "Operations as JSON objects or an array; - for stdin")->capture_default_str();
   add_timeout(txn, f.txn, "10s");
   txn->footer(
-      "The operations are check, put, delete, incr, append and get; see cantle-txn(7).\n"
+      "The operations are check, put, delete, incr, append, get, scan and stamp; see cantle-txn(7).\n"
       "Exits with status 4 and applies nothing if a check fails.\n"
       R"(example: echo '{"incr": {"table": "accounts", "key": "ann", "by": -50}}' | partc txn)");
 }
