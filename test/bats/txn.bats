@@ -43,6 +43,9 @@ assert_absent() { run -3 partc get "$@"; }
   assert_line --regexp '^ann +accounts +50 +[0-9a-f]{40}$'
   assert_line --regexp '^bob +accounts +150 '
   assert_line 'the login is taken'
+  assert_line 'the room is taken'
+  assert_equal "$(partc scan rooms -o name)" 101/ann
+  assert_equal "$(partc get ledger last-invoice)" 1
   assert_equal "$(partc get ledger t-17)" 'ann bob 50'
   assert_equal "$(partc scan users -o name)" user-1
   assert_equal "$(partc scan vans --json | jq -c .point)" '[9.9,53.5]'
@@ -83,6 +86,84 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(partc get h unchecked)" 1
 }
 
+@test "numeric checks guard increments, which return their results beside gets" {
+  local sale once=(-H 'Cantle-Client: sale-test' -H 'Cantle-Series: 1')
+  sale=$(op check a pear '"min": 1' && op incr a pear '"by": -6' && op incr h sale && op get a pear '"head": 1')
+  run -4 txn "$sale"
+  partc put a pear 12
+  run -0 txn "$(jq . <<<"$sale")" --json
+  assert_equal "$(jq -c '[.results, .records[0].value, .records[0].length]' <<<"$output")" '[[6,1],"1",2]'
+  post 200 "$sale" "${once[@]}"
+  assert_json '.results, .results_lost' '[0,2] null'
+  post 200 "$sale" "${once[@]}"
+  assert_json '.results, .results_lost, .records' 'null true []'
+  post 412 "$sale"
+  assert_json .current.value 0
+}
+
+@test "a stamp notices a key that is created and deleted again, alone or in a range" {
+  local table read unchanged
+  for table in a h; do
+    for read in "$(op get "$table" brief/k)" "{\"scan\": {\"table\": \"$table\", \"prefix\": \"brief/\"}}"; do
+      unchanged=$(txn "$read" '{"stamp": {}}' --json | jq -c '{check: {unchanged: .stamp}}')
+      post 200 "[$(op incr s stamped '"point": [0, 0]'), $unchanged]"
+      partc put "$table" brief/k v
+      partc delete "$table" brief/k
+      post 412 "[$(op incr s stamped '"point": [0, 0]'), $unchanged]"
+      assert_json '.failed, (.retry | type)' '1 string'
+    done
+  done
+  assert_equal "$(partc get s stamped --point 0,0)" 4
+}
+
+# bats test_tags=full
+@test "retry tokens let a script commit on a key that is written all the time" {
+  local retry='' unchanged
+  spawn log partc bench put a --keys 1 --duration 600
+  BACKGROUND=$SPAWN_PID
+  changed() { ! txn "$1"; }
+  stamp() { txn '{"scan": {"table": "a"}}' "{\"stamp\": {\"retry\": \"$retry\"}}" --json | jq -c '{check: {unchanged: .stamp}}'; }
+  wait_for 60 changed "$(stamp)"
+  for _ in {1..10}; do
+    unchanged=$(stamp)
+    sleep 0.2 # the script's work
+    retry=$(txn "$unchanged" "$(op incr h reserved)" --json | jq -er .retry) || break
+  done
+  assert_equal "$(partc get h reserved)" 1
+}
+
+@test "the JSON pages of a consistent scan show one instant" {
+  local cursor='' url=$CANTLE_HTTP/v1/tables/h
+  local json=(-H 'Accept: application/json' -H "Authorization: Bearer $(<"$CANTLE_TOKEN_FILE")")
+  seq -f '{"incr": {"table": "h", "key": "page/%.0f"}}' 10 29 >all
+  while partc txn all --timeout 60s; do
+    request 200 GET "$url/scan?prefix=page/&begin=page/15&consistent&limit=4&cursor=$cursor" "${json[@]}"
+    jq -r '.records[] | .key + " " + .value' body >>seen
+    cursor=$(jq -er .next body) || break
+  done
+  assert_equal "$(sort seen)" "$(seq -f 'page/%.0f 1' 15 29)"
+  request 200 POST "$url/get" --data-binary "$(seq -f '"page/%.0f"' 9 29)" "${json[@]}"
+  assert_json '.records | length, .[0].found' '21 false'
+  request 200 GET "$url/scan?prefix=page/&begin=q" "${json[@]}"
+  assert_output '{"records":[]}'
+  request 400 GET "$url/scan?cursor=SUlJSUlJ" "${json[@]}"
+  request 200 GET "$url/scan?prefix=page/" -H 'Accept: application/json, */*' "${json[@]:2}"
+  assert_equal "$(header Content-Type)" application/x-ndjson
+}
+
+# bats test_tags=full
+@test "a consistent HTTP stream never shows part of a transaction" {
+  seq -f '{"incr": {"table": "h", "key": "stream/%.0f"}}' 20 >all
+  partc txn all --timeout 60s
+  spawn log bash -ec 'while true; do partc txn all --timeout 60s; done'
+  BACKGROUND=$SPAWN_PID
+  for _ in {1..20}; do
+    request 200 GET "$CANTLE_HTTP/v1/tables/h/scan?prefix=stream/&consistent&timeout=50s" \
+      -H "Authorization: Bearer $(<"$CANTLE_TOKEN_FILE")"
+    assert_equal "$(jq -sc 'map(.value) | [length, (unique | length)]' body)" '[20,1]'
+  done
+}
+
 # bats test_tags=full
 @test "bad input gets a clear error, and nothing is applied" {
   local write
@@ -94,17 +175,21 @@ assert_absent() { run -3 partc get "$@"; }
   assert_output --partial 'stdin: line 2: not JSON'
   run -1 txn "$write" "$(op delete s k)"
   assert_output --partial 'table s has keyspace space:2, so its keys need a point of dimension 2'
-  run -1 txn "$write" "$(op get a k)"
-  assert_output --partial 'cannot have both gets and writes'
+  run -1 txn "$write" '{"scan": {"table": "a"}}'
+  assert_output --partial 'a transaction that writes cannot scan'
+  run -1 txn '{"scan": {"table": "p"}}'
+  assert_output --partial quorum
+  run -1 txn "$write" '{"check": {"unchanged": ""}}'
+  assert_output --partial 'line 2: invalid stamp'
   run -1 txn ''
   assert_output --partial 'no operations'
   run -1 partc txn no-such-file
-  seq -f '{"incr": {"table": "h", "key": "many/%.0f"}}' 1000 >many
+  seq -f '{"incr": {"table": "h", "key": "many/%.0f"}}' 10000 >many
   run -1 txn "$write" "$(<many)"
-  assert_output --partial '1001 keys; the limit is 1000'
+  assert_output --partial '10001 keys; the limit is 10000'
   assert_absent a refused
   partc txn many --timeout 60s
-  assert_equal "$(partc count h --prefix many/)" 1000
+  assert_equal "$(partc count h --prefix many/)" 10000
 }
 
 # bats test_tags=full

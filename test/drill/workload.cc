@@ -5,7 +5,9 @@
 #include "cmd/partc/backup/restore_source.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/client/await.h"
+#include "lib/client/bulk.h"
 #include "lib/client/rebalancer.h"
+#include "lib/client/txn/reads.h"
 #include "lib/io/tls.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/messages/txn_messages.h"
@@ -52,14 +54,13 @@ Workload::Workload(World& world, Site site, Model& model, uint64_t seed)
 
 void Workload::run_client() {
   const auto table = [this] { return kTableNames[random_.below(kTableNames.size())]; };
-  send({table(), table()}, kWriteTimeout, [this](bool written) {
+  const auto again = [this](bool written) {
     client_.after(std::chrono::milliseconds(random_.below(written ? 250 : 500)), [this] { run_client(); });
-  });
+  };
+  random_.below(4) == 0 ? scan_and_send({table(), table()}, again) : send({table(), table()}, kWriteTimeout, again);
 }
 
-void Workload::send(const std::array<std::string, 2>& tables, base::Duration timeout,
-                    const std::function<void(bool)>& done) {
-  std::vector<model::TxnOp> ops;
+WriteId Workload::begin_writes(const std::array<std::string, 2>& tables, std::vector<model::TxnOp>& ops) {
   WriteId last = 0;
   for (const auto& table : tables) {
     const auto key = draw_key(random_);
@@ -67,20 +68,59 @@ void Workload::send(const std::array<std::string, 2>& tables, base::Duration tim
     ops.push_back({.op = model::TxnOpKind::append, .table = table, .key = key, .value = std::to_string(last) + ","});
   }
   in_flight_.insert(last);
+  return last;
+}
+
+void Workload::end_writes(WriteId last, const base::Result<bool>& committed) {
+  using enum Write::Outcome;
+  const bool maybe = !committed && committed.error().code == base::Code::outcome_unknown;
+  const auto outcome = committed.value_or(false) ? acknowledged : maybe ? unknown : refused;
+  for (const auto id : {last - 1, last}) model_.end(id, outcome, tool_.loop().wall_ms());
+  count("transactions acknowledged", outcome == acknowledged ? 1 : 0);
+  in_flight_.erase(last);
+}
+
+void Workload::send(const std::array<std::string, 2>& tables, base::Duration timeout,
+                    const std::function<void(bool)>& done) {
+  std::vector<model::TxnOp> ops;
+  const auto last = begin_writes(tables, ops);
   client_.txn(std::move(ops), {.timeout = timeout + extra_time_},
               [this, last, done](const base::Result<model::TxnReply>& reply) {
-                using enum Write::Outcome;
-                const auto outcome = reply                                               ? acknowledged
-                                     : reply.error().code == base::Code::outcome_unknown ? unknown
-                                                                                         : refused;
-                for (const auto id : {last - 1, last}) model_.end(id, outcome, tool_.loop().wall_ms());
-                count("transactions acknowledged", reply ? 1 : 0);
-                in_flight_.erase(last);
+                end_writes(last, reply.map([](const auto& answer) { return answer.committed; }));
                 done(reply.has_value());
               });
 }
 
+// The commit reads the lengths of the range's ten keys. Records only grow, so a missed write changes their sum.
+void Workload::scan_and_send(const std::array<std::string, 2>& tables, const std::function<void(bool)>& done) {
+  client::Contention contention;
+  for (auto n = random_.below(3); n > 0; --n) contention.conflict(tool_.loop().wall_ms(), random_);
+  const auto reads = std::make_shared<client::TxnReads>(client_, kWriteTimeout + extra_time_, contention);
+  const auto prefix = draw_key(random_).substr(0, 3);
+  reads->scan(client::prefix_range(tables[0], prefix), [=, this](const base::Result<client::TxnScanResult>& scanned) {
+    if (!scanned) return done(false);
+    uint64_t before = 0;
+    for (const auto& record : scanned->page.records) before += record.value.size();
+    client::TxnBuilder txn;
+    const auto last = begin_writes(tables, txn.ops);
+    txn.ops.push_back({.op = model::TxnOpKind::compare, .table = tables[0], .key = prefix, .min = 0, .max = 0});
+    for (char digit = '0'; digit <= '9'; ++digit)
+      txn.ops.push_back({.table = tables[0], .key = prefix + digit, .head = 0});
+    reads->commit(txn, [=, this](const base::Result<client::TxnReads::Verdict>& verdict) {
+      const auto reply = verdict.value_or(std::nullopt).value_or(model::TxnReply{});
+      uint64_t after = 0;
+      for (const auto& state : reply.values) after += state.length.value_or(0);
+      if (reply.failed || (!reply.values.empty() && after != before))
+        violation_ = "a transaction's checks of " + prefix + " in " + tables[0] + " disagree with its scan";
+      count("scanning transactions acknowledged", reply.committed ? 1 : 0);
+      end_writes(last, verdict.map([&](const auto&) { return reply.committed; }));
+      done(reply.committed);
+    });
+  });
+}
+
 void Workload::settle() {
+  if (!violation_.empty()) throw Violation(violation_);
   if (in_flight_.empty()) return;
   const auto last = *in_flight_.rbegin();
   if (!tool_.loop().run_for(kReadTimeout, [&] { return in_flight_.empty() || *in_flight_.begin() > last; }))

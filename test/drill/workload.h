@@ -1,5 +1,6 @@
 // Workload: the clients of one site. They write to every table name all the time, whatever the site's role and whether
-// or not the table exists. A transaction appends its two write IDs to two random records.
+// or not the table exists. A transaction appends its two write IDs to two random records. Some first scan a
+// range, and commit only if it is unchanged.
 #pragma once
 
 #include "cmd/partc/tool.h"
@@ -30,6 +31,10 @@ class Workload {
  private:
   void run_client();
   void send(const std::array<std::string, 2>& tables, base::Duration timeout, const std::function<void(bool)>& done);
+  void scan_and_send(const std::array<std::string, 2>& tables, const std::function<void(bool)>& done);
+  // Adds the appends to `ops` and the model, and returns the second write.
+  WriteId begin_writes(const std::array<std::string, 2>& tables, std::vector<model::TxnOp>& ops);
+  void end_writes(WriteId last, const base::Result<bool>& committed);
   void add_record(Contents& contents, std::string_view key, std::string_view value) const;
 
   Site site_;
@@ -39,6 +44,7 @@ class Workload {
   partc::Tool tool_;
   client::Client& client_;
   WriteIds in_flight_;
+  std::string violation_;  // from a callback, for settle() to throw
   base::Duration extra_time_{};
 };
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Transactions on a range table and a hash table while servers are killed and paused, and partitions are split, merged
-# and moved. lib/transfers.py checks the balances. CHAOS_SECONDS sets the length of the slow tests.
+# and moved. lib/transfers.py checks balances, and library/txn_workloads.cc read-then-write transactions.
+# CHAOS_SECONDS sets the length of the slow tests.
 load ../lib/cluster
 
 setup() {
@@ -70,10 +71,20 @@ round() {
 }
 
 # bank SECONDS LOCK_SECONDS: at least one round of faults. The second limit is for locks to disappear afterwards.
-bank() {
+bank() { under_faults "$1" "$2" /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../lib/transfers.py" bank; }
+
+library_workload() {
+  local program=$BATS_FILE_TMPDIR/txn_workloads lib=$CANTLE_BIN/../lib
+  [ -x "$program" ] || g++ -std=c++20 -I"$BATS_TEST_DIRNAME/../../lib/api" "$BATS_TEST_DIRNAME/../library/txn_workloads.cc" \
+    "$lib/libcantle.so.0" -Wl,-rpath,"$lib" -o "$program"
+  under_faults 0 120 "$program" "$1"
+}
+
+# under_faults SECONDS LOCK_SECONDS COMMAND...
+under_faults() {
   tables_up
   touch transfers audits
-  spawn clients.log /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../lib/transfers.py" bank "${SOCKETS[@]}"
+  spawn clients.log "${@:3}" "${SOCKETS[@]}"
   CLIENTS=$SPAWN_PID
   clients_progress
   local until=$((SECONDS + $1))
@@ -91,6 +102,16 @@ bank() {
 
 @test "transfers keep the total through kills, pauses, splits, merges and moves" {
   bank 0 120
+}
+
+# bats test_tags=full
+@test "16 clients that scan and insert never book a room twice" {
+  library_workload rooms
+}
+
+# bats test_tags=full
+@test "the sum of 300 counters commits while 16 clients increment them" {
+  library_workload counters
 }
 
 # bats test_tags=full

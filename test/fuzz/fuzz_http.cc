@@ -8,6 +8,8 @@
 #include "lib/base/check.h"
 #include "lib/client/json/json.h"
 #include "lib/client/json/txn_json.h"
+#include "lib/client/scan/logic/instant_cursor.h"
+#include "lib/client/scan/logic/token.h"
 #include "lib/http/parser.h"
 
 namespace {
@@ -23,7 +25,8 @@ void examine(const http::Request& request) {
     CHECK(command->sequence.has_value() == request.header("cantle-series").has_value());
   if (const auto txn = client::parse_txn_json(request.body, "")) {
     CHECK(txn->places.size() == txn->ops.size());
-    CHECK(client::parse_json_object(client::txn_result_json(*txn, {.failed = 0, .current = model::TxnValue()})));
+    CHECK(txn->ops.empty() ||
+          client::parse_json_object(client::txn_result_json(*txn, {.failed = 0, .current = model::TxnValue()})));
   }
   for (const size_t dimensions : {0, 2}) {
     if (const auto keys = httpgate::parse_keys(request.body, dimensions, 4)) CHECK(keys->size() <= 4);
@@ -36,10 +39,21 @@ void examine(const http::Request& request) {
   }
 }
 
+// Adds the checksum, which the fuzzer would never find.
+void examine_token(std::string token) {
+  base::put_u32_be(token, client::token_checksum(token));
+  if (const auto cursor = client::decode_instant_cursor(token))
+    CHECK(client::decode_instant_cursor(client::encode_instant_cursor(*cursor)) == cursor);
+  client::TxnBuilder txn;
+  if (txn.add_unchanged(token) && model::check_txn(txn.ops)) CHECK(txn.origins.size() == txn.ops.size());
+  CHECK(!txn.request_stamp(token) || txn.contention);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view all(reinterpret_cast<const char*>(data), size);
+  examine_token(std::string(all));
   http::Parser parser(kBodyMax);
   std::string input;
   for (size_t at = 1; at < size && parser.state() != http::Parser::State::rejected; at += data[0] + 1) {

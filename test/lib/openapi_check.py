@@ -16,7 +16,9 @@ import jsonschema
 
 PORT, MANUAL, SERVER_PID, STALE_CURSOR = int(sys.argv[1]), sys.argv[2], int(sys.argv[3]), sys.argv[4]
 METHODS = {'GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'}
-VALUES = {'point': '1', 'box': '0:1', 'level': 'majority', 'timeout': '9s', 'ttl': '1h', 'by': '1', 'limit': '1'}
+AS_JSON = {'Accept': 'application/json'}
+VALUES = {'point': '1', 'box': '0:1', 'level': 'majority', 'timeout': '9s', 'ttl': '1h', 'by': '1', 'limit': '1',
+          'cursor': 'AAAA'}
 
 
 def connect():
@@ -50,6 +52,7 @@ def resolve(node):
     if '$ref' in node:
         _, _, section, name = node['$ref'].split('/')
         return resolve(DOCUMENT['components'][section][name])
+    assert node.get('type') != 'integer' or node.get('format') == 'int64', node
     closed = {'additionalProperties': False} if 'properties' in node else {}
     return {**{key: resolve(value) for key, value in node.items()}, **closed}
 
@@ -132,6 +135,16 @@ def provoke_statuses(op):
     if op.id == 'txn':
         assert op.call(body='{"get": {"table": "t", "key": "k"}}')[0] == 200
         assert op.call(body='{"check": {"table": "t", "key": "k", "absent": true}}')[0] == 412
+        stamp = json.loads(op.call(body='[{"scan": {"table": "t"}}, {"stamp": {}}, '
+                                        '{"get": {"table": "t", "key": "k", "head": 0}}]')[1])['stamp']
+        commit = json.dumps([{'check': {'unchanged': stamp}}, {'incr': {'table': 't', 'key': 'k'}}])
+        assert [op.call(body=commit)[0] for _ in range(2)] == [200, 412]
+    if op.id == 'multi_get':
+        assert len(json.loads(op.call(headers=AS_JSON)[1])['records']) == 2
+    if 'cursor' in op.query:
+        assert send('PUT', '/v1/tables/t/records/k2')[0].status == 200
+        cursor = json.loads(op.call(query={'consistent': 1, 'limit': 1}, headers=AS_JSON)[1])['next']
+        assert [op.call(query={'consistent': 1, 'cursor': cursor}, headers=AS_JSON)[0] for _ in range(2)] == [200, 410]
     if 'watch' in op.id:
         op.call(**({'query': {'from': STALE_CURSOR}} if 'from' in op.query else {'body': STALE_CURSOR}))
 

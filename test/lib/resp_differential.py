@@ -155,15 +155,16 @@ class Generator:
         if kind < 0.1:
             return [["eval", self.random.choice(WRAPPERS), 0, *self.command(self.data)]]
         if kind < 0.11:
-            # WATCH misses an absent key that is created and deleted again, so the key must exist.
             key = self.word("K")
-            return [["setnx", key, 1], ["watch", key]]
+            return [self.random.choice([["setnx", key, 1], ["exists", key]]), ["watch", key]]
         if kind < 0.111:
             return [[self.random.choice(["flushdb", "flushall"])]]
         if kind < 0.114:
             # Redis counts an expired key until something reads it.
             return [["exists", *WORDS["K"]], ["dbsize"]]
-        return [self.command(self.top_level if kind < 0.2 else self.data)]
+        command = self.command(self.top_level if kind < 0.2 else self.data)
+        # Unlike Redis, the gateway refuses data commands after a failed SELECT.
+        return [command, ["select", 0]] if command[0] == "select" else [command]
 
     def pipeline(self):
         return [command for _ in range(self.random.choice([1, 1, 5, 30])) for command in self.group()]

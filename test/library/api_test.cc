@@ -233,6 +233,102 @@ TEST_F(Api, concurrent_transactions_lose_no_update) {
   EXPECT_EQ(client.get("orders", "shared")->value, "20");
 }
 
+TEST_F(Api, execute_compares_numbers_and_returns_results) {
+  client.put("ledger", "stock", "10").value();
+  const TxnRequest sale{.ops = {TxnOp::check_number("ledger", "stock", 7), TxnOp::increment("ledger", "stock", -7),
+                                TxnOp::head("ledger", "stock", 1)}};
+  const auto sold = client.execute(sale).value();
+  EXPECT_EQ(sold.results.at(0), 3);
+  EXPECT_EQ(sold.records.at(0).value().value, "1");
+  EXPECT_EQ(sold.lengths.at(0), 2U);
+  EXPECT_EQ(client.execute(sale)->current.value().value, "3");
+  EXPECT_EQ(code(client.txn(sale.ops)), ErrorCode::invalid);
+
+  const auto read = client.execute({.scans = {{"ledger", {.prefix = "stock"}}}, .stamp = true}).value();
+  EXPECT_EQ(read.scans.at(0).records.size(), 1U);
+  const TxnRequest insert{.ops = {TxnOp::put("ledger", "stock2", "1"), TxnOp::unchanged(read.stamp)}};
+  EXPECT_TRUE(client.execute(insert)->committed);
+  EXPECT_EQ(client.execute(insert)->failed, 1U);
+}
+
+TEST_F(Api, a_scan_in_a_transaction_shows_what_it_commits) {
+  for (const std::string table : {"orders", "ledger", "places"}) {
+    const bool spatial = table == "places";
+    const auto key = [&](int i) {
+      return Key("merge/" + std::to_string(i), spatial ? Point{700.0 + i, 700} : Point{});
+    };
+    const auto range = spatial ? ScanOptions{.box = Box{{700, 700}, {709, 700}}} : ScanOptions{.prefix = "merge/"};
+    for (const int i : {1, 2, 3, 5, 7}) client.put(table, key(i), "10").value();
+    Names forward, backward;
+    const auto body = [&](Transaction& txn) -> Status {
+      for (const int i : {1, 2}) txn.remove(table, key(i));
+      for (const int i : {4, 5, 8}) txn.increment(table, key(i));
+      txn.put(table, {"merge", key(20).point}, "outside");
+      EXPECT_EQ(txn.head(table, key(5), 1).value().value().length, 2U);
+      EXPECT_EQ(txn.head(table, key(7), 1).value().value().value, "1");
+      int sum = 0;
+      for (const auto& record : txn.scan(table, range).value().records) sum += std::stoi(record.value);
+      EXPECT_EQ(sum, 33);
+      for (auto* names : {&forward, &backward}) {
+        auto what = range;
+        what.limit = 2;
+        what.reverse = what.keys_only = names == &backward;
+        names->clear();
+        do {
+          const auto page = txn.scan(table, what).value();
+          for (const auto& record : page.records) names->push_back(record.key.name);
+          what.cursor = page.cursor;
+        } while (!what.cursor.empty());
+      }
+      return std::monostate();
+    };
+    client.transact(body).value();
+    EXPECT_EQ(forward, scan(table, range)) << table;
+    EXPECT_EQ(forward, Names(backward.rbegin(), backward.rend())) << table;
+  }
+}
+
+TEST_F(Api, an_insert_into_a_scanned_range_is_a_conflict) {
+  bool first = true;
+  const auto body = [&](Transaction& txn) -> Status {
+    if (txn.scan("ledger", {.prefix = "room/"})->records.empty()) txn.put("ledger", "room/ann", "");
+    if (std::exchange(first, false)) client.put("ledger", "room/bob", "").value();
+    return std::monostate();
+  };
+  client.transact(body).value();
+  EXPECT_EQ(scan("ledger", {.prefix = "room/"}), Names{"room/bob"});
+}
+
+TEST_F(Api, the_check_of_a_lock_survives_renewals_but_not_a_new_holder) {
+  auto lock = client.lock("orders", "guard", {.ttl = 10s}).value();
+  const auto body = [&](Transaction& txn) -> Status {
+    txn.check(lock.check());
+    txn.increment("ledger", "guarded");
+    return std::monostate();
+  };
+  while (client.get("orders", "guard")->version == lock.token()) std::this_thread::sleep_for(50ms);
+  EXPECT_TRUE(client.transact(body));
+  client.remove("orders", "guard").value();
+  const auto next = client.lock("orders", "guard").value();
+  EXPECT_EQ(code(client.transact(body)), ErrorCode::condition_failed);
+  EXPECT_EQ(client.get("ledger", "guarded")->value, "1");
+}
+
+TEST_F(Api, a_consistent_scan_reads_one_instant) {
+  std::vector<TxnOp> all;
+  for (const char name : std::string("abcdefghijkl"))
+    all.push_back(TxnOp::increment("ledger", std::string("instant/") + name));
+  ScanOptions what{.prefix = "instant/", .limit = 2, .reverse = true, .consistent = true};
+  Names values;
+  do {
+    EXPECT_TRUE(client.txn(all)->committed);
+    const auto page = client.scan("ledger", what).value();
+    for (const auto& record : page.records) values.push_back(record.value);
+    what.cursor = page.cursor;
+  } while (!what.cursor.empty());
+  EXPECT_EQ(values, Names(all.size(), "1"));
+}
+
 TEST_F(Api, rejects_bad_arguments) {
   EXPECT_EQ(code(Client::connect({})), ErrorCode::invalid);
   EXPECT_EQ(code(Client::connect({.endpoints = {std::filesystem::absolute("none")}})), ErrorCode::unavailable);

@@ -105,7 +105,7 @@ class Cantle : public Protocol {
   std::vector<uint64_t> under_way_;  // by tag; 0: none
 };
 
-class CantleTxn final : public Cantle {
+class CantleTxn : public Cantle {
  public:
   CantleTxn(const std::string& first, std::string second)
       : Cantle(first, Read::linearizable, 0), second_(std::move(second)) {}
@@ -139,7 +139,31 @@ class CantleTxn final : public Cantle {
   std::string second_;
 };
 
+class CantleStock final : public CantleTxn {
+ public:
+  explicit CantleStock(const std::string& table) : CantleTxn(table, table) {}
+
+  void request(Op op, uint64_t key, uint32_t tag, std::string* out) override {
+    using Kind = model::TxnOpKind;
+    model::TxnRequest txn;
+    if (op == Op::get)
+      txn.ops = {{.op = Kind::put, .table = table_, .key = stock_key(key), .value = kStock}};
+    else
+      txn.ops = {{.op = Kind::compare, .table = table_, .key = stock_key(key), .min = 1},
+                 {.op = Kind::incr, .table = table_, .key = stock_key(key), .by = -1}};
+    next_series(tag);
+    txn.client = client_;
+    txn.series = series_;
+    txn.series_low = lowest();
+    wire::append_request(*out, tag, "txn", wire::encode(txn));
+  }
+};
+
 }  // namespace
+
+MakeProtocol cantle_stock_protocol(const std::string& table) {
+  return [table] { return std::make_unique<CantleStock>(table); };
+}
 
 MakeProtocol cantle_txn_protocol(const std::string& first, const std::string& second) {
   return [first, second] { return std::make_unique<CantleTxn>(first, second); };

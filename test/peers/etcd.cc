@@ -233,6 +233,74 @@ class EtcdTxn final : public Protocol {
   bool get_ = false;
 };
 
+// RangeResponse 2: kvs {3: mod_revision, 5: value}, 4: count. Compare {2: target, 3: key, 6: mod_revision}.
+class EtcdStock final : public Protocol {
+ public:
+  void begin(std::string* out) override { grpc_.write(out); }
+  void sent(std::string* out) override { grpc_.write(out); }
+
+  void request(Op op, uint64_t key, uint32_t, std::string*) override {
+    key_ = stock_key(key);
+    op == Op::get ? put_stock(kStock, "") : read_stock();
+  }
+
+  base::Status take(std::string_view bytes, std::vector<uint32_t>* done, std::string* out) override {
+    TRY_ASSIGN(const auto ended, grpc_.read(bytes));
+    if (!ended.empty()) {
+      TRY_ASSIGN(const auto message, message_of(call_));
+      if (reading_)
+        TRY(sell(message));
+      else if (proto_number(message, 2) == 1)
+        done->push_back(0);
+      else
+        read_stock();
+    }
+    grpc_.write(out);
+    return base::ok();
+  }
+
+ private:
+  void read_stock() {
+    std::string range;
+    append_bytes_field(range, 1, key_);
+    reading_ = true;
+    grpc_.begin(call_, kRange, range);
+  }
+
+  base::Status sell(std::string_view found) {
+    constexpr uint64_t kTargetModRevision = 2;
+    const auto revision = proto_number(found, 3, 2);
+    if (!revision) return base::fail(base::Code::not_found, "etcd: no such item");
+    found.remove_suffix(2);  // the count, which follows the value
+    const auto stock = std::stoll(std::string(found.substr(found.find_last_not_of("0123456789") + 1)));
+    if (stock < 1) return base::fail(base::Code::condition_failed, "etcd: sold out");
+    std::string compare, condition;
+    append_varint(compare, 2 << 3);
+    append_varint(compare, kTargetModRevision);
+    append_bytes_field(compare, 3, key_);
+    append_varint(compare, 6 << 3);
+    append_varint(compare, *revision);
+    append_bytes_field(condition, 1, compare);
+    put_stock(std::to_string(stock - 1), std::move(condition));
+    return base::ok();
+  }
+
+  void put_stock(const std::string& stock, std::string txn) {
+    std::string put, wrapped;
+    append_bytes_field(put, 1, key_);
+    append_bytes_field(put, 2, stock);
+    append_bytes_field(wrapped, 2, put);
+    append_bytes_field(txn, 2, wrapped);
+    reading_ = false;
+    grpc_.begin(call_, "/etcdserverpb.KV/Txn", txn);
+  }
+
+  Call call_;
+  Grpc grpc_;
+  std::string key_;
+  bool reading_ = false;
+};
+
 // WatchRequest 1: create_request {1: key, 2: range_end}; WatchResponse 1: header {3: revision}, 3: created.
 class EtcdWatch final : public Protocol {
  public:
@@ -283,6 +351,10 @@ MakeProtocol etcd_watch_protocol(std::function<void()> created, std::function<vo
 
 MakeProtocol etcd_txn_protocol() {
   return [] { return std::make_unique<EtcdTxn>(); };
+}
+
+MakeProtocol etcd_stock_protocol() {
+  return [] { return std::make_unique<EtcdStock>(); };
 }
 
 MakeProtocol etcd_protocol() {

@@ -18,6 +18,12 @@ constexpr uint64_t kTxnReadKeys = 10;
 constexpr uint64_t txn_key(Op op, uint64_t key, uint64_t n) {
   return ((key + (n * 9973)) % kKeys) + (op == Op::put ? kKeys : 0);
 }
+// Sells one item if its stock is at least 1: cantle with a numeric check, etcd by reading and then comparing in a loop.
+// A connection has one request in flight. Op::get sets the stock to kStock instead.
+MakeProtocol cantle_stock_protocol(const std::string& table);
+MakeProtocol etcd_stock_protocol();
+constexpr const char* kStock = "1000000000";
+inline std::string stock_key(uint64_t item) { return "stock/" + std::to_string(item); }
 // The same request without a hop: ok only from the leader.
 std::string cantle_probe(const std::string& table);
 // What the leader at that port says of another server's replica of a table of one partition: trailing, joined, …;

@@ -5,6 +5,7 @@
 #include <functional>
 #include <vector>
 
+#include "lib/base/random.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"
 
@@ -13,12 +14,14 @@ namespace {
 
 constexpr int kTxnConnections = 64;
 constexpr int kRemoteTableTries = 20;
+constexpr uint64_t kStockItems = 1000;
 
 struct TxnFigure {
   const char* name;
   std::function<uint16_t()> port;
   MakeProtocol protocol;
   Op op = Op::put;
+  uint64_t items = 0;  // if not 0, the keys are below it
   bench::Samples rate{}, p50{}, p99{};
 };
 
@@ -36,6 +39,16 @@ void fill_for_txn(uint16_t port, const MakeProtocol& protocol) {
   plan.in_flight = 16;
   plan.count = kKeys;
   run_txn_plan("filling", plan);
+}
+
+void fill_stock(const TxnFigure& figure) {
+  Plan plan;
+  plan.port = figure.port();
+  plan.protocol = figure.protocol;
+  plan.op = Op::get;
+  plan.connections = kTxnConnections;
+  plan.count = figure.items;
+  run_txn_plan("stocking", plan);
 }
 
 // A table whose leader is on another server, so that the two-phase commit crosses the network.
@@ -67,7 +80,14 @@ void run_txn(int rounds, double seconds, const std::string& dir, bench::Bench& r
   TxnFigure etcd_write{"etcd Txn, 2 puts", theirs, etcd_txn_protocol()};
   TxnFigure reads{"cantle 10 gets, 2 partitions", ours, cantle_txn_protocol("home", remote), Op::get};
   TxnFigure etcd_reads{"etcd Txn, 10 gets", theirs, etcd_txn_protocol(), Op::get};
-  const std::vector figures{&put, &within, &across, &etcd_write, &reads, &etcd_reads};
+  TxnFigure hot{"cantle sale, 1 item", ours, cantle_stock_protocol("home"), Op::put, 1};
+  TxnFigure etcd_hot{"etcd sale, 1 item", theirs, etcd_stock_protocol(), Op::put, 1};
+  TxnFigure sales{"cantle sale, 1,000 items", ours, hot.protocol, Op::put, kStockItems};
+  TxnFigure etcd_sales{"etcd sale, 1,000 items", theirs, etcd_hot.protocol, Op::put, kStockItems};
+  fill_stock(sales);
+  fill_stock(etcd_sales);
+  const std::vector figures{&put,        &within, &across,   &etcd_write, &reads,
+                            &etcd_reads, &hot,    &etcd_hot, &sales,      &etcd_sales};
   for (int round = 0; round < rounds; round++) {
     for (auto* figure : figures) {
       Plan plan;
@@ -77,6 +97,8 @@ void run_txn(int rounds, double seconds, const std::string& dir, bench::Bench& r
       plan.connections = kTxnConnections;
       plan.seconds = seconds;
       plan.seed = static_cast<uint64_t>(round) + 1;
+      base::SeededRandom random(plan.seed);
+      if (figure->items != 0) plan.next = [&] { return Step{Op::put, random.below(figure->items)}; };
       const auto outcome = run_txn_plan(figure->name, plan);
       figure->rate.add(outcome.per_second);
       figure->p50.add(outcome.latency_us.median());
@@ -94,6 +116,8 @@ void run_txn(int rounds, double seconds, const std::string& dir, bench::Bench& r
   compare(across, put, 0.3);
   compare(within, put, 0.8);
   compare(reads, etcd_reads, 1);
+  compare(hot, etcd_hot, 5);
+  compare(sales, etcd_sales, 5);
 }
 
 }  // namespace cantle::peers

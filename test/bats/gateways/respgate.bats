@@ -45,6 +45,41 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   wait_for 60 absent short
 }
 
+# session COMMAND...: the first three words of each reply on one connection, separated by semicolons.
+session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; }
+
+@test "after a refused SELECT, no command reaches database 0" {
+  local refused='ERR no database'
+  cli set kept 0
+  run session 'select 1' 'set kept 1' flushdb 'get kept' 'eval "return 1" 0' ping 'select 0' 'get kept'
+  assert_output "ERR DB index;$refused;$refused;$refused;$refused;PONG;OK;0"
+  run session multi 'select 1' 'del kept' exec 'del kept' reset 'get kept'
+  assert_output "OK;QUEUED;QUEUED;ERR DB index;$refused;$refused;RESET;0"
+  run cli eval 'redis.pcall("select", 1) return redis.call("del", "kept")' 0
+  assert_output --partial "$refused"
+  run cli -n 1 flushall
+  assert_equal "$(cli get kept)" 0
+}
+
+@test "WATCH notices a key that is created and deleted again" {
+  run session 'watch job' 'set job 1' 'del job' multi 'incr claims' exec 'exists claims'
+  assert_output 'OK;OK;1;OK;QUEUED;0'
+  run session 'watch job' 'set job 1' 'del job' multi ping exec
+  assert_output 'OK;OK;1;OK;QUEUED'
+  run session 'watch job' 'set other 1' 'del other' multi 'incr claims' exec
+  assert_output 'OK;OK;1;OK;QUEUED;1'
+}
+
+# bats test_tags=full
+@test "a slow script commits while another gateway keeps writing its key" {
+  resp_up --timeout 120s
+  spawn writer.log redis-cli -u "$RESP_URL" -r -1 set busy 1
+  wait_for 60 partc get resp busy
+  run cli eval 'local v = redis.call("get", KEYS[1]) for i = 1, 1e7 do end return redis.call("set", "copy", v)' 1 busy
+  kill "$SPAWN_PID"
+  assert_output OK
+}
+
 @test "redis-cli scans, pipes and reports unsupported commands" {
   seq 50 | sed 's/.*/set pipe:& x/' | cli --pipe --pipe-timeout 0
   assert_equal "$(cli --scan --pattern 'pipe:*' | sort -u | wc -l)" 50

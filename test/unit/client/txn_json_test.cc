@@ -6,6 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "lib/client/json/fields.h"
+#include "lib/client/scan/logic/instant_cursor.h"
+
 namespace cantle::client {
 namespace {
 
@@ -52,6 +55,14 @@ TEST(TxnJson, names_the_line_and_the_mistake) {
       {R"({"check": {"table": "t", "key": "k", "absent": false}})", "exactly one"},
       {R"({"check": {"table": "t", "key": "k", "absent": true, "value": ""}})", "exactly one"},
       {R"({"check": {"table": "t", "key": "k", "version": null}})", "40 hexadecimal digits"},
+      {R"({"check": {"table": "t", "key": "k", "min": 0.5}})", "64-bit integer"},
+      {R"({"check": {"table": "t", "key": "k", "min": 2, "max": 1}})", "greater than max"},
+      {R"({"check": {"table": "t", "key": "k", "min": 2, "present": true}})", "separate check"},
+      {R"({"check": {"unchanged": null}})", "must be a string"},
+      {R"({"check": {"unchanged": "null"}})", "invalid stamp"},
+      {R"({"get": {"table": "t", "key": "k", "head": -1}})", "not be negative"},
+      {R"({"scan": {"table": "t", "key": "k"}})", "'key' is unknown"},
+      {R"({"stamp": {"retry": "null"}})", "invalid retry token"},
   };
   for (const auto& [line, problem] : cases) {
     const auto input = parse_txn_json("{\"delete\": {\"table\": \"t\", \"key\": \"k\"}}\n" + line, "");
@@ -71,6 +82,65 @@ TEST(TxnJson, reports_a_failed_check_with_or_without_its_details) {
   EXPECT_EQ(txn_result_json(*input, {.repeat = true}),
             R"({"committed":false,"repeat":true,"code":"CONDITION_FAILED",)"
             R"("error":"a check failed in an earlier attempt of this request; nothing was applied"})");
+}
+
+TEST(TxnJson, does_not_store_indentation) {
+  const std::string put = R"({
+    "put": {"table": "t", "key": "k", "value": {
+      "a b": [1, "}\" ,"]
+    }}
+  })",
+                    array = "[" + put + "]";
+  for (const auto& text : {put + "\n" + put, "[" + put + "," + put + "]", array + "\n" + array}) {
+    const auto input = parse_txn_json(text, "");
+    ASSERT_TRUE(input) << input.error().text;
+    EXPECT_EQ(input->ops.at(1).value, R"({"a b":[1,"}\" ,"]})");
+    EXPECT_EQ(input->places.at(1), text.starts_with('[') ? "element 2" : "line 6");
+  }
+  EXPECT_FALSE(parse_txn_json(R"([{"incr": {"table": "t", "key": "k", "by": 1 2}}])", ""));
+}
+
+TEST(TxnJson, a_stamp_is_one_operation_and_cannot_be_truncated) {
+  const model::TxnValue state{.found = true, .version = model::quorum_version({1}, {7})};
+  const ReadStamp stamp{
+      {2, 10, 30, 20, 99}, {check_of_read("t", "a", state), check_of_read("t", "b", state)}, {{"t", 0}}};
+  const auto bytes = encode_read_stamp(stamp);
+  const auto input = parse_txn_json(R"({"check": {"unchanged": ")" + to_token_text(bytes) + R"("}})", "");
+  ASSERT_TRUE(input) << input.error().text;
+  EXPECT_EQ(input->contention, stamp.contention);
+  EXPECT_EQ(input->ops.at(1).expect.value_or(model::Expect()).version, state.version);
+  EXPECT_TRUE(txn_result_json(*input, {.failed = 1}).ends_with(R"("failed":0})"));
+  for (size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(decode_read_stamp(bytes.substr(0, size)));
+}
+
+TEST(Contention, reserves_after_two_conflicts_and_keeps_its_age) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    base::SeededRandom random(seed);
+    Contention contention;
+    uint64_t now = 5000, last_id = 0;
+    contention.conflict(now, random);
+    EXPECT_FALSE(contention.for_read(now));
+    for (int run = 0; run < 10; ++run) {
+      const auto took = random.below(model::kReservationMaxMs);
+      contention = decode_retry_token(encode_retry_token(contention)).value();
+      contention.conflict(now += took, random);
+      const auto read = contention.for_read(now).value_or(model::Reservation());
+      EXPECT_NE(std::exchange(last_id, read.id), read.id);
+      EXPECT_EQ(read.started_ms, 5000U);
+      EXPECT_GT(read.hold_ms, took);
+      EXPECT_LE(read.hold_ms, model::kReservationMaxMs);
+      EXPECT_EQ(contention.for_commit(now).value_or(read).hold_ms, 0U);
+    }
+  }
+}
+
+TEST(InstantCursor, selects_the_snapshot_on_the_side_that_is_read_next) {
+  const InstantCursor cursor{"position", 7, {{"c", {"p1"}, 1}, {"m", {"p2"}, 2}}};
+  EXPECT_EQ(decode_instant_cursor(encode_instant_cursor(cursor)).value(), cursor);
+  EXPECT_EQ(snapshot_at(cursor.snapshots, {"m", false})->number, 2U);
+  EXPECT_EQ(snapshot_at(cursor.snapshots, {"m", true})->number, 1U);
+  EXPECT_EQ(snapshot_at(cursor.snapshots, {"", false})->number, 1U);
+  EXPECT_EQ(snapshot_at(cursor.snapshots, {"", true})->number, 2U);
 }
 
 }  // namespace
