@@ -22,6 +22,7 @@ inline namespace v0 {
 namespace {
 
 constexpr uint64_t kConflictDoublingsMax = 6;
+constexpr uint64_t kUnpausedRuns = 3;
 
 // Without reservations, competing transactions succeed only if their runs do not overlap, so the pause is measured in
 // run times. The limit leaves time for several more runs.
@@ -211,8 +212,8 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
       return api::to_public(
           {base::Code::unavailable, "the transaction conflicted with other writes until its timeout (" +
                                         std::to_string(runs) + " runs); nothing was applied"});
-    // The first run that reserves waits at the servers instead.
-    if (runs != client::kConflictsBeforeReserving)
+    // A run that reserves waits at the servers instead. If conflicts continue, reserving has no effect.
+    if (runs < client::kConflictsBeforeReserving || runs >= client::kConflictsBeforeReserving + kUnpausedRuns)
       std::this_thread::sleep_until(std::min(deadline, now + pause_after_conflict(now - started, runs, time_limit)));
   }
 }

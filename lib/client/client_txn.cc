@@ -135,6 +135,7 @@ class TxnFlow final : public NumberedFlow {
     } else if (const char* feature = is_old_refusal(error) ? model::extended_txn_feature(request_.ops) : nullptr) {
       reported.text +=
           std::string(" (") + feature + " needs cluster format 6; upgrade all servers, then run zkctl upgrade)";
+      reported.detail = coord::kFormatRefused;
     }
     if (error.code == base::Code::outcome_unknown && !writes_) reported.code = base::Code::unavailable;
     done_(base::fail(std::move(reported)));

@@ -251,9 +251,9 @@ base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view sy
     if (std::max(input.ops.size(), input.items) >= model::kTxnOpsMax)
       return base::fail(base::Code::too_large, "the transaction exceeds the limit of " +
                                                    std::to_string(model::kTxnOpsMax) + " operations; divide it");
-    TRY(add_txn_item(item.text, input));
+    auto added = add_txn_item(item.text, input);
     input.places.resize(input.ops.size(), item.place());
-    return base::ok();
+    return added;
   }));
   if (!input.ops.empty() || input.items == 0) TRY(model::check_txn(input.ops));
   return input;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/retryable.h"
 #include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/table_config.h"
@@ -13,10 +14,11 @@ constexpr size_t kScannedRecordOverhead = 32;
 
 void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
   const auto self = shared_from_this();
-  // Reserving keys one by one could outlast the first reservation. After an error, they are read as usual.
+  // Reserving keys one by one could outlast the first reservation. If this is refused, they are read as usual.
   if (!expected_.empty())
-    return fetch({std::exchange(expected_, {})}, true,
-                 [self, gets, done](const base::Status&) { self->get(gets, done); });
+    return fetch({std::exchange(expected_, {})}, true, [self, gets, done](const base::Status& status) {
+      status || !base::is_retryable(status.error().code) ? self->get(gets, done) : done(base::fail(status.error()));
+    });
   TxnBuilder unread{.dimensions = gets.dimensions};
   for (const auto& op : gets.ops)
     if (!keys_.contains({op.table, op.key, op.head})) unread.ops.push_back(op);
@@ -98,7 +100,6 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
   if (ranges_.size() == model::kTxnKeysMax)
     return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(model::kTxnKeysMax) +
                                                  " pages; scan fewer ranges or partitions");
-  ++requests_;
   ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
   for (auto& record : page.records) {
     scan_bytes_ += record.key.size() + record.value.size() + kScannedRecordOverhead;
@@ -116,11 +117,20 @@ std::vector<model::TxnOp> TxnReads::checks() const {
   return ops;
 }
 
+void TxnReads::commit(const TxnBuilder& txn, const Done<Verdict>& done) {
+  if (!contention_.reserves() || std::ranges::none_of(txn.ops, model::is_check, &model::TxnOp::op))
+    return finish(txn, false, done);
+  // A failed check ends the reservations, after which busy keys could never be confirmed.
+  confirm({}, [self = shared_from_this(), txn, done](const base::Result<Verdict>& verdict) {
+    verdict&&* verdict ? self->finish(txn, false, done) : done(verdict);
+  });
+}
+
 void TxnReads::finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done) {
   TxnBuilder all{txn.ops, txn.dimensions};
   std::ranges::move(checks(), std::back_inserter(all.ops));
-  // One read request is consistent by itself.
-  if (all.ops.empty() || (txn.ops.empty() && requests_ <= 1 && (hold || !contention_.reserves())))
+  // One request of gets is consistent by itself, but a scan page is not.
+  if (all.ops.empty() || (txn.ops.empty() && requests_ <= 1 && ranges_.empty() && (hold || !contention_.reserves())))
     return done(Verdict(model::TxnReply{.committed = true}));
   auto held = hold && contention_.reserves() ? all.ops : std::vector<model::TxnOp>();
   send(all, hold,

@@ -37,7 +37,7 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   // Reads all pages, up to `limit` records if that is not 0.
   void scan(model::ScanRequest request, const Done<TxnScanResult>& done);
   // Applies `txn`, which may be empty, if the reads are unchanged.
-  void commit(const TxnBuilder& txn, const Done<Verdict>& done) { finish(txn, false, done); }
+  void commit(const TxnBuilder& txn, const Done<Verdict>& done);
   // The same without writes. If it succeeds, the run and its reservations continue.
   void confirm(const TxnBuilder& txn, const Done<Verdict>& done) { finish(txn, true, done); }
   // Ends the run's reservations in the background.
