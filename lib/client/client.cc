@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/client/flow.h"
 #include "lib/client/transport/connections.h"
+#include "lib/client/txn/logic/contention.h"
 #include "lib/client/with_table_uuid.h"
 #include "lib/io/loop.h"
 #include "lib/model/scan_filter.h"
@@ -198,6 +199,7 @@ class ScanFlow final : public Flow {
     request_.deadline_ms = deadline_ms;
     request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
+    if (request_.reservation) update_age(request_.reservation, client_.loop().wall_ms());
     return wire::encode(WithTableUuid<model::ScanRequest>{request_, table_uuid_});
   }
   base::Status succeeded(std::string_view result) override {

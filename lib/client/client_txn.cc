@@ -9,6 +9,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/numbered_flow.h"
+#include "lib/client/txn/logic/contention.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
@@ -80,6 +81,7 @@ class TxnFlow final : public NumberedFlow {
     sent_once_ = true;
     request_.txnseq = txnseq;
     request_.deadline_ms = deadline_ms;
+    if (request_.reservation) update_age(request_.reservation, client_.loop().wall_ms());
     if (writes_) add_number(request_);
     return wire::encode(request_);
   }

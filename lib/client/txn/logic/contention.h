@@ -25,4 +25,9 @@ struct Contention {
   friend bool operator==(const Contention&, const Contention&) = default;
 };
 
+// Call it for each attempt: an outdated age would cost the transaction its place in the queue.
+inline void update_age(std::optional<model::Reservation>& reservation, uint64_t now_ms) {
+  if (reservation && now_ms > reservation->started_ms) reservation->age_ms = now_ms - reservation->started_ms;
+}
+
 }  // namespace cantle::client
