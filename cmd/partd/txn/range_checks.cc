@@ -18,7 +18,6 @@ struct RangeChecks::Work {
     model::ReadStamp stamp;
     proto::quorum::KeyRange rest;  // not read yet
     std::optional<std::vector<proto::quorum::Blocker>> locks{};
-    size_t rows = 0;
   };
 
   base::Status parse(const model::Metadata& map) {
@@ -49,6 +48,7 @@ struct RangeChecks::Work {
 };
 
 void RangeChecks::run(const model::Metadata& map, Job job) {
+  job.deadline -= (job.deadline - loop_.now()) / 10;  // so that the coordinator learns why it timed out
   const auto work = std::make_shared<Work>(Work{std::move(job)});
   const auto parsed = work->parse(map);
   parsed ? step(work) : work->job.done(base::fail(parsed.error()));
@@ -68,7 +68,9 @@ void RangeChecks::step(const WorkPtr& work) {
   const auto& job = work->job;
   if (work->next == work->checks.size()) return job.done(model::TxnPartReply{{true}});
   if (loop_.now() >= job.deadline)
-    return job.done(base::fail(Code::unavailable, "timed out checking the scanned ranges; scan fewer keys"));
+    return job.done(base::fail(Code::unavailable,
+                               "timed out checking the scanned ranges; scan fewer keys or, if many were deleted, lower "
+                               "the table's tombstone_grace"));
   if (work->ends(is_verifiable(*work)) || waits_for_lock(work)) return;
   const auto& check = work->checks[work->next];
   const store::ScanRange range{.from = check.rest.routing_keys.begin,
@@ -118,15 +120,6 @@ void RangeChecks::scanned(const WorkPtr& work, const base::Result<store::Engine:
     return (expired || model::quorum_lsn(row.record.version) > check.stamp.lsn) && check.rest.contains(row.key);
   };
   if (work->ends(page && std::ranges::none_of(page->rows, has_changed))) return;
-  check.rows += page->rows.size();
-  if (check.rows > kRangeCheckRowsMax) {
-    base::Error error(
-        Code::too_large,
-        "the scanned range has more than " + std::to_string(kRangeCheckRowsMax) +
-            " records and tombstones in one page; scan a narrower range, or lower the table's tombstone_grace");
-    error.detail = std::to_string(check.op);
-    return work->job.done(base::fail(std::move(error)));
-  }
   check.rest.routing_keys.begin = page->end.resume;
   if (!page->end.more) work->next++;
   step(work);

@@ -12,8 +12,6 @@
 
 namespace cantle::partd::txn {
 
-constexpr size_t kRangeCheckRowsMax = 100000;  // records and tombstones in the range of one stamp
-
 class RangeChecks {
  public:
   RangeChecks(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum)
