@@ -48,7 +48,7 @@ struct RangeChecks::Work {
 };
 
 void RangeChecks::run(const model::Metadata& map, Job job) {
-  job.deadline -= (job.deadline - loop_.now()) / 10;  // so that the coordinator learns why it timed out
+  job.deadline = job.deadline - ((job.deadline - loop_.now()) / 10);  // so that the coordinator learns why it timed out
   const auto work = std::make_shared<Work>(Work{std::move(job)});
   const auto parsed = work->parse(map);
   parsed ? step(work) : work->job.done(base::fail(parsed.error()));
