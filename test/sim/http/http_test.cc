@@ -18,8 +18,8 @@ namespace {
 // The server end of a connection that carries one request and its response, each as one network message.
 class HttpSocket final : public Socket {
  public:
-  HttpSocket(io::Loop& loop, std::string from, Network::Reply reply)
-      : Socket(loop, std::move(from)), reply_(std::move(reply)) {}
+  HttpSocket(io::Loop& loop, std::string from, Network::Link& link, Network::Reply reply)
+      : Socket(loop, context_of(loop), std::move(from), link, End::server), reply_(std::move(reply)) {}
 
  private:
   void flush() override {
@@ -49,7 +49,8 @@ class GatewayNode {
     gateway_ = std::make_unique<httpgate::Gateway>(loop_, discovery, httpgate::GatewayOptions{.tokens_max = 2});
     CHECK(gateway_->server().listen({}));
     world.network.listen(process, [this](const std::string& from, const std::any& request, Network::Reply reply) {
-      const auto socket = std::make_shared<HttpSocket>(loop_, from, std::move(reply));
+      auto& link = context_of(loop_).network->shared_link(from, context_of(loop_).process->name());
+      const auto socket = std::make_shared<HttpSocket>(loop_, from, link, std::move(reply));
       context_of(loop_).acceptor->accept(socket);
       socket->receive(std::any_cast<const Rpc&>(request).params);
     });
