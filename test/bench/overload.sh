@@ -25,9 +25,20 @@ memory() { for pid; do cat "/proc/$pid/status"; done | awk '/^RssAnon/ && $2 > n
 # with_peak_memory COMMAND...: samples `pids` meanwhile, and sets `peak_mib`.
 with_peak_memory() {
   while sleep 0.5; do memory "${pids[@]}"; done >memory.log &
+  local sampler=$!
   "$@"
-  kill $!
+  kill "$sampler"
   peak_mib=$(sort -n memory.log | tail -n 1)
+}
+log_end() { "$here/../lib/rpc.py" "$work/cluster/run/p1.sock" status | jq -e '.tables[0].partitions[0].end.lsn'; }
+# goodput SECONDS CONNECTIONS IN_FLIGHT: sets `rate`. It leaves out the end, when only delayed retries are left.
+goodput() {
+  local first began
+  first=$(log_end) began=$EPOCHREALTIME
+  bench t "$@" &
+  sleep "$1"
+  rate=$(rate_since $(($(log_end) - first)) "$began")
+  wait $!
 }
 start() {
   up --tcp-only "$@"
@@ -39,11 +50,12 @@ if [[ $parts == *' goodput '* ]]; then
   fill t 100000 >/dev/null
   peak=0
   for depth in 16 64; do
-    bench t "$short" 64 "$depth"
-    peak=$(result "[.acknowledged / .seconds, $peak] | max")
+    goodput "$short" 64 "$depth"
+    peak=$((rate > peak ? rate : peak))
   done
-  with_peak_memory bench t "$seconds" 128 800
-  report 'goodput at 128x800 / peak' "$(result '.acknowledged / .seconds')" "$peak" min 0.8
+  with_peak_memory goodput "$seconds" 128 800
+  report 'goodput at 128x800 / peak' $((rate - $(result .unknown) / seconds)) "$peak" min 0.8
+  report 'the same until the last reply' "$(result '.acknowledged / .seconds')" "$peak"
   report 'unknown outcomes / requests' "$(result .unknown)" "$(result .operations)" max 0
   report 'failures / requests' "$(result .failed)" "$(result .operations)"
   report 'retries / requests' "$(result .retries)" "$(result .operations)"
