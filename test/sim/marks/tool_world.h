@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <deque>
+#include <exception>
 #include <filesystem>
 
 #include "cmd/partc/tool.h"
@@ -97,6 +98,7 @@ class ToolWorld : public ToolHost {
     while (!done()) {
       if (now() >= kill_at_ || violated()) {
         kill_tool();
+        if (std::uncaught_exceptions() > 0) return false;  // a destructor of the killed command is waiting
         throw Killed();
       }
       if (sites_.front().tool.now() >= deadline) return false;
