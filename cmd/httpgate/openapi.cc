@@ -49,14 +49,15 @@ void add_responses(daemon::Json& json, const Route& route) {
   error(op == Operation::get || takes_condition(op), "412", "The condition failed.");
   if (op == Operation::txn) add_reference(json.key("412"), "responses", "FailedCheck");
   error(true, "413", "The key or body is too large.");
-  error(route.has_table() || op == Operation::txn, "429",
+  error((route.has_table() && op != Operation::watch) || op == Operation::txn, "429",
         "The table is at its max_rate; retry after Retry-After seconds.");
   error(true, "431", "The headers are too large.");
   error(true, "501", "The transfer encoding is not supported.");
   error(needs_cluster(op), "502", "A server is faulty.");
   error(true, "503", "The request had no effect; retry after Retry-After seconds.");
   error(is_write(op) || op == Operation::delete_prefix, "504", "The write may have been applied.");
-  error(is_write(op), "507", "The table has reached its max_bytes and accepts only deletes.");
+  error(is_write(op) && op != Operation::del && op != Operation::touch, "507",
+        "The table has reached its max_bytes and accepts only deletes.");
   json.end();
 }
 

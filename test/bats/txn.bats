@@ -119,7 +119,7 @@ assert_absent() { run -3 partc get "$@"; }
 # bats test_tags=full
 @test "retry tokens let a script commit on a key that is written all the time" {
   local retry='' unchanged
-  spawn log partc bench put a --keys 1 --duration 600
+  spawn log partc bench put a --records 1 --rate 100 --duration 600 --keep-going
   BACKGROUND=$SPAWN_PID
   changed() { ! txn "$1"; }
   stamp() { txn '{"scan": {"table": "a"}}' "{\"stamp\": {\"retry\": \"$retry\"}}" --json | jq -c '{check: {unchanged: .stamp}}'; }

@@ -9,6 +9,7 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import sys
 import time
 
@@ -149,6 +150,20 @@ def provoke_statuses(op):
         op.call(**({'query': {'from': STALE_CURSOR}} if 'from' in op.query else {'body': STALE_CURSOR}))
 
 
+def provoke_table_limit(option, status):
+    assert send('PUT', '/v1/tables/t/records/stays')[0].status == 200
+    subprocess.run(['zkctl', 'table', 'set', 't', option, '1'], check=True, capture_output=True)
+    deadline = time.monotonic() + 120
+    for op in OPERATIONS:
+        query = {'timeout': '100ms', **({'dry_run': 1} if 'dry_run' in op.query else {})}
+        while str(status) in op.description['responses'] and op.call(query=query)[0] != status:
+            assert time.monotonic() < deadline, f'{op.id}: described, but never returned: {status}'
+            time.sleep(0.05)
+    subprocess.run(['zkctl', 'table', 'set', 't', option, '--default'], check=True, capture_output=True)
+    while send('PUT', '/v1/tables/t/records/k')[0].status != 200:
+        assert time.monotonic() < deadline
+
+
 def provoke_timeouts():
     for op, connection in [(op, op.start(end='', body='')) for op in OPERATIONS]:
         op.check(connection)
@@ -184,6 +199,8 @@ for operation in OPERATIONS:
     provoke_statuses(operation)
     if operation.uses_cluster:
         check_parameters(operation)
+provoke_table_limit('max_bytes', 507)
+provoke_table_limit('max_rate', 429)
 provoke_timeouts()
 provoke_overload()
 for operation in OPERATIONS:
