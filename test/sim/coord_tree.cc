@@ -116,9 +116,13 @@ base::Result<coord::OpResult> change_one(Staged& staged, const Op& op, uint64_t 
 std::vector<std::string> children_of(const Tree& tree, const std::string& path) {
   std::vector<std::string> names;
   const std::string prefix = path == "/" ? "/" : path + "/";
-  for (auto it = tree.lower_bound(prefix); it != tree.end() && it->first.starts_with(prefix); ++it) {
-    const std::string_view rest = std::string_view(it->first).substr(prefix.size());
-    if (!rest.empty() && rest.find('/') == std::string_view::npos) names.emplace_back(rest);
+  // '0' follows '/', so this is the first path after a directory's descendants.
+  const auto past = [&](const std::string& below, size_t slash) { return tree.lower_bound(below.substr(0, slash) + '0'); };
+  for (auto it = tree.upper_bound(prefix), end = past(prefix, prefix.size() - 1); it != end;) {
+    if (const size_t slash = it->first.find('/', prefix.size()); slash != std::string::npos)
+      it = past(it->first, slash);
+    else
+      names.push_back(it++->first.substr(prefix.size()));
   }
   return names;
 }
