@@ -55,20 +55,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'cantle_conditions{instance="bad",kind="slow"}', values: 1x90}
-      - {series: 'cantle_conditions{instance="good",kind="slow"}', values: 0x32 1 0x50}
-    alert_rule_test:
-      - alertname: CantleSlowServer
-        eval_time: 33m
-        exp_alerts:
-          - exp_labels: {kind: slow, instance: bad, severity: warning}
-            exp_annotations:
-              summary: bad is much slower than the other servers, or its disk hangs
-              description: Run zkctl status -x for the cause.
-      - {alertname: CantleDataCondition, eval_time: 33m, exp_alerts: []}
-
-  - interval: 1m
-    input_series:
       - {series: 'cantle_unreachable_peers{instance="bad"}', values: 1x90}
       - {series: 'cantle_unreachable_peers{instance="good"}', values: 0x90}
       - {series: 'cantle_unfit{instance="good",reason="cut-off"}', values: 0x90}
@@ -80,6 +66,19 @@ tests:
             exp_annotations:
               summary: bad cannot reach every running server
               description: Run zkctl status -x to find the link, and check the network.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_conditions{instance="bad",kind="slow"}', values: 1x90}
+      - {series: 'cantle_conditions{instance="good",kind="slow"}', values: 0x32 1 0x50}
+    alert_rule_test:
+      - alertname: CantleSlowServer
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {kind: slow, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad is much slower than the other servers, or its disk hangs
+              description: Run zkctl status -x for the cause.
 
   - interval: 1m
     input_series:
@@ -303,6 +302,7 @@ tests:
       - {series: 'cantle_conditions{instance="bad",kind="rebuilding"}', values: 0x90}
       - {series: 'cantle_conditions{instance="good",kind="damaged"}', values: 0x90}
       - {series: 'cantle_conditions{instance="good",kind="rebuilding"}', values: 1x90}
+      - {series: 'cantle_conditions{instance="good",kind="slow"}', values: 1x90}
     alert_rule_test:
       - alertname: CantleDataCondition
         eval_time: 33m
