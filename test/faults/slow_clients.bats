@@ -24,7 +24,7 @@ fill() {
   partc route t --timeout 1s
   run -0 partc get t k --timeout 1s
   assert_output v
-  zkctl table set t read_level any
+  zkctl table set t read_level one
   link_delay 20000 m2 m3
   run -0 partc get t k --timeout 1s
   assert_output v
