@@ -61,10 +61,10 @@ hold() {
   zkctl table create q --replication push --replicas 3
   zkctl table create other --replicas 1 --servers p1
   partc put q k0 v --level all
-  server pause p2 p3
+  server kill p2 p3 --signal STOP
   "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" q 200 500000 600 >"$BATS_TEST_TMPDIR/outcomes"
   partc put other k v
-  server resume p2 p3
+  server kill p2 p3 --signal CONT
   shed=$(awk '/OVERLOADED.*too busy.*retry_after_ms/ { n += $1 } END { print n + 0 }' "$BATS_TEST_TMPDIR/outcomes")
   ((shed > 0))
   assert_equal "$(count_of p1 requests_shed)" "$shed"
@@ -77,6 +77,6 @@ hold() {
   mkdir "$BATS_TEST_TMPDIR/disk"
   mount -t tmpfs -o size=3T tmpfs "$BATS_TEST_TMPDIR/disk" || skip "needs to mount a tmpfs"
   MOUNTED=$BATS_TEST_TMPDIR/disk
-  cluster_up --servers 1 --mdservers 1 --partd-arg "--index-dir=$MOUNTED/index"
+  cluster_up --servers 1 --mdservers 1 --partd-arg "--index-dir=$MOUNTED/i" --replpush-arg "--index-dir=$MOUNTED/i"
   assert_equal "$(count_of p1 index_map_bytes)" $((3 << 40))
 }

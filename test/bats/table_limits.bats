@@ -51,11 +51,11 @@ http_put() { curl -si --noproxy '*' -X PUT -d v "$CANTLE_HTTP/v1/tables/$1/recor
   fill full
   zkctl table set full max_bytes 10K
   await_full full
-  first='{"op": "put", "table": "open", "key": "k", "value": "v"}'
-  run -75 partc txn <<<"$first"$'\n''{"op": "put", "table": "full", "key": "k", "value": "v"}'
+  first='{"put": {"table": "open", "key": "k", "value": "v"}}'
+  run -75 partc txn <<<"$first"$'\n''{"put": {"table": "full", "key": "k", "value": "v"}}'
   assert_output --partial 'table full is full'
   run -3 partc get open k
-  partc txn <<<"$first"$'\n''{"op": "delete", "table": "full", "key": "k001"}'
+  partc txn <<<"$first"$'\n''{"delete": {"table": "full", "key": "k001"}}'
   partc touch full k002 --ttl 1h
   zkctl table set full max_bytes --default
   wait_for 30 partc put full k v
