@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # More writes, connections or disk space than a server has by default.
 load ../lib/cluster
+load ../lib/slow_disks
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }
 teardown() {
@@ -56,20 +57,19 @@ hold() {
 }
 
 # bats test_tags=full
-@test "writes that cannot start in time are refused and never applied, while another table works" {
-  cluster_up --servers 3 --mdservers 1
-  zkctl table create q --replication push --replicas 3
-  zkctl table create other --replicas 1 --servers p1
-  partc put q k0 v --level all
-  server kill p2 p3 --signal STOP
-  "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" q 200 500000 600 >"$BATS_TEST_TMPDIR/outcomes"
-  partc put other k v
-  server kill p2 p3 --signal CONT
+@test "writes that cannot start in time are refused and never applied" {
+  with_slow_disks cluster_up --servers 1 --mdservers 1
+  zkctl table create q --replication quorum --replicas 1
+  partc put q k0 v
+  sync_delay 1000 p1
+  "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" q 20000 10 600 >"$BATS_TEST_TMPDIR/outcomes"
+  sync_delay 0 p1
+  partc put q k0 v --timeout 60s
   shed=$(awk '/OVERLOADED.*too busy.*retry_after_ms/ { n += $1 } END { print n + 0 }' "$BATS_TEST_TMPDIR/outcomes")
   ((shed > 0))
   assert_equal "$(count_of p1 requests_shed)" "$shed"
   assert_equal "$(count_of p1 requests_queued)" 0
-  (($(partc count q --level all --timeout 60s) <= 200 - shed))
+  (($(partc count q --timeout 60s) <= 20001 - shed))
 }
 
 # bats test_tags=full

@@ -15,12 +15,14 @@ import rpc  # noqa: E402
 
 
 def put_all(address, table, count, size, deadline_ms=30000):
-    connection = rpc.connect(address)
-    connection.settimeout(60)
-    for n in range(count):
-        put = {"table": table, "key": f"k{n}", "value": b"x" * size, "deadline_ms": deadline_ms}
-        connection.sendall(msgpack.packb([0, n, "put", [put]]))
-    answers = itertools.islice(rpc.answers(connection), count)
+    put = {"table": table, "value": b"x" * size, "deadline_ms": deadline_ms}
+    frames = [msgpack.packb([0, n, "put", [put | {"key": f"k{n}"}]]) for n in range(count)]
+    # A server reads only 1,024 requests of one connection at a time.
+    shares = {rpc.connect(address): frames[n:n + 1000] for n in range(0, count, 1000)}
+    for connection, share in shares.items():
+        connection.settimeout(60)
+        connection.sendall(b"".join(share))
+    answers = (a for connection, share in shares.items() for a in itertools.islice(rpc.answers(connection), len(share)))
     for outcome, n in collections.Counter(str(rpc.plain(a[2]) or "ok") for a in answers).items():
         print(n, outcome)
 
