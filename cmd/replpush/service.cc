@@ -30,7 +30,7 @@ rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;
   identity.token = config.token;
   identity.role = "replpush";
-  identity.id = config.id.name;
+  identity.id = config.id.name.empty() ? identity.role : config.id.name;  // any ID claims a reserved connection
   return identity;
 }
 

@@ -240,8 +240,8 @@ void Peer::Core::rested() {
 }
 
 void Peer::Core::on_connected(io::Conn&) {
-  const bool must_greet =
-      !options.identity.cluster.none() || !options.identity.token.empty() || options.identity.token_only;
+  const bool must_greet = !options.identity.cluster.none() || !options.identity.token.empty() ||
+                          options.identity.token_only || !options.identity.id.empty();
   // With TLS, only a reply shows that the server has accepted our certificate.
   if (!must_greet && !conn->credentials().tls && !could_use_certificate()) return set_ready();
   state = State::greeting;
