@@ -11,12 +11,13 @@ teardown() { own_cluster_down; }
   cluster_env
   zkctl table create t --replication quorum --replicas 1
   run ! zkctl table set t max_rate 1000
-  server stop r1 p1 m1
-  server start m1 p1 r1
+  server stop m1
+  server start m1
   run ! zkctl table set t max_rate 1000
-  assert_output --partial 'zkctl upgrade'
+  assert_output --regexp 'format 6.*p1|p1.*format 6'
   old partc put t k v
-  zkctl upgrade
+  server stop r1 p1
+  server start p1 r1
   for option in max_rate max_bytes leader_racks; do
     run -0 zkctl table set t "$option" 1000
     assert_output --partial 'clients of release 0.5.0'
