@@ -1,6 +1,7 @@
 #include "cmd/partd/engine/index/pins.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "lib/store/index/scan.h"
@@ -23,13 +24,28 @@ OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, boo
   return rows;
 }
 
+struct PinnedRead {
+  std::function<void()> task, done;
+};
+using PinnedReads = std::deque<PinnedRead>;
+
+// Runs the reads one after another. The running one is at the front, and owns the queue.
+void run_pinned_reads(Executor& executor, const base::Lifetime& lifetime, const std::shared_ptr<PinnedReads>& reads) {
+  executor.run(Lane::read, std::move(reads->front().task), lifetime.guard([&executor, &lifetime, reads] {
+    const auto done = std::move(reads->front().done);
+    reads->pop_front();
+    if (!reads->empty()) run_pinned_reads(executor, lifetime, reads);
+    done();
+  }));
+}
+
 }  // namespace
 
 // One snapshot of the index, for all pins that were taken together.
 struct PinnedIndex {
   std::shared_ptr<Index> index;
   std::unique_ptr<Reader> reader;
-  bool reading = false;  // one page after the other
+  std::weak_ptr<PinnedReads> reads;  // at most one per pin; the reader serves one thread at a time
   std::shared_ptr<size_t> count;
 
   ~PinnedIndex() {
@@ -47,6 +63,7 @@ struct Engine::Pin::State {
   std::vector<std::shared_ptr<Half>> held;
   model::Interval interval;
   model::Lsn at;
+  bool reading = false;
 };
 
 model::Lsn Engine::Pin::at() const { return state_->at; }
@@ -100,7 +117,7 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
   auto work = std::make_shared<Work>();
   work->state = pin.state_;
   auto& state = *pin.state_;
-  if (std::exchange(state.shared->reading, true))
+  if (std::exchange(state.reading, true))
     return env_.executor.defer(env_.lifetime.guard([done = std::move(done)] {
       done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
     }));
@@ -122,12 +139,16 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
     else
       work->rows = base::fail(std::move(end).error());
   };
-  env_.executor.run(Lane::read, std::move(task), env_.lifetime.guard([work, done = std::move(done)] {
-    work->state->shared->reading = false;
+  auto finish = [work, done] {
+    work->state->reading = false;
     if (work->rows) work->rows->end.at = work->state->at;
     work->state.reset();
     done(std::move(work->rows));
-  }));
+  };
+  auto reads = state.shared->reads.lock();
+  if (!reads) state.shared->reads = reads = std::make_shared<PinnedReads>();
+  reads->push_back({std::move(task), std::move(finish)});
+  if (reads->size() == 1) run_pinned_reads(env_.executor, env_.lifetime, reads);
 }
 
 }  // namespace cantle::store
