@@ -42,7 +42,9 @@ class RackWorld final : RackParts, ClusterUser {
     context_of(loop_) = context();
     flags_.coord = kUrl;
     flags_.cluster = "c";
+    replace_system_random(&process_.random());  // mdserver uses it
   }
+  ~RackWorld() override { replace_system_random(nullptr); }
 
   Verdict run() {
     try {

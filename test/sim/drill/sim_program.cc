@@ -23,6 +23,7 @@ using namespace drill;
 namespace {
 
 Process* system_process = nullptr;
+base::Random* system_random = nullptr;
 std::map<const Process*, SimProgram*> started_programs;
 
 void wait_for_turn(sem_t& turn) {
@@ -40,13 +41,16 @@ extern "C" int __wrap_clock_gettime(clockid_t clock, timespec* time) {
 }
 
 extern "C" ssize_t __wrap_getrandom(void* to, size_t size, unsigned flags) {
-  if (system_process == nullptr) return __real_getrandom(to, size, flags);
-  for (size_t i = 0; i < size; i++) static_cast<char*>(to)[i] = static_cast<char>(system_process->random().u64());
+  if (system_random == nullptr) return __real_getrandom(to, size, flags);
+  for (size_t i = 0; i < size; i++) static_cast<char*>(to)[i] = static_cast<char>(system_random->u64());
   return static_cast<ssize_t>(size);
 }
 
+void replace_system_random(base::Random* random) { system_random = random; }
+
 void SimProgram::take_over_system(Process& process) {
   system_process = &process;
+  replace_system_random(&process.random());
   set_call_hooks([]() -> CallHooks* {
     const auto found = started_programs.find(Process::running());
     return found == started_programs.end() ? nullptr : found->second;

@@ -15,6 +15,9 @@
 
 namespace cantle::sim {
 
+// Makes base::SystemRandom draw from `random`. Null restores the kernel's numbers.
+void replace_system_random(base::Random* random);
+
 // A process that connects to clusters.
 class ClusterUser : public ToolHost {
  public:
