@@ -20,16 +20,17 @@ create() { # REPLICATION PARTITIONS
   if [ "$1" = quorum ]; then wait_for 60 settled; fi
 }
 
-# received_once SERVER BYTES_BEFORE DATA_BYTES
-received_once() { assert [ "$(($(link_bytes rx "$1") - $2))" -le "$(($3 * 12 / 10))" ]; }
+# Counts the connections between servers only, because a client may repeat its requests.
+from_peers() { # SERVER
+  on "$1" ss -HOtin "( dst $(net_ip p1) or dst $(net_ip p2) or dst $(net_ip p3) )" |
+    grep -oP 'bytes_received:\K[0-9]+' | jq -s add
+}
 
 replicates_once() { # COUNT: of 500 kB values
   local name leads
-  local -A before
   leads=$(elections)
-  for name in p1 p2 p3; do before[$name]=$(link_bytes rx "$name"); done
   put "$1" 500000 16
-  for name in p1 p2 p3; do received_once "$name" "${before[$name]}" "$(($1 * 500000))"; done
+  for name in p1 p2 p3; do assert [ "$(from_peers "$name")" -le "$(($1 * 600000))" ]; done
   assert_equal "$(elections)" "$leads"
 }
 
@@ -40,7 +41,7 @@ moves_once() { # REPLICATION PARTITIONS
   link_rate 10 p4
   received=$(link_bytes rx p4)
   zkctl node replace p3 p4
-  received_once p4 "$received" 15000000
+  assert [ "$(($(link_bytes rx p4) - received))" -le 18000000 ]
   partc verify t --timeout 60s
 }
 
@@ -64,7 +65,7 @@ moves_once() { # REPLICATION PARTITIONS
   zkctl table create t --replication quorum
   put 50 10 8
   sync_delay 2000 p1 p2 p3
-  on c timeout 90 "$CANTLE_BIN/splitter" split t --key m --at m
+  on c timeout 90 "$CANTLE_BIN/splitter" split t key:m --at m
   assert_equal "$(partitions | wc -l)" 2
 }
 

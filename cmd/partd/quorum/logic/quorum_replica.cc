@@ -555,6 +555,8 @@ void QuorumReplica::ack(Instant now, const model::PipeAck& m, Out& out) {
 
 void QuorumReplica::outside(Instant now, const model::QuorumOutside& m, Out& out) {
   if (!admit(now, m.envelope, m.epoch, out)) return;
+  // Installing a snapshot closes the stream. Until it is reopened, the message is about the previous log.
+  if (!follower_.leader()) return;
   Effects effects;
   rebuild_.told(now, {m.envelope.from, m.envelope.from_assignment}, m.sources, effects);
   pass(now, effects, out);

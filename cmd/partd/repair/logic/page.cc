@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
+#include "lib/model/version.h"
 
 namespace cantle::proto::repair {
 namespace {
@@ -43,6 +44,9 @@ model::RepairReadReply answer(const model::RepairRead& request, Page page) {
   const auto own = page.hashes(request.hashes.size());
   reply.differs = own != request.hashes;
   if (own.size() == 1) return reply;
+  // A lagging quorum replica ignores newer records, and sending them would slow down its catch-up.
+  if (request.lsn.value != 0)
+    std::erase_if(page.rows, [&](const auto& row) { return model::quorum_lsn(row.version) > request.lsn; });
   for (auto& row : page.rows)
     if (const auto bucket = bucket_of(row.key, own.size()); own[bucket] != request.hashes[bucket])
       reply.rows.push_back(std::move(row));
