@@ -20,7 +20,7 @@ http_put() { curl -si --noproxy '*' -X PUT -d v "$CANTLE_HTTP/v1/tables/$1/recor
 
 @test "a full table refuses writes until records are deleted" {
   # No single server holds as much as the limit.
-  zkctl table create spread --replication quorum --keyspace hash --buckets 6 --replicas 1
+  zkctl table create spread --replication quorum --keyspace hash --buckets 8 --replicas 1
   fill spread
   zkctl table set spread max_bytes 80K
   await_full spread
