@@ -18,8 +18,8 @@ sandbox() { sed -n '/^NoNewPrivileges/,/^SystemCallErrorNumber/p' "$1"; }
   done
   grep -rhoP '\b(SYS|__NR)_\K[a-z_0-9]+' "$ROOT"/{cmd,lib} >>used
   grep -qx mincore used
-  # Only root changes owners. The other two are library functions with the names of obsolete system calls.
-  "$TEST_LIB/unit_filter.py" "$model" | grep -vxE 'fchown|fchownat|gethostname|syscall' >denied
+  # Only root changes owners. The others are library functions with the names of obsolete system calls.
+  "$TEST_LIB/unit_filter.py" "$model" | grep -vxE 'fchown|fchownat|execv|gethostname|syscall' >denied
   grep -qx reboot denied
   run -1 grep -xFf denied used
   run -1 grep -vxFf <(grep -oE 'AF_\w+' "$model" && echo AF_UNSPEC) <(grep -rhoE '\bAF_\w+' "$ROOT"/{cmd,lib})
