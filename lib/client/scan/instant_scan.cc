@@ -1,7 +1,6 @@
 #include "lib/client/scan/instant_scan.h"
 
 #include <algorithm>
-#include <deque>
 #include <map>
 #include <utility>
 #include <vector>
@@ -79,47 +78,26 @@ ScanSnapshots snapshots_of(const model::Mark& mark) {
   return snapshots;
 }
 
-base::Result<model::ScanCursor> snapshot_cursor(const model::Metadata& map, const ScanSnapshots& snapshots,
-                                                const model::ScanRequest& request) {
+base::Result<std::string> snapshot_cursor(const model::Metadata& map, const ScanSnapshots& snapshots,
+                                          const model::ScanRequest& request) {
   TRY_ASSIGN(auto start, model::scan_start(model::key_mapping(map), request));
   TRY(model::enter_box(map, request, start));
   // A cursor cannot have an empty bound.
   if (start.bound.empty())
     start.bound = start.below ? std::string(model::kRoutingKeyMax + 1, '\xff') : std::string(1, 0);
   const auto snapshot = snapshot_at(snapshots, start);
-  return model::ScanCursor{request.reverse, start.bound, {}, snapshot->number, snapshot->server};
-}
-
-// The snapshots of one mark on one server share a read transaction, so the server reads only one page at a time.
-struct SnapshotRead {
-  model::ScanRequest request;
-  base::Duration timeout;
-  Done<model::ScanReply> done;
-};
-using SnapshotReads = std::deque<SnapshotRead>;  // owned by its first read, which is in flight
-
-void send_snapshot_reads(Client& client, const std::shared_ptr<SnapshotReads>& queue) {
-  client.scan(queue->front().request, queue->front().timeout, [&client, queue](base::Result<model::ScanReply> page) {
-    const auto done = std::move(queue->front().done);
-    queue->pop_front();
-    if (!queue->empty()) send_snapshot_reads(client, queue);
-    done(std::move(page));
-  });
+  return model::encode_cursor({request.reverse, start.bound, {}, snapshot->number, snapshot->server});
 }
 
 // Without `memory`, nothing is read ahead.
 ReadAheadOptions snapshot_source(Client& client, const MapPtr& map, const ScanSnapshots& snapshots, size_t memory) {
   ReadAheadOptions options{.map = map, .memory = memory};
-  const auto queues = std::make_shared<std::map<model::ServerId, std::weak_ptr<SnapshotReads>>>();
-  options.source = [&client, map, snapshots, queues](model::ScanRequest request, base::Duration timeout,
-                                                     const Done<model::ScanReply>& done) {
+  options.source = [&client, map, snapshots](model::ScanRequest request, base::Duration timeout,
+                                             const Done<model::ScanReply>& done) {
     const auto cursor = snapshot_cursor(*map, snapshots, request);
     if (!cursor) return client.defer([done, cursor] { done(base::fail(cursor.error())); });
-    request.cursor = model::encode_cursor(*cursor);
-    auto queue = (*queues)[cursor->server].lock();
-    if (!queue) (*queues)[cursor->server] = queue = std::make_shared<SnapshotReads>();
-    queue->push_back({std::move(request), timeout, done});
-    if (queue->size() == 1) send_snapshot_reads(client, queue);
+    request.cursor = *cursor;
+    client.scan(std::move(request), timeout, done);
   };
   if (memory != 0)
     for (const auto& snapshot : snapshots) options.snapshot_bounds.push_back(snapshot.begin);
