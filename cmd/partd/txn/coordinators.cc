@@ -64,6 +64,12 @@ base::Duration timeout_of(const model::TxnRequest& request) {
   return common.deadline();
 }
 
+// Under a fixed limit, every attempt of a large transaction would time out on slow servers or links.
+base::Duration part_time_limit(size_t request_bytes) {
+  constexpr size_t kBytesPerMs = 100;
+  return kPeerCallMost + std::chrono::milliseconds(request_bytes / kBytesPerMs);
+}
+
 // The client knows only the home partition, so an error from another one has to say where it arose.
 void locate_error(base::Error& error, const model::TxnOp& op, const QuorumRequests& quorum) {
   constexpr Code kLocated[] = {Code::not_leader, Code::unavailable, Code::outcome_unknown, Code::no_quorum,
@@ -299,7 +305,8 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
     perform(attempt, attempt->machine.replied(index, std::move(reply)));
   };
   if (!proto::txn::at_home(send.step)) {
-    return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), request.deadline - parts_.loop.now(),
+    const auto timeout = std::min(request.deadline - parts_.loop.now(), part_time_limit(request.params.size()));
+    return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), timeout,
                              [this, replied, &first = ops[indexes.front()]](base::Result<model::TxnPartReply> reply) {
                                if (!reply) locate_error(reply.error(), first, parts_.quorum);
                                replied(std::move(reply));

@@ -47,7 +47,7 @@ void PeerCalls::call(std::string_view method, model::TxnPartRequest request, bas
   const auto map = quorum_.tables.installed(request.table);
   if (!map || map->dropped || map->table != request.table_uuid) return check_dropped(request, std::move(done));
   request.txnseq = map->txnseq;
-  request.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(std::min(timeout, kPeerCallMost))));
+  request.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(timeout)));
   const auto replied = lifetime_.guard(
       [this, table = request.table, done = std::move(done)](const base::Result<std::string_view>& bytes) {
         auto reply = bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error());
@@ -108,7 +108,7 @@ void PeerCalls::serve(std::string_view method, std::string_view params, const rp
   if (!request) return responder.fail(request.error());
   if (!within_limits(method, *request))
     return responder.fail({Code::malformed, std::string(method) + " has no keys, or exceeds a limit"});
-  const auto timeout = std::min<base::Duration>(std::chrono::milliseconds(request->deadline_ms), kPeerCallMost);
+  const base::Duration timeout = std::chrono::milliseconds(std::min(request->deadline_ms, model::kDeadlineMaxMs));
   const auto map = quorum_.tables.installed(request->table);
   if (map && map->table != request->table_uuid)
     return responder.fail({Code::unavailable, "the servers have different tables named " + map->name});

@@ -194,6 +194,17 @@ TEST_F(SimTxnReads, a_reply_that_would_be_too_large_applies_nothing) {
   EXPECT_EQ(value_of("q0", "new"), "NOT_FOUND");
 }
 
+TEST_F(SimTxnReads, a_large_transaction_waits_longer_for_its_prepares) {
+  hold_answers("txn.prepare");
+  const auto txn = send_txn(numbered({{Kind::put, "q0", "a", "1"}, {Kind::put, "q1", "b", std::string(200000, 'v')}}));
+  ASSERT_TRUE(something_held());
+  const auto first = last_sent.at("txn.prepare");
+  pass(3s);
+  release();
+  EXPECT_TRUE(commits(txn));
+  EXPECT_TRUE(last_sent.at("txn.prepare") == first) << "there was a second attempt";
+}
+
 TEST_F(SimTxnReads, equal_ttls_get_one_expiry_time) {
   auto ops = append_to_both();
   for (auto& op : ops) op.ttl_ms = 60000;
