@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <set>
 
+#include "cmd/zkctl/await_drop.h"
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/txn_drain.h"
@@ -631,6 +632,7 @@ base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   const bool drained =
       (dropped || dropped.error().code == Code::outcome_unknown) && confirm_drained(tool, flags.name, drained_until);
   TRY_ASSIGN(const auto reply, std::move(dropped));
+  await_drop(tool, flags.name, reply.table_uuid, reply.txnseq);
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"uuid", to_string(reply.table_uuid)},
                                        {"state", "dropped"},

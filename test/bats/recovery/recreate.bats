@@ -47,6 +47,24 @@ recreate_without_p3() {
   done
 }
 
+@test "no server serves a table once its drop has returned, unless the drop names it" {
+  local mode
+  for mode in push quorum; do
+    create t "$mode" p1,p2,p3
+    run -0 zkctl table drop t --accept-loss
+    refute_output --partial warning
+    run ! rpc p1 put '{"table":"t","key":"k","value":"v"}'
+    assert_output --partial NO_SUCH_TABLE
+  done
+  create t push p1,p2,p3
+  server kill p3 --signal STOP
+  run zkctl table drop t --accept-loss
+  server kill p3 --signal CONT
+  assert_success
+  assert_output --partial "p3 has not confirmed the drop of table t"
+  zkctl wait node:p3:ready
+}
+
 @test "a name can be reused while a server is down" {
   recreate_without_p3 KILL server start p3
 }
