@@ -58,14 +58,24 @@ void Drill::check_restored(const std::string& directory, const Output& restore, 
 
 void Drill::check_backup(const std::string& directory, std::optional<WallMs> at, WallMs oldest) {
   const Site source = archives.at(directory);
-  const auto check =
-      shell.run({source, "partc restore --check " + directory + (at ? " --at " + backup::instant_text(*at) : "")});
+  auto line = "partc restore --check " + directory + (at ? " --at " + backup::instant_text(*at) : "");
+  auto check = shell.run({source, line}, {0, at ? daemon::kExitNotThere : 0});
+  // Tables are pruned separately. Each one that is still listed for this time must restore.
+  std::vector<std::string> listed;
+  if (check.status != 0) {
+    require(check.says("table ", "was pruned"), line + " fails: " + check.errors);
+    for (const auto& period : shell.run({source, "partc archive --list " + directory}).rows)
+      if (period.time("from") <= at && at <= period.time("to") && !period.has("directory"))
+        line += " --table " + listed.emplace_back(period["table"]);
+    check = shell.run({source, line});
+  }
   const auto instant = check.last().time("instant");
-  auto tables = clients(source).read_backup(directory, instant);
+  auto tables = clients(source).read_backup(directory, instant, listed);
   check_restored(directory, check, tables);
   // An instant without changes may be replaced by a later one, so only the writes tell whether this one is too old.
   for (const auto& name : kTableNames)
-    if (!check.says(name, "standby") && (tables.contains(name) || !check.says(name, "is not in the instant")))
+    if (!check.says(name, "standby") &&
+        (tables.contains(name) || (listed.empty() && !check.says(name, "is not in the instant"))))
       model.check_has(directory, tables[name].writes, model.required(source, name, std::max(instant, oldest)));
 }
 

@@ -121,8 +121,9 @@ Tables Workload::read() {
   return tables;
 }
 
-Tables Workload::read_backup(const std::string& directory, WallMs at) {
+Tables Workload::read_backup(const std::string& directory, WallMs at, const std::vector<std::string>& names) {
   backup::RestoreFlags flags;
+  flags.tables = names;
   flags.directory = directory;
   flags.at = backup::instant_text(at);
   Tables tables;

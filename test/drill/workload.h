@@ -22,8 +22,8 @@ class Workload {
   std::vector<client::MapPtr> maps();
   Contents read(const model::Metadata& map);
   Tables read();
-  // Reads a backup with the code of partc restore, but writes no table.
-  Tables read_backup(const std::string& directory, WallMs at);
+  // Reads a backup with the code of partc restore, but writes no table. No names means all tables.
+  Tables read_backup(const std::string& directory, WallMs at, const std::vector<std::string>& names);
 
  private:
   void run_client();

@@ -24,7 +24,8 @@ base::Result<std::vector<TableState>> load_tables(const Archive& archive, const 
   for (const auto& table : tables) {
     if (table.since < archive.oldest())
       return base::fail(base::Code::not_found,
-                        archive.segment_path(table.since) + " was pruned or is missing; see partc archive --list");
+                        "table " + table.name + ": " + archive.segment_path(table.since) +
+                            " was pruned or is missing; choose another --at or --table from partc archive --list");
     TRY_ASSIGN(auto found, archive.base_of(table));
     TRY(found.directory.open_chain(found.manifest));
     found.manifest.table.options = table.options;
