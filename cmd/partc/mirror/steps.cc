@@ -20,6 +20,38 @@ using proto::mirror::Step;
 constexpr base::Duration kIsolateTimeout = std::chrono::seconds(5), kIsolateEvery = std::chrono::seconds(1);
 constexpr base::Duration kWaitPoll = std::chrono::milliseconds(100);
 
+namespace {
+
+bool is_fenced_in(ClusterSite& site, const client::MapPtr& map) {
+  if (model::starts_closed(*map)) return true;
+  const auto mark = site.mark({map}, kIsolateEvery);
+  return mark && partc::marked_state(*mark, map->table).any_closed;
+}
+
+// Adds the other tables of the next primary, so that a failover names them even if no later instant was stored.
+base::Status add_omitted_tables(ClusterSite& site, const State& state, base::Duration timeout,
+                                backup::Segment& segment) {
+  namespace why = backup::omission;
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(site.tool(), timeout));
+  for (const auto& [name, config] : catalog) {
+    if (segment.find(name) != nullptr) continue;
+    auto& reason = segment.omitted[name] = why::kCopying;
+    if (!state.selected.empty() && !state.selected.contains(name)) {
+      reason = why::kUnselected;
+    } else if (config.replication != model::Replication::quorum) {
+      reason = why::kPush;
+    } else if (config.options.contains(model::kRestoringOption)) {
+      reason = why::kRestoring;
+    } else if (!state.unpromoted.contains(config.table_uuid)) {
+      TRY_ASSIGN(const auto map, site.find(name));
+      if (map && is_fenced_in(site, map)) reason = why::kStandby;
+    }
+  }
+  return base::ok();
+}
+
+}  // namespace
+
 base::Status Steps::run(Command command) {
   TRY_ASSIGN(const auto steps, plan(command));
   if (steps.empty() && flags_.to.empty())
@@ -238,6 +270,7 @@ base::Status Steps::write_reverse(bool complete) {
                                       .cursor = proto::watch::format_cursor(cursor),
                                       .timeline = cursor.timeline.value});
   }
+  if (complete) TRY(add_omitted_tables(standby, state, times_.timeout, reverse.segment));
   return backup::write_segment(directory_.segment_path(state.standby()), reverse);
 }
 
@@ -288,17 +321,12 @@ base::Result<std::vector<client::MapPtr>> Steps::tables_to_fence(ClusterSite& ol
   TRY_ASSIGN(const auto found, old.find(names, timeout));
   TRY_ASSIGN(const auto last, directory_.segment(state.standby()));
   auto reasons = last ? last->segment().omitted : std::map<std::string, std::string>();
-  const auto belongs_to_other_mirror = [&](const client::MapPtr& map) {
-    if (model::starts_closed(*map) || reasons[map->name] == backup::omission::kStandby) return true;
-    const auto mark = old.mark({map}, kIsolateEvery);
-    return mark && partc::marked_state(*mark, map->table).any_closed;
-  };
   const auto earlier = std::exchange(state.unpromoted, {});
   std::vector<client::MapPtr> maps;
   for (const auto& map : found) {
     if (!state.tables.contains(map->name)) {
       if (!earlier.contains(map->table)) {
-        if (belongs_to_other_mirror(map)) continue;
+        if (reasons[map->name] == backup::omission::kStandby || is_fenced_in(old, map)) continue;  // another mirror's
         state.old_primary_fenced = false;
       }
       state.unpromoted.insert(map->table);

@@ -288,3 +288,18 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   own partc put t other v
   assert_equal "$(own partc get t k)" mine
 }
+
+# bats test_tags=full
+@test "a failover right after a switchover names the tables that were never mirrored" {
+  table t
+  table gone
+  once
+  zkctl table drop gone --accept-loss
+  west zkctl table create events --replicas 1
+  west table extra
+  partc mirror switchover dir
+  run -2 partc mirror failover dir
+  assert_output --partial 'table gone is not promoted: it is fenced in the primary'
+  assert_output --partial 'table events is not promoted: it is a push table'
+  assert_output --partial 'table extra is not promoted: the standby has no complete copy'
+}
