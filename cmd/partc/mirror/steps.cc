@@ -71,9 +71,10 @@ base::Status Steps::run(Command command) {
   auto state = directory_.state();
   if (command == Command::failback || command == Command::rejoin)
     report_.emplace_back("lost_records", state.lost_records);
-  if (command == Command::switchover || command == Command::failback)
-    if (const auto last = directory_.segment(state.standby()); last && *last)
-      report_uncovered(tool_, (*last)->segment());
+  if (command == Command::switchover || command == Command::failback) {
+    TRY_ASSIGN(const auto last, directory_.segment(state.standby()));
+    if (last) report_uncovered(tool_, last->segment());
+  }
   state.roles = after(state.roles, command);
   return directory_.save(std::move(state));
 }
