@@ -46,6 +46,13 @@ std::string job_fix(const model::Job& job, const std::string& state) {
   return fix;
 }
 
+// True if one of the mirror's tables was opened since its last report, as by a switchover while it was not running.
+bool is_superseded(const Overview& o, const model::Job& job) {
+  return job.problem.empty() && job.standby_tables && std::ranges::any_of(o.tables, [&](const TableSummary& t) {
+           return t.map && !t.map->dropped && t.unavailable == 0 && !t.fenced && model::mirrors_into(job, t.entry.name);
+         });
+}
+
 // A mirror that is late or failing has its own problem, so its tables need none.
 void find_table_problem(Overview& o, TableSummary& table) {
   const auto& name = table.entry.name;
@@ -54,7 +61,8 @@ void find_table_problem(Overview& o, TableSummary& table) {
         {"restore-incomplete", "", name, "table " + name + " is incomplete: its restore is running or was interrupted",
          "repeat the partc restore or zkctl table undrop command to finish it, or drop the table"});
   if (!table.fenced) return;
-  table.standby = std::ranges::any_of(o.jobs, [&](const auto& job) { return model::mirrors_into(job, name); });
+  table.standby = std::ranges::any_of(
+      o.jobs, [&](const auto& job) { return model::mirrors_into(job, name) && !is_superseded(o, job); });
   if (table.standby) return;
   o.problems.push_back(
       {"fenced", "", name, "table " + name + " is fenced: it refuses writes, and no mirror job keeps it current",

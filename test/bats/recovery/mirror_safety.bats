@@ -293,11 +293,14 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 @test "a failover right after a switchover names the tables that were never mirrored" {
   table t
   table gone
-  once
+  west partc mirror run dir --from "$EAST" --once --job stopped
   zkctl table drop gone --accept-loss
   west zkctl table create events --replicas 1
   west table extra
   partc mirror switchover dir
+  west status_says 'table gone is fenced'
+  zkctl jobs --remove stopped
+  west zkctl jobs --remove stopped
   run -2 partc mirror failover dir
   assert_output --partial 'table gone is not promoted: it is fenced in the primary'
   assert_output --partial 'table events is not promoted: it is a push table'
