@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "cmd/partc/backup/time_text.h"
+#include "lib/model/timeline.h"
 #include "test/drill/drill.h"
 #include "test/drill/runner.h"
 
@@ -97,7 +98,11 @@ bool create(Drill& d) {
 bool drop(Drill& d) {
   const Site site = draw_site(d);
   if (d.sites[site].tables.size() < 2) return false;
-  drop_table(d, site, d.pick(d.sites[site].tables));
+  const auto table = d.pick(d.sites[site].tables);
+  // The primary keeps an open table, because a mirror with none cannot switch over.
+  const auto stays_open = [&](const client::MapPtr& map) { return map->name != table && !model::starts_closed(*map); };
+  if (site == d.primary() && std::ranges::none_of(d.clients(site).maps(), stays_open)) return false;
+  drop_table(d, site, table);
   return true;
 }
 
