@@ -14,6 +14,7 @@
 namespace cantle::http {
 
 namespace beast = boost::beast::http;
+using BeastView = boost::beast::string_view;  // std::string_view only before Boost 1.81
 
 class Parser::Impl final : private beast::basic_parser<true> {
  public:
@@ -69,14 +70,13 @@ class Parser::Impl final : private beast::basic_parser<true> {
       reject(413, "the request body exceeds the limit of " + std::to_string(body_bytes_max_) + " bytes");
   }
 
-  void on_request_impl(beast::verb, std::string_view method, std::string_view target, int version,
-                       ErrorCode&) override {
+  void on_request_impl(beast::verb, BeastView method, BeastView target, int version, ErrorCode&) override {
     request.method = method;
     request.target = target;
     request.http_1_0 = version < 11;
   }
 
-  void on_field_impl(beast::field, std::string_view name, std::string_view value, ErrorCode&) override {
+  void on_field_impl(beast::field, BeastView name, BeastView value, ErrorCode&) override {
     if (state != State::header) return;  // trailers are ignored
     if (++fields_ > kHeadersMax)
       return reject(431, "the request has more than " + std::to_string(kHeadersMax) + " headers");
@@ -117,19 +117,17 @@ class Parser::Impl final : private beast::basic_parser<true> {
     request.headers.emplace_back("host", std::move(host));
   }
 
-  size_t on_body_impl(std::string_view bytes, ErrorCode&) override {
+  size_t on_body_impl(BeastView bytes, ErrorCode&) override {
     request.body += bytes;
     return bytes.size();
   }
-  void on_chunk_header_impl(uint64_t size, std::string_view, ErrorCode&) override { expect_body(size); }
-  size_t on_chunk_body_impl(uint64_t, std::string_view bytes, ErrorCode& error) override {
-    return on_body_impl(bytes, error);
-  }
+  void on_chunk_header_impl(uint64_t size, BeastView, ErrorCode&) override { expect_body(size); }
+  size_t on_chunk_body_impl(uint64_t, BeastView bytes, ErrorCode& error) override { return on_body_impl(bytes, error); }
   void on_finish_impl(ErrorCode&) override {
     if (state == State::body) state = State::complete;
   }
   void on_body_init_impl(const boost::optional<uint64_t>&, ErrorCode&) override {}
-  void on_response_impl(int, std::string_view, int, ErrorCode&) override {}
+  void on_response_impl(int, BeastView, int, ErrorCode&) override {}
 
   const size_t body_bytes_max_;
   size_t header_bytes_ = 0, fields_ = 0;

@@ -82,7 +82,7 @@ DriverBase::Decision MergeDriver::decide_quorum(const model::Merge& merge, const
     if (seen == world.governments.end()) return wait("a leader record cannot be read");
     const auto& government = seen->second.government;
     if (const auto* cut = cut_of(world, *id, attempt_)) {
-      (id == &merge.low ? cuts.low : cuts.high) = {cut->at, government.epoch, seen->second.version};
+      (id == &merge.low ? cuts.low : cuts.high) = model::ops::FinalCut{cut->at, government.epoch, seen->second.version};
       continue;
     }
     const auto* leader = model::find_voter(government.voters, government.leader);
