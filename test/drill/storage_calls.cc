@@ -55,10 +55,14 @@ Function* next_definition(const char* name) {
   return reinterpret_cast<Function*>(dlsym(RTLD_NEXT, name));
 }
 
+// Such descriptors get no faults. base::OwnershipScope opens one per recently changed file, so their number depends on
+// the real time, and counting them would make a simulated seed unrepeatable.
+bool path_only(int flags) { return (flags & O_PATH) != 0; }
+
 int open_file(int directory, const char* path, int flags, va_list rest) {
   static auto* next = next_definition<int(int, const char*, int, ...)>("openat");
   const mode_t mode = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE ? va_arg(rest, mode_t) : 0;
-  const int fd = fails("open", directory, path) ? -1 : next(directory, path, flags, mode);
+  const int fd = !path_only(flags) && fails("open", directory, path) ? -1 : next(directory, path, flags, mode);
   if (auto* command = hooks(); command != nullptr && fd >= 0) command->opened(fd);
   return fd;
 }
@@ -114,7 +118,7 @@ ssize_t write(int fd, const void* from, size_t size) {
 // As in Linux, a failed close releases the descriptor.
 int close(int fd) {
   static auto* next = next_definition<int(int)>("close");
-  const bool failed = fails("close", fd);
+  const bool failed = !path_only(fcntl(fd, F_GETFL)) && fails("close", fd);
   if (auto* command = hooks()) command->closed(fd);
   return next(fd) != 0 || failed ? -1 : 0;
 }
