@@ -163,7 +163,9 @@ class Generator:
         if kind < 0.114:
             # Redis counts an expired key until something reads it.
             return [["exists", *WORDS["K"]], ["dbsize"]]
-        return [self.command(self.top_level if kind < 0.2 else self.data)]
+        command = self.command(self.top_level if kind < 0.2 else self.data)
+        # Unlike Redis, the gateway refuses data commands after a failed SELECT.
+        return [command, ["select", 0]] if command[0] == "select" else [command]
 
     def pipeline(self):
         return [command for _ in range(self.random.choice([1, 1, 5, 30])) for command in self.group()]

@@ -58,6 +58,7 @@ struct Command {
 
   std::vector<size_t> key_positions(const Args& args) const;
   bool has(Flag flag) const { return (flags & flag) != 0; }
+  bool uses_data() const { return (flags & (read | write | script)) != 0 || name == "watch"; }
   bool accepts(size_t count) const {
     return arity < 0 ? std::cmp_greater_equal(count, -arity) : std::cmp_equal(count, arity);
   }
@@ -68,6 +69,11 @@ constexpr unsigned kRead = Command::read, kWrite = Command::write;
 
 const Command* find_command(std::string_view name);  // in any case; null if unknown
 std::span<const Command> all_commands();
+
+// The reply to SELECT. A client that ignores its error must not continue in database 0, so until a SELECT succeeds,
+// commands that use data get no_database_error().
+Outcome select_database(const Args& args);
+tl::unexpected<base::Error> no_database_error();
 
 using Commands = std::vector<Command>;
 Commands string_commands();

@@ -15,11 +15,7 @@ Outcome ping(const Call& call) {
   return call.args.size() == 2 ? Reply::bulk(call.args[1]) : Reply::status("PONG");
 }
 
-Outcome select_db(const Call& call) {
-  TRY_ASSIGN(const auto db, integer_arg(call.args[1]));
-  if (db != 0) return refuse("DB index is out of range");
-  return Reply::ok();
-}
+Outcome select_db(const Call& call) { return select_database(call.args); }
 
 Outcome quit(Caller& caller, const Args&) {
   caller.quit = true;
@@ -31,7 +27,7 @@ Outcome reset(Caller& caller, const Args&) {
   caller.multi.reset();
   caller.table.reset();
   caller.name.clear();
-  caller.resp3 = false;
+  caller.resp3 = caller.select_refused = false;
   return Reply::status("RESET");
 }
 
@@ -108,6 +104,17 @@ Outcome client_command(Caller& caller, const Args& args) {
 }
 
 }  // namespace
+
+Outcome select_database(const Args& args) {
+  if (args.size() != 2) return arity_error("select");
+  TRY_ASSIGN(const auto db, integer_arg(args[1]));
+  if (db != 0) return refuse("DB index is out of range");
+  return Reply::ok();
+}
+
+tl::unexpected<base::Error> no_database_error() {
+  return refuse("no database is selected, because SELECT failed; only database 0 exists, so send SELECT 0");
+}
 
 Commands connection_commands() {
   return {

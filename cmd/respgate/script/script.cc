@@ -209,6 +209,8 @@ class Interpreter {
     if (args.empty()) return refuse("Please specify at least one argument for this redis lib call");
     const auto* found = find_command(args[0]);
     if (found == nullptr) return refuse("Unknown Redis command called from script");
+    if (found->name == "select") select_refused_ = !select_database(args);
+    if (select_refused_ && found->uses_data()) return no_database_error();
     if (!found->accepts(args.size())) return refuse("Wrong number of args calling Redis command from script");
     const auto* handler = std::get_if<DataHandler>(&found->handler);
     if (handler == nullptr || found->has(Command::script))
@@ -262,7 +264,7 @@ class Interpreter {
   Source source_;
   std::span<const std::string> keys_, argv_;
   Reply reply_;
-  bool resp3_ = false, failed_ = false;
+  bool resp3_ = false, failed_ = false, select_refused_ = false;
   int error_line_ = 0;
 };
 

@@ -16,6 +16,7 @@ base::Status check_request(const Caller& caller, const Command* command, const A
     return refuse("unknown command '" + args[0].substr(0, kQuotedMax) + "', with args beginning with: " + quoted);
   }
   if (!command->accepts(args.size())) return arity_error(command->name);
+  if (caller.select_refused && command->uses_data()) return no_database_error();
   if (!caller.multi || command->has(Command::unqueued)) return base::ok();
   if (std::holds_alternative<AsyncHandler>(command->handler)) return refuse("Command not allowed inside a transaction");
   if (caller.multi->bytes + size_of(args) > kRequestBytesMax)
@@ -35,11 +36,18 @@ base::Status resolve_script(ScriptCache& cache, Step& step) {
 
 // Does the part of a command that must happen only once.
 void prepare(Caller& caller, Step& step) {
-  if (const auto* local = std::get_if<LocalHandler>(&step.command->handler))
+  if (step.command->name == "select") {
+    const auto selected = select_database(step.args);
+    caller.select_refused = !selected;
+    step.ready = reply_of(selected);
+  } else if (caller.select_refused && step.command->uses_data()) {
+    step.ready = reply_of(no_database_error());
+  } else if (const auto* local = std::get_if<LocalHandler>(&step.command->handler)) {
     step.ready = reply_of((*local)(caller, step.args));
-  else if (step.command->has(Command::script))
+  } else if (step.command->has(Command::script)) {
     if (auto found = resolve_script(caller.gateway.scripts, step); !found)
       step.ready = Reply::error(found.error().text);
+  }
 }
 
 base::Status start_exec(Caller& caller, Unit& unit) {
@@ -50,8 +58,10 @@ base::Status start_exec(Caller& caller, Unit& unit) {
   caller.unwatch();
   if (failed) return base::fail(base::Code::invalid, "EXECABORT Transaction discarded because of previous errors.");
   size_t bytes = 0;
+  const bool was_refused = caller.select_refused;
   for (auto& step : multi.steps) {
     prepare(caller, step);
+    if (was_refused) caller.select_refused = true;  // the block may yet be aborted
     bytes += size_of(step.args) + (step.ready ? step.ready->bytes() : 0);
     if (bytes > kReplyBytesMax) return refuse("the transaction needs more than 64 MiB for its scripts and replies");
   }
@@ -64,6 +74,8 @@ base::Status fill_unit(Caller& caller, Step step, Unit& unit) {
   const auto* command = step.command;
   if (auto valid = check_request(caller, command, step.args); !valid) {
     if (caller.multi) caller.multi->failed = true;
+    if (unit.name == "select") caller.select_refused = true;
+    if (unit.name == "watch" && caller.select_refused) caller.watch_failed = true;
     if (unit.name != "exec") return valid;
     caller.multi.reset();
     caller.unwatch();
@@ -112,7 +124,7 @@ Unit admit(Caller& caller, const Command* command, Args args) {
 
 bool runs_async(const Caller& caller, const Command* command, const Args& args) {
   return command != nullptr && std::holds_alternative<AsyncHandler>(command->handler) && !caller.multi &&
-         command->accepts(args.size());
+         command->accepts(args.size()) && !(caller.select_refused && command->uses_data());
 }
 
 }  // namespace cantle::respgate

@@ -44,8 +44,9 @@ struct Caller {
   bool resp3 = false, quit = false;
   std::optional<Table> table{};  // set once the servers have accepted the token, or the lack of one
   std::optional<Multi> multi{};
-  Snapshot watched{};         // without values
-  bool watch_failed = false;  // a WATCH got an error, so the next EXEC must not commit
+  Snapshot watched{};           // without values
+  bool watch_failed = false;    // a WATCH got an error, so the next EXEC must not commit
+  bool select_refused = false;  // see select_database()
 
   void unwatch() {
     watched.clear();

@@ -135,6 +135,8 @@ void Connection::start_async(const Command* command) {
   const std::shared_ptr<Caller> caller(shared_from_this(), &caller_);
   const Respond done = [this, caller, command](Outcome outcome) {
     if (command != nullptr || !outcome) {
+      if (request_ && is_word(request_->front(), "select") && !select_database(*request_))
+        caller_.select_refused = true;
       request_.reset();
       batch_.push_back({.resp3 = caller_.resp3, .reply = reply_of(std::move(outcome)), .finished = true});
       if (command != nullptr) batch_.back().name = command->name;

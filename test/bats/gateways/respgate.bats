@@ -45,6 +45,22 @@ absent() { [ "$(cli exists "$1")" = 0 ]; }
   wait_for 60 absent short
 }
 
+# session COMMAND...: the first three words of each reply on one connection, separated by semicolons.
+session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; }
+
+@test "after a refused SELECT, no command reaches database 0" {
+  local refused='ERR no database'
+  cli set kept 0
+  run session 'select 1' 'set kept 1' flushdb 'get kept' 'eval "return 1" 0' ping 'select 0' 'get kept'
+  assert_output "ERR DB index;$refused;$refused;$refused;$refused;PONG;OK;0"
+  run session multi 'select 1' 'del kept' exec 'del kept' reset 'get kept'
+  assert_output "OK;QUEUED;QUEUED;ERR DB index;$refused;$refused;RESET;0"
+  run cli eval 'redis.pcall("select", 1) return redis.call("del", "kept")' 0
+  assert_output --partial "$refused"
+  run cli -n 1 flushall
+  assert_equal "$(cli get kept)" 0
+}
+
 @test "redis-cli scans, pipes and reports unsupported commands" {
   seq 50 | sed 's/.*/set pipe:& x/' | cli --pipe --pipe-timeout 0
   assert_equal "$(cli --scan --pattern 'pipe:*' | sort -u | wc -l)" 50
