@@ -227,7 +227,7 @@ def run_seed(urls, seed, count, used):
         commands = generator.pipeline()
         count -= len(commands)
         if count <= 0:
-            commands += [["multi"], ["reset"], ["exec"], ["get", "missing"], ["quit"]]
+            commands += [["multi"], ["reset"], ["exec"], ["get", "missing"], ["flushdb"], ["flushall"], ["quit"]]
         used.update(command[0] for command in commands)
         for difference in differences(commands, *(server.pipeline(commands) for server in servers)):
             print(f"seed {seed}: {difference}")
