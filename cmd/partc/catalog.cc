@@ -24,7 +24,7 @@ base::Result<NodesByPath> read_nodes(Tool& tool, const std::vector<std::string>&
   });
 }
 
-base::Result<Catalog> list_configs(Tool& tool, base::Duration timeout) {
+base::Result<Catalog> list_configs(Tool& tool, base::Duration timeout, DamagedConfigs damaged) {
   auto& session = tool.coordination().session();
   const coord::Layout layout(tool.flags().cluster);
   const auto directory = layout.distributions();
@@ -49,17 +49,18 @@ base::Result<Catalog> list_configs(Tool& tool, base::Duration timeout) {
     const auto& node = nodes.at(paths[i]);
     if (!node && node.error().code == base::Code::not_found) continue;
     if (!node) return base::fail(node.error());
-    TRY_ASSIGN(auto config, model::parse_table_config(node->value));
-    if (!config.dropped) catalog.emplace(names[i], std::move(config));
+    auto config = model::parse_table_config(node->value);
+    if (!config && damaged == DamagedConfigs::fail) return base::fail(std::move(config.error()).wrap(paths[i]));
+    if (config && !config->dropped) catalog.emplace(names[i], std::move(*config));
   }
   return catalog;
 }
 
 }  // namespace
 
-base::Result<Catalog> read_catalog(Tool& tool, base::Duration timeout) {
+base::Result<Catalog> read_catalog(Tool& tool, base::Duration timeout, DamagedConfigs damaged) {
   tool.loop().refresh_now();
-  auto catalog = list_configs(tool, timeout);
+  auto catalog = list_configs(tool, timeout, damaged);
   if (catalog) return catalog;
   auto error = catalog.error();
   if (error.code == base::Code::not_found)

@@ -11,10 +11,11 @@
 namespace cantle::partc {
 
 using Catalog = std::map<std::string, model::TableConfig>;
+enum class DamagedConfigs { fail, skip };
 
 // Reflects every change that was committed before the call. A coordination service that has lost its data
 // (unavailable) or now holds another cluster (identity) is an error, never an empty list. The tool is connected.
-base::Result<Catalog> read_catalog(Tool& tool, base::Duration timeout);
+base::Result<Catalog> read_catalog(Tool& tool, base::Duration timeout, DamagedConfigs damaged = DamagedConfigs::fail);
 
 // True if the cluster has a record of the table's drop.
 base::Result<bool> was_dropped(Tool& tool, const model::TableUuid& table);

@@ -75,7 +75,7 @@ uint32_t command_checksum(const RestoreFlags& flags) {
 // The instant that an interrupted run of the same command chose. By now, the source may have a later one.
 base::Result<uint64_t> interrupted_instant(partc::Tool& tool, const RestoreFlags& flags, base::Duration timeout) {
   TRY(tool.require_coordination("restore"));
-  TRY_ASSIGN(const auto catalog, partc::read_catalog(tool, timeout));
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(tool, timeout, partc::DamagedConfigs::skip));
   for (const auto& [name, config] : catalog) {
     const auto marker = client::restore_marker(config.options);
     if (marker && client::fill::command_of(*marker) == command_checksum(flags)) return marker->time_ms;

@@ -120,3 +120,18 @@ leave_closed() {
   for n in "${pids[@]}"; do wait "$n" || statuses+=("$?"); done
   assert_equal "${statuses[*]}" '4 4 4'
 }
+
+# bats test_tags=full
+@test "another table's damaged configuration does not stop a restore, and a backup of all tables names it" {
+  zkctl set distribution/1_damaged '' --create --force
+  zkctl set distribution/1_damaged/config nonsense --create --force
+  run partc restore all
+  local restored=$status
+  run partc backup --all with-damage
+  zkctl rm distribution/1_damaged/config --force
+  zkctl rm distribution/1_damaged --force
+  assert_failure
+  assert_output --partial distribution/1_damaged/config
+  assert_equal "$restored" 0
+  verified a --against input --format tsv
+}
