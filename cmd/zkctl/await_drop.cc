@@ -29,7 +29,7 @@ void await_drop(Tool& tool, const std::string& table, const model::TableUuid& uu
   const auto deadline = tool.loop().refresh_now() + kDropConfirmTimeout;
   while (!pending->empty()) {
     std::map<model::ServerId, base::Result<model::StatusReply>> replies;
-    Poll poll(tool, kDropConfirmTimeout);
+    Poll poll(tool, std::max<base::Duration>(deadline - tool.loop().refresh_now(), kDropConfirmTimeout / 10));
     for (const auto& [id, node] : *pending)
       poll.ask(node, "status", wire::encode(model::StatusRequest{table}), replies);
     poll.wait();
