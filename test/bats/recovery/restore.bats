@@ -123,13 +123,13 @@ leave_closed() {
 
 # bats test_tags=full
 @test "another table's damaged configuration does not stop a restore, and a backup of all tables names it" {
-  zkctl set distribution/1_damaged '' --create --force
-  zkctl set distribution/1_damaged/config nonsense --create --force
+  zkctl table create damaged --replicas 1
+  zkctl cat distribution/1_damaged/config >config
+  zkctl set distribution/1_damaged/config nonsense --force
   run partc restore all
   local restored=$status
   run partc backup --all with-damage
-  zkctl rm distribution/1_damaged/config --force
-  zkctl rm distribution/1_damaged --force
+  zkctl set distribution/1_damaged/config - --force <config
   assert_failure
   assert_output --partial distribution/1_damaged/config
   assert_equal "$restored" 0
