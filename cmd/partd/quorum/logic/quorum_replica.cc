@@ -422,6 +422,10 @@ void QuorumReplica::leave(Instant now, const model::Voter& instead, const model:
   if (const auto best = successor(); !best.none()) elect(now, election::ResignAsked{best, why}, out);
 }
 
+base::Duration QuorumReplica::commit_allowance(Instant now) const {
+  return std::max(beacons_.disk_allowance(), serving() ? leader_->commit_allowance(now) : base::Duration{});
+}
+
 Instant QuorumReplica::next_tick() const {
   const bool leads = leader_ && !leader_->stopped();
   auto at = elect_at_;

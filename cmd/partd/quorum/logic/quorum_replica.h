@@ -192,6 +192,8 @@ class QuorumReplica {
   base::Status may_read_any(model::Lsn shown) const;
   // `seen`: the LSN in this log, or in the one that it goes on from, up to which the client has seen it.
   base::Status may_read_session(base::Instant now, model::Lsn shown, model::Lsn seen) const;
+  // How much longer than usual a commit of this leader may take, because of slow disks or full links.
+  base::Duration commit_allowance(base::Instant now) const;
   base::Instant next_tick() const;
   const quorum::Log& log() const { return log_; }
   const Election& election() const { return election_; }
