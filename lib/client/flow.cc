@@ -125,6 +125,12 @@ std::optional<std::vector<model::ServerId>> Flow::rank_servers(const model::Part
       return std::nullopt;
     }
     connections.distances().sort(good);
+  } else if (!of_quorum_ && purpose_ == Purpose::write && order.size() > 1) {
+    // After a change of verdict, a write must not overtake one to the same key that went to another server.
+    const auto earlier = std::find_if(order.begin() + 1, order.end(), [&, key = spread()](const auto& s) {
+      return connections.has_pending(s, key) && !client_.health_.avoided(s, now);
+    });
+    if (earlier != order.end()) std::rotate(order.begin(), earlier, earlier + 1);
   }
   return order;
 }

@@ -60,6 +60,12 @@ bool Connections::receiving(const model::ServerId& server, Channel channel) cons
   return connection && connection->receiving();
 }
 
+bool Connections::has_pending(const model::ServerId& server, uint64_t key) const {
+  const auto link = links_.find(server);
+  const auto has_key = [key](const auto& entry) { return std::ranges::count(entry.second.request.keys, key) != 0; };
+  return link != links_.end() && (link->second.order.in_flight(key) || std::ranges::any_of(link->second.held, has_key));
+}
+
 void Connections::call(const model::ServerId& server, Call request, rpc::Peer::Done done) {
   if (request.keys.empty()) return send(server, std::move(request), std::move(done));
   auto& link = links_[server];

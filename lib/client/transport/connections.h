@@ -39,6 +39,7 @@ class Connections {
   void call(const model::ServerId& server, Call request, rpc::Peer::Done done);
   void preconnect(const model::ServerId& server);
   bool receiving(const model::ServerId& server, Channel channel) const;
+  bool has_pending(const model::ServerId& server, uint64_t key) const;  // an unanswered call with this key hash
 
   // Probes those servers whose distance is unknown or outdated.
   void measure(std::span<const model::ServerId> servers);

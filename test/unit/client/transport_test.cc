@@ -154,6 +154,20 @@ TEST_F(TransportTest, a_slow_server_is_used_only_as_the_last_resort) {
   EXPECT_TRUE(finish());
 }
 
+TEST_F(TransportTest, a_write_follows_a_pending_one_to_the_same_key_when_verdicts_change) {
+  cluster.verdict("p2").slow = cluster.verdict("p3").slow = true;
+  cluster.silent = true;
+  put("a", 1);
+  ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() == 1; }));
+  cluster.verdict("p1").slow = true;
+  cluster.verdict("p2").slow = false;
+  put("a", 2);
+  put("b", 1);
+  ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() >= 3; }));
+  std::ranges::sort(cluster.log);
+  EXPECT_EQ(cluster.log, (std::vector<std::string>{"p1 put a", "p1 put a", "p2 put b"}));
+}
+
 TEST_F(TransportTest, pages_that_were_read_ahead_obey_a_lowered_limit) {
   auto request = alphabet();
   ReadAhead pages(client);

@@ -16,6 +16,7 @@ class KeyOrder {
   // `keys` are hashes. Nothing if they are in flight on both channels: the request must wait for an end().
   std::optional<Channel> begin(std::span<const uint64_t> keys, Channel preferred);
   void end(std::span<const uint64_t> keys);
+  bool in_flight(uint64_t key) const { return in_flight_.contains(key); }
 
  private:
   struct Use {
