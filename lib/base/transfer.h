@@ -7,6 +7,8 @@
 // The window is what the measured rate delivers in two unloaded round trips plus half a second. That fills a long link
 // or a disk with slow syncs, and keeps the queue before a narrow link short. A transfer may take any time, and fails
 // only if it makes no progress. rpc::Peer::transfer() applies that rule to a single call.
+//
+// A standing queue hides changes of the round trip, so the window occasionally drops to its minimum to measure it.
 #pragma once
 
 #include <cstddef>
@@ -55,11 +57,14 @@ class Transfer {
   size_t messages() const { return messages_; }  // in flight
 
  private:
+  void measure(Instant now, const Ticket& ticket, Duration took);
+
   TransferLimits limits_;
   size_t window_, in_flight_ = 0, messages_ = 0;
   uint64_t delivered_ = 0;
   Duration round_trip_ = Duration::max();
-  Instant progress_at_{};
+  Instant progress_at_{}, measured_at_{};
+  size_t resume_window_ = 0;  // not 0 while the window is reduced to measure the round trip
 };
 
 }  // namespace cantle::base
