@@ -9,6 +9,8 @@ namespace cantle::proto {
 namespace {
 constexpr base::Duration kPeerSilentAfter = std::chrono::milliseconds(400);  // a heartbeat and a TCP retransmission
 constexpr base::Duration kDelayKeptMin = std::chrono::seconds(1);
+// A block waits in several queues in turn. By the time a wait is forgotten, the allowance for the later ones covers it.
+constexpr int kDelayKeptFactor = 4;
 constexpr base::Duration kNearerBy = std::chrono::milliseconds(3);
 }  // namespace
 
@@ -21,7 +23,7 @@ void PeerDelays::Peak::add(base::Instant now, base::Duration delay) {
   } else {
     value = std::max(current, delay);
   }
-  until = now + std::max(kDelayKeptMin, 2 * value);
+  until = now + std::max(kDelayKeptMin, kDelayKeptFactor * value);
 }
 
 const PeerDelays::Peer& PeerDelays::of(const model::ServerId& server) const {

@@ -1,8 +1,8 @@
 // PeerDelays: how long data waits on its way to each peer and to its disk, so that a leader can tell a delayed block
 // from a lost one.
 //
-// Delays come from this server's connections and from the peers' link.delay reports. Each is remembered for twice its
-// length, and at least a second. A silent peer gets no allowance, so congestion does not hide a crash.
+// Delays come from this server's connections and from the peers' link.delay reports. Each is remembered for four times
+// its length, and at least a second. A silent peer gets no allowance, so congestion does not hide a crash.
 #pragma once
 
 #include <map>
