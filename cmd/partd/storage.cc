@@ -1,5 +1,8 @@
 #include "cmd/partd/storage.h"
 
+#include <algorithm>
+#include <optional>
+
 #include "lib/base/log.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/runs/run_list.h"
@@ -31,6 +34,7 @@ std::unique_ptr<TimedExecutor> Storage::make_executor() {
 base::Status Storage::open_dir(const model::ClusterUuid& cluster) {
   TRY_ASSIGN(dir_, store::DataDir::open(host_.disk(), {{config_.own.id}, cluster}));
   TRY_ASSIGN(state_, StateFile::load(host_.disk(), host_.random()));
+  saved_children_ = state_.children;
   if (dir_->identity().number.value != 0) TRY(open_store());
   return base::ok();
 }
@@ -102,14 +106,13 @@ base::Status Storage::set_restored(bool restored) {
 
 void Storage::remember_push(const proto::push::Remember& e) {
   state_.seen = e.seen;
-  if (state_.children == e.children) return remember_maps();
   state_.children = e.children;
-  remember();
+  remember_soon();
 }
 
 void Storage::remember_quorum(const std::map<model::TableUuid, model::TxnSeq>& seen) {
   state_.quorum_seen = seen;
-  remember_maps();
+  remember_soon();
 }
 
 bool Storage::flush_state() {
@@ -118,23 +121,32 @@ bool Storage::flush_state() {
 }
 
 base::Status Storage::save_state() {
-  ++newest_save_;
+  saved_on_loop_ = ++newest_save_;
   const std::lock_guard lock(saving_);
-  return state_.save(host_.disk());
+  TRY(state_.save(host_.disk()));
+  saved_children_ = state_.children;
+  return base::ok();
+}
+
+bool Storage::saving_child(const model::PartitionId& child) const {
+  const auto is_it = [&](const proto::push::ChildOf& known) { return known.child == child; };
+  return std::ranges::any_of(state_.children, is_it) && std::ranges::none_of(saved_children_, is_it);
 }
 
 // On a slow disk, a save on the loop would stop the heartbeats at every map change. The map versions may lag, as they
 // do on a full disk.
-void Storage::remember_maps() {
+void Storage::remember_soon() {
   if (run_.health().speed().disk_allowance(host_.loop().now()) == base::Duration{}) return remember();
-  const auto saved = std::make_shared<base::Status>();
+  const auto saved = std::make_shared<std::optional<base::Status>>();  // empty: superseded
   const uint64_t number = ++newest_save_;
   const auto save = [this, number, saved, copy = state_] {
     const std::lock_guard lock(saving_);
     if (number == newest_save_) *saved = copy.save(host_.disk());
   };
-  executor_->run(store::Lane::background, save, lifetime_.guard([this, number, saved] {
-    if (number == newest_save_ || !*saved) remembered(*saved);
+  executor_->run(store::Lane::background, save, lifetime_.guard([this, number, saved, children = state_.children] {
+    if (!*saved) return;
+    if (**saved && number > saved_on_loop_) saved_children_ = children;
+    if (number == newest_save_ || !**saved) remembered(**saved);
   }));
 }
 

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <vector>
 
 #include "cmd/partd/config.h"
 #include "cmd/partd/engine/engine.h"
@@ -47,6 +48,8 @@ class Storage {
   base::Status set_restored(bool restored);
   // Retries a save of the state file that failed on a full disk. False: it is still not saved.
   bool flush_state();
+  // Whether the state file's entry for this child of a split is still on its way to a slow disk.
+  bool saving_child(const model::PartitionId& child) const;
 
  private:
   base::Status open_store();
@@ -54,7 +57,7 @@ class Storage {
   std::unique_ptr<TimedExecutor> make_executor();
   base::Status save_state();
   void remember() { remembered(save_state()); }
-  void remember_maps();
+  void remember_soon();
   void remembered(const base::Status& saved);
 
   host::Host& host_;
@@ -70,6 +73,8 @@ class Storage {
   std::unique_ptr<store::Engine> engine_;
   coord::LoopTimers timers_{host_.loop()};
   StateFile state_;
+  std::vector<proto::push::ChildOf> saved_children_;
+  uint64_t saved_on_loop_ = 0;  // the number of the last such save
   uint64_t recovered_end_ = 0;
   bool unremembered_ = false;  // the disk was full
   bool store_read_only_ = false;

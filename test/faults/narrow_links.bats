@@ -69,6 +69,29 @@ moves_once() { # REPLICATION PARTITIONS
   assert_equal "$(partitions | wc -l)" 2
 }
 
+@test "maps change although the mdservers' syncs take 2 s" {
+  links_up 3 3
+  sync_delay 2000 m1 m2 m3
+  zkctl table create t --replication quorum
+  put 50 10 8
+  on c timeout 90 "$CANTLE_BIN/splitter" split t key:m --at m
+  assert_equal "$(partitions | wc -l)" 2
+}
+
+@test "a push split onto a server with 1 s syncs causes no election there" {
+  links_up 3
+  create quorum 1
+  leader=$(partitions | jq -r .leader)
+  zkctl table create u --replication push --keyspace range --replicas 1 --servers "p$((${leader#p} % 3 + 1))"
+  partc put u z v
+  leads=$(elections)
+  sync_delay 1000 p1 p2 p3
+  put 3 10 1
+  on c timeout 120 "$CANTLE_BIN/splitter" split u key:m --at m --high "$leader"
+  assert_equal "$(partc get u z --timeout 60s)" v
+  assert_equal "$(elections)" "$leads"
+}
+
 @test "a quorum move sends snapshots once over a narrow link" { moves_once quorum 32; }
 @test "a quorum move sends logs once over a narrow link" { moves_once quorum 4; }
 @test "a push move sends its data once over a narrow link" { moves_once push 8; }

@@ -12,6 +12,8 @@ void PushReplicas::perform(push::Create& e) {
   if (!storage_.flush_state())
     return input_(push::Created{
         e.copy.partition, base::fail(Code::no_space, "cannot save the replica's state file; free some disk space")});
+  if (storage_.saving_child(e.copy.partition))
+    return input_(push::Created{e.copy.partition, base::fail(Code::overloaded, "waiting for a slow disk")});
   base::log(base::Level::notice, "begin",
             {{"table", e.table},
              {"partition", to_string(e.copy.partition)},

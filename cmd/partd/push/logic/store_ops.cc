@@ -29,7 +29,7 @@ std::optional<StoreOps::Pending> StoreOps::created(const Created& in) {
   const Table& t = *op.mapped().table;
   Replica* r = replicas_.live(in.partition);
   if (!in.status) {
-    ctx_.log(base::Level::error, "create",
+    ctx_.log(in.status.error().code == base::Code::overloaded ? base::Level::info : base::Level::error, "create",
              "partition " + to_string(in.partition) + ": " + to_string(in.status.error()));
     if (r != nullptr) {
       history_.add_uncreated(r->held().table, r->id());
