@@ -8,6 +8,7 @@
 #include "lib/client/await.h"
 #include "lib/client/transport/connections.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/mark_lapse.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
@@ -20,8 +21,11 @@ uint32_t mark_lapse_ms(unsigned failures) {
   return std::min(model::kMarkLapseMinMs << std::min(failures / 2, 4U), model::kMarkLapseMaxMs);
 }
 
-base::Duration mark_time_limit(unsigned failures) {
-  return std::chrono::milliseconds(3 * mark_lapse_ms(failures) + 2000);
+base::Duration mark_time_limit(uint32_t lapse_ms) {
+  base::Duration limit = std::chrono::seconds(2);
+  for (const auto step : {model::MarkStep::quiet, model::MarkStep::hold, model::MarkStep::release})
+    limit += model::mark_round_limit(lapse_ms, step);
+  return limit;
 }
 
 }  // namespace
@@ -59,7 +63,7 @@ base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
     (void)await<base::Nothing>(client_.loop(), kMapTimeout,
                                [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });
   const auto begin = [&](const auto& done) { send(std::move(request), done); };
-  return conclude(await<model::Mark>(client_.loop(), 2 * mark_time_limit(failures_), begin), now, time_only);
+  return conclude(await<model::Mark>(client_.loop(), 2 * mark_time_limit(lapse_ms_), begin), now, time_only);
 }
 
 void Marker::attempt_async(model::MarkRequest request, const Done<model::Mark>& done) {
@@ -72,13 +76,13 @@ void Marker::attempt_async(model::MarkRequest request, const Done<model::Mark>& 
 
 void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) const {
   for (auto& table : request.tables) table.timeline = table.timeline.value_or(model::Timeline{});
-  request.lapse_ms = mark_lapse_ms(failures_);
+  request.lapse_ms = lapse_ms_;
   const auto now = client_.loop().now();
   request.waited_ms =
       static_cast<uint32_t>(std::min<int64_t>(base::to_ms(now - refused_since_.value_or(now)), UINT32_MAX));
   const auto server = any_server(client_);
   if (!server) return done(base::fail(server.error()));
-  client_.call(*server, request.fence != 0 ? "fence" : "mark", wire::encode(request), mark_time_limit(failures_),
+  client_.call(*server, request.fence != 0 ? "fence" : "mark", wire::encode(request), mark_time_limit(lapse_ms_),
                [done](const base::Result<std::string_view>& bytes) {
                  done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
                });
@@ -87,6 +91,7 @@ void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) con
 base::Result<model::Mark> Marker::conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only) {
   const auto since = refused_since_.value_or(sent);
   failures_ = mark ? 0 : failures_ + 1;
+  lapse_ms_ = std::max(mark_lapse_ms(failures_), mark ? 0 : model::needed_lapse_ms(mark.error()));
   refused_since_ = !mark && mark.error().code == base::Code::overloaded ? std::optional(since) : std::nullopt;
   // With roles, a release that lacks the method denies it.
   if (!mark && time_only && (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))

@@ -36,7 +36,8 @@ class Marker {
   base::Result<model::Mark> conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only);
 
   Client& client_;
-  unsigned failures_ = 0;  // consecutive
+  unsigned failures_ = 0;                       // consecutive
+  uint32_t lapse_ms_ = model::kMarkLapseMinMs;  // of the next attempt
   std::optional<base::Instant> refused_since_;
 };
 

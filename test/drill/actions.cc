@@ -365,8 +365,8 @@ bool slow_down(Drill& d) {
   return true;
 }
 
-void end_slowness(Drill& d) {
-  d.slowness.steps_left = 0;
+void count_down_slowness(Drill& d) {
+  if (d.slowness.steps_left == 0 || --d.slowness.steps_left != 0) return;
   set_sync_times(d, {});
   d.world.set_link_rate(0);
   log(d.now(), "  disks and links are fast again");
@@ -604,7 +604,7 @@ bool step(Drill& d, const std::string& name) {
   if (d.random.chance(0.7)) d.wait_up_to(1s);
   d.shell.supervise();
   d.check_tables();
-  if (d.slowness.steps_left != 0 && --d.slowness.steps_left == 0) end_slowness(d);
+  count_down_slowness(d);
   return performed;
 }
 
@@ -638,10 +638,6 @@ void clean_up(Drill& d) {
 
 void run_drill(World& world, uint64_t seed) {
   Drill d(world, seed);
-  // cantle-recovery(7): a mark can fail for as long as syncs are this slow.
-  d.shell.before_retry = [&d](const Output& output) {
-    if (d.slowness.sync >= 500ms && output.says("cannot find a consistent instant")) end_slowness(d);
-  };
   set_up(d);
   if (const char* names = std::getenv("ACTIONS")) {
     for (const auto name : absl::StrSplit(names, ',')) step(d, std::string(name));

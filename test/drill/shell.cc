@@ -124,7 +124,6 @@ Output Shell::finish(const Command& command, const Statuses& expected, Output ou
     if (attempts == kAttemptsMax || !temporary.contains(output.status))
       throw Violation(command.line + " exits with status " + std::to_string(output.status) + ": " +
                       lines_in("no error\n" + output.errors).back());
-    before_retry(output);
     world_.loop().run_for(1s, [] { return false; });
     output.repeated = true;
     attempt(command, kCommandTimeout, output);

@@ -51,8 +51,6 @@ class Shell {
   bool stop_service(const std::string& name);  // false if it was not started
   void supervise();
 
-  std::function<void(const Output&)> before_retry = [](const Output&) {};  // after a temporary failure
-
   size_t commands() const { return commands_; }  // started so far
 
  private:

@@ -1,15 +1,18 @@
 #include "cmd/partd/marks/holder.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/model/fence.h"
+#include "lib/model/messages/mark_lapse.h"
 
 namespace cantle::partd::marks {
 
 using base::Code;
 using model::MarkStep;
 
-constexpr base::Duration kCheckEvery = std::chrono::milliseconds(1);
+constexpr base::Duration kCheckEvery = std::chrono::milliseconds(1), kCheckLongEvery = std::chrono::milliseconds(20);
+constexpr base::Duration kLongAttempt = std::chrono::milliseconds(model::kMarkLapseMaxMs);
 constexpr size_t kFenceRecordBytes = 64;  // without its key
 
 void Holder::step(const model::MarkStepRequest& request, Done done) {
@@ -47,7 +50,8 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
   const auto unlocked = check_stuck_locks(partitions, ranges);
   if (!unlocked && request.mark.fence == 0) return done(base::fail(unlocked.error()));
   if (const auto admitted = admit(request.mark); !admitted)
-    return done(base::fail(unlocked ? admitted.error() : unlocked.error()));
+    return done(base::fail(unlocked ? model::with_needed_lapse(admitted.error(), needed_lapse_ms(partitions))
+                                    : unlocked.error()));
   const auto now = loop_.refresh_now();
   const auto added = attempts_.emplace(
       request.id, Attempt{{std::move(ranges), request.mark, now}, request.mark, partitions, now, std::move(done)});
@@ -89,6 +93,14 @@ std::optional<proto::marks::LeaderState> Holder::leader_state(const model::Parti
                                    transactions_.has_write_locks(partition, keys)};
 }
 
+uint32_t Holder::needed_lapse_ms(const std::vector<model::PartitionId>& partitions) const {
+  base::Duration allowance{};
+  for (const auto& partition : partitions)
+    if (const auto* r = quorum_.replicas.find(partition))
+      allowance = std::max(allowance, r->machine->commit_allowance(loop_.now()));
+  return proto::marks::lapse_for_allowance(allowance);
+}
+
 // A failure shows as a lapse of the quiet step.
 void Holder::raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt) {
   auto* r = quorum_.replicas.find(partition);
@@ -121,10 +133,10 @@ void Holder::check(uint64_t id) {
     for (size_t i = 0; i < attempt.partitions.size(); i++)
       leaders.push_back(leader_state(attempt.partitions[i], attempt.hold.ranges()[i].keys));
   const auto ready = attempt.hold.check(leaders, loop_.now());
-  if (!ready) {
-    const auto unlocked = check_stuck_locks(attempt.partitions, attempt.hold.ranges());
-    return close(id, base::fail(unlocked ? ready.error() : unlocked.error()));
-  }
+  if (!ready || loop_.now() - attempt.began > kLongAttempt)
+    if (const auto unlocked = check_stuck_locks(attempt.partitions, attempt.hold.ranges()); !unlocked)
+      return close(id, base::fail(unlocked.error()));
+  if (!ready) return close(id, base::fail(ready.error()));
   if (!*ready) return;
   model::Mark mark{loop_.wall_ms(), attempt.hold.ranges()};
   if (attempt.hold.step() != MarkStep::release) return std::exchange(attempt.waiting, nullptr)(std::move(mark));
@@ -138,7 +150,8 @@ void Holder::check_all() {
   ids.reserve(attempts_.size());
   for (const auto& [id, attempt] : attempts_) ids.push_back(id);
   for (const auto id : ids) check(id);
-  if (!attempts_.empty()) timer_.start(kCheckEvery);
+  const auto is_long = [this](const auto& entry) { return loop_.now() - entry.second.began > kLongAttempt; };
+  if (!attempts_.empty()) timer_.start(std::ranges::all_of(attempts_, is_long) ? kCheckLongEvery : kCheckEvery);
 }
 
 base::Status Holder::keep_snapshots(const Attempt& attempt, model::Mark& mark) {
@@ -159,6 +172,9 @@ void Holder::close(uint64_t id, base::Result<model::Mark> reply) {
   const auto& attempt = node.mapped();
   pause(attempt, {}, false);
   budget_.spend(attempt.began, loop_.now());
+  const auto needed_ms = needed_lapse_ms(attempt.partitions);
+  if (needed_ms > model::kMarkLapseMaxMs) budget_.shorten_rest(loop_.now());
+  if (!reply) reply = base::fail(model::with_needed_lapse(reply.error(), needed_ms));
   if (attempt.waiting) attempt.waiting(std::move(reply));
 }
 

@@ -6,6 +6,7 @@
 #include "lib/base/printable.h"
 #include "lib/model/access/policy.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/mark_lapse.h"
 #include "lib/model/shifted_lsn.h"
 #include "lib/wire/codec.h"
 
@@ -15,7 +16,7 @@ using base::Code;
 
 namespace {
 
-constexpr uint32_t kStepGraceMs = 100;
+constexpr base::Duration kStepGrace = std::chrono::milliseconds(100);
 
 void answer(const rpc::Responder& responder, const base::Result<model::Mark>& mark) {
   mark ? responder.ok(wire::encode(*mark)) : responder.fail(mark.error());
@@ -75,7 +76,6 @@ base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder)
     return base::ok();
   }
   TRY_ASSIGN(auto servers, servers_of(request));
-  request.lapse_ms = std::clamp(request.lapse_ms, model::kMarkLapseMinMs, model::kMarkLapseMaxMs);
   const auto taking =
       std::make_shared<Taking>(Taking{{request.tables, std::move(servers)}, loop_.random().u64(), request, responder});
   send(taking, taking->taker.start());
@@ -118,7 +118,7 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
       loop_.defer(lifetime_.guard([this, request, done] { holder_.step(request, done); }));
     else
       peers_.links().call(each.to, "mark.step", wire::encode(request),
-                          std::chrono::milliseconds(taking->request.lapse_ms + kStepGraceMs),
+                          model::mark_round_limit(taking->request.lapse_ms, each.step) + kStepGrace,
                           [done](const base::Result<std::string_view>& bytes) {
                             done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
                           });

@@ -2,11 +2,14 @@
 //
 // If all servers are slow, no leader record changes, no server becomes unfit, and every request succeeds.
 // If one is slow, then within 15 s it reports that, leads nothing and gets no client's writes. It later recovers.
+// If a majority has slow disks, marks and transactions both make progress.
 #include <gtest/gtest.h>
 
 #include <deque>
 
 #include "lib/client/client.h"
+#include "lib/client/marker.h"
+#include "lib/model/messages/txn_messages.h"
 #include "test/sim/io/context.h"
 #include "test/sim/seeds.h"
 #include "test/sim/table_world.h"
@@ -14,12 +17,13 @@
 namespace cantle::sim {
 namespace {
 
-// A client that repeatedly writes a key and reads it back.
+// A client that repeats one kind of request. It reads each put back.
 class SteadyClient final : client::MapSource {
  public:
-  SteadyClient(Cluster& cluster, const std::string& host, size_t value_bytes)
-      : cluster_(cluster), process_(cluster.scheduler, host, "client"), value_bytes_(value_bytes) {
-    servers_.refresh([this] { write(); });
+  enum class Work : uint8_t { puts, transactions, marks };
+  SteadyClient(Cluster& cluster, const std::string& host, size_t value_bytes, Work work)
+      : cluster_(cluster), process_(cluster.scheduler, host, "client"), value_bytes_(value_bytes), work_(work) {
+    servers_.refresh([this] { begin_round(); });
   }
 
   void stop() { stopping_ = true; }
@@ -38,9 +42,34 @@ class SteadyClient final : client::MapSource {
     process_.post([done, map = cluster_.maps.current(table)] { done(map); });
   }
 
-  void write() {
+  void begin_round() {
     stopped_ = stopping_;
     if (stopped_) return;
+    switch (work_) {
+      case Work::puts: return write();
+      case Work::transactions: return transact();
+      case Work::marks: return take_mark();
+    }
+  }
+
+  void end_round(bool succeeded) {
+    rounds_ += succeeded ? 1 : 0;
+    process_.after(cluster_.scheduler.between(50ms, 400ms), [this] { begin_round(); });
+  }
+
+  void transact() {
+    std::vector<model::TxnOp> ops(2, {.op = model::TxnOpKind::put, .table = "t"});
+    ops[0].key = "1" + std::to_string(process_.random().u64());
+    ops[1].key = "7" + ops[0].key;
+    client_.txn(std::move(ops), {.timeout = kTimeout}, [this](const auto& reply) { end_round(reply.has_value()); });
+  }
+
+  void take_mark() {
+    marker_.attempt_async(client::mark_request({cluster_.maps.current("t")}),
+                          [this](const base::Result<model::Mark>& mark) { end_round(mark.has_value()); });
+  }
+
+  void write() {
     key_ = std::to_string(process_.random().below(9)) + process_.host();
     value_ = std::to_string(rounds_) + std::string(value_bytes_, '.');
     client_.put("t", key_, value_, {.timeout = kTimeout}, [this](const base::Result<model::WriteReply>& reply) {
@@ -53,20 +82,21 @@ class SteadyClient final : client::MapSource {
     client_.get("t", key_, {.timeout = kTimeout}, [this](const base::Result<model::GetReply>& reply) {
       if (!reply) return cluster_.watchers.violation("a get failed: " + to_string(reply.error()));
       if (reply->value != value_) return cluster_.watchers.violation("a get returned an old value");
-      rounds_++;
-      process_.after(cluster_.scheduler.between(50ms, 400ms), [this] { write(); });
+      end_round(true);
     });
   }
 
   Cluster& cluster_;
   Process process_;
   size_t value_bytes_, rounds_ = 0;
+  Work work_;
   std::string key_, value_;
   bool stopping_ = false, stopped_ = false;
   io::Loop loop_;
   std::unique_ptr<coord::Session> session_ = cluster_.coord.open(process_);
   client::CoordServers servers_{attached_loop(), *session_, cluster_.maps.layout()};
   client::Client client_{loop_, servers_, *this, {}};
+  client::Marker marker_{client_};
 };
 
 class SlowWorld : TableWorld {
@@ -134,11 +164,26 @@ class SlowWorld : TableWorld {
     return finish();
   }
 
+  Verdict run_slow_marks() {
+    const auto sync = std::min<Duration>(2s, scheduler_.between(300ms, 2500ms));
+    for (const auto& [name, host] : cluster_.hosts) slow_down(*host, sync, {});
+    if (random_.chance(0.3)) slow_down(any_host(), {}, {});
+    add_clients(3, 0, SteadyClient::Work::transactions);
+    const auto& writer = clients_.back();
+    pass(scheduler_.between(0s, 10s));
+    add_clients(1, 0, SteadyClient::Work::marks);
+    for (size_t taken = 0; taken < 2; taken++)
+      if (!wait(30s, [&] { return clients_.back().rounds() > taken; })) fail("no mark was taken for 30 s");
+    const auto committed = writer.rounds();
+    if (!wait(90s, [&] { return writer.rounds() > committed; })) fail("no transaction commits between the marks");
+    return finish();
+  }
+
  private:
   static constexpr Duration kAvoidedFor = 4s;
 
-  void add_clients(int count, size_t value_bytes) {
-    while (count-- > 0) clients_.emplace_back(cluster_, "c" + std::to_string(clients_.size() + 2), value_bytes);
+  void add_clients(int count, size_t value_bytes, SteadyClient::Work work = SteadyClient::Work::puts) {
+    while (count-- > 0) clients_.emplace_back(cluster_, "c" + std::to_string(clients_.size() + 2), value_bytes, work);
   }
 
   void stop_clients() {
@@ -205,6 +250,8 @@ Verdict run_push_all_slow(uint64_t seed) { return SlowWorld(seed, model::Replica
 Verdict run_quorum_all_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::quorum).run_all_slow(); }
 Verdict run_push_one_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::push).run_one_slow(); }
 Verdict run_quorum_one_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::quorum).run_one_slow(); }
+Verdict run_marks_slow(uint64_t seed) { return SlowWorld(seed, model::Replication::quorum).run_slow_marks(); }
+const Simulation marks_slow("marks_slow", run_marks_slow);
 const Simulation push_all_slow("push_all_slow", run_push_all_slow),
     quorum_all_slow("quorum_all_slow", run_quorum_all_slow);
 const Simulation push_one_slow("push_one_slow", run_push_one_slow),
@@ -214,6 +261,7 @@ TEST(SimSlow, uniform_slowness_leaves_push_servers_fit) { run_seeds("push_all_sl
 TEST(SimSlow, uniform_slowness_causes_no_election) { run_seeds("quorum_all_slow", narrow(100), run_quorum_all_slow); }
 TEST(SimSlow, one_slow_server_stops_taking_push_writes) { run_seeds("push_one_slow", narrow(100), run_push_one_slow); }
 TEST(SimSlow, one_slow_server_stops_leading) { run_seeds("quorum_one_slow", narrow(100), run_quorum_one_slow); }
+TEST(SimSlow, marks_wait_for_slow_disks) { run_seeds("marks_slow", narrow(100), run_marks_slow); }
 
 }  // namespace
 }  // namespace cantle::sim

@@ -11,6 +11,7 @@
 #include "cmd/partd/marks/logic/hold.h"
 #include "cmd/partd/marks/logic/taker.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/mark_lapse.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::backup {
@@ -216,6 +217,25 @@ TEST(MarkHold, waits_for_locks_and_commits_and_confirms_only_an_unchanged_log) {
   EXPECT_FALSE(hold.check({std::nullopt}, now));
   EXPECT_FALSE(hold.check({LeaderState{later, 0, true, false}}, now));
   EXPECT_TRUE(hold.check({idle}, now).value());
+}
+
+TEST(MarkHold, no_request_pauses_transactions_for_over_20_s_or_writes_for_over_10_s_in_a_round) {
+  using namespace std::chrono_literals;
+  proto::marks::Hold hold({}, {.lapse_ms = UINT32_MAX}, {});
+  EXPECT_EQ(hold.lapses_at(), base::Instant{20s});
+  ASSERT_TRUE(hold.check({}, {}).value());
+  ASSERT_TRUE(hold.begin(MarkStep::hold, {}));
+  EXPECT_EQ(hold.lapses_at(), base::Instant{10s});
+}
+
+TEST(MarkHold, a_failed_attempt_names_the_lapse_of_the_slowest_leader) {
+  const model::ServerId slow{"p1"}, fast{"p2"};
+  const base::Error late(base::Code::unavailable, "timed out");
+  proto::marks::Taker taker({{"t", {}}}, {slow, fast});
+  taker.start();
+  taker.on_reply({slow, MarkStep::quiet}, base::fail(model::with_needed_lapse(late, 9000)));
+  taker.on_reply({fast, MarkStep::quiet}, base::fail(late));
+  EXPECT_EQ(model::needed_lapse_ms(taker.result().value().error()), 9000U);
 }
 
 TEST(MarkHold, back_to_back_marks_get_a_quarter_of_the_time) {

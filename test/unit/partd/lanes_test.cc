@@ -17,6 +17,7 @@ TEST(LinkLanes, separate_heartbeats_small_requests_and_data) {
   EXPECT_EQ(lane_for("push.write", 1 << 20, false), LinkLane::large);
   EXPECT_EQ(lane_for("quorum.snapshot", 100, false), LinkLane::bulk);
   EXPECT_EQ(lane_for("put.ttl", 1 << 20, false), lane_for("delete", 100, false)) << "writes stay in order";
+  EXPECT_EQ(lane_for("mark.step", 1 << 20, true), lane_for("mark.step", 20, true));
 }
 
 TEST(LinkLanes, a_stream_follows_its_large_messages_until_they_have_arrived) {

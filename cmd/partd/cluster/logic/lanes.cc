@@ -32,6 +32,7 @@ LinkLane lane_for(std::string_view method, size_t bytes, bool crowded) {
   if (method_in(method.substr(0, method.find('.')),
                 {"put", "delete", "batch", "cas", "append", "incr", "update", "touch"}))
     return LinkLane::forward;
+  if (method == "mark.step") return LinkLane::small;  // a cancel must not overtake the step that begins the pause
   return bytes >= (crowded ? kLargeIfCrowded : kLargeMessage) ? LinkLane::large : LinkLane::small;
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "lib/model/fence.h"
+#include "lib/model/messages/mark_lapse.h"
 
 namespace cantle::proto::marks {
 
@@ -11,18 +12,25 @@ using model::MarkStep;
 constexpr base::Duration kReserveFor = std::chrono::seconds(2);  // longer than a client's pause between attempts
 constexpr base::Duration kWaitMax = std::chrono::minutes(1);     // so that no caller can stay ahead of all others
 
+// A transaction commits three times, to prepare, decide and resolve. The fourth allowance is a margin.
+uint32_t lapse_for_allowance(base::Duration commit_allowance) {
+  if (commit_allowance == base::Duration{}) return 0;
+  return static_cast<uint32_t>(
+      std::min<int64_t>(model::kMarkLapseMinMs + 4 * base::to_ms(commit_allowance), model::kMarkSlowLapseMaxMs));
+}
+
 Hold::Hold(std::vector<model::MarkRange> ranges, const model::MarkRequest& request, base::Instant now)
     : ranges_(std::move(ranges)),
       fence_(request.fence),
-      lapse_(std::chrono::milliseconds(std::clamp(request.lapse_ms, model::kMarkLapseMinMs, model::kMarkLapseMaxMs))),
-      lapses_at_(now + lapse_) {}
+      lapse_ms_(request.lapse_ms),
+      lapses_at_(now + model::mark_round_limit(lapse_ms_, MarkStep::quiet)) {}
 
 base::Status Hold::begin(MarkStep step, base::Instant now) {
   if (!answered_ || step != (step_ == MarkStep::quiet ? MarkStep::hold : MarkStep::release))
     return base::fail(base::Code::unavailable, "a step of the mark arrived out of order");
   step_ = step;
   answered_ = false;
-  lapses_at_ = now + lapse_;
+  lapses_at_ = now + model::mark_round_limit(lapse_ms_, step);
   return base::ok();
 }
 

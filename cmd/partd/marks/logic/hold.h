@@ -19,6 +19,9 @@ struct LeaderState {
   bool locked = false;   // a transaction has a write lock, committed or not
 };
 
+// The lapse for a leader whose commits may take this much longer than usual; 0 if they are not slow.
+uint32_t lapse_for_allowance(base::Duration commit_allowance);
+
 class Hold {
  public:
   // Begins the quiet step. `ranges` has the table and keys of each partition that the server leads.
@@ -36,7 +39,7 @@ class Hold {
  private:
   std::vector<model::MarkRange> ranges_;
   uint64_t fence_;
-  base::Duration lapse_;
+  uint32_t lapse_ms_;
   base::Instant lapses_at_;
   model::MarkStep step_ = model::MarkStep::quiet;
   bool answered_ = false;
@@ -48,9 +51,11 @@ class PauseBudget {
  public:
   bool admit(base::Instant now, base::Duration waited);
   void spend(base::Instant from, base::Instant to) { free_at_ = std::max(free_at_, from - kBurst) + (to - from) * 4; }
+  // After a mark that slow hardware has prolonged. A proportional rest would outlast the callers' timeouts.
+  void shorten_rest(base::Instant now) { free_at_ = std::min(free_at_, now + kSlowRest); }
 
  private:
-  static constexpr base::Duration kBurst = std::chrono::seconds(3);
+  static constexpr base::Duration kBurst = std::chrono::seconds(3), kSlowRest = std::chrono::seconds(5);
   base::Instant free_at_{-kBurst}, reserved_until_{};
   base::Duration longest_wait_{};
 };

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "lib/model/messages/mark_lapse.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/txn_failure.h"
 
@@ -31,6 +32,7 @@ std::vector<Taker::Send> Taker::begin(MarkStep step) {
 std::vector<Taker::Send> Taker::on_reply(const Send& send, base::Result<model::Mark> reply) {
   if (result_ || send.step != step_ || waiting_.erase(send.to) == 0) return {};
   if (!reply) {
+    needed_lapse_ms_ = std::max(needed_lapse_ms_, model::needed_lapse_ms(reply.error()));
     if (reply.error().detail == model::kStuckLock) return fail(reply.error());
     if (!error_ || !model::is_unknown_method(*error_)) error_ = reply.error();
     if (!model::is_unknown_method(*error_)) error_ = std::move(reply).error().wrap("server " + send.to.name);
@@ -64,7 +66,7 @@ std::vector<Taker::Send> Taker::next_round() {
 }
 
 std::vector<Taker::Send> Taker::fail(base::Error error) {
-  result_ = base::fail(std::move(error));
+  result_ = base::fail(model::with_needed_lapse(std::move(error), needed_lapse_ms_));
   return begin(MarkStep::cancel);
 }
 

@@ -45,6 +45,7 @@ class Taker {
   std::vector<model::MarkRange> ranges_;  // of this round
   std::vector<uint64_t> times_;
   std::optional<base::Error> error_;
+  uint32_t needed_lapse_ms_ = 0;  // the longest that a server has named
   std::optional<base::Result<model::Mark>> result_;
 };
 
