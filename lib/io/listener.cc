@@ -27,6 +27,8 @@
 namespace cantle::io {
 namespace {
 
+constexpr base::Duration kAcceptRecheck = std::chrono::milliseconds(5);
+
 class Fd {
  public:
   explicit Fd(int fd = -1) : fd_(fd) {}
@@ -134,7 +136,7 @@ struct Listener::Core {
 
   Loop& loop;
   Accept accept;
-  std::function<bool()> room;
+  std::function<bool()> room, may_accept;
   std::shared_ptr<Tls> tls = loop.tls();
   Timer pause;
   Fd fd, reserve, lock;
@@ -254,6 +256,11 @@ void Listener::Core::ready() {
 }
 
 bool Listener::Core::take_one() {
+  if (may_accept && !may_accept()) {
+    want(false);
+    pause.start(kAcceptRecheck);
+    return false;
+  }
   const int connection = accept4(fd.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (connection >= 0) {
     take(connection);
@@ -344,6 +351,7 @@ base::Status Listener::listen_fd(int fd) {
 void Listener::close() { core_->close(); }
 void Listener::set_tls(std::shared_ptr<Tls> tls) { core_->tls = std::move(tls); }
 void Listener::set_room(std::function<bool()> room) { core_->room = std::move(room); }
+void Listener::set_may_accept(std::function<bool()> may_accept) { core_->may_accept = std::move(may_accept); }
 Address Listener::address() const { return core_->address; }
 uint64_t Listener::accepted() const { return core_->accepted; }
 uint64_t Listener::refused() const { return core_->refused; }

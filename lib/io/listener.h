@@ -52,6 +52,8 @@ class Listener {
   void set_tls(std::shared_ptr<Tls> tls);
   // Asked before each connection is handed out; false: it is closed.
   void set_room(std::function<bool()> room);
+  // While this is false, new connections wait in the kernel's backlog.
+  void set_may_accept(std::function<bool()> may_accept);
   Address address() const;  // with the port that the kernel chose for port 0
   uint64_t accepted() const;
   uint64_t refused() const;  // closed for want of room

@@ -10,6 +10,7 @@ namespace {
 
 constexpr size_t kLocalExtra = 16;  // connections over a Unix socket beyond the limit: an operator gets in
 constexpr base::Duration kSweepEvery = std::chrono::seconds(1);
+constexpr base::Duration kHelloGrace = std::chrono::seconds(1);  // for a distant peer's TLS handshake and hello
 }  // namespace
 
 Server::Core::Core(io::Loop& l, Identity i, ServerLimits limits_given)
@@ -29,9 +30,14 @@ Server::Core::~Core() {
 base::Status Server::Core::add_listener(const std::function<base::Status(io::Listener&)>& open) {
   auto listener =
       std::make_unique<io::Listener>(loop, [this](std::unique_ptr<io::Conn> conn) { accept(std::move(conn)); });
+  // A peer looks like a client until its hello, so neither a new connection nor a recent one is closed to make room.
+  listener->set_may_accept(
+      [this, one = listener.get()] { return unidentified.empty() || has_room(*one) || evictable() != nullptr; });
   listener->set_room([this, one = listener.get()] {
-    const bool local = one->address().kind == io::Address::Kind::local;
-    return sessions.size() < client_limit(local) + limits.reserve;
+    if (has_room(*one)) return true;
+    auto* oldest = evictable();
+    if (oldest != nullptr) oldest->drop();
+    return oldest != nullptr;
   });
   TRY(open(*listener));
   const auto address = listener->address();
@@ -50,8 +56,15 @@ void Server::Core::accept(std::unique_ptr<io::Conn> conn) {
   sessions.emplace(number, session);
   session->set_slot(clients < client_limit(session->caller.local) ? Session::Slot::client : Session::Slot::unidentified);
   session->start();
-  // Silent connections must not use up the reserve.
-  if (unidentified.size() > 1 + limits.reserve / 6) sessions.at(*unidentified.begin())->drop();
+}
+
+bool Server::Core::has_room(const io::Listener& listener) const {
+  return sessions.size() < client_limit(listener.address().kind == io::Address::Kind::local) + limits.reserve;
+}
+
+Session* Server::Core::evictable() const {
+  auto* oldest = unidentified.empty() ? nullptr : sessions.at(*unidentified.begin()).get();
+  return oldest != nullptr && loop.now() - oldest->accepted_at() >= kHelloGrace ? oldest : nullptr;
 }
 
 size_t Server::Core::client_limit(bool local) const { return limits.connections + (local ? kLocalExtra : 0); }

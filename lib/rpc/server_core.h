@@ -58,6 +58,8 @@ struct Server::Core {
   base::Status add_listener(const std::function<base::Status(io::Listener&)>& open);
   void accept(std::unique_ptr<io::Conn> conn);
   size_t client_limit(bool local) const;
+  bool has_room(const io::Listener& listener) const;
+  Session* evictable() const;
   void count_refusal();
   void closed(Session& session);
   // When all have been read of whom something came. A system call between two requests costs the second what the first

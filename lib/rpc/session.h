@@ -44,6 +44,8 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   enum class Slot : uint8_t { reserve, client, unidentified };
   void set_slot(Slot slot);
 
+  base::Instant accepted_at() const { return accepted_at_; }
+
   void start() { conn_->start(*this); }
   bool connected() const { return conn_ && !conn_->finishing(); }
   void answer(uint32_t msgid, std::string_view result);

@@ -87,6 +87,7 @@ base::Status Listener::listen(const Address& address) {
 base::Status Listener::listen_fd(int) { return base::fail(base::Code::invalid, "the simulator has no descriptors"); }
 void Listener::close() { core_->acceptor->stop(); }
 void Listener::set_tls(std::shared_ptr<Tls>) {}
+void Listener::set_may_accept(std::function<bool()>) {}
 void Listener::set_room(std::function<bool()>) {}
 Address Listener::address() const { return core_->address; }
 uint64_t Listener::refused() const { return 0; }

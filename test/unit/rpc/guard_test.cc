@@ -53,6 +53,25 @@ TEST_F(Guarded, a_handler_without_a_rule_never_runs) {
   EXPECT_EQ(notified, 0);
 }
 
+TEST_F(Guarded, reserved_connections_need_the_server_or_operator_role) {
+  server.limit_connections(0, 16);
+  const auto status_as = [&](const char* role, const char* id, const char* token = "t") {
+    peer.emplace(loop, server.addresses().at(0), PeerOptions{.identity = {.token = token, .role = role, .id = id}});
+    return call("status");
+  };
+  grant({});
+  EXPECT_EQ(status_as("partd", "p2"), base::Code::unavailable);
+  EXPECT_EQ(status_as("zkctl", ""), base::Code::unavailable);
+  grant({.is_operator = true});
+  EXPECT_EQ(status_as("zkctl", ""), base::Code{});
+  EXPECT_EQ(status_as("client", ""), base::Code::unavailable);
+  EXPECT_EQ(status_as("partd", "p2"), base::Code::unavailable);
+  grant({.is_server = true});
+  EXPECT_EQ(status_as("partd", "p2"), base::Code{});
+  EXPECT_EQ(status_as("splitter", ""), base::Code{});
+  EXPECT_EQ(status_as("partd", "p2", ""), base::Code::unavailable);
+}
+
 TEST_F(Guarded, the_first_policy_applies_to_open_connections) {
   peer->notify("beacon", {});
   EXPECT_EQ(call("status"), base::Code{});

@@ -10,6 +10,7 @@
 #include "lib/base/random.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
+#include "lib/rpc/hello.h"
 #include "lib/rpc/peer.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
@@ -350,6 +351,21 @@ TEST_F(Hostile, silent_clients_leave_the_reserve_to_servers_and_administrators) 
   silent.clear();
   all_gone();
   EXPECT_TRUE(call_as({}));
+}
+
+TEST_F(Hostile, a_storm_of_clients_does_not_evict_a_peer_before_its_hello) {
+  serve({.connections = 1, .reserve = 12});
+  all_gone();
+  Raw client(loop, address), peer(loop, address);
+  std::vector<std::unique_ptr<Raw>> storm(100);
+  for (auto& one : storm) one = std::make_unique<Raw>(loop, address);
+  ASSERT_TRUE(wait([&] { return server->counters().accepted >= 14; }));
+  std::string hello;
+  wire::append_request(hello, 1, "hello", wire::encode(hello_of({.role = "partd", .id = "p2"})));
+  peer.send(hello + echo(2));
+  ASSERT_TRUE(wait([&] { return answers_in(peer.got()) == 2; }));
+  EXPECT_EQ(server->counters().errors, 0U);
+  EXPECT_LE(server->connections(), 13U);
 }
 
 TEST_F(Hostile, queued_requests_do_not_stop_the_connection_from_being_read) {
