@@ -8,10 +8,11 @@
 
 namespace cantle::backup {
 
-SnapshotScan::SnapshotScan(io::Loop& loop, client::ReadAhead& pages, const model::KeyMapping& mapping,
+SnapshotScan::SnapshotScan(io::Loop& loop, client::ReadAhead& pages, PageSpool& spool, const model::KeyMapping& mapping,
                            model::ServerId server, model::ScanRequest request, base::Duration timeout)
     : loop_(loop),
       pages_(pages),
+      spool_(spool),
       mapping_(mapping),
       mapped_(!mapping.is_identity()),
       server_(std::move(server)),
@@ -45,8 +46,10 @@ void SnapshotScan::request_page() {
 
 base::Status SnapshotScan::receive_page() {
   const auto slot = std::exchange(pending_, nullptr);
+  const auto began = loop_.refresh_now();
   if (!loop_.run_for(timeout_ + client::kLargeReplyTimeout + partc::kSlack, [&] { return slot->has_value(); }))
     return base::fail(base::Code::unavailable, "timed out waiting for records");
+  spool_.waited(loop_.refresh_now() - began);
   TRY_ASSIGN(auto reply, std::move(**slot));
   page_ = std::move(reply.records);
   position_ = 0;

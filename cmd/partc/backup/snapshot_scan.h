@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "cmd/partc/backup/page_spool.h"
 #include "lib/client/client.h"
 #include "lib/client/copy/record_stream.h"
 #include "lib/client/scan/read_ahead.h"
@@ -17,8 +18,8 @@ class SnapshotScan {
  public:
   // `server` is the one that `pages` asks, or empty if the client chooses. A request that is not consistent ends after
   // one page.
-  SnapshotScan(io::Loop& loop, client::ReadAhead& pages, const model::KeyMapping& mapping, model::ServerId server,
-               model::ScanRequest request, base::Duration timeout);
+  SnapshotScan(io::Loop& loop, client::ReadAhead& pages, PageSpool& spool, const model::KeyMapping& mapping,
+               model::ServerId server, model::ScanRequest request, base::Duration timeout);
   SnapshotScan(const SnapshotScan&) = delete;
   SnapshotScan& operator=(const SnapshotScan&) = delete;
 
@@ -36,6 +37,7 @@ class SnapshotScan {
 
   io::Loop& loop_;
   client::ReadAhead& pages_;
+  PageSpool& spool_;
   const model::KeyMapping& mapping_;
   const bool mapped_;
   model::ServerId server_;

@@ -90,7 +90,7 @@ base::Result<ChainReader> TableBackup::read_base(std::vector<DataReader> files) 
 base::Status TableBackup::scan(partc::Tool& tool) {
   TRY_ASSIGN(auto* client, tool.client());
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
-  TableReader table(*client, cluster, map_, options_.level, options_.timeout);
+  TableReader table(*client, cluster, map_, options_.level, options_.timeout, folder_->scratch_directory());
   const bool versions = options_.versions && map_->replication == model::Replication::push;
   const auto read_all = [&](ChainWriter& writer) -> base::Status {
     Meter meter(options_.progress, "read", 0);

@@ -23,6 +23,8 @@ base::Status TableReader::read_partition(const RecordSink& sink, const std::func
   auto& loop = client_.loop();
   std::optional<base::Instant> deadline;
   for (;;) {
+    // A retry gets the whole link, because a snapshot that is read slowly can be cut off.
+    spool_.set_disabled(deadline.has_value());
     bool sink_failed = false;
     auto status = attempt([&](const Record& record) {
       auto taken = sink(record);
@@ -54,12 +56,13 @@ base::Status TableReader::attempt(const RecordSink& sink) {
   std::list<SnapshotScan> scans;
   if (quorum || !consistent_) {
     request.level = quorum ? model::Level::linearizable : level_;
-    scans.emplace_back(client_.loop(), reader_of({}), model::key_mapping(*map_), model::ServerId{}, request, timeout_);
+    scans.emplace_back(client_.loop(), reader_of({}), spool_, model::key_mapping(*map_), model::ServerId{}, request,
+                       timeout_);
   } else {
     request.level = model::Level::one;
     TRY_ASSIGN(const auto servers, choose_servers());
     for (const auto& server : servers)
-      scans.emplace_back(client_.loop(), reader_of(server), model::key_mapping(*map_), server, request,
+      scans.emplace_back(client_.loop(), reader_of(server), spool_, model::key_mapping(*map_), server, request,
                          kReplicaTimeout);
   }
   for (auto& scan : scans) TRY(advance(scan));
@@ -76,12 +79,13 @@ base::Status TableReader::attempt(const RecordSink& sink) {
 }
 
 client::ReadAhead& TableReader::reader_of(const model::ServerId& server) {
-  if (server.name.empty()) return readers_.try_emplace(std::nullopt, client_).first->second;
+  if (server.name.empty())
+    return readers_.try_emplace(std::nullopt, client_, client::ReadAheadOptions{.store = &spool_}).first->second;
   const auto& replicas = map_->find(position_)->assignments;
   const auto index =
       static_cast<size_t>(std::ranges::find(replicas, server, &model::Assignment::server) - replicas.begin());
-  const client::ReadAheadOptions options{.source = std::bind_front(&TableReader::read_replica, this, index),
-                                         .map = map_};
+  const client::ReadAheadOptions options{
+      .source = std::bind_front(&TableReader::read_replica, this, index), .map = map_, .store = &spool_};
   return readers_.try_emplace(index, client_, options).first->second;
 }
 

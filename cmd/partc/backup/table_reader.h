@@ -1,4 +1,4 @@
-// TableReader: reads a live table in key order, each partition from a snapshot. Small partitions are read ahead.
+// TableReader: reads a live table in key order, each partition from a snapshot. Later partitions are read ahead.
 //
 // A quorum partition is read from its leader. For a push partition, the snapshots of all reachable replicas are merged
 // and the newest version of each key wins. The position is a routing key, so splits, merges and moves cannot cause
@@ -19,8 +19,13 @@ class TableReader {
  public:
   // `level`: how many replicas of a push partition must be read. `timeout`: how long to retry one partition.
   TableReader(client::Client& client, client::Rebalancer& cluster, client::MapPtr map, model::Level level,
-              base::Duration timeout)
-      : client_(client), cluster_(cluster), map_(std::move(map)), level_(level), timeout_(timeout) {}
+              base::Duration timeout, std::string scratch_directory)
+      : client_(client),
+        cluster_(cluster),
+        map_(std::move(map)),
+        level_(level),
+        timeout_(timeout),
+        spool_(client.loop(), std::move(scratch_directory)) {}
   ~TableReader() { stop_readers(); }
   TableReader(const TableReader&) = delete;
   TableReader& operator=(const TableReader&) = delete;
@@ -48,6 +53,7 @@ class TableReader {
   client::MapPtr map_;
   model::Level level_;
   base::Duration timeout_;
+  PageSpool spool_;
   std::string position_;
   bool done_ = false, consistent_ = true;
   std::map<model::ServerId, int> failures_;  // consecutive

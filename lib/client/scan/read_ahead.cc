@@ -63,9 +63,9 @@ class ReadAhead::Scan : public std::enable_shared_from_this<Scan> {
   ScanSchedule& schedule() {
     if (!schedule_)
       schedule_ = std::make_unique<ScanSchedule>(
-          ScanSchedule::Options{request_.reverse, opens_snapshots(), options_.memory,
-                                scan_limit(request_.bytes, model::kScanBytesMax),
-                                std::bind_front(&Scan::position, this), std::bind_front(&Scan::next_start, this)},
+          ScanSchedule::Options{
+              request_.reverse, opens_snapshots(), options_.memory, scan_limit(request_.bytes, model::kScanBytesMax),
+              std::bind_front(&Scan::position, this), std::bind_front(&Scan::next_start, this), options_.store},
           request_.cursor);
     return *schedule_;
   }
@@ -115,6 +115,7 @@ class ReadAhead::Scan : public std::enable_shared_from_this<Scan> {
     if (*consumer)
       if (auto page = remainder_ ? std::exchange(remainder_, {}) : schedule().take(now))
         deliver(consumer, finish_page(std::move(*page)));
+    if (*consumer && !schedule().status()) deliver(consumer, base::fail(schedule().status().error()));
     while (const auto read = schedule().next_read(now, *consumer != nullptr)) send(consumer, *read);
     release_abandoned();
   }

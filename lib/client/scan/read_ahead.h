@@ -18,6 +18,7 @@
 
 #include "lib/base/lifetime.h"
 #include "lib/client/client.h"
+#include "lib/client/scan/logic/page_store.h"
 
 namespace cantle::client {
 
@@ -32,6 +33,8 @@ struct ReadAheadOptions {
   // If `source` reads snapshots that already exist: their first routing keys, sorted. No page is then read twice.
   std::vector<std::string> snapshot_bounds{};
   size_t memory = kReadAheadBytes;
+  // For the pages that do not fit in `memory`. It must outlive the ReadAhead.
+  PageStore* store = nullptr;
 };
 
 class ReadAhead {

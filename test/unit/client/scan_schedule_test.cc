@@ -5,12 +5,27 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <memory>
 #include <set>
 
 #include "lib/base/random.h"
 
 namespace cantle::client {
 namespace {
+
+struct ModelStore final : PageStore {
+  bool wanted() const override { return on; }
+  Load save(const model::ScanReply& page) override {
+    if (pages.use_count() > capacity) return nullptr;
+    return [this, page, counted = pages]() -> base::Result<model::ScanReply> {
+      if (broken) return base::fail(base::Code::io_error, "broken");
+      return page;
+    };
+  }
+  bool on = false, broken = false;
+  long capacity = 1000;
+  std::shared_ptr<int> pages = std::make_shared<int>();  // each stored page has a reference
+};
 
 // A table with the keys 0 to kKeys - 1. Positions count in scan order, so one model serves both directions.
 class ScanModel {
@@ -30,7 +45,7 @@ class ScanModel {
       const int end = *cached_ends.upper_bound(number(from));
       return end == kKeys ? std::nullopt : std::optional(bound(end));
     };
-    return {{reverse_, snapshots_, kMemory, kPage, position, next_start},
+    return {{reverse_, snapshots_, kMemory, kPage, position, next_start, &store},
             model::encode_cursor({reverse_, bound(0), {}})};
   }
 
@@ -53,6 +68,7 @@ class ScanModel {
     for (const auto& cursor : scan.take_abandoned()) open.erase(model::decode_cursor(cursor)->kept);
   }
 
+  ModelStore store;
   std::set<int> ends, cached_ends;
   std::map<uint64_t, int> open;  // snapshots and their ends
   size_t served_bytes = 0;
@@ -90,6 +106,35 @@ TEST(ScanSchedule, reads_many_small_partitions_in_few_round_trips) {
   }
 }
 
+TEST(ScanSchedule, reads_large_snapshots_in_parallel_and_only_once) {
+  for (const long capacity : {1000, 10, 0}) {
+    ScanModel table(4, 16384, false, true);  // 64 pages each, four times the memory
+    table.store.on = true;
+    table.store.capacity = capacity;
+    auto scan = table.schedule();
+    base::Instant now{};
+    size_t trips = 0, taken_bytes = 0;
+    for (; scan_round_trip(table, scan, now, true) > 0; trips++) {
+      while (const auto page = scan.take(now)) taken_bytes += page->records.size() * 16384;
+      const auto stored = static_cast<size_t>(table.store.pages.use_count()) * ScanModel::kPage;
+      ASSERT_LE(table.served_bytes - taken_bytes, stored + 2 * ScanModel::kMemory);
+    }
+    EXPECT_EQ(table.served_bytes, size_t{ScanModel::kKeys} * 16384);
+    EXPECT_LE(trips, capacity == 1000 ? 70U : 256U);
+  }
+}
+
+TEST(ScanSchedule, stops_at_a_stored_page_that_cannot_be_loaded) {
+  ScanModel table(4, 16384, false, true);
+  table.store.on = table.store.broken = true;
+  auto scan = table.schedule();
+  base::Instant now{};
+  for (int next = 0; scan_round_trip(table, scan, now, true) > 0;)
+    while (const auto page = scan.take(now))
+      for (const auto& record : page->records) ASSERT_EQ(record.key, std::to_string(next++));
+  EXPECT_FALSE(scan.status());
+}
+
 TEST(ScanSchedule, a_scan_of_one_page_makes_one_read) {
   ScanModel table(16, 10, false, false);
   auto scan = table.schedule();
@@ -114,7 +159,7 @@ TEST(ScanSchedule, stops_at_the_memory_limit_while_the_consumer_pauses) {
 }
 
 TEST(ScanSchedule, yields_each_key_once_and_leaks_no_snapshot_under_splits_merges_and_failures) {
-  for (uint64_t seed = 1; seed <= 200; seed++) {
+  for (uint64_t seed = 1; seed <= 300; seed++) {
     SCOPED_TRACE(seed);
     base::SeededRandom random(seed);
     const auto draw = [&](size_t below) { return static_cast<int>(random.below(below)); };
@@ -130,6 +175,7 @@ TEST(ScanSchedule, yields_each_key_once_and_leaks_no_snapshot_under_splits_merge
       if (random.chance(0.1) && table.ends.size() > 1)
         table.ends.erase(std::next(table.ends.begin(), draw(table.ends.size() - 1)));
       if (random.chance(0.02)) table.cached_ends = table.ends;
+      if (seed > 200 && random.chance(0.05)) table.store.on = !table.store.on;
       const auto page = scan.take(now);
       for (const auto& record : page.value_or(model::ScanReply{}).records)
         ASSERT_EQ(record.key, std::to_string(next++));

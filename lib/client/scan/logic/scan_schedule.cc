@@ -55,20 +55,34 @@ std::optional<ScanSchedule::Read> ScanSchedule::next_read(base::Instant now, boo
   if (starved && waiting) return start_read(now, head, false);
   if (taken_ + (waiting ? 1 : 0) < 2) return std::nullopt;  // many scans want only one page
   if (starved && !head.suspended) return start_read(now, head, true);
+  if (auto read = keep_alive(now)) return read;
   if (!transfer_.has_room() || buffered_bytes_ + transfer_.in_flight() >= options_.memory) return std::nullopt;
   auto* segment = choose_ahead();
   if (segment == nullptr) return std::nullopt;
   return start_read(now, *segment, true);
 }
 
+// Reading a stored segment again would cost too much.
+std::optional<ScanSchedule::Read> ScanSchedule::keep_alive(base::Instant now) {
+  if (buffered_bytes_ >= 2 * options_.memory) return std::nullopt;
+  for (auto& segment : segments_) {
+    if (!(segment.stored || storing()) || segment.reading != 0 || segment.finished || segment.suspended) continue;
+    if (now - segment.read_at < kScanSnapshotIdleMax) continue;
+    segment.reading = ++last_id_;
+    return Read{segment.reading, segment.cursor, 1, true, transfer_.sent(now, 1)};
+  }
+  return std::nullopt;
+}
+
 ScanSchedule::Segment* ScanSchedule::choose_ahead() {
-  if (buffered_pages_ + in_flight() > taken_) return nullptr;
+  if (buffered_pages_ + in_flight() > taken_ && !storing()) return nullptr;
   for (auto& segment : segments_)
     if (segment.reading == 0 && !segment.finished && !segment.suspended) return &segment;
   const auto& next = segments_.back().end;
   if (!next || *next == segments_.back().start || segments_.size() >= kScanSegmentsMax) return nullptr;
   const auto unfinished = static_cast<size_t>(std::ranges::count(segments_, false, &Segment::finished));
-  if (options_.opens_snapshots && (!small_partitions_ || unfinished >= kScanSnapshotsMax)) return nullptr;
+  if (options_.opens_snapshots && (!(small_partitions_ || storing()) || unfinished >= kScanSnapshotsMax))
+    return nullptr;
   return &segments_.emplace_back(make_segment(cursor_at(*next)));
 }
 
@@ -92,13 +106,20 @@ void ScanSchedule::arrived(base::Instant now, const Read& read, model::ScanReply
       page.cursor.empty() || (end && !before(options_.position(page.cursor), *end) && !holds_snapshot(page.cursor));
   if (!segment->finished) first_page_bytes_ = std::clamp(4 * read.bytes, first_page_bytes_, options_.page_bytes);
   const size_t bytes = page_memory(page);
-  buffered_bytes_ += bytes;
   buffered_pages_++;
   segment->bytes += bytes;
   segment->reading = 0;
   segment->read_at = now;
   segment->cursor = page.cursor;
-  segment->pages.push_back(std::move(page));
+  const bool needed_next = segment == segments_.begin() && segment->pages.empty();
+  auto& kept = segment->pages.emplace_back();
+  if (!needed_next && storing() && buffered_bytes_ + bytes > options_.memory / 2)
+    kept.load = options_.store->save(page);
+  if (kept.load)
+    segment->stored = true;
+  else
+    kept.reply = std::move(page);
+  buffered_bytes_ += page_memory(kept.reply);
 }
 
 bool ScanSchedule::failed(const Read& read) {
@@ -121,11 +142,16 @@ std::optional<model::ScanReply> ScanSchedule::take(base::Instant now) {
   auto& head = segments_.front();
   auto page = std::move(head.pages.front());
   head.pages.pop_front();
-  buffered_bytes_ -= page_memory(page);
+  buffered_bytes_ -= page_memory(page.reply);
   buffered_pages_--;
   taken_++;
   if (head.finished && head.pages.empty()) leave_segment();
-  return page;
+  if (!page.load) return std::move(page.reply);
+  auto loaded = page.load();
+  if (loaded) return std::move(*loaded);
+  status_ = base::fail(loaded.error());
+  stop();
+  return std::nullopt;
 }
 
 void ScanSchedule::leave_segment() {
@@ -144,15 +170,18 @@ void ScanSchedule::leave_segment() {
 void ScanSchedule::discard(Segment& segment) {
   // The reply to a read in flight shows whether the snapshot is still open.
   if (segment.reading == 0 && holds_snapshot(segment.cursor)) abandoned_.push_back(segment.cursor);
-  for (const auto& page : segment.pages) buffered_bytes_ -= page_memory(page);
+  for (const auto& page : segment.pages) buffered_bytes_ -= page_memory(page.reply);
   buffered_pages_ -= segment.pages.size();
   segment = {.start = segment.start, .cursor = cursor_at(segment.start), .end = segment.end, .suspended = true};
 }
 
 // Such a snapshot would block other scans, and might expire before the consumer reaches it.
 void ScanSchedule::discard_idle_snapshots(base::Instant now) {
-  for (size_t i = 1; i < segments_.size(); i++)
-    if (holds_snapshot(segments_[i].cursor) && now - segments_[i].read_at > kScanSnapshotIdleMax) discard(segments_[i]);
+  for (size_t i = 1; i < segments_.size(); i++) {
+    auto& segment = segments_[i];
+    const auto limit = segment.stored || storing() ? model::kScanKeptIdle * 4 / 5 : kScanSnapshotIdleMax;
+    if (holds_snapshot(segment.cursor) && now - segment.read_at > limit) discard(segment);
+  }
 }
 
 void ScanSchedule::stop() {

@@ -6,8 +6,10 @@
 //   * A segment is used only if it starts exactly where the previous page's cursor points. The pages are therefore
 //     those of a sequential scan, and a split or merge can only waste reads.
 //   * A read ahead that fails is repeated when the consumer reaches it.
-//   * While the buffered and requested pages fill `memory`, only the consumer's next page is read.
+//   * While the buffered and requested pages fill `memory`, only the consumer's next page is read, and single records
+//     that keep snapshots alive.
 //   * It reads about as many pages ahead as the consumer has taken, so a scan that stops early wastes little.
+//     While its PageStore is wanted, it reads as far ahead as the store allows.
 #pragma once
 
 #include <deque>
@@ -18,6 +20,7 @@
 #include <vector>
 
 #include "lib/base/transfer.h"
+#include "lib/client/scan/logic/page_store.h"
 #include "lib/model/messages/client_messages.h"
 
 namespace cantle::client {
@@ -33,6 +36,7 @@ class ScanSchedule {
     std::function<std::string(const std::string& cursor)> position{};
     // The position at which the scan enters the next partition, if there is one.
     std::function<std::optional<std::string>(const std::string& position)> next_start{};
+    PageStore* store = nullptr;
   };
   struct Read {
     uint64_t id = 0;
@@ -50,6 +54,8 @@ class ScanSchedule {
   // True if this was the read for the consumer's next page.
   bool failed(const Read& read);
   std::optional<model::ScanReply> take(base::Instant now);
+  // Fails once take() could not load a stored page, which stops the scan.
+  const base::Status& status() const { return status_; }
   // Ends the scan. Reads in flight must still be reported.
   void stop();
 
@@ -58,13 +64,18 @@ class ScanSchedule {
   size_t in_flight() const { return transfer_.messages(); }
 
  private:
+  struct Page {
+    model::ScanReply reply{};
+    PageStore::Load load{};  // instead of `reply`
+  };
   struct Segment {
     std::string start{}, cursor{};  // the cursor is that of the next read
     std::optional<std::string> end{};
-    std::deque<model::ScanReply> pages{};
+    std::deque<Page> pages{};
     uint64_t reading = 0;  // the ID of the read in flight
     size_t bytes = 0;      // of all its pages so far
     base::Instant read_at{};
+    bool stored = false;  // some of its pages went to the store
     bool finished = false;
     bool suspended = false;  // not read again until the consumer reaches it
   };
@@ -73,7 +84,9 @@ class ScanSchedule {
   std::string cursor_at(const std::string& position) const;
   bool before(const std::string& a, const std::string& b) const;
   bool holds_snapshot(const std::string& cursor) const;
+  bool storing() const { return options_.store != nullptr && options_.store->wanted(); }
   Segment* choose_ahead();
+  std::optional<Read> keep_alive(base::Instant now);
   Read start_read(base::Instant now, Segment& segment, bool ahead);
   void leave_segment();
   void discard(Segment& segment);
@@ -83,6 +96,7 @@ class ScanSchedule {
   std::deque<Segment> segments_;
   base::Transfer transfer_;
   std::vector<std::string> abandoned_;
+  base::Status status_ = base::ok();
   uint64_t last_id_ = 0;
   size_t taken_ = 0, buffered_pages_ = 0, buffered_bytes_ = 0;
   uint32_t first_page_bytes_;
