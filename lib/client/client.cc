@@ -192,7 +192,7 @@ class ScanFlow final : public Flow {
   bool needs_leader() const override { return model::is_linearizable(level()); }
   bool prefers_near() const override { return reads_any_replica(level()); }
   bool large_reply() const override { return request_.limit == 0 || request_.limit > kSmallPageRecords; }
-  std::vector<uint64_t> key_hashes() const override { return {}; }
+  KeyHashes key_hashes() const override { return {}; }
   std::string_view method() const override { return "scan"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;

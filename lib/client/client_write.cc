@@ -163,8 +163,8 @@ class BatchFlow final : public WriteFlow {
   }
 
   uint64_t spread() const override { return base::hash128(ops_.front().key).low; }
-  std::vector<uint64_t> key_hashes() const override {
-    std::vector<uint64_t> hashes;
+  KeyHashes key_hashes() const override {
+    KeyHashes hashes;
     hashes.reserve(ops_.size());
     for (const auto& op : ops_) hashes.push_back(base::hash128(op.key).low);
     return hashes;

@@ -28,6 +28,9 @@ model::ServerId likely_leader(const model::Partition& partition) {
   return {};
 }
 
+// Others may be waiting for a transaction, and scans limit themselves.
+bool has_send_window(std::string_view method) { return method != "txn" && method != "scan"; }
+
 void move_to_front(std::span<model::ServerId> servers, const model::ServerId& server) {
   if (const auto at = std::ranges::find(servers, server); at != servers.end()) std::rotate(servers.begin(), at, at + 1);
 }
@@ -84,9 +87,25 @@ void Flow::attempt(const MapPtr& map) {
   parents_ = {partition->parent};
   if (partition->made_by_merge()) parents_.push_back(partition->parent_high);
   of_quorum_ = map->replication == model::Replication::quorum;
+  lane_ = partition_.hash() + (!has_send_window(method()) ? 0 : purpose_ == Purpose::read ? 1 : 2);
+  client_.connections().throttle().try_start(lane_) ? route(*partition) : wait_for_turn(*partition);
+}
+
+void Flow::wait_for_turn(const model::Partition& partition) {
+  client_.connections().throttle().wait(
+      lane_, attempts_.deadline(), [self = shared_from_this(), &partition](bool in_time) {
+        if (in_time) return self->route(partition);  // map_ keeps it alive
+        if (self->last_error_) return self->give_up(*self->last_error_);
+        self->give_up(
+            {Code::overloaded, "the request to table " + self->table_ +
+                                   " waited too long for earlier ones and was not sent; lower the concurrency"});
+      });
+}
+
+void Flow::route(const model::Partition& partition) {
   gap_ = of_quorum_ && purpose_ == Purpose::read ? client_.tables_[table_].gaps.find(partition_) : 0;
   of_leader_ = of_quorum_ && needs_leader();
-  const auto ranked = rank_servers(*partition);
+  const auto ranked = rank_servers(partition);
   if (!ranked) return;
   const auto& order = *ranked;
   const auto fresh = std::find_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
@@ -95,7 +114,7 @@ void Flow::attempt(const MapPtr& map) {
   const auto server = fresh == order.end() ? order.front() : *fresh;
   tried_.insert(server);
   const auto others = std::count_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
-  send(server, map, static_cast<size_t>(others));
+  send(server, map_, static_cast<size_t>(others));
 }
 
 // Best first. Nothing if the attempt will start again once a replica's distance is known.
@@ -145,16 +164,23 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const bool bulk = bytes >= kBulkRequestBytes || large_reply();
   rpc::CallOptions options{.timeout = limit + kAnswerGrace, .read_only = purpose_ == Purpose::read};
   if (bulk || method() == "scan") options.stall = std::exchange(options.timeout, left + kAnswerGrace);
+  client_.connections().throttle().sent(lane_);
   client_.connections().call(
       server, {std::string(method()), std::move(params), options, bulk ? Channel::bulk : Channel::small, key_hashes()},
       [self = shared_from_this(), server, others, bytes, sent, limit](base::Result<std::string_view> result) {
+        const bool refused =
+            !result && result.error().code == Code::overloaded && !model::is_rate_limited(result.error());
+        self->client_.connections().throttle().answered(self->lane_, refused && has_send_window(self->method()));
         const auto took = self->client_.loop_.now() - sent;
         if (took >= kSlowReply) self->client_.connections().review_servers();
         if (!result) {
           // The snapshot is busy with another page, on an older server perhaps of another partition.
           if (!self->snapshot_server_.name.empty() && result.error().code == Code::conflict)
             result.error().code = Code::overloaded;
-          if (took >= limit) self->attempt_timed_out(bytes);
+          if (took >= limit)
+            self->attempt_timed_out(bytes);
+          else if (self->method() == "txn" && took >= limit * 3 / 4)  // a coordinator gives up before the limit
+            self->extend_attempts(2 * limit);
           return self->attempt_failed(server, result.error(), others);
         }
         self->client_.health_.answered(server);
@@ -168,7 +194,11 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
 void Flow::attempt_timed_out(size_t request_bytes) {
   const bool large = request_bytes >= kLargeRequestBytes || method() == "scan";
   if (++timeouts_ < kQuickAttempts && !large) return;
-  attempt_limit_ = std::max(attempt_limit_, std::min(2 * attempt_limit_, kAttemptLimitMax));
+  extend_attempts(2 * attempt_limit_);
+}
+
+void Flow::extend_attempts(base::Duration limit) {
+  attempt_limit_ = std::max(attempt_limit_, std::min(limit, kAttemptLimitMax));
 }
 
 void Flow::attempt_failed(const model::ServerId& server, const base::Error& error, size_t others) {
@@ -186,6 +216,7 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   Next next = attempts_.failed(error, now, others, client_.random_);
   if (!next.retry) return give_up(error);
   ++client_.counts_.retries;
+  last_error_ = std::make_unique<base::Error>(error);
   if (error.code == Code::stale_route && next.at_least <= acted_on_) {
     // The server has no newer map. Its replica may just not be ready, so there may never be one to wait for.
     next.at_least = {};

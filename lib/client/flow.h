@@ -5,12 +5,15 @@
 // Ownership: kept alive by the callback it waits for; ends with the client.
 #pragma once
 
+#include <absl/container/inlined_vector.h>
+
 #include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/client/transport/logic/key_order.h"
 #include "lib/model/default_levels.h"
 
 namespace cantle::client {
@@ -32,7 +35,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
   virtual bool prefers_near() const { return false; }
   virtual bool large_reply() const { return false; }
   // Requests that share one of these stay in order.
-  virtual std::vector<uint64_t> key_hashes() const { return {spread()}; }
+  virtual KeyHashes key_hashes() const { return {spread()}; }
   virtual std::string_view method() const = 0;
   virtual std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) = 0;
   // malformed: cannot be read.
@@ -43,6 +46,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
 
   // The request reads a snapshot that only this server has.
   void read_snapshot_at(const model::ServerId& server);
+  // Raises the time limit of later attempts.
+  void extend_attempts(base::Duration limit);
   void give_up(const base::Error& last);
   // Of the last attempt's partition, in a quorum table: what this client was told of it, or of the one that it was
   // split from.
@@ -70,6 +75,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
  private:
   void find_map();
   void map_failed(base::Error error);
+  void wait_for_turn(const model::Partition& partition);
+  void route(const model::Partition& partition);
   std::optional<std::vector<model::ServerId>> rank_servers(const model::Partition& partition);
   void send(const model::ServerId& server, const MapPtr& map, size_t others);
   void attempt_timed_out(size_t request_bytes);
@@ -80,13 +87,15 @@ class Flow : public std::enable_shared_from_this<Flow> {
 
   base::Duration attempt_limit_ = client_.options_.attempt;
   unsigned timeouts_ = 0;
+  uint64_t lane_ = 0;  // in the client's Throttle
+  std::unique_ptr<base::Error> last_error_;
   bool awaited_distances_ = false;
   model::ServerId snapshot_server_;
   model::TxnSeq at_least_, acted_on_;
   MapPtr map_;  // that the last attempt acted on, and the partition there
   model::Region region_;
   model::PartitionId partition_;
-  std::vector<model::PartitionId> parents_;  // two: it was merged from them
+  absl::InlinedVector<model::PartitionId, 2> parents_;  // two: it was merged from them
   uint64_t gap_ = 0;                         // of the partition when the last attempt was sent
   bool of_quorum_ = false, of_leader_ = false;
   std::set<model::ServerId> tried_;  // since the last delay

@@ -19,6 +19,7 @@ bool Health::avoided(const model::ServerId& server, base::Instant now) const {
 std::vector<model::ServerId> candidates(const model::Partition& partition, Purpose purpose, uint64_t spread,
                                         const Health& health, base::Instant now) {
   std::vector<model::ServerId> good, filling;
+  good.reserve(partition.assignments.size());
   for (const auto& a : partition.assignments) {
     if (model::answers_reads(a.state))
       good.push_back(a.server);

@@ -68,10 +68,11 @@ bool Connections::has_pending(const model::ServerId& server, uint64_t key) const
 
 void Connections::call(const model::ServerId& server, Call request, rpc::Peer::Done done) {
   if (request.keys.empty()) return send(server, std::move(request), std::move(done));
-  auto& link = links_[server];
+  const auto at = links_.try_emplace(server).first;
+  auto& link = at->second;
   const auto channel = link.held.empty() ? link.order.begin(request.keys, request.channel) : std::nullopt;
   if (!channel) return hold(server, std::move(request), std::move(done));
-  send_ordered(server, *channel, std::move(request), std::move(done));
+  send_ordered(at, *channel, std::move(request), std::move(done));
 }
 
 void Connections::send(const model::ServerId& server, Call request, rpc::Peer::Done done) {
@@ -85,16 +86,29 @@ void Connections::send(const model::ServerId& server, Call request, rpc::Peer::D
   }));
 }
 
-void Connections::send_ordered(const model::ServerId& server, Channel channel, Call request, rpc::Peer::Done done) {
-  request.channel = channel;
-  const auto ended = [this, link = links_.find(server)](const std::vector<uint64_t>& keys, const rpc::Peer::Done& then,
-                                                        base::Result<std::string_view> reply) {
-    link->second.order.end(keys);
-    send_held(link->first, link->second);
-    then(std::move(reply));
-  };
-  auto callback = std::bind_front(ended, std::exchange(request.keys, {}), std::move(done));
-  send(server, std::move(request), std::move(callback));
+void Connections::send_ordered(Links::iterator link, Channel channel, Call&& request, rpc::Peer::Done&& done) {
+  if (free_slots_.empty()) {
+    free_slots_.push_back(ordered_.size());
+    ordered_.emplace_back();
+  }
+  const size_t slot = free_slots_.back();
+  free_slots_.pop_back();
+  auto& entry = ordered_[slot];
+  entry.link = link;
+  entry.keys = std::move(request.keys);
+  entry.done = std::move(done);
+  const auto ended = [this, slot](base::Result<std::string_view>&& reply) { end_ordered(slot, std::move(reply)); };
+  if (const auto& open = link->second.peers[static_cast<size_t>(channel)]; open && open->connected())
+    return open->request(request.method, request.params, request.options, ended);
+  send(link->first, {std::move(request.method), std::move(request.params), request.options, channel}, ended);
+}
+
+void Connections::end_ordered(size_t slot, base::Result<std::string_view>&& reply) {
+  const auto entry = std::move(ordered_[slot]);
+  free_slots_.push_back(slot);
+  entry.link->second.order.end(entry.keys);
+  send_held(entry.link);
+  entry.done(std::move(reply));
 }
 
 void Connections::hold(const model::ServerId& server, Call request, rpc::Peer::Done done) {
@@ -109,12 +123,13 @@ void Connections::hold(const model::ServerId& server, Call request, rpc::Peer::D
   timers_.after(timeout / 2, [this, server, &link, id = held_count_] {
     const auto late = link.held.extract(id);
     if (!late) return;
-    send_held(server, link);
+    send_held(links_.find(server));
     late.mapped().done(base::fail(base::Code::unavailable, "timed out waiting for earlier requests to " + server.name));
   });
 }
 
-void Connections::send_held(const model::ServerId& server, Link& link) {
+void Connections::send_held(Links::iterator at) {
+  auto& link = at->second;
   while (!link.held.empty()) {
     auto& first = link.held.begin()->second;
     const auto channel = link.order.begin(first.request.keys, first.request.channel);
@@ -126,7 +141,7 @@ void Connections::send_held(const model::ServerId& server, Link& link) {
     };
     next.request.options.timeout = less_wait(next.request.options.timeout);
     wire::replace_deadline(next.request.params, less_wait(wire::peek_deadline(next.request.params)));
-    send_ordered(server, *channel, std::move(next.request), std::move(next.done));
+    send_ordered(at, *channel, std::move(next.request), std::move(next.done));
   }
 }
 

@@ -20,6 +20,7 @@
 #include "lib/client/servers.h"
 #include "lib/client/transport/logic/distances.h"
 #include "lib/client/transport/logic/key_order.h"
+#include "lib/client/transport/throttle.h"
 #include "lib/coord/timers.h"
 #include "lib/rpc/peer.h"
 
@@ -31,7 +32,7 @@ class Connections {
     std::string method, params;
     rpc::CallOptions options;
     Channel channel = Channel::small;
-    std::vector<uint64_t> keys{};  // hashes
+    KeyHashes keys{};
   };
 
   Connections(io::Loop& loop, Servers& servers, rpc::Identity identity);
@@ -52,6 +53,7 @@ class Connections {
   // All partition servers. Live and fit ones come first.
   std::vector<model::ServerId> partition_servers() const;
   coord::Timers& timers() { return timers_; }
+  Throttle& throttle() { return throttle_; }
 
  private:
   struct Held {
@@ -64,6 +66,13 @@ class Connections {
     KeyOrder order;
     std::map<uint64_t, Held> held;  // in order; the first has keys in flight on both channels
   };
+  using Links = std::map<model::ServerId, Link>;
+  // A call with keys, in flight. Keeping it here saves an allocation for its callback.
+  struct Ordered {
+    Links::iterator link{};
+    KeyHashes keys{};
+    rpc::Peer::Done done{};
+  };
   struct Waiter {
     std::vector<model::ServerId> servers;
     base::Instant deadline;
@@ -72,16 +81,20 @@ class Connections {
 
   base::Result<rpc::Peer*> peer(const model::ServerId& server, Channel channel);
   void send(const model::ServerId& server, Call request, rpc::Peer::Done done);
-  void send_ordered(const model::ServerId& server, Channel channel, Call request, rpc::Peer::Done done);
+  void send_ordered(Links::iterator link, Channel channel, Call&& request, rpc::Peer::Done&& done);
+  void end_ordered(size_t slot, base::Result<std::string_view>&& reply);
   void hold(const model::ServerId& server, Call request, rpc::Peer::Done done);
-  void send_held(const model::ServerId& server, Link& link);
+  void send_held(Links::iterator at);
   void wake_waiters();
   const rpc::Identity& identity();
 
   io::Loop& loop_;
   Servers& servers_;
   rpc::Identity identity_;
-  std::map<model::ServerId, Link> links_;
+  Links links_;
+  std::vector<Ordered> ordered_;
+  std::vector<size_t> free_slots_;  // of ordered_
+  Throttle throttle_{loop_};
   uint64_t held_count_ = 0;
   Distances distances_;
   std::list<Waiter> waiters_;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/container/inlined_vector.h>
 
 #include <cstdint>
 #include <optional>
@@ -10,6 +11,7 @@
 namespace cantle::client {
 
 enum class Channel : uint8_t { small, bulk };
+using KeyHashes = absl::InlinedVector<uint64_t, 1>;
 
 class KeyOrder {
  public:
