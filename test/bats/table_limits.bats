@@ -45,6 +45,19 @@ http_put() { curl -si --noproxy '*' -X PUT -d v "$CANTLE_HTTP/v1/tables/$1/recor
 }
 
 # bats test_tags=full
+@test "max_rate applies to the pages of a consistent scan, but not to a backup" {
+  over_rate() { "$RPC" "$CLUSTER_DIR/run/p1.sock" status | jq '.counts[] | select(.name == "requests_over_rate").value'; }
+  zkctl table create pages --replication quorum --keyspace hash --buckets 32 --replicas 1 --servers p1 --option max_rate=10
+  fill pages
+  before=$(over_rate)
+  partc backup pages backup
+  assert_equal "$(over_rate)" "$before"
+  run -0 partc scan pages --consistent
+  assert_equal "${#lines[@]}" 100
+  (($(over_rate) > before))
+}
+
+# bats test_tags=full
 @test "a transaction can read and delete in a full table, but not add to it" {
   zkctl table create open --replication quorum --replicas 1 --servers p1
   zkctl table create full --replication quorum --replicas 1 --servers p2

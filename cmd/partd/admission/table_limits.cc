@@ -52,10 +52,10 @@ base::Status TableLimits::admit(std::string_view params, DecodeWrite decode, boo
   auto& table = *found->second;
   bool grows = false;
   const bool over_rate = table.max_rate != 0 && table.limiter.wait(table.max_rate, loop_.now()).count() != 0;
-  if (scan && over_rate) {
-    // A snapshot expires if its pages are delayed.
+  if (scan && table.max_rate != 0) {
+    // A backup must not fail for lack of capacity, or use up that of the table's clients.
     const auto page = wire::decode<model::ScanRequest>(params);
-    if (page && page->consistent && (page->backup.value_or(false) || !page->cursor.empty())) return base::ok();
+    if (page && page->consistent && page->backup.value_or(false)) return base::ok();
   }
   if (decode != nullptr && (table.full() || over_rate)) {
     const auto write = decode(params);
