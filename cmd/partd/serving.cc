@@ -102,7 +102,7 @@ RepairParts Serving::repair_parts() {
           std::bind_front(&Tables::by_uuid, &tables_),
           version_seen,
           std::bind_front(&PushHost::version_limit, &push_),
-          [this] { return gate_->congested(); }};
+          [this] { return gate_->overloaded(); }};
 }
 
 void Serving::start() {
@@ -123,8 +123,9 @@ void Serving::start() {
   gate_ = std::make_shared<RequestGate>(loop_, server_, storage_, peers_, tables_);
   gate_->start();
   pusher_.start();
-  collector_.start(server_);
-  expiry_sweeper_.start();
+  const auto page_pause = [this] { return proto::admission::sweep_pause(gate_->overloaded()); };
+  collector_.start(server_, page_pause);
+  expiry_sweeper_.start(page_pause);
   status_.add_source(std::bind_front(&StorageRequests::add_status, &storage_requests_));
   status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));
   status_.add_source(std::bind_front(&Serving::add_counts, this));

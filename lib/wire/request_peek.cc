@@ -34,10 +34,15 @@ std::string_view peek_txn_table(std::string_view params) {
   return seek_field(in, "ops") && in.array(&count) && count > 0 ? peek_table(in.rest()) : std::string_view();
 }
 
-base::Duration peek_deadline(std::string_view params) {
+uint64_t peek_uint(std::string_view params, std::string_view field) {
   Reader in(params);
-  uint64_t ms = 0;
-  if (!seek_field(in, "deadline_ms") || !in.uint(&ms) || ms == 0) ms = model::kDeadlineDefaultMs;
+  uint64_t value = 0;
+  return seek_field(in, field) && in.uint(&value) ? value : 0;
+}
+
+base::Duration peek_deadline(std::string_view params) {
+  uint64_t ms = peek_uint(params, "deadline_ms");
+  if (ms == 0) ms = model::kDeadlineDefaultMs;
   return std::chrono::milliseconds(std::min<uint64_t>(ms, model::kDeadlineMaxMs));
 }
 

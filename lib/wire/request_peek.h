@@ -2,6 +2,7 @@
 // has to validate it.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -17,5 +18,7 @@ std::string_view peek_txn_table(std::string_view params);
 base::Duration peek_deadline(std::string_view params);
 // Replaces a valid deadline_ms, with at least 1 ms. A request without one is left as it is.
 void replace_deadline(std::string& params, base::Duration deadline);
+// Zero if the field is missing.
+uint64_t peek_uint(std::string_view params, std::string_view field);
 
 }  // namespace cantle::wire

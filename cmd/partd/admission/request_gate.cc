@@ -17,6 +17,7 @@ constexpr size_t kUngatedRequests = 2048, kUngatedBytes = size_t{4} << 10;
 constexpr base::Duration kGateFresh = std::chrono::milliseconds(100);
 constexpr base::Duration kGateTick = std::chrono::milliseconds(50);
 constexpr size_t kGateStartsPerTurn = 2048;
+constexpr base::Duration kOverloadMemory = std::chrono::seconds(2);
 
 constexpr base::Duration kActivityPeriod = std::chrono::milliseconds(250);
 constexpr base::Duration kActivityPerPeer = std::chrono::milliseconds(25);
@@ -65,8 +66,9 @@ void RequestGate::start() {
   wrap("batch", RequestKind::batch, wire::decode_batch);
   wrap("batch.fenced", RequestKind::batch, wire::decode_batch);
   limits_.add_handlers(server_);
+  moves_.start(server_);
   server_.handle("activity", [this](const rpc::Call&, const rpc::Responder& responder) {
-    responder.ok(wire::encode(model::ActivityReply{interactive_}));
+    responder.ok(wire::encode(model::ActivityReply{interactive_, overloaded()}));
   });
 }
 
@@ -99,6 +101,8 @@ void RequestGate::schedule(const Route& route, const rpc::Call& call, const rpc:
     batch_at_ = now;
   }
   if (now - call.arrived <= kGateFresh && queue_.try_start(request, now)) return run(route, call, responder, request);
+  // A paced batch waits although the server has capacity.
+  if (!request.batch || !queue_.pacing()) overloaded_until_ = now + kOverloadMemory;
   // A write that started later would risk an unknown outcome, which is worse for the client than a refusal.
   const auto timeout = wire::peek_deadline(call.params);
   const auto expires = call.arrived + timeout / 2;
@@ -126,9 +130,9 @@ void RequestGate::refuse(const Queue::Request& request, const rpc::Responder& re
   refused_++;
   base::Error error(base::Code::overloaded, "server " + peers_.self().name +
                                                 " is too busy to serve the request in time; lower the concurrency");
-  // Clients wait exactly this long, so the jitter is added here.
+  // Clients wait exactly this long, so the jitter is added here. A random number would cost a system call.
   const auto least = static_cast<uint64_t>(base::to_ms(Queue::retry_after(request, loop_.now())));
-  error.retry_after_ms = static_cast<uint32_t>(least + loop_.random().below(2 * least));
+  error.retry_after_ms = static_cast<uint32_t>(least + refused_ * 7919 % (2 * least));
   responder.fail(error);
 }
 
@@ -172,10 +176,10 @@ void RequestGate::tick() {
   limits_.tick();
   for (const auto& expired : queue_.tick(loop_.now())) resume(expired);
   update_pacing();
+  ask_peers();
   pump_soon();
 }
 
-// A bulk load also occupies its other replicas, so it is paced for the clients of those servers too.
 void RequestGate::update_pacing() {
   const auto now = loop_.now();
   if (now - batch_at_ > kActivityPeriod) batch_table_.clear();
@@ -184,7 +188,13 @@ void RequestGate::update_pacing() {
     interactive_ = std::exchange(interactive_requests_, 0) >= kInteractiveRequests;
   }
   queue_.set_pacing(queue_.loading(now) && (interactive_ || now < peer_interactive_until_));
-  if (!queue_.loading(now) || now < ask_peers_at_ || storage_.identity().format < model::kLimitsFormat) return;
+}
+
+// Bulk loads and moves also occupy other replicas, so they are paced for the clients of those servers too.
+void RequestGate::ask_peers() {
+  const auto now = loop_.now();
+  if (!queue_.loading(now) && !moves_.active()) return;
+  if (now < ask_peers_at_ || storage_.identity().format < model::kLimitsFormat) return;
   const auto partners = tables_.partners();
   const auto period = std::max(kActivityPeriod, kActivityPerPeer * std::ssize(partners));
   ask_peers_at_ = now + period;
@@ -193,12 +203,14 @@ void RequestGate::update_pacing() {
                         lifetime_.guard([this, period](const base::Result<std::string_view>& reply) {
                           const auto activity = wire::decode<model::ActivityReply>(reply.value_or(""));
                           if (activity && activity->interactive) peer_interactive_until_ = loop_.now() + 2 * period;
+                          if (activity && activity->overloaded) peer_overloaded_until_ = loop_.now() + 2 * period;
                         }));
 }
 
 void RequestGate::report(model::StatusReply& status) const {
   status.counts.push_back({"requests_queued", queue_.size()});
   status.counts.push_back({"requests_shed", refused_});
+  status.counts.push_back({"move_parts_delayed", moves_.delayed()});
   limits_.report(status);
   if (server_.full())
     status.problems.push_back(

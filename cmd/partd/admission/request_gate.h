@@ -8,6 +8,7 @@
 #include <string>
 
 #include "cmd/partd/admission/logic/fair_queue.h"
+#include "cmd/partd/admission/move_gate.h"
 #include "cmd/partd/admission/table_limits.h"
 #include "cmd/partd/storage.h"
 #include "lib/base/lifetime.h"
@@ -24,8 +25,8 @@ class RequestGate {
   void map_installed(const std::string& table) { limits_.map_installed(table); }
   void tick();
   void report(model::StatusReply& status) const;
-  // Clients are waiting, so background work should slow down.
-  bool congested() const { return queue_.size() != 0; }
+  // Clients have recently had to wait, so background work should slow down.
+  bool overloaded() const { return loop_.now() < overloaded_until_; }
 
  private:
   using Queue = proto::admission::FairQueue;
@@ -38,6 +39,7 @@ class RequestGate {
   };
   struct Waiting;
 
+  bool congested() const { return queue_.size() != 0; }
   void serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder);
   void schedule(const Route& route, const rpc::Call& call, const rpc::Responder& responder);
   void run(const Route& route, const rpc::Call& call, const rpc::Responder& responder, const Queue::Request& request);
@@ -46,6 +48,7 @@ class RequestGate {
   void pump_soon();
   void pump();
   void update_pacing();
+  void ask_peers();
 
   io::Loop& loop_;
   rpc::Server& server_;
@@ -53,12 +56,14 @@ class RequestGate {
   Peers& peers_;
   const Tables& tables_;
   TableLimits limits_;
+  MoveGate moves_{loop_, tables_, [this] { return overloaded() || loop_.now() < peer_overloaded_until_; }};
   std::list<Route> routes_;
   Queue queue_;
   std::string batch_table_;  // of the last batch, if that was recent
   bool pump_planned_ = false, interactive_ = false;
   uint64_t interactive_requests_ = 0, refused_ = 0;
   base::Instant tick_at_, sample_at_, batch_at_, ask_peers_at_, peer_interactive_until_;
+  base::Instant overloaded_until_, peer_overloaded_until_;
   io::Timer pacing_timer_;
   base::Lifetime lifetime_;
 };

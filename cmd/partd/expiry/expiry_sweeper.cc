@@ -7,7 +7,6 @@ namespace {
 
 constexpr base::Duration kExpiryTick = std::chrono::milliseconds(250);
 constexpr base::Duration kExpiryTickPerReplica = std::chrono::milliseconds(1);
-constexpr base::Duration kExpiryPagePause = std::chrono::milliseconds(2);
 constexpr uint64_t kDelayPerReplicaMs = 3000;
 
 // Pages come from the index. Leaves out the rows of a push replica that its memtable has already replaced.
@@ -23,6 +22,11 @@ Expiry::Rows still_current(store::Engine& engine, const model::PartitionId& part
 }
 
 }  // namespace
+
+void ExpirySweeper::start(std::function<base::Duration()> page_pause) {
+  page_pause_ = std::move(page_pause);
+  tick();
+}
 
 void ExpirySweeper::stop() {
   tick_timer_.stop();
@@ -70,7 +74,7 @@ void ExpirySweeper::tick() {
 }
 
 void ExpirySweeper::enqueue(JobRef job) {
-  if (queue_.empty()) read_timer_.start(kExpiryPagePause);
+  if (queue_.empty()) read_timer_.start(page_pause_());
   queue_.push_back(std::move(job));
 }
 
@@ -81,7 +85,7 @@ void ExpirySweeper::read_next() {
   const auto swept = lifetime_.guard([this](base::Result<store::Engine::SweepPage> page) {
     const auto job = queue_.front().lock();
     queue_.pop_front();
-    if (!queue_.empty()) read_timer_.start(kExpiryPagePause);
+    if (!queue_.empty()) read_timer_.start(page_pause_());
     if (!page) return page_done(job, base::fail(page.error()));
     if (job) remove_expired(job, std::move(*page));
   });

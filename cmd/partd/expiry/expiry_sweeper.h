@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 
@@ -19,7 +20,7 @@ class ExpirySweeper {
   ExpirySweeper(io::Loop& loop, store::Engine& engine, const Tables& tables, const Quorum& quorum, Expiry& expiry)
       : loop_(loop), engine_(engine), tables_(tables), quorum_(quorum), expiry_(expiry) {}
 
-  void start() { tick(); }
+  void start(std::function<base::Duration()> page_pause);
   void stop();
   void report(model::StatusReply& reply) const;
 
@@ -49,6 +50,7 @@ class ExpirySweeper {
   const Tables& tables_;
   const Quorum& quorum_;
   Expiry& expiry_;
+  std::function<base::Duration()> page_pause_;
   std::map<model::PartitionId, std::shared_ptr<Job>> jobs_;
   std::deque<JobRef> queue_;  // each job at most once; the first is being read
   io::Timer tick_timer_{loop_, [this] { tick(); }};

@@ -16,12 +16,12 @@ namespace {
 
 constexpr base::Duration kCollectTick = std::chrono::milliseconds(500);
 constexpr base::Duration kTickPerReplica = std::chrono::milliseconds(1);  // bounds the cost with many replicas
-constexpr base::Duration kPagePause = std::chrono::milliseconds(2);
 constexpr base::Duration kSyncTimeout = std::chrono::seconds(2);
 
 }  // namespace
 
-void TombstoneCollector::start(rpc::Server& server) {
+void TombstoneCollector::start(rpc::Server& server, std::function<base::Duration()> page_pause) {
+  page_pause_ = std::move(page_pause);
   server.handle("horizon.sync", [this](const rpc::Call& call, const rpc::Responder& responder) {
     const auto reply = serve_sync(call.params);
     reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
@@ -125,7 +125,7 @@ void TombstoneCollector::save(const JobPtr& job, store::Engine::TombstoneChange 
 }
 
 void TombstoneCollector::perform(const JobPtr& job, const tombstones::Scan& e) {
-  if (scans_.empty()) scan_timer_.start(kPagePause);
+  if (scans_.empty()) scan_timer_.start(page_pause_());
   scans_.emplace_back(job, e);
 }
 
@@ -147,7 +147,7 @@ void TombstoneCollector::scan_next() {
   };
   const auto scanned = lifetime_.guard([this, job, erase](base::Result<store::Engine::SweepPage> page) {
     scans_.pop_front();
-    if (!scans_.empty()) scan_timer_.start(kPagePause);
+    if (!scans_.empty()) scan_timer_.start(page_pause_());
     if (!page) return answer(job, tombstones::Failed{});
     if (erase) collected_ += page->rows.size();
     answer(job, tombstones::Scanned{std::move(page->rows), std::move(page->next)});

@@ -1,8 +1,9 @@
 // TombstoneCollector: runs a proto::tombstones::Collection for each local replica that needs one.
-// All replicas share one queue of index pages, which is served at a fixed pace.
+// All replicas share one paced queue of index pages.
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -20,7 +21,7 @@ class TombstoneCollector {
                      Repair& repair)
       : loop_(loop), storage_(storage), links_(links), tables_(tables), push_(push), repair_(repair) {}
 
-  void start(rpc::Server& server);
+  void start(rpc::Server& server, std::function<base::Duration()> page_pause);
   void stop() { stopped_ = true; }
   void report(model::StatusReply& reply) const;
 
@@ -62,6 +63,7 @@ class TombstoneCollector {
   const Tables& tables_;
   PushHost& push_;
   Repair& repair_;
+  std::function<base::Duration()> page_pause_;
   store::Engine& engine_ = storage_.engine();
   std::vector<model::PartitionId> with_tombstones_;  // sorted
   std::map<model::PartitionId, JobPtr> jobs_;

@@ -35,7 +35,8 @@ struct TableSizeReply {
 
 struct ActivityReply {
   bool interactive = false;
-  CANTLE_FIELDS(interactive)
+  bool overloaded = false;
+  CANTLE_FIELDS(interactive, overloaded)
 };
 
 }  // namespace cantle::model

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/admission/logic/background.h"
 #include "cmd/partd/admission/logic/fair_queue.h"
 #include "cmd/partd/admission/logic/quota.h"
 #include "cmd/partd/repair/logic/scrub_schedule.h"
@@ -66,6 +67,13 @@ class QueueRig {
   }
   std::map<std::string, size_t> last_;
 };
+
+TEST(CopyPace, spaces_parts_at_its_rate_and_limits_their_delay) {
+  CopyPace pace;
+  const base::Instant now{1h};
+  for (int i = 0; i < 100; i++) EXPECT_EQ(pace.reserve(1 << 20, now), now + std::min(i, 4) * 250ms);
+  EXPECT_EQ(pace.reserve(1 << 20, now + 2s), now + 2s);
+}
 
 TEST(FairQueue, a_flood_delays_neither_other_tables_nor_reads) {
   QueueRig rig;

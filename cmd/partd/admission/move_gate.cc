@@ -1,0 +1,59 @@
+#include "cmd/partd/admission/move_gate.h"
+
+#include "lib/model/messages/quorum_snapshot.h"
+#include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
+
+namespace cantle::partd {
+namespace {
+
+constexpr size_t kMoveGateMemory = size_t{32} << 20;
+constexpr base::Duration kMoveActiveFor = std::chrono::seconds(2);
+
+}  // namespace
+
+void MoveGate::start(rpc::Server& server) {
+  for (const char* method : {"quorum.snapshot", "bulk.block"})
+    server.handle(method, std::bind_front(&MoveGate::serve, this, *server.handler(method)));
+}
+
+size_t MoveGate::part_bytes(const rpc::Call& call) const {
+  if (call.method == "bulk.block") {
+    const bool snapshot = wire::peek_uint(call.params, "kind") == static_cast<uint64_t>(model::BulkKind::snapshot);
+    return snapshot ? call.params.size() : 0;
+  }
+  const auto request = wire::decode<model::QuorumSnapshot>(call.params);
+  // The first part of a small partition is far smaller than requested.
+  if (!request || request->place.snapshot == 0) return 0;
+  const auto map = tables_.by_uuid(request->envelope.table_uuid);
+  const auto* partition = map ? map->find(request->envelope.partition) : nullptr;
+  const auto* target = partition ? model::find_assignment(*partition, request->envelope.from_assignment) : nullptr;
+  return target != nullptr && !model::answers_reads(target->state) ? request->bytes : 0;
+}
+
+void MoveGate::serve(const rpc::Server::Handler& handler, const rpc::Call& call, const rpc::Responder& responder) {
+  const size_t bytes = part_bytes(call);
+  if (bytes != 0) active_until_ = loop_.now() + kMoveActiveFor;
+  if (bytes == 0 || (waiting_.empty() && !overloaded_())) return handler(call, responder);
+  const auto due = pace_.reserve(bytes, loop_.now());
+  if (due > loop_.now()) delayed_++;
+  auto resume = [this, &handler, method = std::string(call.method), params = std::string(call.params), responder] {
+    if (responder.alive()) handler({method, params, responder.caller(), loop_.now()}, responder);
+  };
+  waiting_.push_back({std::move(resume), call.params.size(), due});
+  memory_ += call.params.size();
+  release();
+}
+
+void MoveGate::release() {
+  while (!waiting_.empty()) {
+    const auto wait = waiting_.front().due - loop_.now();
+    if (wait.count() > 0 && memory_ <= kMoveGateMemory && overloaded_()) return timer_.start(wait);
+    const auto part = std::move(waiting_.front());
+    waiting_.pop_front();
+    memory_ -= part.memory;
+    part.serve();
+  }
+}
+
+}  // namespace cantle::partd

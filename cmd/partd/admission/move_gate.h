@@ -1,0 +1,51 @@
+// MoveGate delays the snapshot parts of moves during an overload. They keep their order, and none is refused.
+//
+// It passes log catch-up, which must outrun the clients' writes, and snapshots for voters, which a majority may need.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "cmd/partd/admission/logic/background.h"
+#include "cmd/partd/tables.h"
+#include "lib/io/timer.h"
+
+namespace cantle::partd {
+
+class MoveGate {
+ public:
+  MoveGate(io::Loop& loop, const Tables& tables, std::function<bool()> overloaded)
+      : loop_(loop), tables_(tables), overloaded_(std::move(overloaded)) {}
+
+  // Wraps the handlers, which must be registered by now.
+  void start(rpc::Server& server);
+  // A part has arrived recently.
+  bool active() const { return loop_.now() < active_until_; }
+  uint64_t delayed() const { return delayed_; }
+
+ private:
+  struct Part {
+    std::function<void()> serve;
+    size_t memory;
+    base::Instant due;
+  };
+  // Zero if the request is not paced.
+  size_t part_bytes(const rpc::Call& call) const;
+  void serve(const rpc::Server::Handler& handler, const rpc::Call& call, const rpc::Responder& responder);
+  void release();
+
+  io::Loop& loop_;
+  const Tables& tables_;
+  std::function<bool()> overloaded_;
+  proto::admission::CopyPace pace_;
+  std::deque<Part> waiting_;
+  size_t memory_ = 0;
+  uint64_t delayed_ = 0;
+  base::Instant active_until_;
+  io::Timer timer_{loop_, [this] { release(); }};
+};
+
+}  // namespace cantle::partd
