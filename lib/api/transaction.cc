@@ -31,6 +31,12 @@ base::Duration pause_after_conflict(base::Duration run_time, uint64_t runs, base
   return base::Duration(base::SystemRandom().below(static_cast<uint64_t>(limit.count())));
 }
 
+std::string starvation_hint(base::Duration run_time) {
+  if (run_time <= std::chrono::milliseconds(model::kReservationMaxMs)) return "";
+  return "; the last run took " + std::to_string(base::to_ms(run_time)) + " ms, but other writers wait only " +
+         std::to_string(model::kReservationMaxMs) + " ms for it; do slow work before the first read";
+}
+
 template <class T>
 client::Done<T> with_public_error(const Callback<T>& done) {
   return [done](base::Result<T> result) { result ? done(std::move(*result)) : done(api::to_public(result.error())); };
@@ -209,9 +215,9 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
 
     const auto now = Clock::now();
     if (now >= deadline)
-      return api::to_public(
-          {base::Code::unavailable, "the transaction conflicted with other writes until its timeout (" +
-                                        std::to_string(runs) + " runs); nothing was applied"});
+      return api::to_public({base::Code::unavailable,
+                             "the transaction conflicted with other writes until its timeout (" + std::to_string(runs) +
+                                 " runs); nothing was applied" + starvation_hint(now - started)});
     // A run that reserves waits at the servers instead. If conflicts continue, reserving has no effect.
     if (runs < client::kConflictsBeforeReserving || runs >= client::kConflictsBeforeReserving + kUnpausedRuns)
       std::this_thread::sleep_until(std::min(deadline, now + pause_after_conflict(now - started, runs, time_limit)));

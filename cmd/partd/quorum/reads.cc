@@ -138,7 +138,7 @@ std::optional<LockWait> Reads::reserve(const Replica& r, const model::Reservatio
   for (const auto& lock : write_locks(r.partition, range))
     if (waits_.is_stuck(lock)) return std::nullopt;
   if (!wait.priority) wait.priority = proto::quorum::priority_of(reservation, hooks_.expiry_time());
-  const auto until = loop_.now() + std::chrono::milliseconds(reservation.hold_ms);
+  const auto until = loop_.now() + proto::quorum::hold_time(reservation, r.machine->commit_allowance(loop_.now()));
   if (auto older = waits_.reservations().take({r.partition, *wait.priority, until}, range))
     return LockWait{std::move(*older), false, wait.priority->started_ms, 0, wait.deadline};
   wait.reserved = true;

@@ -64,10 +64,12 @@ base::Duration timeout_of(const model::TxnRequest& request) {
   return common.deadline();
 }
 
-// Under a fixed limit, every attempt of a large transaction would time out on slow servers or links.
-base::Duration part_time_limit(size_t request_bytes) {
+// Under a fixed limit, every attempt could time out on slow servers or links. The home knows only its own speed, but a
+// client raises its timeout after each attempt that was too short.
+base::Duration part_time_limit(const model::TxnRequest& request, size_t request_bytes, base::Duration allowance) {
   constexpr size_t kBytesPerMs = 100;
-  return kPeerCallMost + std::chrono::milliseconds(request_bytes / kBytesPerMs);
+  const auto transfer = std::chrono::milliseconds(request_bytes / kBytesPerMs);
+  return std::max(kPeerCallMost + transfer + (proto::quorum::kCommitsPerLock + 1) * allowance, timeout_of(request) / 2);
 }
 
 // The client knows only the home partition, so an error from another one has to say where it arose.
@@ -123,6 +125,7 @@ struct Coordinators::Attempt {
   model::AssignmentId home;
   model::Epoch epoch;
   base::WallMs ttl_from;
+  base::Duration part_limit;
   proto::txn::Coordinator machine;
 };
 
@@ -243,11 +246,13 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   // A reserving read needs no locks to get through.
   const proto::txn::Coordinator::Options options{txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0,
                                                  takes_reservation(txn) ? 0 : request->conflicts};
+  const auto part_limit = part_time_limit(txn, request->params.size(), r->machine->commit_allowance(parts_.loop.now()));
   const auto attempt = std::make_shared<Attempt>(Attempt{request,
                                                          model::AttemptId::draw(parts_.loop.random()),
                                                          r->assignment,
                                                          r->machine->election().leads().value_or(model::Epoch{}),
                                                          *ttl_from,
+                                                         part_limit,
                                                          {txn.ops, std::move(*parts), options}});
   parts_.attempts.insert(attempt->id);
   perform(attempt, attempt->machine.start());
@@ -305,7 +310,7 @@ void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send)
     perform(attempt, attempt->machine.replied(index, std::move(reply)));
   };
   if (!proto::txn::at_home(send.step)) {
-    const auto timeout = std::min(request.deadline - parts_.loop.now(), part_time_limit(request.params.size()));
+    const auto timeout = std::min(request.deadline - parts_.loop.now(), attempt->part_limit);
     return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), timeout,
                              [this, replied, &first = ops[indexes.front()]](base::Result<model::TxnPartReply> reply) {
                                if (!reply) locate_error(reply.error(), first, parts_.quorum);

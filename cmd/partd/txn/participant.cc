@@ -44,6 +44,11 @@ proto::quorum::Priority priority_of_step(const model::TxnPartRequest& request) {
 
 }  // namespace
 
+base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base::Instant now) {
+  const auto allowance = r != nullptr ? r->machine->commit_allowance(now) : base::Duration{};
+  return std::min(job.deadline, now + kLockWaitMost + proto::quorum::kCommitsPerLock * allowance);
+}
+
 void wait_or_fail(quorum::LockWaits& waits, const model::PartitionId& partition, quorum::LockWait wait,
                   bool gives_way) {
   const bool stuck = waits.is_stuck(wait.blocker);
@@ -93,9 +98,9 @@ bool Participant::is_drained(const model::TableUuid& table) const {
 }
 
 void Participant::run(Job job) {
-  const auto wait_until = std::min(job.deadline, loop_.now() + kLockWaitMost);
+  const auto* r = quorum_.replicas.find(job.replica);
+  const auto wait_until = lock_wait_deadline(job, r, loop_.now());
   const auto running = std::make_shared<Running>(Running{std::move(job), wait_until});
-  const auto* r = quorum_.replicas.find(running->job.replica);
   std::vector<std::string_view> cold;
   for (const auto& op : running->job.request.ops) {
     const bool blind = op.op == model::TxnOpKind::del || (op.op == model::TxnOpKind::put && !op.keep_ttl);
@@ -208,7 +213,8 @@ std::optional<proto::quorum::Blocker> Participant::take_reservation(const Runnin
   std::vector<std::string_view> keys;
   keys.reserve(request.ops.size());
   for (const auto& op : request.ops) keys.emplace_back(op.key);
-  const auto until = loop_.now() + std::chrono::milliseconds(request.reservation->hold_ms);
+  const auto until =
+      loop_.now() + proto::quorum::hold_time(*request.reservation, r.machine->commit_allowance(loop_.now()));
   if (auto older = quorum_.waits.reservations().take({r.partition, priority_of_step(request), until}, keys))
     return older;
   if (!quorum_.waits.reservations().holds(r.partition, request.reservation->id)) return std::nullopt;

@@ -15,9 +15,8 @@
 
 namespace cantle::partd::txn {
 
-// A step waits no longer than this for locks. Its attempt then releases the locks that it holds elsewhere.
-constexpr base::Duration kLockWaitMost = std::chrono::seconds(1);
-constexpr uint64_t kTxnEntryBytesMax = uint64_t{64} << 20;  // of all replicas on a server
+constexpr base::Duration kLockWaitMost = std::chrono::seconds(1);  // on fast disks and links
+constexpr uint64_t kTxnEntryBytesMax = uint64_t{64} << 20;         // of all replicas on a server
 
 using PartDone = std::function<void(base::Result<model::TxnPartReply>)>;
 
@@ -35,6 +34,9 @@ struct Job {
   base::Instant deadline{};
   PartDone done{};  // may be called from inside the write path
 };
+
+// When a step stops waiting for locks. Its attempt then releases the locks that it holds elsewhere. `r` may be null.
+base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base::Instant now);
 
 // Queues a step, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own locks
 // would block requests that do not need that key.

@@ -205,6 +205,23 @@ TEST_F(SimTxnReads, a_large_transaction_waits_longer_for_its_prepares) {
   EXPECT_TRUE(last_sent.at("txn.prepare") == first) << "there was a second attempt";
 }
 
+TEST_F(SimTxnReads, a_reserved_run_commits_although_syncs_outlast_its_hold_time) {
+  const auto send_patiently = [&](Ops ops, std::optional<model::Reservation> reserved) {
+    auto request = numbered(std::move(ops));
+    request.deadline_ms = model::kDeadlineMaxMs;
+    request.reservation = reserved;
+    return send_txn(request);
+  };
+  for (auto& host : world.hosts) host->process.set_sync_time(2s);
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(commits(send_patiently({{Kind::put, "q1", "c", "1"}}, {})));
+  ASSERT_EQ(first_value(reserve_b(1)), "");
+  send_patiently({{Kind::put, "q1", "b", "rival"}}, {});
+  EXPECT_TRUE(commits(send_patiently({b_is_absent(), {Kind::put, "q0", "a", "1"}}, reservation(1, 0))));
+  for (auto& host : world.hosts) host->process.set_sync_time({});
+  pass(5s);
+  EXPECT_EQ(value_of("q1", "b"), "rival");
+}
+
 TEST_F(SimTxnReads, equal_ttls_get_one_expiry_time) {
   auto ops = append_to_both();
   for (auto& op : ops) op.ttl_ms = 60000;

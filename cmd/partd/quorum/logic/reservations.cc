@@ -17,6 +17,12 @@ base::Status check_reservation(const model::Reservation& reservation) {
                                              "; the limit is " + std::to_string(model::kReservationMaxMs));
 }
 
+// A run can wait for an earlier transaction's lock, and then for its own prepares.
+base::Duration hold_time(const model::Reservation& reservation, base::Duration allowance) {
+  constexpr base::Duration kExtensionMax = std::chrono::seconds(20);
+  return std::chrono::milliseconds(reservation.hold_ms) + std::min((kCommitsPerLock + 1) * allowance, kExtensionMax);
+}
+
 std::span<const Reservations::Entry> Reservations::entries(const model::PartitionId& partition) const {
   const auto found = partitions_.find(partition);
   if (found == partitions_.end()) return {};

@@ -25,6 +25,8 @@ constexpr size_t kReservationsMax = 256;                // on a partition
 constexpr size_t kReservedRangesMax = 256;              // of one reservation on a partition
 constexpr size_t kReservedBytesMax = size_t{32} << 20;  // on a server
 
+constexpr int kCommitsPerLock = 3;  // a lock lasts through its prepare, the decision and its resolve
+
 // Lower goes first. The default, for plain writes, comes after every transaction.
 struct Priority {
   base::WallMs started_ms = UINT64_MAX;
@@ -34,6 +36,8 @@ struct Priority {
 // Uses the client's start time, on which all partitions agree, unless the client's clock is wrong.
 Priority priority_of(const model::Reservation& reservation, base::WallMs now);
 base::Status check_reservation(const model::Reservation& reservation);
+// `allowance` is the extra time that a commit takes on slow disks or links.
+base::Duration hold_time(const model::Reservation& reservation, base::Duration allowance);
 
 class Reservations {
  public:
