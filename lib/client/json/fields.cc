@@ -69,6 +69,10 @@ base::Status for_each_json_element(std::string_view text, const EachJsonItem& ea
       const auto item = first_json_item(text.substr(1), ",]");
       text.remove_prefix(1 + item.size());
       if (first && text.starts_with(']') && trim_json_space(item).empty()) break;
+      if (trim_json_space(item).empty())
+        return base::fail(base::Code::invalid,
+                          "the JSON array has an extra comma " +
+                              (first ? "at its start" : "after element " + std::to_string(number)) + "; remove it");
       TRY(each({without_json_space(item), true, ++number}));
     } while (text.starts_with(','));
     if (text.empty()) return unclosed();
@@ -125,10 +129,17 @@ base::Result<model::Point> take_json_point(JsonFields& fields, size_t dimensions
   return model::parse_point(array.substr(1, array.size() - 2));
 }
 
+base::Result<int64_t> json_integer(const JsonMember& field) {
+  const std::string_view text = field.text;
+  const size_t dot = text.find('.');
+  const bool zero_fraction = dot != std::string_view::npos && text.find_last_not_of('0') == dot;
+  return model::parse_number(zero_fraction ? text.substr(0, dot) : text);
+}
+
 base::Result<std::optional<uint64_t>> take_json_expiry(JsonFields& fields) {
   const auto field = fields.extract("expires_ms");
   if (!field || field.mapped().kind == JsonMember::Kind::null) return std::nullopt;
-  const auto ms = model::parse_number(field.mapped().text).value_or(-1);
+  const auto ms = json_integer(field.mapped()).value_or(-1);
   if (ms != 0 && (ms < model::kExpiresInputMinMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
     return bad_json_field("expires_ms", "must be a Unix time in milliseconds, or 0 for never");
   return static_cast<uint64_t>(ms);

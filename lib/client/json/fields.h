@@ -34,6 +34,8 @@ std::string_view trim_json_space(std::string_view text);
 // An object with at most 16 fields, none of them repeated.
 base::Result<JsonFields> parse_json_fields(std::string_view text);
 tl::unexpected<base::Error> bad_json_field(const std::string& name, const std::string& problem);
+// Also accepts a zero fraction, which many JSON libraries print.
+base::Result<int64_t> json_integer(const JsonMember& field);
 
 // NAME and NAME_b64. A value that is not a string stands for its JSON text.
 base::Result<std::optional<std::string>> take_json_bytes(JsonFields& fields, const std::string& name);

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <optional>
 
 #include "lib/base/utf8.h"
 #include "lib/daemon/json.h"
@@ -100,6 +101,16 @@ tl::unexpected<base::Error> not_json(std::string what, size_t offset) {
   return base::fail(base::Code::invalid, "not JSON: " + what + " at byte " + std::to_string(offset + 1));
 }
 
+// The position of a comma before a closing bracket or after the whole value, if that caused the error.
+std::optional<size_t> trailing_comma(std::string_view text, const rapidjson::ParseResult& error) {
+  const size_t at = std::min(error.Offset(), text.size());
+  const auto rest = text.substr(at);
+  if (error.Code() == rapidjson::kParseErrorDocumentRootNotSingular && rest.starts_with(',')) return at;
+  const size_t before = text.substr(0, at).find_last_not_of(" \t\r\n");
+  if (before == std::string_view::npos || text[before] != ',') return std::nullopt;
+  return rest.starts_with('}') || rest.starts_with(']') ? std::optional(before) : std::nullopt;
+}
+
 base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char bracket, size_t members_max,
                                                     size_t first_element = 0) {
   const size_t first = std::min(text.find_first_not_of(" \t\r\n"), text.size());
@@ -114,6 +125,8 @@ base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char 
   collector.members.reserve(8);
   const auto result =
       rapidjson::Reader().Parse<rapidjson::kParseInsituFlag | rapidjson::kParseNumbersAsStringsFlag>(stream, collector);
+  if (result.IsError() && !collector.problem)
+    if (const auto comma = trailing_comma(text, result)) return not_json("remove the trailing comma", *comma);
   if (result.IsError())
     return not_json(collector.problem ? collector.problem : rapidjson::GetParseError_En(result.Code()),
                     result.Offset());

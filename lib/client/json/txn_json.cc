@@ -10,7 +10,6 @@
 #include "lib/client/json/fields.h"
 #include "lib/model/expiry.h"
 #include "lib/model/prefix.h"
-#include "lib/model/series.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::client {
@@ -73,7 +72,7 @@ base::Status take_txn_lifetime(JsonFields& fields, model::TxnOp& op) {
 base::Result<std::optional<int64_t>> take_txn_number(JsonFields& fields, const std::string& name) {
   const auto field = fields.extract(name);
   if (!field) return std::nullopt;
-  const auto number = model::parse_number(field.mapped().text);
+  const auto number = json_integer(field.mapped());
   if (!number) return bad_json_field(name, "must be a signed 64-bit integer");
   return std::optional(*number);
 }

@@ -38,6 +38,9 @@ TEST(TxnJson, names_the_line_and_the_mistake) {
   const std::vector<std::pair<std::string, std::string>> cases{
       {R"({"put": )", "not JSON"},
       {R"({"table": "t", "key": "k"})", "expected one operation"},
+      {R"({"delete": {"table": "t", "key": "k"}},)", "trailing comma at byte 39"},
+      {R"({"delete": {"table": "t", "key": "k", }})", "trailing comma at byte 37"},
+      {R"({"incr": {"table": "t", "key": "k", "by": 1.0e10}})", "64-bit integer"},
       {R"({"put": "k"})", "expected one operation"},
       {R"({"set": {}})", "unknown operation 'set'"},
       {R"({"delete": {"key": "k"}})", "'table' is missing"},
@@ -70,6 +73,23 @@ TEST(TxnJson, names_the_line_and_the_mistake) {
     EXPECT_TRUE(input.error().text.starts_with("line 2: ")) << input.error().text;
     EXPECT_NE(input.error().text.find(problem), std::string::npos) << input.error().text;
   }
+}
+
+TEST(TxnJson, names_an_extra_comma_in_an_array) {
+  const auto input = parse_txn_json(R"([{"get": {"table": "t", "key": "k"}}, ])", "");
+  ASSERT_FALSE(input);
+  EXPECT_EQ(input.error().text, "the JSON array has an extra comma after element 1; remove it");
+}
+
+TEST(TxnJson, accepts_integers_with_a_zero_fraction) {
+  const auto input = parse_txn_json(R"({"check": {"table": "t", "key": "k", "min": 0.0, "max": 9007199254740993.00}}
+{"incr": {"table": "t", "key": "k", "by": -10.0, "expires_ms": 1900000000000.0}})",
+                                    "");
+  ASSERT_TRUE(input) << input.error().text;
+  EXPECT_EQ(input->ops[0].min, 0);
+  EXPECT_EQ(input->ops[0].max, 9007199254740993);
+  EXPECT_EQ(input->ops[1].by, -10);
+  EXPECT_EQ(input->ops[1].expires_ms, 1900000000000U);
 }
 
 TEST(TxnJson, reports_a_failed_check_with_or_without_its_details) {
