@@ -126,6 +126,8 @@ void check_command_start(const CLI::App& app, std::span<const std::string> words
   for (size_t i = 0; i < words.size(); ++i) {
     const auto& word = words[i];
     if (word == "--") {
+      // Before all operands, or before a word that cannot name a program, "--" only ends the options.
+      if (given.empty() || (i + 1 < words.size() && words[i + 1].starts_with('-'))) return;
       if (given.size() < own) refuse("the " + operands[given.size()]->get_name() + " is missing before --");
       if (given.size() > own) refuse("unexpected " + base::excerpt(given[own]) + " before --");
       return;

@@ -3,8 +3,8 @@
 // On its own, CLI11 2.1 splits "[a,b]" into a list, treats "++" as syntax, ignores "--" once a list has an element,
 // takes the next argument for "--flag=", reads "-hello" as -h, and converts "010" as octal.
 //
-// "help SUBCOMMAND" means "SUBCOMMAND --help". A last positional named "command" is another program's command line: it
-// must start right after "--", which may be omitted if none of its words starts with a dash.
+// "help SUBCOMMAND" means "SUBCOMMAND --help". A last positional named "command" is another program's command line: a
+// "--" that seems to start it in the wrong place is refused, and so are options after its first word without a "--".
 #pragma once
 
 #include <string>

@@ -60,6 +60,14 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   assert_output help
 }
 
+@test "-- may also precede the table, or a key or argument that starts with a dash" {
+  run -0 partc lock locks --owner dashed -- -k partc get locks -- -k
+  assert_output --partial dashed
+  run -0 partc lock --owner first -- locks k partc get locks k --json
+  assert_output --partial first
+  run -9 partc lock locks k sh -- -c 'exit 9'
+}
+
 @test "--busy-status applies only to a busy lock" {
   run -42 partc lock locks busy -- partc lock locks busy --wait 0 -E 42 -- touch ran
   refute_output --partial CONDITION_FAILED
