@@ -92,6 +92,7 @@ std::string Quorum::name_key(const model::PartitionId& partition, std::string_vi
 }
 
 void Quorum::map_came(const std::string& name, std::shared_ptr<const model::Metadata> map) {
+  elections_.watches().set_map(*map);
   lifecycle_.perform(tables_.map_read(loop_.now(), name, std::move(map)));
   elections_.beacons().set_peers(tables_.partners());
   plan_turn();

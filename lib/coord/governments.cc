@@ -119,7 +119,7 @@ Governments::Changes& Governments::changes(const std::string& d) {
   of = std::make_unique<Changes>(session_, layout_.ring_prefix(d));
   // Whoever does not listen would keep them for ever.
   const auto own = [this, d](const std::string& path) {
-    if (const auto bell = bells_.find(d); bell != bells_.end()) bell->second.own.insert(path);
+    if (const auto bell = bells_.find(d); bell != bells_.end() && bell->second.rung) bell->second.own.insert(path);
   };
   of->votes.on_rung = own;
   of->governments.on_rung = own;
@@ -295,8 +295,12 @@ void Governments::start(const std::string& path, Done<std::vector<model::Vote>> 
 
 // --- the bell --------------------------------------------------------------------------------------
 
+// A null callback stops listening.
 void Governments::listen(const std::string& d, std::function<void(const Ring&)> rung) {
-  bells_[d].rung = std::move(rung);
+  auto& bell = bells_[d];
+  bell.rung = std::move(rung);
+  bell.next.reset();
+  bell.own.clear();
   arm(d);
 }
 
@@ -310,10 +314,12 @@ void Governments::connected() {
 
 void Governments::arm(const std::string& d) {
   const auto number = ++bells_[d].watch;
+  if (!bells_[d].rung) return;
   auto watch = lifetime_.guard([this, d, number] {
     if (bells_[d].watch == number) arm(d);
   });
   session_.children(layout_.bell(d), std::move(watch), lifetime_.guard([this, d](Result<Children> rings) {
+    if (!bells_[d].rung) return;
     if (rings) return hear(d, rings->names);
     // Told or not, it may have been rung; what cannot be read now is armed again at the next connection.
     auto& bell = bells_[d];
@@ -367,7 +373,7 @@ void Governments::read_rings(const std::string& d, const std::vector<std::string
         all.votes.insert(all.votes.end(), ring->votes.begin(), ring->votes.end());
         all.governments.insert(all.governments.end(), ring->governments.begin(), ring->governments.end());
       }
-      if (--heard->left == 0) bells_[d].rung(heard->any ? Ring{} : heard->ring);
+      if (--heard->left == 0 && bells_[d].rung) bells_[d].rung(heard->any ? Ring{} : heard->ring);
     }));
 }
 

@@ -1,5 +1,7 @@
 #include "cmd/partd/election/elections.h"
 
+#include <algorithm>
+
 #include "lib/base/testing.h"
 
 namespace cantle::partd::quorum {
@@ -25,6 +27,7 @@ void Elections::elect(const model::AssignmentId& id, const election::Input& in) 
 void Elections::forget(const Replica& r) {
   for (const auto& token : r.machine->election().standing())
     governments_.forget_vote(r.distribution, r.region, token, self_);
+  watches_.remove(r.distribution, r.region);
   beacons_.forget(r.partition);
 }
 
@@ -64,15 +67,17 @@ void Elections::serve_release(const rpc::Call& call) {
 void Elections::news() {
   const auto begun = loop_.refresh_now();
   if (begun < next_news_ || !beacons_.take_news()) return;
-  replicas_.run_each(ReplicaSet::every,
-                     [&](Replica& r, Out& out) { r.machine->elect(loop_.now(), election::Tick{}, out); });
+  base::Duration least{};  // for a clock that does not advance during the work
+  replicas_.run_each(ReplicaSet::every, [&](Replica& r, Out& out) {
+    least += std::chrono::microseconds(1);
+    r.machine->elect(loop_.now(), election::Tick{}, out);
+  });
   const auto ended = loop_.refresh_now();
-  next_news_ = ended + kNewsShare * (ended - begun);
+  next_news_ = ended + kNewsShare * std::max(ended - begun, least);
 }
 
-void Elections::listen(const std::string& distribution, const model::TableUuid& table) {
-  if (std::exchange(listening_[distribution], table) == table) return;  // a recreated table has a new bell
-  governments_.listen(distribution, [this, distribution](const coord::Ring& ring) { rung(distribution, ring); });
+void Elections::record_seen(const model::AssignmentId& id, int32_t version) {
+  if (const auto* r = replicas_.find(id)) watches_.record_seen(r->distribution, r->region, version);
 }
 
 // A table's bell names those of its partitions that it rings for, few of thousands; an old one, or many, name nobody.
@@ -88,7 +93,10 @@ void Elections::rung(const std::string& distribution, const coord::Ring& ring) {
 }
 
 void Elections::coord_event(coord::Event event) {
-  if (event == coord::Event::connected) return governments_.connected();
+  if (event == coord::Event::connected) {
+    governments_.connected();
+    watches_.connected();
+  }
   if (event != coord::Event::expired) return;
   replicas_.run_each(ReplicaSet::every,
                      [&](Replica& r, Out& out) { r.machine->elect(loop_.now(), election::VotesLost{}, out); });
@@ -103,6 +111,7 @@ void Elections::perform(Replica& r, election::ReadGovernment& e) {
           in.answer = base::fail(read.error());
         else if (*read)
           in.answer = election::VersionedGovernment{(*read)->government, (*read)->version};
+        if (read && *read) record_seen(id, (*read)->version);
         elect(id, in);
       });
 }
@@ -113,6 +122,7 @@ void Elections::perform(Replica& r, election::SwapGovernment& e) {
   const auto swapped = [this, id = r.assignment, number = e.number, wins](const base::Result<int32_t>& done) {
     CRASH_POINT("partd.government");
     if (done && wins) won_++;
+    if (done) record_seen(id, *done);
     const election::Swapped in{number, proto::swap_result(done), done.value_or(0)};
     elect(id, in);
   };

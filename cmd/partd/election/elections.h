@@ -1,9 +1,10 @@
 // Elections: the I/O of leader election: heartbeats, durable epoch promises, votes and leader records.
 #pragma once
 
-#include <map>
+#include <functional>
 #include <string>
 
+#include "cmd/partd/election/election_watches.h"
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/transport.h"
 #include "lib/coord/drop_fence.h"
@@ -27,12 +28,12 @@ class Elections {
         self_(std::move(self)),
         beacons_(self_, incarnation, loop.refresh_now()),
         governments_(session, layout),
+        watches_(session, layout, governments_, self_, std::bind_front(&Elections::rung, this)),
         drop_fence_(session, layout) {}
 
   void add_handlers(rpc::Server& server);
   proto::Beacons& beacons() { return beacons_; }
-  // Watches the table's votes and leader records.
-  void listen(const std::string& distribution, const model::TableUuid& table);
+  ElectionWatches& watches() { return watches_; }
   // Withdraws the votes and heartbeat state of a replica that has stopped.
   void forget(const Replica& r);
   uint64_t joined() const { return joined_; }
@@ -53,6 +54,7 @@ class Elections {
   proto::beacon::Now now() { return {loop_.now(), loop_.wall_ms()}; }
   void elect(const model::AssignmentId& id, const proto::election::Input& in);
   void news();
+  void record_seen(const model::AssignmentId& id, int32_t version);
   void rung(const std::string& distribution, const coord::Ring& ring);
   bool may_stand(const std::string& distribution, model::Region region, const model::LogToken& vote);
   void serve_beacon(const rpc::Call& call, const rpc::Responder& responder);
@@ -65,8 +67,8 @@ class Elections {
   model::ServerId self_;
   proto::Beacons beacons_;
   coord::Governments governments_;
+  ElectionWatches watches_;
   coord::DropFence drop_fence_;
-  std::map<std::string, model::TableUuid> listening_;  // by distribution
   base::Instant next_news_{};
   uint64_t joined_ = 0, won_ = 0;
 };

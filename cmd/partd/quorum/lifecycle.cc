@@ -89,7 +89,7 @@ void Lifecycle::perform(Begin& e) {
              {"commit", log->commit.value},
              {"promised", log->promised.value}});
   r->machine = std::make_unique<proto::QuorumReplica>(self, elections_.beacons());
-  elections_.listen(r->distribution, r->table);
+  elections_.watches().add(r->distribution, r->region);
   replicas_.add(std::move(r));
   changed_();
 }

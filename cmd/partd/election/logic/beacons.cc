@@ -176,7 +176,8 @@ bool Beacons::accept(const ServerId& leader, Incarnation life, const PartitionId
 
 void Beacons::set_floor(const PartitionId& partition, Epoch epoch) {
   if (!raise(floor_, partition, epoch)) return;
-  for (auto& [server, peer] : known_) review(peer, partition);
+  for (auto& [server, peer] : known_)
+    if (peer.accepted.contains(partition)) review(peer, partition);
 }
 
 // Answers name what is refused; of thousands of partitions few are.
