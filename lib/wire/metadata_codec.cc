@@ -8,6 +8,7 @@
 #include "lib/base/newer_format.h"
 #include "lib/model/map/validate.h"
 #include "lib/wire/map_delta.h"
+#include "lib/wire/map_sharing.h"
 #include "lib/wire/metadata_nodes.h"
 #include "lib/wire/msgpack.h"
 
@@ -227,12 +228,40 @@ base::Result<MetadataFile> decode_trusted(const NodeHash& root, const NodeLookup
   return std::move(encoded.file);
 }
 
-base::Result<MetadataFile> decode_metadata(const NodeHash& root, const NodeLookup& lookup, const MetadataFile* base) {
+namespace {
+
+thread_local MapSharing* map_sharing = nullptr;
+
+base::Result<MetadataFile> decode_validated(const NodeHash& root, const NodeLookup& lookup, const MetadataFile* base) {
   TRY_ASSIGN(auto file, decode_trusted(root, lookup, base));
   const bool same_table = base != nullptr && base->map->table == file.map->table;
   if (auto valid = same_table ? model::validate_against(*base->map, *file.map) : model::validate(*file.map); !valid)
     return base::fail(base::Code::malformed, "METADATA of " + file.map->name + ": " + valid.error().text);
   return file;
+}
+
+}  // namespace
+
+base::Result<MetadataFile> decode_metadata(const NodeHash& root, const NodeLookup& lookup, const MetadataFile* base) {
+  return map_sharing != nullptr ? map_sharing->decode(root, lookup, base) : decode_validated(root, lookup, base);
+}
+
+MapSharing::MapSharing() {
+  CHECK(map_sharing == nullptr);
+  map_sharing = this;
+}
+
+MapSharing::~MapSharing() { map_sharing = nullptr; }
+
+base::Result<MetadataFile> MapSharing::decode(const NodeHash& root, const NodeLookup& lookup,
+                                              const MetadataFile* base) {
+  if (const auto known = files_.find(root); known != files_.end()) {
+    for (const auto& hash : nodes_not_in(*known->second.tree, base != nullptr ? base->tree.get() : nullptr))
+      TRY(need(lookup, hash));
+    return known->second;
+  }
+  TRY_ASSIGN(const auto file, decode_validated(root, lookup, base));
+  return files_[root] = file;
 }
 
 base::Result<std::vector<NodeHash>> children_of_node(std::string_view bytes) {

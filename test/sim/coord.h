@@ -25,6 +25,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "lib/coord/coord.h"
@@ -136,6 +137,7 @@ class CoordService {
   int64_t zxid_ = 1;
   Follower followers_[kFollowers];
   std::map<uint64_t, SessionState> sessions_;
+  std::unordered_map<std::string, std::set<uint64_t>> watchers_;  // the sessions that have ever watched each path
   std::set<std::string> cut_;
   std::vector<Tree> remembered_;
   Instant outage_until_{};

@@ -106,8 +106,14 @@ void CoordService::catch_up(size_t index, int64_t zxid) {
     follower.log.pop_front();
     apply_txn(follower.tree, txn);
     follower.zxid = txn.zxid;
-    for (auto& [id, session] : sessions_)
-      if (session.live && session.client && session.client->follower_ == index) session.client->applied(txn);
+    std::map<uint64_t, TreeTxn> watched;
+    for (const auto& changed : txn.changes)
+      if (const auto ids = watchers_.find(changed.path); ids != watchers_.end())
+        for (const uint64_t id : ids->second) watched[id].changes.push_back(changed);
+    for (const auto& [id, part] : watched) {
+      const auto& session = sessions_.at(id);
+      if (session.live && session.client && session.client->follower_ == index) session.client->applied(part);
+    }
   }
 }
 

@@ -160,7 +160,10 @@ void CoordSession::read(std::string path, coord::Watch watch, WatchKind kind, co
         const auto it = follower.tree.find(path);
         const ZnodePtr node = it == follower.tree.end() ? nullptr : it->second;
         // A read that fails sets no watch, save exists() of a znode that is not there.
-        if (watch && (node || std::is_same_v<T, coord::Stat>)) watches_[{kind, path}].push_back({watch, node});
+        if (watch && (node || std::is_same_v<T, coord::Stat>)) {
+          watches_[{kind, path}].push_back({watch, node});
+          service_.watchers_[path].insert(id_);
+        }
         if (!node) return [shared_done, path] { (*shared_done)(base::fail(Code::not_found, path)); };
         return [shared_done, v = value(follower.tree, path, *node)] { (*shared_done)(v); };
       },

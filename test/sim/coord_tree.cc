@@ -42,7 +42,7 @@ class Staged {
     std::set<std::string> names;
     for (auto& name : children_of(tree_, path)) names.insert(path == "/" ? "/" + name : path + "/" + name);
     for (auto& change : txn_->changes) {
-      if (parent_of(change.path) != path || change.path == "/") continue;
+      if (!change.path.starts_with(path) || parent_of(change.path) != path || change.path == "/") continue;
       if (change.now)
         names.insert(change.path);
       else

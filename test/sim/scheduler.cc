@@ -31,7 +31,7 @@ EventId Scheduler::at(Instant when, Fn fn) {
 
 void Scheduler::push(Entry entry) {
   heap_.push_back(entry);
-  std::push_heap(heap_.begin(), heap_.end(), later);
+  std::push_heap(heap_.begin(), heap_.end(), [](const Entry& a, const Entry& b) { return later(a, b); });
 }
 
 void Scheduler::release(uint32_t slot) {
@@ -47,7 +47,7 @@ void Scheduler::cancel(EventId& id) {
 
 bool Scheduler::step() {
   while (!heap_.empty() && !stopped_) {
-    std::pop_heap(heap_.begin(), heap_.end(), later);
+    std::pop_heap(heap_.begin(), heap_.end(), [](const Entry& a, const Entry& b) { return later(a, b); });
     const Entry entry = heap_.back();
     heap_.pop_back();
     Fn fn = std::move(slots_[entry.slot].fn);

@@ -11,6 +11,7 @@
 #include "cmd/partc/tool.h"
 #include "cmd/routegen/logic/watch.h"
 #include "lib/client/rebalancer.h"
+#include "lib/wire/map_sharing.h"
 #include "test/drill/runner.h"
 #include "test/sim/cluster.h"
 #include "test/sim/daemons.h"
@@ -31,6 +32,7 @@ T checked(base::Result<T> result) {
 
 struct RackParts {
   explicit RackParts(uint64_t seed) : scheduler(seed) {}
+  wire::MapSharing map_sharing;
   Scheduler scheduler;
   Network network{scheduler};
   ClusterUser::Clusters clusters;

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/model/map/validate.h"
+#include "lib/wire/map_sharing.h"
 #include "lib/wire/metadata_nodes.h"
 #include "test/support/random_table.h"
 
@@ -32,6 +33,20 @@ class Nodes {
 
 model::Metadata big(size_t partitions, uint64_t seed = 3) {
   return RandomTable(seed, {.servers = 5, .replicas = 3, .partitions = partitions}).current();
+}
+
+TEST(MetadataCodec, a_shared_file_still_needs_all_its_nodes) {
+  const auto encoded = encode_next(nullptr, std::make_shared<const model::Metadata>(big(300)));
+  Nodes nodes;
+  nodes.add(encoded.fresh);
+  const auto decode = [&] { return decode_metadata(encoded.file.tree->root, nodes.lookup()); };
+  EXPECT_NE(decode().value().map.get(), decode().value().map.get());
+  MapSharing sharing;
+  EXPECT_EQ(decode().value().map.get(), decode().value().map.get());
+  nodes.drop(encoded.fresh.front().hash);
+  const auto incomplete = decode();
+  ASSERT_FALSE(incomplete);
+  EXPECT_EQ(incomplete.error().code, Code::not_found);
 }
 
 TEST(MetadataCodec, a_file_survives_its_nodes) {
