@@ -18,14 +18,14 @@ teardown() {
 }
 
 start_servers() { # FIRST LAST
-  local n port ready=()
+  local n port
   port=$(free_port $(($2 + 1)))
   for n in $(seq "$1" "$2"); do
     spawn "p$n.log" partd run --id "p$n" --data-dir "p$n" --socket "$PWD/p$n.sock" --listen "127.0.0.1:$((port + n))"
     spawn "r$n.log" replpush run --id "p$n" --data-dir "p$n" --socket "$PWD/r$n.sock" --partd "$PWD/p$n.sock"
-    ready+=("node:p$n:ready")
+    # One at a time, because each writes 128 MiB of journal when it starts.
+    zkctl wait "node:p$n:ready" --timeout 60s
   done
-  zkctl wait "${ready[@]}" --timeout 300s
 }
 
 # Prints each session and the requests that it has sent.
