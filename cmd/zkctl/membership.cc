@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdio>
+#include <set>
 
 #include "cmd/zkctl/group.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/sizes.h"
 #include "lib/daemon/duration.h"
+#include "lib/route/recent_faults.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -73,21 +76,24 @@ class Evacuation {
       info.drain = true;
       info.dead |= lost;
     }));
-    const auto left = advance();
+    const auto left = advance({});
     // The format gate refuses goals while a server runs an older release.
     if (!left && left.error().code == Code::condition_failed)
       TRY(cluster_.edit_server(id_, [&](coord::NodeInfo& info) { info.drain = server.drain; }));
     if (!left) return fail(left.error());
     if (flags_.no_wait) return print_state(tool_, flags_.id, left->empty() ? "drained" : "draining");
-    TRY(cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress).map_error([&](base::Error e) {
-      if (remove && e.code == Code::cancelled) e.text += "; run this command again to finish the removal";
-      return e;
-    }));
+    TRY(cluster_.wait_until([&] { return advance(kFaultRedirectsAfter); }, deadline, flags_.progress)
+            .map_error([&](base::Error e) {
+              if (remove && e.code == Code::cancelled) e.text += "; run this command again to finish the removal";
+              return e;
+            }));
     if (remove) TRY(forget());
     return print_state(tool_, flags_.id, remove ? "removed" : "drained");
   }
 
  private:
+  static constexpr base::Duration kFaultRedirectsAfter = std::chrono::seconds(10);
+
   // Plans as if the server were already marked. Returns its replica count per table.
   base::Result<std::map<std::string, size_t>> check(const route::Server& server) {
     TRY_ASSIGN(const auto before, cluster_.servers());
@@ -122,10 +128,11 @@ class Evacuation {
   }
 
   // Commits whatever goals are missing, since splits and failures can add work, and returns what is left.
-  base::Result<std::string> advance() {
+  base::Result<std::string> advance(base::Duration settle) {
     TRY_ASSIGN(const auto server, partition_server(cluster_, flags_.id));
     if (!server.drain) return fail(Code::conflict, id_.name + " was undrained while its replicas were moving");
-    TRY_ASSIGN(const auto servers, cluster_.servers());
+    TRY_ASSIGN(const auto current, cluster_.servers());
+    const auto servers = faults_.mask(current, tool_.loop().refresh_now(), settle);
     TRY_ASSIGN(const auto maps, cluster_.maps());
     size_t left = 0;
     std::string obstacle;
@@ -140,6 +147,7 @@ class Evacuation {
       if (const auto down = client::countdown(*map, servers).down; !down.empty()) obstacle = "down: " + down;
       if (!next.blocked.empty()) obstacle = next.blocked;
       if (next.goals.goals.empty()) continue;
+      warn_of_unfit(current);
       load.replace(map->table, route::planned_load(next));
       if (const auto done = cluster_.commit(map->name, {next.goals}); !done) {
         if (done.error().code != Code::conflict || flags_.no_wait) return fail(done.error());
@@ -156,6 +164,13 @@ class Evacuation {
       if (std::any_of(maps.begin(), maps.end(), [&](const auto& map) { return map->table == table.uuid; }))
         left += table.partitions.size();
     return left == 0 ? "" : id_.name + ": " + std::to_string(left) + " old copies left to verify and delete";
+  }
+
+  void warn_of_unfit(const std::vector<route::Server>& servers) {
+    for (const auto& s : servers)
+      if (s.member() && s.unfit() && warned_.insert(s.id).second)
+        std::fprintf(stderr, "warning: avoiding %s, which %s; when it has recovered, rebalance with routegen apply\n",
+                     s.id.name.c_str(), std::string(s.verdict.fault()).c_str());
   }
 
   base::Status forget() {
@@ -180,6 +195,8 @@ class Evacuation {
   const NodeDrainFlags& flags_;
   const ServerId id_;
   route::Sizes sizes_;
+  route::RecentFaults faults_;
+  std::set<model::ServerId> warned_;
 };
 
 }  // namespace

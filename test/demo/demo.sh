@@ -125,10 +125,22 @@ check_accounts() {
   say "the total is still $total after $TRANSFERS transfers, each applied once"
 }
 
+# Writes plan.json and returns the status of routegen plan. On an overloaded machine, a server can be unfit for a while.
+plan_with_fit_servers() {
+  local began=$SECONDS status
+  while :; do
+    status=0
+    routegen plan pkgs --json >"$WORK/plan.json" 2>>"$WORK/commands.log" || status=$?
+    grep -qE '"(unfit|down)"' "$WORK/plan.json" || return "$status"
+    [ $((SECONDS - began)) -lt 120 ] || fail "a server has been unfit or down for 120 s"
+    sleep 0.5
+  done
+}
+
 plan_growth() {
   quietly cantle-local add server
   quietly cantle-local add server
-  routegen plan pkgs --json >"$WORK/plan.json" || [ $? = 2 ]
+  plan_with_fit_servers || [ $? = 2 ]
   MOVES=$(jq .moves "$WORK/plan.json")
   say "$(jq -r '"\(.moves) moves (minimum \(.minimum)), \(.leader_changes) leader changes"' "$WORK/plan.json")"
 }
@@ -159,6 +171,10 @@ remove_server() {
   quietly zkctl node remove p2 --timeout 10m
   SHRINK_SECONDS=$((SECONDS - began))
   quietly cantle-local stop r2 p2
+  if grep -q '^warning: avoiding' "$WORK/commands.log"; then
+    say "the removal avoided an unfit server; rebalancing"
+    plan_with_fit_servers || quietly routegen apply "$WORK/plan.json" --timeout 10m
+  fi
   say "$(replica_counts)"
 }
 
@@ -168,7 +184,7 @@ verify_records() {
   WRITER=
   quietly partc verify pkgs --against "$INPUT" --format deb822 --timeout 120s
   quietly zkctl fsck
-  quietly routegen diff pkgs
+  plan_with_fit_servers || fail "the table is not balanced"
   RECORDS=$(partc count pkgs)
   [ "$(partc count pkgs --prefix cantle-demo-)" = "$(jq -s 'map(.records) | add' "$WORK/writes.json")" ] ||
     fail "the number of new records differs from the number of acknowledged writes"

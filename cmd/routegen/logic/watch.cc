@@ -28,7 +28,10 @@ void Watch::observe(const Observed& seen) {
   if (seen.now - now_ > kGapMax) *this = Watch(options_);
   now_ = seen.now;
   load_.reset();
-  auto servers = mask_recent_faults(seen.servers);
+  auto servers = recent_faults_.mask(seen.servers, now_, options_.settle);
+  auto earlier_faults = std::exchange(faults_, {});
+  for (const auto& s : servers)
+    if (s.unfit()) faults_[s.id] = earlier_faults[s.id];
   const bool servers_changed = servers_ != servers;
   servers_ = std::move(servers);
   bool load_changed = sizes_ != seen.sizes;
@@ -63,22 +66,6 @@ void Watch::observe(const Observed& seen) {
   tables_ = std::move(tables);
   if (load_changed)
     for (auto& [id, t] : tables_) t.balance_checked = false;
-}
-
-// A server with a recent fault receives nothing new, but what was planned for it stays.
-std::vector<Server> Watch::mask_recent_faults(std::vector<Server> servers) {
-  std::map<model::ServerId, Fault> faults;
-  for (auto& s : servers) {
-    if (s.unfit()) {
-      const auto old = faults_.find(s.id);
-      const auto& fault = faults[s.id] = old != faults_.end() ? old->second : Fault{now_, now_};
-      if (now_ - fault.since >= options_.settle) continue;
-      s.readonly = true;
-    }
-    s.verdict = {};
-  }
-  faults_ = std::move(faults);
-  return servers;
 }
 
 ClusterLoad& Watch::load(const Observed& seen) {

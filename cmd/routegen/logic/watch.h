@@ -20,6 +20,7 @@
 
 #include "lib/base/time.h"
 #include "lib/route/goals.h"
+#include "lib/route/recent_faults.h"
 
 namespace cantle::route {
 
@@ -83,7 +84,6 @@ class Watch {
     base::Instant since;
   };
   struct Fault {
-    base::Instant since;      // when the server became unfit
     base::Instant relief_at;  // when replicas may next be moved off it
     bool warned = false;
   };
@@ -99,7 +99,6 @@ class Watch {
   };
 
   void observe(const Observed& seen);
-  std::vector<Server> mask_recent_faults(std::vector<Server> servers);
   void check_servers(const Observed& seen, Effects& effects);
   bool may_balance(const TableState& table) const;
   void replan(const Observed& seen, const model::Metadata& map, bool repair, Effects& effects);
@@ -112,6 +111,7 @@ class Watch {
   base::Instant now_;
   std::vector<Server> servers_;
   std::map<model::ServerId, Liveness> liveness_;
+  RecentFaults recent_faults_;
   std::map<model::ServerId, Fault> faults_;
   std::map<model::TableUuid, TableState> tables_;
   std::optional<Sizes> sizes_;
