@@ -1,6 +1,7 @@
 // Client::txn: sends a transaction to the leader of its first key, which coordinates it.
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <memory>
 #include <string>
@@ -35,9 +36,13 @@ class TxnFlow final : public NumberedFlow {
       increments_ += op.op == model::TxnOpKind::incr;
     }
     attempts_.repeatable();
+    // An attempt that times out wastes its work, and the next one waits for its locks.
+    extend_attempts(kTimePerOperation * static_cast<int64_t>(request_.ops.size()));
   }
 
  private:
+  static constexpr base::Duration kTimePerOperation = std::chrono::microseconds(750);
+
   const model::Partition* locate(const model::Metadata& map) override {
     for (auto& [table, dimensions] : dimensions_) {
       const auto other = client_.map_in_hand(table);
