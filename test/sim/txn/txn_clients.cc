@@ -18,11 +18,13 @@ using model::TxnOpKind;
 using serializable::Outcome;
 
 constexpr size_t kSlotsMax = 5;
-constexpr uint64_t kUsesOfAKey = 25;
+constexpr uint64_t kUsesOfAKey = 8;
+constexpr uint64_t kColdKeysPerSlot = 64;
 constexpr Duration kCallTimeout = 1500ms;
-constexpr uint64_t kTxnClients = 32;
-constexpr int kBurstsPerSecond = 4;
-constexpr Duration kGapMin = 5ms, kGapMax = 120ms;
+constexpr uint64_t kTxnClients = 96;
+constexpr uint64_t kBurstOperations = 10;
+constexpr Duration kBurstGapMax = 10ms, kProbeGapMax = 80ms;
+constexpr Duration kQuotaStep = 250ms, kQuotaLead = 2s;
 constexpr std::pair kMirrorLog{"q1", "log"};
 
 // The keys of a slot sort by age.
@@ -128,6 +130,23 @@ std::vector<TxnClients::Key> TxnClients::draw_keys(size_t most) {
   return keys;
 }
 
+// Two keys that are rarely locked, in different partitions if possible.
+std::vector<TxnClients::Key> TxnClients::draw_cold_pair() {
+  const auto draw = [this] {
+    Key key;
+    for (int tries = 6; tries > 0; --tries) {
+      key = {QuorumWorld::table_name(random_.below(2)), "k"};
+      key.second.append(std::to_string(random_.below(slots_))).append("c");
+      key.second.append(std::to_string(random_.below(kColdKeysPerSlot)));
+      if (leader_of(key) != nullptr) break;
+    }
+    return TxnOp{TxnOpKind::get, key.first, key.second};
+  };
+  std::vector<TxnOp> pair{draw(), draw()};
+  for (int tries = 5; tries > 0 && !crosses_partitions(pair); --tries) pair.back() = draw();
+  return {{pair.front().table, pair.front().key}, {pair.back().table, pair.back().key}};
+}
+
 std::vector<TxnClients::Key> TxnClients::mirrors() {
   std::vector<Key> keys{{"q0", "k0m"}, {"q0", "k3m"}, {"q1", "m"}};
   shuffle_with(random_, keys);
@@ -145,7 +164,7 @@ bool TxnClients::crosses_partitions(const std::vector<TxnOp>& ops) const {
 template <class Request>
 void TxnClients::route(Request& request, const std::string& table) {
   request.hop = random_.chance(0.7);
-  request.deadline_ms = random_.chance(0.5) ? 40 : 900;  // long ones alone would keep clients parked in outages
+  request.deadline_ms = random_.chance(0.92) ? 60 : 900;  // long ones alone would keep clients parked in outages
   if (random_.chance(0.2)) request.txnseq = world_.map(QuorumWorld::table_number(table))->txnseq;
 }
 
@@ -162,17 +181,34 @@ void TxnClients::call(Client& client, const Key& home, Rpc rpc, Network::Reply d
 
 void TxnClients::tick() {
   if (!running_) return;
-  const auto bursts = static_cast<uint64_t>((world_.scheduler.now() - started_) / (1000ms / kBurstsPerSecond)) + 1;
-  const bool ahead = counts_.commits >= bursts * commits_per_second_ / kBurstsPerSecond;
-  gap_ = std::clamp(gap_ * 5 / 4, kGapMin, kGapMax);
-  if (const auto idle = std::ranges::find(clients_, false, &Client::busy); idle != clients_.end()) act(*idle);
-  closer_.process.after(up_to(ahead ? kGapMax : gap_), [this] { tick(); });
+  bool any_leader = false;
+  for (size_t table = 0; table < 2; ++table)
+    for (const auto& partition : world_.map(table)->partitions)
+      any_leader = any_leader || world_.leader(partition.id) != nullptr;
+  if (any_leader || random_.chance(0.2)) start_operations(1);
+  closer_.process.after(up_to(kProbeGapMax), [this] { tick(); });
+}
+
+void TxnClients::plan_burst() {
+  const auto steps = static_cast<uint64_t>((world_.scheduler.now() - started_ + kQuotaLead) / kQuotaStep);
+  const uint64_t quota = steps * commits_per_second_ / static_cast<uint64_t>(1s / kQuotaStep);
+  if (counts_.commits >= quota || std::exchange(burst_planned_, true)) return;
+  closer_.process.after(up_to(kBurstGapMax), [this] {
+    burst_planned_ = false;
+    if (running_) start_operations(kBurstOperations);
+  });
+}
+
+void TxnClients::start_operations(uint64_t count) {
+  for (; count > 0; --count)
+    if (const auto idle = std::ranges::find(clients_, false, &Client::busy); idle != clients_.end()) act(*idle);
 }
 
 void TxnClients::act(Client& client) {
   client.busy = true;
   client.server.clear();
   client.reservation.reset();
+  if (random_.chance(0.6)) return append(client, draw_cold_pair(), false);
   const auto dice = random_.below(100);
   if (dice < 7) return get(client, draw_keys(1).front());
   if (dice < 10) return scan(client, key_at(0, random_.below(slots_)));
@@ -472,7 +508,7 @@ void TxnClients::committed(Client& client, const model::TxnReply& reply) {
   if (std::ranges::any_of(ops, model::is_write, &TxnOp::op) && crosses_partitions(ops)) {
     ++counts_.commits;
     if (std::ranges::any_of(ops, model::is_check, &TxnOp::op)) ++counts_.checked_commits;
-    gap_ = {};
+    plan_burst();
   }
   if (std::ranges::any_of(ops, model::is_range_check)) ++counts_.ranges;
   if (std::ranges::any_of(ops, [](const TxnOp& op) { return op.stamp && !op.key.empty(); })) ++counts_.stamps;
@@ -529,7 +565,7 @@ void TxnClients::refused(Client& client, const model::TxnReply& reply) {
 }
 
 void TxnClients::retry(Client& client) {
-  if (!client.persistent && random_.chance(0.15)) {
+  if (!client.persistent && random_.chance(0.3)) {
     ++counts_.abandoned;
     return end_write(client, client.write.maybe ? Outcome::unknown : Outcome::fail);
   }

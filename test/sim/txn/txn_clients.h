@@ -5,8 +5,9 @@
 // insert into them. A few mirror keys are always put, incremented and deleted together, and every read must find them
 // equal. Each write to them also appends to a log, so a check that a mirror is unchanged counts as a read of that log.
 //
-// Operations start in bursts until the commit rate is met, and slow down while nothing commits. Most of them avoid
-// partitions without a leader, because requests that can only fail cost time and show little.
+// Under all faults, about half of the partitions have no leader, and their transactions keep busy keys locked. So
+// single operations probe the cluster, and a commit starts a burst unless the commit rate is met. Many transactions
+// write rarely used keys, and most avoid partitions without a leader: requests that can only fail show little.
 //
 // A write is retried with its sequence number until it is answered or, now and then, abandoned. Copies of it arrive
 // late at other servers. Violations are reported to the world.
@@ -79,6 +80,7 @@ class TxnClients {
   QuorumHost* leader_of(const Key& key);
   Key key_at(size_t table, size_t slot);
   std::vector<Key> draw_keys(size_t most);
+  std::vector<Key> draw_cold_pair();
   std::vector<Key> mirrors();
   bool crosses_partitions(const std::vector<model::TxnOp>& ops) const;
   template <class Request>
@@ -86,6 +88,8 @@ class TxnClients {
   void call(Client& client, const Key& home, Rpc rpc, Network::Reply done);
 
   void tick();
+  void plan_burst();
+  void start_operations(uint64_t count);
   void act(Client& client);
   void think(Client& client, std::function<void()> then);
 
@@ -130,7 +134,7 @@ class TxnClients {
   bool running_ = false;
   uint64_t commits_per_second_ = 0;
   Instant started_{};
-  Duration gap_{};                                      // the longest time until the next operation
+  bool burst_planned_ = false;
   std::map<std::pair<size_t, size_t>, uint64_t> uses_;  // by table and slot
   std::set<Key> written_;
   uint64_t elements_ = 0;

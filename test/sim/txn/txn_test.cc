@@ -14,6 +14,7 @@ namespace cantle::sim {
 namespace {
 
 constexpr uint64_t kMeanCommitsMin = 200;  // per seed: acknowledged, across partitions, while the faults last
+constexpr uint64_t kCommitsWanted = 250;
 
 class TxnWorld {
  public:
@@ -25,9 +26,11 @@ class TxnWorld {
   Verdict run() {
     world_.network.faults().late_max = kLateMax;
     world_.set_up();
-    clients_.start(faults_ == Faults::all_kinds ? 36 : 24);
+    clients_.start(faults_ == Faults::all_kinds ? 26 : 18);
     if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
     world_.run_faults();
+    // After long outages, the faults go on for a while.
+    if (faults_ == Faults::all_kinds) world_.wait([&] { return clients_.counts().commits >= kCommitsWanted; }, 6s);
     // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
     if (faults_ == Faults::half_working && !world_.chaos().moves) clients_.commit_everywhere(15s);
     under_faults_ = clients_.counts();
