@@ -66,6 +66,25 @@ fill() {
 }
 
 # bats test_tags=full
+@test "a distant backup of large partitions reads ahead into temporary files, and reads each once" {
+  (($(df -BG --output=avail . | tr -dc 0-9) > 6)) || skip "needs 6 GiB of free disk space"
+  links_up 1
+  local kind before
+  for kind in quorum push; do
+    link_delay 0 c
+    zkctl table create "$kind" --replication "$kind" --replicas 1 --keyspace hash --buckets 4
+    fill "$kind" 3000 16384
+    partc backup "$kind" "$PWD/$kind-near"
+    link_delay 40 c
+    before=$(link_bytes rx c)
+    on c strace -f --seccomp-bpf -e trace=statfs -o trace partc backup "$kind" "$PWD/$kind-far"
+    grep "$kind-far" trace
+    assert [ $(($(link_bytes rx c) - before)) -lt 60000000 ]
+    cmp "$kind"-{near,far}/*.zst
+  done
+}
+
+# bats test_tags=full
 @test "a load, a backup and a restore send their data once over 10 Mbit/s" {
   links_up 1
   zkctl table create t --replication quorum --replicas 1 --keyspace hash
