@@ -46,7 +46,7 @@ struct Tool::Parts {
 
   // Saves round trips by connecting while the map is fetched. In a large cluster, most connections would be wasted.
   void preconnect(coord::Role role) {
-    auto entries = servers->all();
+    auto entries = servers ? servers->all() : endpoints->all();
     std::erase_if(entries, [&](const auto& entry) { return !entry.live || entry.active.role != role; });
     if (entries.size() > kPreconnectMax) return;
     for (const auto& entry : entries)
@@ -88,12 +88,14 @@ base::Status Tool::connect() {
 
 base::Status Tool::connect_endpoints() {
   auto endpoints = std::make_unique<client::Endpoints>(parts_->loop, parts_->addresses, parts_->identity);
+  const auto begun = parts_->loop.refresh_now();
   TRY(client::await<base::Nothing>(parts_->loop, client::kMapTimeout + kSlack,
                                    [&](auto done) { endpoints->discover(std::move(done)); }));
   if (!parts_->expected_cluster.empty() && endpoints->cluster_name() != parts_->expected_cluster)
     return base::fail(Code::identity, "the endpoints belong to cluster " + endpoints->cluster_name() + ", not " +
                                           parts_->expected_cluster + "; check --endpoints and --cluster");
   parts_->endpoints = std::move(endpoints);
+  parts_->distant = parts_->loop.now() - begun >= kDistantListing;
   return base::ok();
 }
 
@@ -127,6 +129,7 @@ base::Status Tool::connect_coordination() {
 base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
   if (!parts_->client) {
     TRY_ASSIGN(parts_->client, another_client(retry));
+    if (!parts_->coord && parts_->distant) parts_->preconnect(coord::Role::partd);
     if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);
     if (!parts_->loop.run_for(std::chrono::seconds(10), [&] { return parts_->servers_known; }))
