@@ -348,6 +348,7 @@ void set_sync_times(Drill& d, base::Duration time) {
   d.slowness.sync = time;
   for (const auto& id : d.slowness.disks) d.world.set_sync_time(id, time);
   for (const Site site : {0, 1}) d.clients(site).expect_sync_time(time);
+  d.shell.expect_sync_time(time);
 }
 
 // Slows down one disk or all disks of a site, and often the links, during the next one or two actions.

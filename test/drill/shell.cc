@@ -11,7 +11,6 @@
 namespace cantle::drill {
 namespace {
 
-constexpr base::Duration kCommandTimeout = 100s;
 constexpr int kAttemptsMax = 3;
 constexpr size_t kLoggedLineMax = 700;
 
@@ -94,6 +93,9 @@ std::shared_ptr<Program> Shell::start(Command command, const char* suffix) {
   return world_.start(command);
 }
 
+// A failback waits for dozens of commits in turn.
+base::Duration Shell::time_limit() const { return 100s + 200 * sync_time_; }
+
 // True if the command was killed or got its fault.
 bool Shell::attempt(const Command& command, base::Duration lifetime, Output& output) {
   const auto began = world_.loop().refresh_now();
@@ -105,7 +107,7 @@ bool Shell::attempt(const Command& command, base::Duration lifetime, Output& out
   const auto printed = program->printed(1), errors = program->printed(2);
   log_lines("      ", printed + errors + (killed ? "killed" : "exit " + std::to_string(output.status)));
   count("faults: commands killed", killed ? 1 : 0);
-  if (output.status > 128 && (!killed || world_.loop().now() - began >= kCommandTimeout))
+  if (output.status > 128 && (!killed || world_.loop().now() - began >= time_limit()))
     throw Violation(command.line + " crashed or hung");
   for (auto& row : parse_rows(printed)) output.rows.push_back(std::move(row));
   output.errors += errors;
@@ -114,7 +116,7 @@ bool Shell::attempt(const Command& command, base::Duration lifetime, Output& out
 
 Output Shell::run(const Command& command, const Statuses& expected) {
   Output output;
-  attempt(command, kCommandTimeout, output);
+  attempt(command, time_limit(), output);
   return finish(command, expected, std::move(output));
 }
 
@@ -126,7 +128,7 @@ Output Shell::finish(const Command& command, const Statuses& expected, Output ou
                       lines_in("no error\n" + output.errors).back());
     world_.loop().run_for(1s, [] { return false; });
     output.repeated = true;
-    attempt(command, kCommandTimeout, output);
+    attempt(command, time_limit(), output);
   }
   return output;
 }
@@ -138,7 +140,7 @@ StorageFault Shell::draw_fault(uint64_t calls_max) {
 Output Shell::perform(const Command& command, const Statuses& expected, const std::function<bool()>& finished) {
   for (Output output;; output.repeated = true) {
     auto next = command;
-    auto lifetime = kCommandTimeout;
+    auto lifetime = time_limit();
     if (command.line.find("store/") != std::string::npos && random_.chance(0.35)) {
       next.fault = draw_fault(250);
     } else if (random_.chance(0.4)) {

@@ -51,6 +51,7 @@ class Shell {
   bool stop_service(const std::string& name);  // false if it was not started
   void supervise();
 
+  void expect_sync_time(base::Duration time) { sync_time_ = time; }
   size_t commands() const { return commands_; }  // started so far
 
  private:
@@ -60,6 +61,7 @@ class Shell {
     size_t logged = 0;  // bytes of its stderr
   };
   std::shared_ptr<Program> start(Command command, const char* suffix);
+  base::Duration time_limit() const;
   bool attempt(const Command& command, base::Duration lifetime, Output& output);
   Output finish(const Command& command, const Statuses& expected, Output output);
   StorageFault draw_fault(uint64_t calls_max);
@@ -69,6 +71,7 @@ class Shell {
   World& world_;
   base::SeededRandom random_;
   base::Duration typical_ = 20ms;  // a running median of the commands' durations
+  base::Duration sync_time_{};
   size_t commands_ = 0;
   std::map<std::string, Service> services_;
 };
