@@ -18,10 +18,10 @@ using model::TxnOpKind;
 using serializable::Outcome;
 
 constexpr size_t kSlotsMax = 5;
-constexpr uint64_t kUsesOfAKey = 8;
+constexpr uint64_t kUsesOfAKey = 5;
 constexpr uint64_t kColdKeysPerSlot = 64;
 constexpr Duration kCallTimeout = 1500ms;
-constexpr uint64_t kTxnClients = 96;
+constexpr uint64_t kTxnClients = 48;
 constexpr uint64_t kBurstOperations = 10;
 constexpr Duration kBurstGapMax = 10ms, kProbeGapMax = 80ms;
 constexpr Duration kQuotaStep = 250ms, kQuotaLead = 2s;
@@ -164,7 +164,7 @@ bool TxnClients::crosses_partitions(const std::vector<TxnOp>& ops) const {
 template <class Request>
 void TxnClients::route(Request& request, const std::string& table) {
   request.hop = random_.chance(0.7);
-  request.deadline_ms = random_.chance(0.92) ? 60 : 900;  // long ones alone would keep clients parked in outages
+  request.deadline_ms = random_.chance(0.95) ? 50 : 900;  // long ones alone would keep clients parked in outages
   if (random_.chance(0.2)) request.txnseq = world_.map(QuorumWorld::table_number(table))->txnseq;
 }
 
@@ -208,7 +208,7 @@ void TxnClients::act(Client& client) {
   client.busy = true;
   client.server.clear();
   client.reservation.reset();
-  if (random_.chance(0.6)) return append(client, draw_cold_pair(), false);
+  if (random_.chance(0.68)) return append(client, draw_cold_pair(), false);
   const auto dice = random_.below(100);
   if (dice < 7) return get(client, draw_keys(1).front());
   if (dice < 10) return scan(client, key_at(0, random_.below(slots_)));
@@ -428,7 +428,7 @@ void TxnClients::write_mirrors(Client& client) {
   if (op.op != TxnOpKind::del && random_.chance(0.5)) op.ttl_ms = base::to_ms(1000h);
   const auto keys = mirrors();
   std::vector<TxnOp> ops{{TxnOpKind::get, keys[0].first, keys[0].second}};
-  if (random_.chance(0.5)) {
+  if (random_.chance(0.9)) {
     auto& compare = ops.emplace_back(TxnOp{TxnOpKind::compare, keys[1].first, keys[1].second});
     auto& bound = random_.chance(0.5) ? compare.min : compare.max;
     bound = static_cast<int64_t>(random_.below(2));
@@ -565,7 +565,7 @@ void TxnClients::refused(Client& client, const model::TxnReply& reply) {
 }
 
 void TxnClients::retry(Client& client) {
-  if (!client.persistent && random_.chance(0.3)) {
+  if (!client.persistent && random_.chance(0.5)) {
     ++counts_.abandoned;
     return end_write(client, client.write.maybe ? Outcome::unknown : Outcome::fail);
   }

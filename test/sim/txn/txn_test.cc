@@ -14,7 +14,6 @@ namespace cantle::sim {
 namespace {
 
 constexpr uint64_t kMeanCommitsMin = 200;  // per seed: acknowledged, across partitions, while the faults last
-constexpr uint64_t kCommitsWanted = 250;
 
 class TxnWorld {
  public:
@@ -26,11 +25,9 @@ class TxnWorld {
   Verdict run() {
     world_.network.faults().late_max = kLateMax;
     world_.set_up();
-    clients_.start(faults_ == Faults::all_kinds ? 26 : 18);
+    clients_.start(faults_ == Faults::all_kinds ? 36 : 18);
     if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
     world_.run_faults();
-    // After long outages, the faults go on for a while.
-    if (faults_ == Faults::all_kinds) world_.wait([&] { return clients_.counts().commits >= kCommitsWanted; }, 6s);
     // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
     if (faults_ == Faults::half_working && !world_.chaos().moves) clients_.commit_everywhere(15s);
     under_faults_ = clients_.counts();
@@ -151,16 +148,16 @@ TEST(SimTxn, the_workload_covers_every_outcome_while_the_faults_last) {
     sum.reserved += counts.reserved;
     rebuilds += world.rebuilds();
   }
-  // Each floor is a third of the mean for 24 seeds, measured over seeds 1 to 120. Any change to the servers' timing
-  // draws new schedules, and one seed's counts vary widely.
   EXPECT_GE(sum.commits, 24 * kMeanCommitsMin);
+  // These floors are under half of the means. Any change to the servers' timing gives new schedules, and one seed's
+  // counts vary widely.
   for (const auto count : {sum.ranges, sum.stamps, sum.compares, sum.results, sum.reserved}) EXPECT_GT(count, 24U);
-  EXPECT_GT(sum.checked_commits, 102U / 3);
-  EXPECT_GT(sum.reads, 340U / 3);
-  EXPECT_GT(sum.refusals, 64U / 3);
-  EXPECT_GT(sum.repeats, 66U / 3);
-  EXPECT_GT(sum.abandoned, 529U / 3);
-  EXPECT_GT(rebuilds, 149U / 3);
+  EXPECT_GT(sum.checked_commits, 74U);
+  EXPECT_GT(sum.reads, 113U);
+  EXPECT_GT(sum.refusals, 69U);
+  EXPECT_GT(sum.repeats, 150U);
+  EXPECT_GT(sum.abandoned, 2000U);
+  EXPECT_GT(rebuilds, 55U);
 }
 
 }  // namespace
