@@ -39,6 +39,7 @@ struct MonitoredCluster {
     monitor.saw_version(now(i), nodes[i].newest_version);
     monitor.set_servers(now(i), members, running);
     for (const auto& peer : monitor.tick(now(i))) {
+      probes++;
       const size_t j = std::stoul(peer.name);
       if (!nodes[j].up || cuts.contains({i, j}) || cuts.contains({j, i}))
         monitor.failed(peer);
@@ -58,6 +59,7 @@ struct MonitoredCluster {
 
   std::vector<Node> nodes;
   std::set<std::pair<size_t, size_t>> cuts;
+  size_t probes = 0;
   base::Instant at{10s};
 };
 
@@ -175,6 +177,24 @@ TEST(HealthMonitor, only_the_minority_side_of_a_cut_is_cut_off) {
   c.cuts.clear();
   c.run(1s);
   EXPECT_TRUE(c.verdict(2).fit());
+}
+
+TEST(HealthMonitor, many_fit_servers_probe_rarely_and_still_notice_faults) {
+  MonitoredCluster c(30);
+  c.run(2s);
+  c.probes = 0;
+  c.run(3s);
+  EXPECT_LE(c.probes, c.nodes.size() * 3 * 20);
+  EXPECT_TRUE(c.nodes[0].monitor.unfit_peers().empty());
+  c.nodes[1].monitor.set_disk_full(true);
+  for (size_t i = 0; i < c.nodes.size(); i++) c.cuts.insert({2, i});
+  c.run(3s);
+  EXPECT_TRUE(c.verdict(2).cut_off);
+  EXPECT_EQ(c.nodes[0].monitor.unfit_peers(), (Monitor::Servers{{"1"}, {"2"}}));
+  c.nodes[1].monitor.set_disk_full(false);
+  c.cuts.clear();
+  c.run(1s);
+  EXPECT_TRUE(c.nodes[0].monitor.unfit_peers().empty());
 }
 
 TEST(HealthMonitor, neither_stopped_peers_nor_its_own_pause_cut_a_server_off) {

@@ -14,6 +14,16 @@ constexpr base::Duration kTickGapMax = std::chrono::milliseconds(750);
 constexpr size_t kRunsSeenMax = 4096;
 constexpr size_t kRoundTripsKept = 8;
 
+// Probes are most of an idle server's work, so fit servers exchange fewer of them.
+base::Duration calm_probe_interval(base::Duration interval, int64_t peers) {
+  constexpr base::Duration kPerPeer = std::chrono::milliseconds(50), kLongest = std::chrono::seconds(2);
+  return std::max(interval, std::min(kPerPeer * peers, kLongest));
+}
+
+base::Duration probe_silence_limit(base::Duration interval, int64_t peers) {
+  return calm_probe_interval(interval, peers) + (kSilentProbes - 1) * interval;
+}
+
 }  // namespace
 
 base::Duration Monitor::interval() const {
@@ -23,7 +33,7 @@ base::Duration Monitor::interval() const {
 bool Monitor::many_peers() const { return interval() > kProbeEvery; }
 
 bool Monitor::fresh(const Now& now, const Peer& peer) const {
-  return peer.answered_at && now.at - *peer.answered_at <= kSilentProbes * interval();
+  return peer.answered_at && now.at - *peer.answered_at <= probe_silence_limit(interval(), std::ssize(peers_));
 }
 
 void Monitor::set_servers(const Now& now, const Servers& members, const Servers& running) {
@@ -51,9 +61,15 @@ std::vector<model::ServerId> Monitor::tick(const Now& now) {
   judge(now);
   // A leader must learn within a second whether only its own disk has stalled, also in a large cluster.
   const auto early = speed_.comparison_urgent(now.at) ? interval() - kProbeEvery : base::Duration{};
+  const auto calm_interval = calm_probe_interval(interval(), std::ssize(peers_));
+  const bool calm = calm_interval > interval() && !unfit_since_ && !speed_.wants_comparison(now.at) &&
+                    !speed_.comparison_urgent(now.at);
   std::vector<model::ServerId> due;
   for (auto& [id, peer] : peers_) {
     if (peer.probed_at || now.at + early < peer.next_probe) continue;
+    // The peer's registration and a pause of this process both move silent_since past its last answer.
+    const bool known_fit = peer.answered_at == peer.silent_since && peer.reply.verdict.fit();
+    if (calm && known_fit && peer.asked_at > now.at - calm_interval) continue;
     peer.probed_at = now.at;
     peer.next_probe = now.at + interval();
     due.push_back(id);
@@ -104,7 +120,8 @@ void Monitor::judge(const Now& now) {
   unreachable_.clear();
   for (const auto& [id, peer] : peers_) {
     running += peer.running ? 1 : 0;
-    if (peer.running && now.at - peer.silent_since > kSilentProbes * interval()) unreachable_.insert(id);
+    if (peer.running && now.at - peer.silent_since > probe_silence_limit(interval(), std::ssize(peers_)))
+      unreachable_.insert(id);
     const bool current = fresh(now, peer);
     if (!current || peer.reply.wall_ms != 0) evidence.servers++;
     if (current && peer.wall) evidence.peers.push_back(*peer.wall);
