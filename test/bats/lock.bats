@@ -159,7 +159,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 @test "a holder that was paused finds the lock lost, and the next token is greater" {
   hold paused --ttl 5s
   kill -STOP "$HOLDER"
-  run partc lock locks paused --wait 60s -- printenv CANTLE_LOCK_TOKEN
+  run --separate-stderr partc lock locks paused --wait 60s -- printenv CANTLE_LOCK_TOKEN
   kill -CONT "$HOLDER"
   assert_success
   printf '%s\n' "$(<token)" "$output" | LC_ALL=C sort -cu
