@@ -29,11 +29,12 @@ holders() { zkctl table show "$1" --json | jq -r '[.partitions[].assignments[].s
 members() { zkctl table show "$1" --json | jq -r '.metadata_servers | sort | join(" ")'; }
 keys() { partc scan "$1" --level majority --keys-only -o name --timeout 30s | xargs; }
 recover() { zkctl recover --accept-loss --timeout 90s "$@"; }
-# interrupt ARGUMENT...: runs zkctl and sends SIGINT as soon as it has a handler for it.
+# interrupt ARGUMENT...: runs zkctl and sends SIGINT once it has a handler for it and, with --progress, is waiting.
 interrupt() {
   local status=0
   spawn interrupted zkctl "$@"
   wait_for 60 grep -Pzq '(?s)^Name:\tzkctl\n.*SigCgt:\t\w+[2367abef]\n' "/proc/$SPAWN_PID/status"
+  [[ $* != *--progress* ]] || wait_for 60 grep 'left to recover' interrupted
   kill -INT "$SPAWN_PID"
   wait "$SPAWN_PID" || status=$?
   cat interrupted
@@ -120,7 +121,7 @@ procedure() {
   run -4 zkctl node dead p3
   assert_equal "$(holders mild)" "p1 p4 p5"
 
-  run -75 interrupt recover --accept-loss
+  run -75 interrupt recover --accept-loss --progress
   assert_output --partial "detached"
   recover --no-wait
   for table in push quorum splitting; do
