@@ -1,9 +1,10 @@
 #!/usr/bin/env bats
-# Transactions with a lost majority, a dropped or restored table, a full disk and a wrong clock. Table q is on p1 to p3,
-# and table solo is on p4.
+# Transactions with a lost majority, a dropped or restored table, a full or slow disk and a wrong clock. Table q is on
+# p1 to p3, and table solo is on p4.
 # bats file_tags=full
 load ../lib/cluster
 load ../lib/clock
+load ../lib/slow_disks
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
@@ -170,4 +171,14 @@ lock_undecided() {
   for name in p1 p2 p3; do wait_for 60 trashed_on q "$name"; done
   run -0 zkctl table undrop q --accept-loss
   get q last || assert_output --partial 'may be missing'
+}
+
+@test "a transaction commits although one sync outlasts its first attempt" {
+  server stop p4
+  with_slow_disks server start p4
+  get solo n
+  sync_delay 2200 p4
+  txn incr q n incr solo n
+  sync_delay 0 p4
+  assert_equal "$(get q n) $(get solo n)" "2 2"
 }
