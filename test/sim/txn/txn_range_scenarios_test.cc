@@ -196,7 +196,9 @@ TEST_F(SimTxnReads, a_reply_that_would_be_too_large_applies_nothing) {
 
 TEST_F(SimTxnReads, a_large_transaction_waits_longer_for_its_prepares) {
   hold_answers("txn.prepare");
-  const auto txn = send_txn(numbered({{Kind::put, "q0", "a", "1"}, {Kind::put, "q1", "b", std::string(200000, 'v')}}));
+  Ops ops{{Kind::put, "q0", "a", "1"}};
+  ops.insert(ops.end(), 50, {Kind::put, "q1", "b", std::string(4000, 'v')});  // one lock, which fits a small segment
+  const auto txn = send_txn(numbered(ops));
   ASSERT_TRUE(something_held());
   const auto first = last_sent.at("txn.prepare");
   pass(3s);
