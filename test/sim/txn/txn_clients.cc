@@ -18,13 +18,13 @@ using model::TxnOpKind;
 using serializable::Outcome;
 
 constexpr size_t kSlotsMax = 5;
-constexpr uint64_t kUsesOfAKey = 5;
+constexpr uint64_t kUsesOfAKey = 3;
 constexpr uint64_t kColdKeysPerSlot = 64;
 constexpr Duration kCallTimeout = 1500ms;
-constexpr uint64_t kTxnClients = 48;
+constexpr uint64_t kTxnClients = 64;
 constexpr uint64_t kBurstOperations = 10;
 constexpr Duration kBurstGapMax = 10ms, kProbeGapMax = 80ms;
-constexpr Duration kQuotaStep = 250ms, kQuotaLead = 2s;
+constexpr Duration kQuotaStep = 250ms, kQuotaLead = 2500ms;
 constexpr std::pair kMirrorLog{"q1", "log"};
 
 // The keys of a slot sort by age.
@@ -164,7 +164,7 @@ bool TxnClients::crosses_partitions(const std::vector<TxnOp>& ops) const {
 template <class Request>
 void TxnClients::route(Request& request, const std::string& table) {
   request.hop = random_.chance(0.7);
-  request.deadline_ms = random_.chance(0.95) ? 50 : 900;  // long ones alone would keep clients parked in outages
+  request.deadline_ms = random_.chance(0.95) ? 60 : 900;  // long ones alone would keep clients parked in outages
   if (random_.chance(0.2)) request.txnseq = world_.map(QuorumWorld::table_number(table))->txnseq;
 }
 
