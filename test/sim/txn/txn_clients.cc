@@ -234,7 +234,7 @@ void TxnClients::act(Client& client) {
 
 // A long pause lets a stamp outlive a leader, a partition or a tombstone.
 void TxnClients::think(Client& client, std::function<void()> then) {
-  client.process.after(up_to(random_.chance(0.95) ? 2ms : 3000ms), [this, then = std::move(then)] {
+  client.process.after(up_to(random_.chance(0.95) ? 2ms : 3000ms), [this, then] {
     if (running_) then();
   });
 }
