@@ -101,6 +101,7 @@ void Client::after(base::Duration delay, std::function<void()> fn) {
 namespace {
 
 constexpr uint32_t kSmallPageRecords = 128;
+constexpr size_t kGetFieldBytes = 112;  // an estimate, without the table and the key
 
 bool reads_any_replica(model::Level level) { return level == model::Level::any || level == model::Level::one; }
 
@@ -135,7 +136,10 @@ class GetFlow final : public Flow {
     request_.deadline_ms = deadline_ms;
     request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
-    return wire::encode(WithTableUuid<model::GetRequest>{request_, table_uuid_});
+    std::string params;
+    params.reserve(kGetFieldBytes + table_.size() + request_.key.size());
+    wire::encode_to(params, WithTableUuid<model::GetRequest>{request_, table_uuid_});
+    return params;
   }
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::GetReply>(result));

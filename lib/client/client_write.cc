@@ -242,7 +242,9 @@ void Client::put(const std::string& table, std::string key, std::string value, c
   if (options.keep_ttl)
     return cas(table, std::move(key), {}, std::move(value),
                {options.timeout, options.sequence, options.ttl_ms, true, options.dimensions}, std::move(done));
-  batch(table, {{.op = model::Op::put, .key = std::move(key), .value = std::move(value)}}, options, std::move(done));
+  std::vector<model::BatchOp> ops;  // an initializer list would copy the value
+  ops.push_back({.op = model::Op::put, .key = std::move(key), .value = std::move(value)});
+  batch(table, std::move(ops), options, std::move(done));
 }
 
 void Client::remove(const std::string& table, std::string key, const WriteOptions& options,

@@ -59,6 +59,9 @@ void Flow::begin() {
 }
 
 void Flow::find_map() {
+  // with_map() would do the same with one more allocation.
+  if (auto cached = client_.map_in_hand(table_); cached && cached->txnseq >= at_least_)
+    return client_.loop_.defer(client_.lifetime_.guard([self = shared_from_this(), cached] { self->attempt(cached); }));
   client_.with_map(table_, at_least_, [self = shared_from_this()](base::Result<MapPtr> map) {
     if (map) return self->attempt(*map);
     self->map_failed(map.error());
@@ -111,9 +114,9 @@ void Flow::route(const model::Partition& partition) {
   const auto fresh = std::find_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
   if (order.empty())
     return attempt_failed({}, {Code::unavailable, "no replica of the partition is serving requests yet"}, 0);
-  const auto server = fresh == order.end() ? order.front() : *fresh;
-  tried_.insert(server);
-  const auto others = std::count_if(order.begin(), order.end(), [&](const auto& s) { return !tried_.contains(s); });
+  const auto& server = fresh == order.end() ? order.front() : *fresh;
+  const auto others =
+      std::count_if(fresh, order.end(), [&](const auto& s) { return s != server && !tried_.contains(s); });
   send(server, map_, static_cast<size_t>(others));
 }
 
@@ -212,6 +215,7 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
     client_.health_.failed(server, now);
     client_.servers_.refresh([] {});
   }
+  if (!server.name.empty()) tried_.insert(server);
   if (of_leader_ && !server.name.empty()) learn_leader(server, error);
   Next next = attempts_.failed(error, now, others, client_.random_);
   if (!next.retry) return give_up(error);
