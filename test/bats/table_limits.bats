@@ -52,8 +52,7 @@ http_put() { curl -si --noproxy '*' -X PUT -d v "$CANTLE_HTTP/v1/tables/$1/recor
   before=$(over_rate)
   partc backup pages backup
   assert_equal "$(over_rate)" "$before"
-  run -0 partc scan pages --consistent
-  assert_equal "${#lines[@]}" 100
+  assert_equal "$(partc scan pages --consistent -o name | wc -l)" 100
   (($(over_rate) > before))
 }
 

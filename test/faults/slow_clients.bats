@@ -77,7 +77,7 @@ fill() {
     partc backup "$kind" "$PWD/$kind-near"
     link_delay 40 c
     before=$(link_bytes rx c)
-    on c strace -f --seccomp-bpf -e trace=statfs -o trace partc backup "$kind" "$PWD/$kind-far"
+    on c strace -f --seccomp-bpf -e trace=statfs -o "$PWD/trace" partc backup "$kind" "$PWD/$kind-far"
     grep "$kind-far" trace
     assert [ $(($(link_bytes rx c) - before)) -lt 60000000 ]
     cmp "$kind"-{near,far}/*.zst
