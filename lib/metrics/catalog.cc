@@ -77,7 +77,7 @@ constexpr Metric kCatalog[] = {
      counter,
      {},
      "partd",
-     "Snapshot parts of moves delayed by an overload.",
+     "Data requests of moves delayed by an overload.",
      "move_parts_delayed"},
     {"cantle_requests_over_rate_total",
      counter,

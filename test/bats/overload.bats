@@ -74,22 +74,22 @@ hold() {
 
 # bats test_tags=full
 @test "moves and expiry continue at a lower rate during an overload" {
-  with_slow_disks cluster_up --servers 3 --mdservers 1
+  with_slow_disks cluster_up --servers 4 --mdservers 1
   zkctl table create busy --replication quorum --replicas 1 --servers p1
-  # p2 and p3 have no clients. They learn of the overload because they share partitions with p1.
+  # The others have no clients. They learn of the overload because they share partitions with p1.
   for kind in quorum push; do
-    zkctl table create "$kind" --replication "$kind" --replicas 2 --servers p1,p2
+    zkctl table create "$kind" --replication "$kind" --servers p1,p2,p3
     partc bench put "$kind" --count 400 --value-size 50000 --in-flight 8
   done
   sync_delay 80 p1
-  sync_delay 40 p3
+  sync_delay 40 p4
   spawn "$BATS_TEST_TMPDIR/load" partc bench put busy --duration 10m --connections 8 --in-flight 1000 --keep-going
   counted() { (($(count_of "$1" "$2") > 0)); }
   wait_for 60 counted p1 requests_queued
   partc put busy brief v --ttl 1s
-  zkctl node replace p2 p3 --timeout 120s
-  counted p1 move_parts_delayed || counted p2 move_parts_delayed
-  counted p3 move_parts_delayed
+  zkctl node replace p3 p4 --timeout 120s
+  counted p1 move_parts_delayed || counted p2 move_parts_delayed || counted p3 move_parts_delayed
+  counted p4 move_parts_delayed
   wait_for 60 counted p1 records_expired
   for kind in quorum push; do assert_equal "$(partc count "$kind")" 400; done
 }

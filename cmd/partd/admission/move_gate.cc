@@ -1,5 +1,8 @@
 #include "cmd/partd/admission/move_gate.h"
 
+#include <algorithm>
+
+#include "lib/model/messages/pipe.h"
 #include "lib/model/messages/quorum_snapshot.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
@@ -8,27 +11,39 @@ namespace cantle::partd {
 namespace {
 
 constexpr size_t kMoveGateMemory = size_t{32} << 20;
+constexpr size_t kMoveTargetsKept = 4096;
 constexpr base::Duration kMoveActiveFor = std::chrono::seconds(2);
 
 }  // namespace
 
 void MoveGate::start(rpc::Server& server) {
-  for (const char* method : {"quorum.snapshot", "bulk.block"})
+  for (const char* method : {"quorum.snapshot", "pipe.relay", "bulk.block"})
     server.handle(method, std::bind_front(&MoveGate::serve, this, *server.handler(method)));
 }
 
-size_t MoveGate::part_bytes(const rpc::Call& call) const {
+size_t MoveGate::part_bytes(const rpc::Call& call) {
   if (call.method == "bulk.block") {
     const bool snapshot = wire::peek_uint(call.params, "kind") == static_cast<uint64_t>(model::BulkKind::snapshot);
     return snapshot ? call.params.size() : 0;
   }
+  if (call.method == "pipe.relay") {
+    const auto relay = wire::decode<model::PipeRelay>(call.params);
+    if (!relay || !is_move_target(relay->envelope, relay->to.assignment)) return 0;
+    if (first_commits_.size() >= kMoveTargetsKept) first_commits_.clear();
+    const auto first_commit = first_commits_.try_emplace(relay->to.assignment, relay->commit).first->second;
+    return relay->from <= first_commit ? std::min<size_t>(relay->bytes, kMoveGateMemory) : 0;
+  }
   const auto request = wire::decode<model::QuorumSnapshot>(call.params);
   // The first part of a small partition is far smaller than requested.
   if (!request || request->place.snapshot == 0) return 0;
-  const auto map = tables_.by_uuid(request->envelope.table_uuid);
-  const auto* partition = map ? map->find(request->envelope.partition) : nullptr;
-  const auto* target = partition ? model::find_assignment(*partition, request->envelope.from_assignment) : nullptr;
-  return target != nullptr && !model::answers_reads(target->state) ? request->bytes : 0;
+  return is_move_target(request->envelope, request->envelope.from_assignment) ? request->bytes : 0;
+}
+
+bool MoveGate::is_move_target(const model::Envelope& envelope, const model::AssignmentId& replica) const {
+  const auto map = tables_.by_uuid(envelope.table_uuid);
+  const auto* partition = map ? map->find(envelope.partition) : nullptr;
+  const auto* target = partition ? model::find_assignment(*partition, replica) : nullptr;
+  return target != nullptr && !model::answers_reads(target->state);
 }
 
 void MoveGate::serve(const rpc::Server::Handler& handler, const rpc::Call& call, const rpc::Responder& responder) {

@@ -1,10 +1,11 @@
-// MoveGate delays the snapshot parts of moves during an overload. They keep their order, and none is refused.
+// MoveGate delays the parts that moves copy during an overload. They keep their order, and none is refused.
 //
-// It passes log catch-up, which must outrun the clients' writes, and snapshots for voters, which a majority may need.
+// It passes the writes made since a move began, or it might never end, and data for voters, which a majority may need.
 #pragma once
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,7 +34,8 @@ class MoveGate {
     base::Instant due;
   };
   // Zero if the request is not paced.
-  size_t part_bytes(const rpc::Call& call) const;
+  size_t part_bytes(const rpc::Call& call);
+  bool is_move_target(const model::Envelope& envelope, const model::AssignmentId& replica) const;
   void serve(const rpc::Server::Handler& handler, const rpc::Call& call, const rpc::Responder& responder);
   void release();
 
@@ -42,6 +44,7 @@ class MoveGate {
   std::function<bool()> overloaded_;
   proto::admission::CopyPace pace_;
   std::deque<Part> waiting_;
+  std::map<model::AssignmentId, model::Lsn> first_commits_;  // of the first relay to each target
   size_t memory_ = 0;
   uint64_t delayed_ = 0;
   base::Instant active_until_;
