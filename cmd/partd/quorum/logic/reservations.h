@@ -31,7 +31,7 @@ constexpr int kCommitsPerLock = 3;  // a lock lasts through its prepare, the dec
 struct Priority {
   base::WallMs started_ms = UINT64_MAX;
   std::optional<uint64_t> reservation{};
-  auto operator<=>(const Priority&) const = default;
+  auto operator<=>(const Priority&) const = default;  // NOLINT(modernize-use-nullptr): false positive
 };
 // Uses the client's start time, on which all partitions agree, unless the client's clock is wrong.
 Priority priority_of(const model::Reservation& reservation, base::WallMs now);
