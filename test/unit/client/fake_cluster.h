@@ -108,6 +108,7 @@ class FakeCluster : public Servers, public MapSource {
   // Called behind that: an error is answered instead.
   std::function<std::optional<base::Error>(const std::string& server)> lost;
   bool silent = false;
+  size_t reply_after = 0;  // successful replies wait until this many requests have arrived
   // --- what it sees
   std::map<std::string, std::string> records;
   std::vector<std::string> log;                         // "p1 put a"
@@ -163,7 +164,9 @@ class FakeCluster : public Servers, public MapSource {
     if (lost)
       if (auto error = lost(name)) return responder.fail(*error);
     if (!answer) return responder.fail(answer.error());
-    responder.ok(*answer);
+    held_.emplace_back(responder, *answer);
+    if (log.size() < reply_after) return;
+    for (const auto& [caller, reply] : std::exchange(held_, {})) caller.ok(reply);
   }
 
   base::Result<std::string> txn(const rpc::Call& call) {
@@ -265,6 +268,7 @@ class FakeCluster : public Servers, public MapSource {
   std::map<model::ServerId, std::unique_ptr<rpc::Server>> nodes_;
   std::map<model::ServerId, ServerEntry> entries_;
   std::vector<rpc::Responder> kept_;
+  std::vector<std::pair<rpc::Responder, std::string>> held_;
   std::map<std::pair<uint64_t, uint64_t>, std::string> remembered_;  // (client, series) → answer
 };
 

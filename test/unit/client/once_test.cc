@@ -141,6 +141,8 @@ TEST_F(OnceTest, a_silent_leader_is_asked_again_until_the_deadline) {
 
 TEST_F(OnceTest, any_number_of_writes_may_be_under_way_and_each_client_id_keeps_its_window) {
   constexpr size_t kWrites = 1000;
+  options.attempt = options.retry.deadline = 20s;
+  cluster.reply_after = kWrites;
   size_t ended = 0;
   cluster.after = [&](const std::string&) {
     const auto& n = cluster.numbers.back();
