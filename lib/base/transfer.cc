@@ -1,6 +1,7 @@
 #include "lib/base/transfer.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -11,7 +12,7 @@ namespace {
 constexpr Duration kTransferQueue = std::chrono::milliseconds(500);
 constexpr size_t kTransferChunkMin = size_t{16} << 10;
 // A measurement idles the path for about two round trips.
-constexpr Duration kRemeasureAfter = std::chrono::seconds(20);
+constexpr Duration kRemeasureAfter = std::chrono::seconds(20), kRemeasureSteadyAfter = std::chrono::minutes(10);
 constexpr int kRemeasureRoundTrips = 30;
 
 Duration transfer_target(Duration round_trip) { return 2 * round_trip + kTransferQueue; }
@@ -55,7 +56,9 @@ void Transfer::delivered(Instant now, const Ticket& ticket, size_t bytes) {
   const double next =
       std::clamp(rate * static_cast<double>(target.count()), took > target ? current / 4 : current, current * 2);
   window_ = std::clamp(static_cast<size_t>(next), limits_.window_min, limits_.window_max);
-  if (now - measured_at_ > kRemeasureAfter + kRemeasureRoundTrips * round_trip_)
+  // A longer round trip disturbs the window. A shorter one may not, but matters only if the old one was long.
+  const bool steady = round_trip_ < kTransferQueue && std::abs(static_cast<double>(window_) - current) < current / 50;
+  if (now - measured_at_ > (steady ? kRemeasureSteadyAfter : kRemeasureAfter + kRemeasureRoundTrips * round_trip_))
     resume_window_ = std::exchange(window_, limits_.window_min);
 }
 
