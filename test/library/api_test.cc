@@ -244,10 +244,16 @@ TEST_F(Api, execute_compares_numbers_and_returns_results) {
   EXPECT_EQ(client.execute(sale)->current.value().value, "3");
   EXPECT_EQ(code(client.txn(sale.ops)), ErrorCode::invalid);
 
-  const auto read = client.execute({.scans = {{"ledger", {.prefix = "stock"}}}, .stamp = true}).value();
-  EXPECT_EQ(read.scans.at(0).records.size(), 1U);
-  const TxnRequest insert{.ops = {TxnOp::put("ledger", "stock2", "1"), TxnOp::unchanged(read.stamp)}};
-  EXPECT_TRUE(client.execute(insert)->committed);
+  // Each of the two partitions may still move to its preferred leader, which invalidates stamps.
+  TxnRequest insert;
+  bool committed = false;
+  for (int runs = 0; runs < 3 && !committed; ++runs) {
+    const auto read = client.execute({.scans = {{"ledger", {.prefix = "stock"}}}, .stamp = true}).value();
+    EXPECT_EQ(read.scans.at(0).records.size(), 1U);
+    insert.ops = {TxnOp::put("ledger", "stock2", "1"), TxnOp::unchanged(read.stamp)};
+    committed = client.execute(insert)->committed;
+  }
+  EXPECT_TRUE(committed);
   EXPECT_EQ(client.execute(insert)->failed, 1U);
 }
 
