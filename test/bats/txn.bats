@@ -105,8 +105,10 @@ assert_absent() { run -3 partc get "$@"; }
   local table read unchanged
   for table in a h; do
     for read in "$(op get "$table" brief/k)" "{\"scan\": {\"table\": \"$table\", \"prefix\": \"brief/\"}}"; do
-      unchanged=$(txn "$read" '{"stamp": {}}' --json | jq -c '{check: {unchanged: .stamp}}')
-      post 200 "[$(op incr s stamped '"point": [0, 0]'), $unchanged]"
+      for _ in {1..5}; do # each partition may still move to its preferred leader, which invalidates stamps
+        unchanged=$(txn "$read" '{"stamp": {}}' --json | jq -c '{check: {unchanged: .stamp}}')
+        post 200 "[$(op incr s stamped '"point": [0, 0]'), $unchanged]" && break
+      done
       partc put "$table" brief/k v
       partc delete "$table" brief/k
       post 412 "[$(op incr s stamped '"point": [0, 0]'), $unchanged]"
