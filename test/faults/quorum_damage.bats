@@ -47,13 +47,18 @@ whole() { # SERVER…: nothing is missing there any more
   done
 }
 leads_now() { [ "$(leader)" = "$1" ]; }
-# hand_to SERVER: whoever leads stops and starts, until that one does.
+# hand_to SERVER: makes it the leader. The third server misses a write, so it cannot win when the leader stops.
 hand_to() {
-  local deadline=$((SECONDS + 120)) now
+  local deadline=$((SECONDS + 120)) now third
   until leads_now "$1"; do
     [ "$SECONDS" -lt "$deadline" ]
     if now=$(leader) && [ "$now" != "$1" ]; then
+      third=p$((6 - ${1#p} - ${now#p}))
+      server stop "$third"
+      partc put q missed 1 --timeout 20s
+      partc delete q missed --timeout 20s
       server stop "$now"
+      server start "$third"
       wait_for 20 leader_is_not "$now"
       server start "$now"
     fi
