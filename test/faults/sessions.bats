@@ -19,8 +19,8 @@ status() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" status;
 incarnation() { zkctl cat "/cantle/nodes/active/$1" 2>/dev/null | sed -n 's/^incarnation: //p'; }
 registered_as() { [ "$(incarnation "$1")" = "$2" ]; }
 unregistered() { [ -z "$(incarnation "$1")" ]; }
-writes_at() { # SERVER: it takes a write itself, at majority
-  "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" put "{\"table\":\"t\",\"key\":\"at-$1\",\"value\":\"v\",\"hop\":false}"
+writes_at() { # SERVER [LEVEL]: it takes a write itself, by default at majority
+  "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" put "{\"table\":\"t\",\"key\":\"at-$1\",\"value\":\"v\",\"level\":${2:-2},\"hop\":false}"
 }
 reads_at() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" get '{"table":"t","key":"k0000001","hop":false}'; }
 # start_writer: a load with a recorded history, at majority, until it is told to stop.
@@ -70,7 +70,7 @@ everything_is_there() {
     wait_for 15 unregistered p2
     server kill p2 --signal CONT
     wait_for 5 registered_as p2 "$life"
-    wait_for 5 writes_at p2
+    wait_for 5 writes_at p2 3 # level all: the pauses can make it slow, and it then refuses lower levels
     wait_for 5 reads_at p2
   done
   assert_equal "$(pid p2)" "$before"
