@@ -5,7 +5,10 @@ load ../../lib/cluster
 setup_file() {
   export CANTLE_CONFIG=$BATS_FILE_TMPDIR/conf
   : >"$CANTLE_CONFIG"
-  quorum_up
+  # The first scrub pass opens a connection to each peer, which would look like a descriptor leak.
+  cluster_up --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
+  zkctl table create q --keyspace range --replication quorum --replicas 3
+  wait_for 20 leads
   zkctl table create t
 }
 teardown_file() { cluster_down; }
