@@ -53,7 +53,10 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
       return done(base::fail(Code::no_such_table, "table " + table + " does not exist"));
     if (!node) return retry(node.error(), done);
     auto config = model::parse_table_config(node->value);
-    if (config) self->configs[table] = *config;
+    if (!config)
+      return done(base::fail(config.error().code, "the configuration of table " + table + " is damaged: " +
+                                                      config.error().text + "; run zkctl fsck"));
+    self->configs[table] = *config;
     done(std::move(config));
   };
   session.sync(path, [replies, join](base::Status synced) {

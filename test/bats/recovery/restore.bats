@@ -131,7 +131,7 @@ leave_closed() {
   run partc backup --all with-damage
   zkctl set distribution/1_damaged/config - --force <config
   assert_failure
-  assert_output --partial distribution/1_damaged/config
+  assert_output --partial 'configuration of table damaged'
   assert_equal "$restored" 0
   verified a --against input --format tsv
 }
