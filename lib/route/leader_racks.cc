@@ -27,7 +27,7 @@ bool favor_leader_racks(std::vector<Server>& servers, const Policy& policy) {
     if (!in_leader_rack(s, policy)) others[s.rack]++;
   }
   const size_t other_racks = others.size() + (others.contains("") ? others.at("") - 1 : 0);
-  if (leading.empty() || others.empty() || leading.size() + other_racks <= policy.replicas) return false;
+  if (leading.empty() || other_weight == 0 || leading.size() + other_racks <= policy.replicas) return false;
 
   // A repair would move the replicas off a server without weight.
   const bool exclusive = leading.size() >= policy.replicas && !policy.repair_only && policy.heirs.empty() &&
