@@ -96,7 +96,9 @@ TEST(ScanSchedule, reads_many_small_partitions_in_few_round_trips) {
     auto scan = table.schedule();
     base::Instant now{};
     size_t trips = 0, reads = 0;
-    for (; const size_t count = scan_round_trip(table, scan, now, true); trips++) {
+    for (;; trips++) {
+      const size_t count = scan_round_trip(table, scan, now, true);
+      if (count == 0) break;
       EXPECT_LE(count, snapshots ? 4U : 32U);
       reads += count;
       while (scan.take(now)) continue;
