@@ -1,7 +1,6 @@
 #include "cmd/partd/storage.h"
 
 #include <algorithm>
-#include <optional>
 
 #include "lib/base/log.h"
 #include "lib/store/index/checked_index.h"
@@ -137,16 +136,22 @@ bool Storage::saving_child(const model::PartitionId& child) const {
 // do on a full disk.
 void Storage::remember_soon() {
   if (run_.health().speed().disk_allowance(host_.loop().now()) == base::Duration{}) return remember();
-  const auto saved = std::make_shared<std::optional<base::Status>>();  // empty: superseded
+  // Queue one save at a time, because the journal's next segment waits in the same lane.
+  if (newest_save_ != saved_on_loop_) return;
+  const auto saved = std::make_shared<base::Status>();
+  const auto copy = std::make_shared<const StateFile>(state_);
   const uint64_t number = ++newest_save_;
-  const auto save = [this, number, saved, copy = state_] {
+  const auto save = [this, number, saved, copy] {
     const std::lock_guard lock(saving_);
-    if (number == newest_save_) *saved = copy.save(host_.disk());
+    if (number == newest_save_) *saved = copy->save(host_.disk());
   };
-  executor_->run(store::Lane::background, save, lifetime_.guard([this, number, saved, children = state_.children] {
-    if (!*saved) return;
-    if (**saved && number > saved_on_loop_) saved_children_ = children;
-    if (number == newest_save_ || !**saved) remembered(**saved);
+  executor_->run(store::Lane::background, save, lifetime_.guard([this, number, saved, copy] {
+    if (number == newest_save_ || !*saved) remembered(*saved);
+    if (number != newest_save_) return;
+    saved_on_loop_ = number;  // it ends here, on the loop
+    if (*saved) saved_children_ = copy->children;
+    if (state_.seen != copy->seen || state_.quorum_seen != copy->quorum_seen || state_.children != copy->children)
+      remember_soon();
   }));
 }
 
