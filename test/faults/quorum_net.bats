@@ -234,6 +234,7 @@ one_way_cuts() { # SECONDS
   wait "$loader"
   cat "$BATS_TEST_TMPDIR/gaps.json"
   grep '^{' "$BATS_TEST_TMPDIR/gaps.json" | jq -e '.records == 12500 and .rejected == 0 and .longest_gap_ms < 500'
+  wait_for 60 zkctl cat distribution/1_q/regions/1/government # ZooKeeper first elects its own leader again
   assert_equal "$(epoch_of q)" "$was"
   settle
 }
