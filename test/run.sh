@@ -187,7 +187,10 @@ run_suite() {
     timed)
       await_beside
       TEST_JOBS=1 bats_dir "$kind" "timed,!tmpfs${arg:+,$arg}" test/faults test/bats
-      TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir tmpfs "timed,tmpfs${arg:+,$arg}" test/faults test/bats
+      # The quick suite has none of these.
+      if [ -n "$(bats_files "timed,tmpfs${arg:+,$arg}" test/faults test/bats)" ]; then
+        TMPDIR=$(memory_dir) TEST_JOBS=1 bats_dir tmpfs "timed,tmpfs${arg:+,$arg}" test/faults test/bats
+      fi
       ;;
     *) echo "test/run.sh: unknown suite $suite"; failed=$((failed + 1)) ;;
   esac
