@@ -38,6 +38,7 @@ using zkctl::join;
 using MapPtr = client::MdClient::MapPtr;
 
 constexpr base::Duration kRecoveryRequest = std::chrono::seconds(15);
+constexpr base::Duration kElectionWait = std::chrono::seconds(5);
 constexpr std::array kActionNames = {"none", "wait", "blocked", "copy", "force", "empty"};
 constexpr std::array kLossNames = {"none", "level-one", "possible", "certain", "all"};
 
@@ -63,7 +64,7 @@ class Recovery {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags_.timeout));
     const auto deadline = tool_.loop().refresh_now() + timeout;
     TRY(choose_lost());
-    TRY(round());
+    TRY(first_round(deadline));
     const bool work = print_findings();
     if (breaks_transactions_) std::fprintf(stderr, "%s\n", kPartialTransactions);
     if (std::ranges::any_of(findings_, &Finding::rolls_back)) warn_about_copies(tool_);
@@ -161,6 +162,19 @@ class Recovery {
       if (!recover_partitions(*map, route::primary_of(*map, maps), survey) && apply_) release_ended(*map);
       if (!apply_ || first == findings_.size()) continue;
       TRY_ASSIGN(map, cluster_.map(map->name));  // its secondaries follow the new goals
+    }
+    return base::ok();
+  }
+
+  // A healthy partition has no leader for a moment during a transfer, which is no reason to suggest a recovery.
+  base::Status first_round(base::Instant deadline) {
+    const auto until = std::min(deadline, tool_.loop().refresh_now() + kElectionWait);
+    const auto transient = [](const Finding& f) { return f.step.action == Action::wait && !f.step.copying; };
+    TRY(round());
+    while (std::ranges::any_of(findings_, transient) && std::ranges::none_of(findings_, &Finding::changes) &&
+           tool_.loop().refresh_now() < until) {
+      tool_.loop().run_for(std::chrono::milliseconds(100), [] { return false; });
+      TRY(round());
     }
     return base::ok();
   }

@@ -82,6 +82,17 @@ procedure() {
 }
 
 # bats test_tags=full
+@test "leader transfers in a healthy cluster are no reason to recover" {
+  cluster_up --servers 3 --mdservers 1
+  both_kinds --keyspace hash --buckets 8
+  for id in p1 p2 p3; do zkctl node set $id rack $id; done
+  for id in p1 p2 p3; do
+    zkctl table set quorum leader_racks $id
+    for _ in {1..100}; do run -0 zkctl recover; done
+  done
+}
+
+# bats test_tags=full
 @test "without spare servers the tables take writes, and they grow again as servers arrive or return" {
   cluster_up --servers 3 --mdservers 1
   both_kinds
