@@ -132,10 +132,9 @@ bool Storage::saving_child(const model::PartitionId& child) const {
   return std::ranges::any_of(state_.children, is_it) && std::ranges::none_of(saved_children_, is_it);
 }
 
-// On a slow disk, a save on the loop would stop the heartbeats at every map change. The map versions may lag, as they
-// do on a full disk.
+// A save on the loop would stop the heartbeats if the disk stalls. The saved map versions may lag, as they do on a full
+// disk.
 void Storage::remember_soon() {
-  if (run_.health().speed().disk_allowance(host_.loop().now()) == base::Duration{}) return remember();
   // Queue one save at a time, because the journal's next segment waits in the same lane.
   if (newest_save_ != saved_on_loop_) return;
   const auto saved = std::make_shared<base::Status>();

@@ -13,7 +13,7 @@ void PushReplicas::perform(push::Create& e) {
     return input_(push::Created{
         e.copy.partition, base::fail(Code::no_space, "cannot save the replica's state file; free some disk space")});
   if (storage_.saving_child(e.copy.partition))
-    return input_(push::Created{e.copy.partition, base::fail(Code::overloaded, "waiting for a slow disk")});
+    return input_(push::Created{e.copy.partition, base::fail(Code::overloaded, "waiting for the state file")});
   base::log(base::Level::notice, "begin",
             {{"table", e.table},
              {"partition", to_string(e.copy.partition)},

@@ -36,6 +36,8 @@ std::optional<StoreOps::Pending> StoreOps::created(const Created& in) {
       replicas_.remove(r->id());
     }
     retry_later(t);
+    if (in.status.error().code == base::Code::overloaded)
+      retry_at_[t.uuid()] = ctx_.now().at + std::chrono::milliseconds(kRetryAfterMs);
   } else if (r != nullptr) {
     r->created();
     history_.created(t, r->id());
