@@ -23,7 +23,8 @@ base::Result<client::TxnInput> read_txn(const std::string& path) {
   // Exit status 3 is for a missing table.
   if (!text && text.error().code == base::Code::not_found) text.error().code = base::Code::io_error;
   if (!text) return base::fail(text.error());
-  auto input = client::parse_txn_json(*text, "start each JSON object on a new line, or write a JSON array");
+  auto input = client::parse_txn_json(*text, "start each JSON object on a new line, or write a JSON array",
+                                      client::ArraySpace::drop);
   if (!input) return base::fail(std::move(input).error().wrap(daemon::input_name(path)));
   return input;
 }

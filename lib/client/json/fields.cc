@@ -39,20 +39,6 @@ std::string_view first_json_item(std::string_view text, std::string_view ends) {
   return text.substr(0, walk_json(text, inside));
 }
 
-std::string without_json_space(std::string_view text) {
-  const auto among = [](char c, std::string_view set) { return set.find(c) != std::string_view::npos; };
-  std::string out;
-  bool gap = false;
-  walk_json(trim_json_space(text), [&](char c, bool quoted) {
-    const bool after_gap = std::exchange(gap, !quoted && among(c, " \t\r\n"));
-    if (gap) return true;
-    if (after_gap && !among(c, "{}[]:,") && !among(out.back(), "{}[]:,")) out += ' ';  // "1 2" must not become 12
-    out += c;
-    return true;
-  });
-  return out;
-}
-
 using EachJsonItem = std::function<base::Status(const JsonItem&)>;
 
 // `text` is one or more arrays, each starting on a new line.
@@ -73,7 +59,7 @@ base::Status for_each_json_element(std::string_view text, const EachJsonItem& ea
         return base::fail(base::Code::invalid,
                           "the JSON array has an extra comma " +
                               (first ? "at its start" : "after element " + std::to_string(number)) + "; remove it");
-      TRY(each({without_json_space(item), true, ++number}));
+      TRY(each({item, true, ++number}));
     } while (text.starts_with(','));
     if (text.empty()) return unclosed();
     if (!trim_json_space(text.substr(1, text.find('\n'))).empty()) return trailing(text.substr(1));
@@ -186,6 +172,20 @@ void add_json_page(daemon::Json& json, const model::ScanReply& page, size_t dime
 std::string_view trim_json_space(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
   return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+}
+
+std::string without_json_space(std::string_view text) {
+  const auto among = [](char c, std::string_view set) { return set.find(c) != std::string_view::npos; };
+  std::string out;
+  bool gap = false;
+  walk_json(trim_json_space(text), [&](char c, bool quoted) {
+    const bool after_gap = std::exchange(gap, !quoted && among(c, " \t\r\n"));
+    if (gap) return true;
+    if (after_gap && !among(c, "{}[]:,") && !among(out.back(), "{}[]:,")) out += ' ';  // "1 2" must not become 12
+    out += c;
+    return true;
+  });
+  return out;
 }
 
 base::Status for_each_json_item(std::string_view text, std::string_view syntax_hint,

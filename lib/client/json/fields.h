@@ -25,11 +25,12 @@ struct JsonItem {
   size_t number = 0;  // from 1
   std::string place() const { return (in_array ? "element " : "line ") + std::to_string(number); }
 };
-// Calls `each` for every line, indented object or array element. As in partc load, only JSON lines keep the white space
+// Calls `each` for every line, indented object or array element. Indented objects outside an array lose the white space
 // between their tokens. An error names the item, and a syntax error ends with `syntax_hint`.
 base::Status for_each_json_item(std::string_view text, std::string_view syntax_hint,
                                 const std::function<base::Status(const JsonItem&)>& each);
 std::string_view trim_json_space(std::string_view text);
+std::string without_json_space(std::string_view text);
 
 // An object with at most 16 fields, none of them repeated.
 base::Result<JsonFields> parse_json_fields(std::string_view text);

@@ -245,12 +245,17 @@ void add_txn_results(daemon::Json& json, const TxnInput& input, const model::Txn
 }  // namespace
 
 base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint) {
+  return parse_txn_json(text, syntax_hint, ArraySpace::keep);
+}
+
+base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space) {
   TxnInput input;
   TRY(for_each_json_item(text, syntax_hint, [&](const JsonItem& item) -> base::Status {
     if (std::max(input.ops.size(), input.items) >= model::kTxnOpsMax)
       return base::fail(base::Code::too_large, "the transaction exceeds the limit of " +
                                                    std::to_string(model::kTxnOpsMax) + " operations; divide it");
-    auto added = add_txn_item(item.text, input);
+    auto added = item.in_array && space == ArraySpace::drop ? add_txn_item(without_json_space(item.text), input)
+                                                            : add_txn_item(item.text, input);
     input.places.resize(input.ops.size(), item.place());
     return added;
   }));

@@ -112,12 +112,18 @@ TEST(TxnJson, does_not_store_indentation) {
   })",
                     array = "[" + put + "]";
   for (const auto& text : {put + "\n" + put, "[" + put + "," + put + "]", array + "\n" + array}) {
-    const auto input = parse_txn_json(text, "");
+    const auto input = parse_txn_json(text, "", ArraySpace::drop);
     ASSERT_TRUE(input) << input.error().text;
     EXPECT_EQ(input->ops.at(1).value, R"({"a b":[1,"}\" ,"]})");
     EXPECT_EQ(input->places.at(1), text.starts_with('[') ? "element 2" : "line 6");
   }
-  EXPECT_FALSE(parse_txn_json(R"([{"incr": {"table": "t", "key": "k", "by": 1 2}}])", ""));
+  EXPECT_FALSE(parse_txn_json(R"([{"incr": {"table": "t", "key": "k", "by": 1 2}}])", "", ArraySpace::drop));
+}
+
+TEST(TxnJson, array_elements_keep_their_white_space_by_default) {
+  const auto input = parse_txn_json(R"([ {"put": {"table": "t", "key": "k", "value": {"a": [1, 2]}}} ])", "");
+  ASSERT_TRUE(input) << input.error().text;
+  EXPECT_EQ(input->ops.at(0).value, R"({"a": [1, 2]})");
 }
 
 TEST(TxnJson, a_stamp_is_one_operation_and_cannot_be_truncated) {
