@@ -25,7 +25,7 @@ class TxnWorld {
   Verdict run() {
     world_.network.faults().late_max = kLateMax;
     world_.set_up();
-    clients_.start(faults_ == Faults::all_kinds ? 40 : 18);
+    clients_.start(faults_ == Faults::all_kinds ? 40 : 24);
     if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
     world_.run_faults();
     // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
