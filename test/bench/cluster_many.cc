@@ -50,7 +50,7 @@ class Many {
   }
   std::string leader_of(const std::string& table, const std::string& key) {
     const auto text = cluster_.tool("zkctl explain " + table + " " + key);
-    const std::string before = "Reads and writes work, ", after = " leads";
+    const std::string before = "Reads and writes work, ", after = " is the leader";
     const size_t from = text.find(before), to = text.find(after, from);
     if (from == std::string::npos || to == std::string::npos) {
       std::fprintf(stderr, "bench: nobody leads %s: %s\n", key.c_str(), text.c_str());

@@ -12,7 +12,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || return; }
 teardown() { net_down; }
 
 # report JQ_EXPRESSION: prints the figures and saves them in the file `figures`.
-report() { jq -cn "$1" | tee figures | jq -r '"# \(map_values(. * 100 | round / 100))"' >&3; }
+report() { jq -cn "$1" >figures && jq -r '"# \(map_values(. * 100 | round / 100))"' figures >&3; }
 
 # slow_server SERVER LOAD: LOAD SECONDS prints puts per second.
 slow_server() {
@@ -70,7 +70,8 @@ etcd_up() {
 }
 etcd_leads() { etcd_at "$1" endpoint status -w json | jq -e '.[0].Status | .leader == .header.member_id'; }
 etcd_puts() {
-  on c wrk -t1 -c"$CLIENTS" -d"$1s" -s "$BATS_TEST_DIRNAME/http.lua" "$(url "$LEADER")" -- etcd put | awk 'END { print $1 }'
+  on c env -C "$PWD" wrk -t1 -c"$CLIENTS" -d"$1s" -s "$BATS_TEST_DIRNAME/http.lua" "$(url "$LEADER")" -- etcd put |
+    awk 'END { print $1 }'
 }
 etcd_slow_server() { # LEADER|FOLLOWER
   etcd_up
