@@ -14,12 +14,12 @@ teardown() { net_down; }
 # report JQ_EXPRESSION: prints the figures and saves them in the file `figures`.
 report() { jq -cn "$1" >figures && jq -r '"# \(map_values(. * 100 | round / 100))"' figures >&3; }
 
-# slow_server SERVER LOAD: LOAD SECONDS prints puts per second.
+# slow_server SERVER LOAD DELAY: LOAD SECONDS prints puts per second, and DELAY MS SERVER slows the syncs.
 slow_server() {
   local healthy slow
   "$2" 1
   healthy=$("$2" 3)
-  sync_delay "$SYNC_MS" "$1"
+  "$3" "$SYNC_MS" "$1"
   "$2" 12
   slow=$("$2" 3)
   report "{healthy_per_s: $healthy, slow_per_s: $slow, ratio: ($slow / $healthy)}"
@@ -41,7 +41,7 @@ cantle_puts() { partc bench put t --connections "$CLIENTS" --duration "$1s" --js
 cantle_slow_server() {
   links_up 3
   zkctl table create t --keyspace hash --replication "$1"
-  slow_server p1 cantle_puts
+  slow_server p1 cantle_puts sync_delay
   jq -e '.ratio >= 0.8' figures
 }
 cantle_move() {
@@ -58,7 +58,7 @@ etcd_at() { on c etcdctl --endpoints "$(url "$1")" "${@:2}"; }
 etcd_start() { # NUMBER MEMBERS new|existing
   local n members=
   for n in $(seq "$2"); do members+=",p$n=$(url "p$n" 2380)"; done
-  with_slow_disks net_run "p$1" etcd --name "p$1" --data-dir "$NET_DIR/p$1" --initial-cluster "${members#,}" \
+  net_run "p$1" etcd --name "p$1" --data-dir "$NET_DIR/p$1" --initial-cluster "${members#,}" \
     --initial-cluster-state "$3" --{listen,advertise}-client-urls="$(url "p$1")" \
     --{listen,initial-advertise}-peer-urls="$(url "p$1" 2380)"
 }
@@ -73,12 +73,15 @@ etcd_puts() {
   on c env -C "$PWD" wrk -t1 -c"$CLIENTS" -d"$1s" -s "$BATS_TEST_DIRNAME/http.lua" "$(url "$LEADER")" -- etcd put |
     awk 'END { print $1 }'
 }
+# Go makes its system calls directly, so a preloaded library cannot delay them.
+etcd_sync_delay() { spawn syncs strace -f -p "${NET_PID[$2]}" -e trace=fsync,fdatasync -e "inject=fsync,fdatasync:delay_exit=$1ms"; }
 etcd_slow_server() { # LEADER|FOLLOWER
   etcd_up
   # shellcheck disable=SC2034  # used by name
   for p in p1 p2 p3; do if etcd_leads "$p"; then LEADER=$p; else FOLLOWER=$p; fi; done
   seq -f 'k%015.0f' 1000 | jq -Rr '[., "v" * 100] | . + map(@base64) | @tsv' >records.tsv
-  slow_server "${!1}" etcd_puts
+  slow_server "${!1}" etcd_puts etcd_sync_delay
+  grep -q DELAYED syncs
 }
 etcd_has_all() { etcd_at p4 get "$(printf %06d "$RECORDS")" --consistency s --keys-only | grep -q .; }
 etcd_fill_p4() {
