@@ -91,8 +91,15 @@ void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) con
 base::Result<model::Mark> Marker::conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only) {
   const auto since = refused_since_.value_or(sent);
   failures_ = mark ? 0 : failures_ + 1;
-  lapse_ms_ = std::max(mark_lapse_ms(failures_), mark ? 0 : model::needed_lapse_ms(mark.error()));
-  refused_since_ = !mark && mark.error().code == base::Code::overloaded ? std::optional(since) : std::nullopt;
+  // Only slow servers ask for a longer lapse, so it outlasts errors from the others, and ends with a quick mark.
+  const auto tried_ms = lapse_ms_;
+  if (!mark)
+    lapse_ms_ = std::max({lapse_ms_, mark_lapse_ms(failures_), model::needed_lapse_ms(mark.error())});
+  else if (base::to_ms(client_.loop().now() - sent) < model::kMarkLapseMinMs)
+    lapse_ms_ = model::kMarkLapseMinMs;
+  // A caller whose lapse was too short keeps its turn.
+  const bool waits = !mark && (mark.error().code == base::Code::overloaded || lapse_ms_ > tried_ms);
+  refused_since_ = waits ? std::optional(since) : std::nullopt;
   // With roles, a release that lacks the method denies it.
   if (!mark && time_only && (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))
     return model::Mark{client_.loop().wall_ms()};

@@ -13,6 +13,7 @@ using model::MarkStep;
 
 constexpr base::Duration kCheckEvery = std::chrono::milliseconds(1), kCheckLongEvery = std::chrono::milliseconds(20);
 constexpr base::Duration kLongAttempt = std::chrono::milliseconds(model::kMarkLapseMaxMs);
+constexpr uint32_t kMarkRetryMs = 10;
 constexpr size_t kFenceRecordBytes = 64;  // without its key
 
 void Holder::step(const model::MarkStepRequest& request, Done done) {
@@ -72,13 +73,18 @@ base::Status Holder::check_stuck_locks(const std::vector<model::PartitionId>& pa
 }
 
 base::Status Holder::admit(const model::MarkRequest& request) {
+  // The delay tells the coordinator that a leader has refused, as opposed to a connection.
+  const auto refuse = [](std::string text) {
+    base::Error error(Code::overloaded, std::move(text));
+    error.retry_after_ms = kMarkRetryMs;
+    return base::fail(std::move(error));
+  };
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
       for (const auto& table : request.tables)
-        if (table.uuid == busy.uuid)
-          return base::fail(Code::overloaded, "another mark of table " + table.name + " is being taken; retry");
+        if (table.uuid == busy.uuid) return refuse("another mark of table " + table.name + " is being taken; retry");
   if (!budget_.admit(loop_.now(), std::chrono::milliseconds(request.waited_ms)))
-    return base::fail(Code::overloaded, "marks have paused this server for a quarter of the time; take fewer");
+    return refuse("marks have paused this server for a quarter of the time; take fewer");
   return base::ok();
 }
 
@@ -173,7 +179,8 @@ void Holder::close(uint64_t id, base::Result<model::Mark> reply) {
   pause(attempt, {}, false);
   budget_.spend(attempt.began, loop_.now());
   const auto needed_ms = needed_lapse_ms(attempt.partitions);
-  if (needed_ms > model::kMarkLapseMaxMs) budget_.shorten_rest(loop_.now());
+  // The slow server may be another one, which this one has waited for.
+  if (std::max(needed_ms, attempt.request.lapse_ms) > model::kMarkLapseMaxMs) budget_.shorten_rest(loop_.now());
   if (!reply) reply = base::fail(model::with_needed_lapse(reply.error(), needed_ms));
   if (attempt.waiting) attempt.waiting(std::move(reply));
 }

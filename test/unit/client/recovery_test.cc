@@ -238,6 +238,18 @@ TEST(MarkHold, a_failed_attempt_names_the_lapse_of_the_slowest_leader) {
   EXPECT_EQ(model::needed_lapse_ms(taker.result().value().error()), 9000U);
 }
 
+TEST(MarkHold, a_resting_leader_cancels_the_attempt_at_once) {
+  const model::ServerId resting{"p1"}, unreachable{"p2"}, busy{"p3"};
+  base::Error refusal(base::Code::overloaded, "refused");
+  proto::marks::Taker taker({{"t", {}}}, {resting, unreachable, busy});
+  taker.start();
+  EXPECT_TRUE(taker.on_reply({unreachable, MarkStep::quiet}, base::fail(refusal)).empty());
+  refusal.retry_after_ms = 10;
+  const auto sends = taker.on_reply({resting, MarkStep::quiet}, base::fail(refusal));
+  ASSERT_EQ(sends.size(), 3U);
+  EXPECT_EQ(sends.back().step, MarkStep::cancel);
+}
+
 TEST(MarkHold, back_to_back_marks_get_a_quarter_of_the_time) {
   using namespace std::chrono_literals;
   proto::marks::PauseBudget budget;

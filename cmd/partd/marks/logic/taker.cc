@@ -38,6 +38,8 @@ std::vector<Taker::Send> Taker::on_reply(const Send& send, base::Result<model::M
     if (!model::is_unknown_method(*error_)) error_ = std::move(reply).error().wrap("server " + send.to.name);
     // In the first round, the server may turn out to lead nothing.
     if (step_ != MarkStep::quiet) return fail(*error_);
+    // A leader has refused. If the others went on, they would be resting when it is ready again.
+    if (error_->code == base::Code::overloaded && error_->retry_after_ms != 0) return fail(*error_);
   } else {
     times_.push_back(reply->time_ms);
     for (auto& range : reply->ranges) {
