@@ -110,3 +110,11 @@ moves_once() { # REPLICATION PARTITIONS
   wait_for 30 grep -q link-stalled "$NET_DIR/run/$leader".*.log
   partc verify t --timeout 60s
 }
+
+@test "a majority get succeeds when the replicas' values take longer than its first attempt" {
+  links_up 3
+  create push 1
+  partc bench put t --count 1 --records 1 --value-size 1000000 --level all
+  link_rate 5 p1 p2 p3
+  partc bench get t --count 1 --records 1 --level majority --timeout 120s --json | jq -e '.failed == 0'
+}

@@ -148,10 +148,9 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
     answer_with(state->params, level, {false, result->version, result->value, 0, result->expires_ms.value_or(0)},
                 state->responder);
   };
-  const auto timeout = std::min<base::Duration>(request.deadline(), kReadTimeout);
   for (const auto& ask : plan->asks)
     peer_reads_.read(
-        ask.to, ask.envelope, request.key, timeout,
+        ask.to, ask.envelope, request.key, request.deadline(),
         [take, slot = ask.slot](base::Result<model::PushReadReply> reply) { take(slot, std::move(reply)); });
   if (!plan->here) return;
   const auto take_own = lifetime_.guard([this, take = take, state, log = plan->log, key = std::string(request.key),
