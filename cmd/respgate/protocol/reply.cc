@@ -56,6 +56,8 @@ void encode_reply(const Reply& reply, bool resp3, std::string& out) {
     case array: put_line(out, '*', std::to_string(reply.items.size())); break;
     case set: put_line(out, resp3 ? '~' : '*', std::to_string(reply.items.size())); break;
     case map: put_line(out, resp3 ? '%' : '*', std::to_string(reply.items.size() / (resp3 ? 2 : 1))); break;
+    case push: put_line(out, resp3 ? '>' : '*', std::to_string(reply.items.size())); break;
+    case sequence: break;
   }
   for (const auto& item : reply.items) encode_reply(item, resp3, out);
 }

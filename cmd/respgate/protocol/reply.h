@@ -26,7 +26,9 @@ struct Reply {
     verbatim,  // the text starts with a format such as "txt:"
     array,
     set,
-    map,  // keys and values alternate
+    map,       // keys and values alternate
+    push,      // an array in RESP2
+    sequence,  // any number of replies to one request
   };
 
   Kind kind = Kind::null;

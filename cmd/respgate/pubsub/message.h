@@ -1,0 +1,28 @@
+// Published messages, and the records that carry them between gateways. See cantle-redis-format(5).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/base/result.h"
+
+namespace cantle::respgate {
+
+class Subscriptions;  // cmd/respgate/pubsub/logic/subscriptions.h
+
+struct Message {
+  std::string channel{}, payload{};
+  bool shard = false;  // from SPUBLISH
+
+  friend bool operator==(const Message&, const Message&) = default;
+};
+
+// Which of the 256 message records carries the channel.
+uint8_t message_slot(std::string_view channel);
+// A record's value is the concatenation of one transaction's encoded messages.
+std::string encode_message(const Message& message);
+base::Result<std::vector<Message>> decode_messages(std::string_view record);
+
+}  // namespace cantle::respgate
