@@ -24,4 +24,4 @@ resp_down() {
 cli() { redis-cli -u "${URL:-${CANTLE_RESP:?}}" "$@"; }
 
 # resp_python SCRIPT ARG...: runs a script of test/lib with Debian's Python, which has the Redis packages.
-resp_python() { /usr/bin/python3 "$TEST_LIB/$1" "${@:2}"; }
+resp_python() { PYTHONPATH=$TEST_LIB /usr/bin/python3 "$TEST_LIB/$1" "${@:2}"; }
