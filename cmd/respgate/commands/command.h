@@ -38,16 +38,24 @@ using LocalHandler = Outcome (*)(Caller&, const Args&);
 using AsyncHandler = void (*)(const std::shared_ptr<Caller>&, const Args&, const Respond&);
 
 struct Command {
-  enum Flag : uint8_t {
+  enum Flag : uint16_t {
     read = 1,
     write = 2,
-    script = 4,     // runs a script
-    no_auth = 8,    // allowed before authentication
-    unqueued = 16,  // runs at once in MULTI
+    script = 4,        // runs a script
+    no_auth = 8,       // allowed before authentication
+    unqueued = 16,     // runs at once in MULTI
+    blocking = 32,     // may call View::block()
+    blind = 64,        // does not read its keys, so they are not prefetched
+    stores = 128,      // likewise, but only its first key
+    metadata = 256,    // needs only the type and expiry time of its keys
+    keyspace = 512,    // scans the table
+    no_script = 1024,  // not allowed in scripts
+    pubsub = 2048,
   };
   struct Keys {
-    int first = 0, last = 0, step = 0;  // a negative `last` counts from the end
-    int count_at = 0;                   // the argument that says how many further keys follow it
+    int first = 0, last = 0, step = 0;                   // a negative `last` counts from the end
+    int count_at = 0;                                    // the argument that says how many further keys follow it
+    std::vector<size_t> (*find)(const Args&) = nullptr;  // further positions; the arguments may be invalid
   };
 
   std::string_view name;
@@ -69,10 +77,12 @@ constexpr unsigned kRead = Command::read, kWrite = Command::write;
 
 const Command* find_command(std::string_view name);  // in any case; null if unknown
 std::span<const Command> all_commands();
+// Prefetches the command's keys and runs its DataHandler. Throws RunStopped.
+Outcome run_handler(const Call& call);
 
-// The reply to SELECT. A client that ignores its error must not continue in database 0, so until a SELECT succeeds,
-// commands that use data get no_database_error().
-Outcome select_database(const Args& args);
+base::Result<uint8_t> database_arg(std::string_view arg);
+// A client that ignores an error from SELECT must not continue in the previous database. Until a SELECT succeeds,
+// commands that use data get this error.
 tl::unexpected<base::Error> no_database_error();
 
 using Commands = std::vector<Command>;
@@ -90,5 +100,18 @@ Commands connection_commands();
 Commands transaction_commands();
 Commands server_commands();
 Commands keyspace_commands();
+Commands bit_commands();
+Commands lcs_commands();
+Commands sort_commands();
+Commands stream_commands();
+Commands stream_group_commands();
+Commands geo_commands();
+Commands hyperloglog_commands();
+Commands dump_commands();
+Commands function_commands();
+Commands pubsub_commands();
+Commands client_commands();
+Commands info_commands();
+Commands introspection_commands();
 
 }  // namespace cantle::respgate

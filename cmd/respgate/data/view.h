@@ -1,27 +1,33 @@
-// View: the keys as one transaction sees them, which is a snapshot plus the transaction's own writes. It does no I/O.
+// View: the keys as a command sees them, which is the stored state plus its transaction's own writes.
 //
-// A key that the snapshot lacks reads as absent and is listed in missing(). The results of that run are meaningless:
-// the caller fetches a larger snapshot and runs the commands again. Otherwise it commits operations().
+// An accessor that needs a key or page suspends the fiber until it has arrived. If the run cannot go on, the accessor
+// throws RunStopped, and so does every later one. Never call an accessor from a catch block or a destructor.
 //
-// Ownership: the snapshot outlives the view. Pointers to values are valid until the key is replaced or erased.
+// Ownership: pointers to values are valid until the key is replaced or erased.
 #pragma once
 
-#include <chrono>
+#include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
+#include "cmd/respgate/blocking/wait.h"
+#include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/data/value.h"
+#include "cmd/respgate/pubsub/message.h"
 #include "lib/base/random.h"
 #include "lib/model/messages/txn_messages.h"
 
 namespace cantle::respgate {
 
-using Snapshot = std::map<std::string, model::TxnValue>;  // the state of some keys at one instant
+class Workspace;  // cmd/respgate/txn/workspace.h
 
-// False for a key that is empty or too long. Such a key reads as absent, and writing it fails the transaction.
-bool is_storable(const std::string& key);
+using Snapshot = std::map<std::string, model::TxnValue>;  // by stored key
+
+// Only the transaction and the Lua boundary catch it. The run itself records the reason.
+struct RunStopped {};
 
 struct Expiry {
   int64_t at_ms = 0;      // Unix time; 0: never
@@ -35,62 +41,70 @@ struct Entry {
 
 class View {
  public:
-  View(const Snapshot& snapshot, int64_t now, base::Random& generator)
-      : now_ms(now), random(generator), snapshot_(snapshot) {}
+  explicit View(Workspace& keys);
 
   Entry* entry(const std::string& key);  // null if absent
   // Null if absent; the error is WRONGTYPE. Call changed() after modifying the value.
   template <class T>
   base::Result<T*> find(const std::string& key) {
     auto* found = entry(key);
-    if (found == nullptr) return static_cast<T*>(nullptr);
-    if (auto* value = std::get_if<T>(&found->value)) return value;
-    return base::fail(base::Code::invalid, "WRONGTYPE Operation against a key holding the wrong kind of value");
+    return found == nullptr ? static_cast<T*>(nullptr) : as<T>(*found);
   }
   // As find(), but an absent key gives an empty collection.
   template <class T>
   base::Result<T*> open(const std::string& key) {
-    if (entry(key) == nullptr) slots_[key].entry = {.value = T()};
-    return std::holds_alternative<T>(slots_[key].entry.value) ? &std::get<T>(slots_[key].entry.value) : find<T>(key);
+    auto* found = entry(key);
+    return as<T>(found != nullptr ? *found : fill_absent(key, T()));
   }
   void changed(const std::string& key);
   // These do not read the key, so they do not conflict with other writers. A past expiry time erases it.
   void put(const std::string& key, Value value, Expiry expiry = {});
   void erase(const std::string& key) { put(key, {}); }
-  // Whether the key is still in the state `before`. If that has a stamp, operations() checks the rest.
-  bool unchanged_since(const std::string& key, const model::TxnValue& before);
 
-  // Counts memory that the transaction has added, and fails it at a limit.
-  void charge(size_t bytes);
-  // Fails the transaction if it has kept the thread busy for too long.
+  // These read only the first bytes of a value.
+  bool exists(const std::string& key) { return expiry_of(key).has_value(); }
+  std::optional<Expiry> expiry_of(const std::string& key);  // none if absent
+  std::string_view type_of(const std::string& key);         // as TYPE reports it
+
+  // Reads keys in one request. The keys that a command declares have been read already.
+  void prefetch(std::span<const std::string> keys);
+
+  // Fails with the upgrade command unless the table is upgraded. `feature` is the subject of the error's sentence.
+  base::Status require_upgrade(std::string_view feature);
+  // A record outside the databases, of up to 1 MiB. An empty value is the same as none. Writing needs an upgraded
+  // table.
+  const std::string& internal(std::string_view name);
+  void put_internal(std::string_view name, std::string value);
+  base::Status publish(const Message& message);
+
+  void block(Wait awaited);
+  void undo_with(Args command) { undo = std::move(command); }
+
+  // Call it in long loops. It lets other clients run, and stops a run that has exceeded a limit.
   void check_time();
-  // Fails the transaction for exceeding a limit: nothing is written.
-  void exceed(std::string text);
-  const std::optional<std::string>& exceeded() const { return exceeded_; }
-  const std::vector<std::string>& missing() const { return missing_; }
-  // The writes, with a check for each key that was read. Without writes, only the checks of watched absent keys.
-  // too_large: over a limit.
-  base::Result<std::vector<model::TxnOp>> operations(const std::string& table) const;
+  // These three neither suspend nor throw.
+  void charge(size_t bytes);      // counts memory that the transaction has added, and fails it at a limit
+  void exceed(std::string text);  // fails the transaction for exceeding a limit: nothing is written
+  bool stopped() const;
 
+  Workspace& workspace;
   const int64_t now_ms;
   base::Random& random;
-  uint64_t script_instructions = 0;  // of all scripts so far
+  uint8_t db = 0;
+  bool standalone = false;                       // the command is not in MULTI or a script
+  const Subscriptions* subscriptions = nullptr;  // may be null
+  uint64_t script_instructions = 0;              // of all scripts so far
+  uint32_t hits = 0, misses = 0;                 // keys that read commands found or did not find
+  std::optional<Wait> wait;
+  Args undo;
 
  private:
-  struct Slot {
-    Entry entry{};
-    const model::TxnValue* read = nullptr;
-    bool written = false;
-  };
-  base::Result<model::TxnOp> write_of(const std::string& table, const std::string& key, const Entry& state) const;
-
-  const Snapshot& snapshot_;
-  std::map<std::string, Slot> slots_;
-  std::vector<std::string> missing_;
-  std::vector<std::pair<std::string, model::TxnValue>> watched_absent_;
-  size_t charged_ = 0;
-  std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
-  std::optional<std::string> exceeded_;
+  template <class T>
+  static base::Result<T*> as(Entry& found) {
+    if (auto* value = std::get_if<T>(&found.value)) return value;
+    return base::fail(base::Code::invalid, "WRONGTYPE Operation against a key holding the wrong kind of value");
+  }
+  Entry& fill_absent(const std::string& key, Value empty);
 };
 
 }  // namespace cantle::respgate

@@ -22,6 +22,8 @@ class Executor {
   // until then.
   void submit(const Table& table, std::vector<Unit*> units, std::function<void()> done);
 
+  std::function<void(const std::string& stored_key)> on_written;  // called for each Redis key of a commit
+
  private:
   // Jobs with different tokens cannot share a transaction.
   using Key = std::pair<const client::Client*, std::string>;

@@ -25,6 +25,10 @@ class Table {
   void commit(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
               client::Done<model::TxnReply> done) const;
 
+  // By the cached map. The error is a reply that gives the upgrade command; `feature` is the subject of its sentence.
+  bool upgraded() const;
+  base::Status require_upgrade(std::string_view feature) const;
+
   client::Client& client() const { return session_.client(); }
   const std::string& name() const { return name_; }
   base::Duration timeout() const { return timeout_; }

@@ -11,6 +11,7 @@ struct Step {
   const Command* command = nullptr;
   Args args{};
   std::optional<Reply> ready{};  // the reply of a command that needs no data
+  uint8_t db = 0;
 };
 
 struct Unit {
@@ -20,11 +21,28 @@ struct Unit {
   std::vector<Step> steps{};
   Snapshot watched{};
   Reply reply{};
-  bool finished = false;  // `reply` is final
+  bool finished = false;  // `reply` and the results below are final
+
+  uint64_t client = 0;  // once a unit has a `wait`, its client's later units are left unfinished
+  const Subscriptions* subscriptions = nullptr;
+  bool abandoned = false;  // may be set at any time: the unit has no effect unless its commit was already sent
+
+  std::optional<Wait> wait{};  // only of a command outside MULTI and scripts
+  Args undo{};                 // likewise
+  bool aborted = false;        // it failed as a whole, was abandoned, or a watched key had changed
+  uint32_t hits = 0, misses = 0;
 };
 
-// Runs units in order on the view, sets their replies and returns how many ran. It stops after a unit that makes the
-// view exceed a limit, or brings the replies to a few MiB.
-size_t run_units(std::span<Unit* const> units, View& view);
+bool may_write(const Unit& unit);
+// Whether it is a command such as SCAN outside MULTI, which shares no transaction.
+bool runs_alone(const Unit& unit);
+// The stored keys that it declares or watches.
+std::vector<std::string> declared_keys(const Unit& unit, bool upgraded);
+
+// These throw RunStopped.
+void prefetch_units(std::span<Unit* const> units, Workspace& workspace);
+void run_unit(Unit& unit, Workspace& workspace);
+
+void fail_unit(Unit& unit, std::string error_reply);
 
 }  // namespace cantle::respgate
