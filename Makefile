@@ -21,7 +21,7 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev \
-  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev libboost-context-dev liblzf-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
@@ -168,7 +168,7 @@ endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
-$(B)/bin/respgate $(B)/test/unit_respgate: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1
+$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 LIBRARY := libcantle.so.0
