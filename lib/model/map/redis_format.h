@@ -1,0 +1,40 @@
+// The table option that selects how respgate stores data. See cantle-redis-format(5).
+//
+// Setting it raises the min_txnseq of every partition, so a server refuses requests that name an earlier map. Older
+// gateways cannot decode the new map and stop. Current ones have it before they get another reply.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace cantle::model {
+
+constexpr const char* kRedisFormatOption = "redis_format";
+constexpr const char* kRedisPlainValue = "1";
+constexpr const char* kRedisUpgradingValue = "upgrading";
+constexpr const char* kRedisPagedValue = "2";
+constexpr uint32_t kRedisClusterFormat = 6;
+
+enum class RedisFormat : uint8_t {
+  plain,      // one record per key
+  upgrading,  // gateways create no reserved keys or trees, but may find those of a gateway with a newer map
+  paged,      // permanent
+};
+
+inline RedisFormat redis_format(const std::map<std::string, std::string>& options) {
+  const auto found = options.find(kRedisFormatOption);
+  if (found == options.end() || found->second == kRedisPlainValue) return RedisFormat::plain;
+  return found->second == kRedisPagedValue ? RedisFormat::paged : RedisFormat::upgrading;
+}
+
+inline std::string redis_upgrade_command(std::string_view table) {
+  return "zkctl table set " + std::string(table) + " redis_format 2";
+}
+
+constexpr std::string_view kRedisReservedPrefix = "\xFF\xFERESP";
+constexpr std::string_view kRedisOwnerPrefix = "\xFF\xFERESPo";
+constexpr std::string_view kRedisPagePrefix = "\xFF\xFERESPp";
+
+}  // namespace cantle::model
