@@ -7,6 +7,7 @@
 #include "cmd/zkctl/await_drop.h"
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
+#include "cmd/zkctl/redis_upgrade.h"
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
@@ -20,6 +21,7 @@
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/operation.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/space/point.h"
 #include "lib/route/goals.h"
@@ -605,6 +607,7 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
   for (const auto& rule : model::option_rules())
     if ((rule.name != model::kHashOption || map->keyspace == model::Keyspace::hash) &&
         (rule.name != model::kRestoringOption || map->options.contains(model::kRestoringOption)) &&
+        (rule.name != model::kRedisFormatOption || map->options.contains(model::kRedisFormatOption)) &&
         (!rule.name.starts_with(route::kGroupOption) || map->options.contains(route::kGroupOption)))
       members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
   members.emplace_back("timeline", model::timeline_of(*map).value);
@@ -623,9 +626,12 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
   }
   if (flags.fallback && flags.option == model::kRestoringOption)
     TRY(undrop::accept_incomplete(tool, flags.name, timeout));
+  const bool redis = flags.option == model::kRedisFormatOption;
+  if (redis && op.value == model::kRedisPagedValue) TRY(prepare_redis_upgrade(tool, flags.name, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
-  if (op.value && model::option_format(flags.option) == model::kLimitsFormat)
+  if (op.value && model::option_format(flags.option) == model::kLimitsFormat &&
+      !(redis && op.value == model::kRedisPlainValue))
     base::log(base::Level::warn, "old-clients",
               {{"problem", "clients of release 0.5.0 and older cannot use the table while this option is set"}});
   daemon::print_object(tool.format(), {{"table", flags.name},

@@ -4,13 +4,21 @@
 
 #include "cmd/partc/archive/archive.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/redis_format.h"
 
 namespace cantle::backup {
+
+// Any page may belong to a selected Redis key. respgate's sweeper deletes the others.
+static bool selects_key(const TableState& state, std::string_view key) {
+  return key.starts_with(state.prefix) ||
+         ((key.starts_with(model::kRedisPagePrefix) || key.starts_with(model::kRedisOwnerPrefix)) &&
+          model::redis_format(state.manifest.table.options) == model::RedisFormat::paged);
+}
 
 base::Status TableState::for_each(const RecordSink& sink) const {
   const auto& mapping = model::key_mapping(manifest.table);
   const auto select = [&](const Record& record) {
-    return mapping.user_key(record.key).starts_with(prefix) ? sink(record) : base::ok();
+    return selects_key(*this, mapping.user_key(record.key)) ? sink(record) : base::ok();
   };
   if (changes.empty()) return directory.verify(manifest, select);
   TRY_ASSIGN(auto chain, directory.read(manifest, changes));
@@ -37,7 +45,7 @@ base::Result<std::vector<TableState>> load_tables(const Archive& archive, const 
   std::vector<ChangeSet> changes(tables.size(), ChangeSet(storage::temporary_directory()));
   size_t memory = 0;
   const auto collect = [&](size_t i, const Record& record) -> base::Status {
-    if (!mappings[i]->user_key(record.key).starts_with(prefix)) return base::ok();
+    if (!selects_key(states[i], mappings[i]->user_key(record.key))) return base::ok();
     memory -= changes[i].memory();
     TRY(changes[i].add(record));
     memory += changes[i].memory();

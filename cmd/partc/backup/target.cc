@@ -5,6 +5,7 @@
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/await.h"
 #include "lib/client/groups.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/route/goals.h"
 
 namespace cantle::backup {
@@ -136,7 +137,13 @@ base::Status check_existing_table(partc::Tool& tool, const std::string& name, co
     return base::fail(base::Code::exists, "table " + name + " exists, but cannot hold records of keyspace " +
                                               std::string(to_string(manifest.table.keyspace)) +
                                               "; drop it, or pass --as NAME");
-  return require_empty(*client, name, timeout);
+  TRY(require_empty(*client, name, timeout));
+  if (model::redis_format(manifest.table.options) == model::RedisFormat::paged &&
+      model::redis_format(map->options) != model::RedisFormat::paged)
+    return base::fail(base::Code::exists, "table " + name +
+                                              " exists, but lacks the backup's redis_format; drop it, or run " +
+                                              model::redis_upgrade_command(name));
+  return base::ok();
 }
 
 base::Result<TargetPlan> plan_target(partc::Tool& tool, const std::string& name, const Manifest& manifest,

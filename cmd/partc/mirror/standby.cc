@@ -8,6 +8,7 @@
 #include "cmd/partc/mirror/table_sync.h"
 #include "lib/client/copy/batch_writer.h"
 #include "lib/client/rebalancer.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
@@ -335,6 +336,10 @@ base::Status Standby::copy_options(const backup::SegmentTable& entry) {
   for (const auto& [name, value] : map->options)
     if (!is_site_option(name) && !entry.options.contains(name))
       operations.emplace_back(model::ops::SetOption{name, std::nullopt});
+  // Format 2 cannot be unset, and also reads the data of format 1.
+  if (model::redis_format(map->options) == model::RedisFormat::paged)
+    std::erase_if(operations,
+                  [](const auto& op) { return std::get<model::ops::SetOption>(op).name == model::kRedisFormatOption; });
   if (operations.empty()) return base::ok();
   client::Rebalancer cluster(site_.tool().coordination(), site_.tool().metadata());
   TRY(cluster.commit(entry.name, std::move(operations)));

@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/validate.h"
@@ -44,6 +45,24 @@ static base::Status check_option_applies(Replication replication, std::string_vi
   return base::ok();
 }
 
+static base::Status apply_redis_format(Metadata& file, const std::string& value) {
+  if (file.replication != Replication::quorum || file.keyspace != Keyspace::hash)
+    return refused("options", "redis_format needs a quorum table with a hash keyspace");
+  if (redis_format(file.options) == RedisFormat::paged && value != kRedisPagedValue)
+    return refused("options", "redis_format 2 cannot be changed or unset, because the stored data depends on it");
+  if (value == kRedisPlainValue)
+    file.options.erase(kRedisFormatOption);
+  else
+    file.options[kRedisFormatOption] = value;
+  if (value == kRedisPagedValue) file.format = std::max(file.format, kRedisClusterFormat);
+  const auto before = file.partitions;
+  for (auto partition : before) {
+    partition.min_txnseq = file.txnseq;
+    file.partitions.put(std::move(partition));
+  }
+  return base::ok();
+}
+
 base::Status apply(Draft& draft, const ops::CreateTable& op) {
   auto& file = draft.file;
   if (op.keyspace < Keyspace::range || op.keyspace > Keyspace::space8) return refused("supported", "unknown keyspace");
@@ -60,6 +79,8 @@ base::Status apply(Draft& draft, const ops::CreateTable& op) {
   for (const auto& [name, value] : op.options) {
     if (is_system_setting(name))
       TRY(apply_system_setting(file, {name, value}));
+    else if (name == kRedisFormatOption)
+      TRY(apply_redis_format(file, value));
     else
       file.options[name] = value;
   }
@@ -102,6 +123,7 @@ base::Status apply(Draft& draft, const ops::SetOption& op) {
   const bool has_no_default = op.name == "group" || op.name == kRestoringOption || op.name == kLeaderRacksOption;
   if (op.value || !has_no_default) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
   TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
+  if (op.name == kRedisFormatOption) return apply_redis_format(draft.file, op.value.value_or(kRedisPlainValue));
   if (op.value)
     draft.file.options[op.name] = *op.value;
   else

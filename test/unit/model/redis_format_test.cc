@@ -1,0 +1,72 @@
+#include "lib/model/map/redis_format.h"
+
+#include <gtest/gtest.h>
+
+#include "lib/model/map/operation.h"
+#include "test/support/random_table.h"
+
+namespace cantle::model {
+namespace {
+
+class RedisFormatOption : public testing::Test {
+ protected:
+  RedisFormatOption() {
+    create_.keyspace = Keyspace::hash;
+    create_.replication = Replication::quorum;
+    create_.options = {{"hash", "murmur3"}};
+  }
+  base::Status commit(const Metadata* before, const Operation& op) {
+    const std::vector operations{op};
+    const ApplyContext context{TxnId::draw(random_), ChangeId::draw(random_), std::string(32, 'h')};
+    TRY_ASSIGN(map_, model::apply(before, operations, context));
+    return base::ok();
+  }
+  base::Status create() { return commit(nullptr, create_); }
+  base::Status set(const std::optional<std::string>& value) {
+    return commit(&map_, ops::SetOption{kRedisFormatOption, value});
+  }
+
+  base::SeededRandom random_{1};
+  ops::CreateTable create_ = std::get<ops::CreateTable>(test::RandomTable(3).create()[0]);
+  Metadata map_;
+};
+
+TEST_F(RedisFormatOption, every_change_invalidates_earlier_maps) {
+  ASSERT_TRUE(create());
+  for (const char* value : {"upgrading", "1", "2"}) {
+    ASSERT_TRUE(set(value));
+    for (const auto& partition : map_.partitions) EXPECT_EQ(partition.min_txnseq, map_.txnseq);
+  }
+}
+
+TEST_F(RedisFormatOption, an_abandoned_upgrade_leaves_no_trace) {
+  ASSERT_TRUE(create());
+  const auto before = map_;
+  EXPECT_EQ(format_needed(ops::SetOption{kRedisFormatOption, "upgrading"}), 6U);
+  ASSERT_TRUE(set("upgrading"));
+  ASSERT_TRUE(set("1"));
+  EXPECT_EQ(map_.options, before.options);
+  EXPECT_EQ(map_.format, before.format);
+}
+
+TEST_F(RedisFormatOption, format_2_is_permanent) {
+  create_.options[kRedisFormatOption] = "2";
+  ASSERT_TRUE(create());
+  EXPECT_EQ(map_.format, 6U);
+  EXPECT_FALSE(set(std::nullopt));
+  EXPECT_FALSE(set("1"));
+  EXPECT_FALSE(set("upgrading"));
+  EXPECT_TRUE(set("2"));
+  EXPECT_EQ(redis_format(map_.options), RedisFormat::paged);
+}
+
+TEST_F(RedisFormatOption, needs_a_quorum_table) {
+  create_.replication = Replication::push;
+  ASSERT_TRUE(create());
+  EXPECT_FALSE(set("2"));
+  create_.options[kRedisFormatOption] = "2";
+  EXPECT_FALSE(create());
+}
+
+}  // namespace
+}  // namespace cantle::model
