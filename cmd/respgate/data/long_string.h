@@ -1,0 +1,26 @@
+// LongString: a string that is too long for one record, in chunks ordered by position.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "cmd/respgate/data/collection.h"
+
+namespace cantle::respgate {
+
+class LongString : public Collection {
+ public:
+  LongString() : LongString(std::string_view()) {}
+  explicit LongString(std::string_view text);
+
+  uint64_t size() const;
+  // Ranges are clipped to the size.
+  std::string read(uint64_t offset, uint64_t length) const;
+  // Visits consecutive pieces of the range.
+  bool visit(uint64_t offset, uint64_t length, Visitor<std::string_view> fn) const;
+  // Extends the string as needed. A gap reads as zero bytes and takes almost no space.
+  void write(uint64_t offset, std::string_view bytes);
+  bool valid() const;  // checks a decoded head
+};
+
+}  // namespace cantle::respgate

@@ -1,0 +1,67 @@
+// Hash, Set and their common base with SortedSet: unique members, ordered by a 32-bit hash that is also the scan
+// cursor. For a uniform random pick, use at() with a random rank.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cmd/respgate/data/collection.h"
+
+namespace cantle::respgate {
+
+// Inserting members in this order touches the fewest pages.
+uint32_t member_hash(std::string_view member);
+
+class Members : public Collection {
+ public:
+  uint64_t size() const { return trees_[0].size(); }
+  bool empty() const { return size() == 0; }
+  bool contains(std::string_view member) const;
+  // Loads the pages of every `stride`th member in batches, starting with the first.
+  void prefetch(std::span<const std::string> members, size_t stride = 1) const;
+  void prefetch_ranks(std::vector<uint64_t> ranks) const { trees_.back().prefetch_ranks(std::move(ranks)); }
+
+ protected:
+  using PairVisitor = Visitor<std::string_view, std::string_view>;
+
+  explicit Members(size_t tree_count) : Collection(tree_count) {}
+  static std::string member_key(std::string_view member);
+  std::string_view member_of(std::string_view key) const;
+  bool visit_members(uint64_t begin, uint64_t end, Direction direction, PairVisitor fn) const;
+  // Visits about `count` members, or all of a small collection. Returns the next cursor; 0 starts and ends a scan.
+  uint64_t scan_members(uint64_t cursor, uint64_t count, PairVisitor fn) const;
+};
+
+class Hash : public Members {
+ public:
+  Hash() : Members(1) {}
+
+  std::optional<std::string> get(std::string_view field) const { return trees_[0].get(member_key(field)); }
+  // True if the field is new.
+  bool set(std::string_view field, std::string_view value) { return trees_[0].put(member_key(field), value); }
+  bool erase(std::string_view field) { return trees_[0].erase(member_key(field)); }
+  Tree::Element at(uint64_t rank) const;  // the field and its value
+  bool visit(uint64_t begin, uint64_t end, Direction direction, PairVisitor fn) const {
+    return visit_members(begin, end, direction, fn);
+  }
+  bool for_each(PairVisitor fn) const { return visit(0, size(), Direction::forward, fn); }
+  uint64_t scan(uint64_t cursor, uint64_t count, PairVisitor fn) const { return scan_members(cursor, count, fn); }
+};
+
+class Set : public Members {
+ public:
+  Set() : Members(1) {}
+
+  bool insert(std::string_view member) { return trees_[0].put(member_key(member), {}); }  // true if it is new
+  bool erase(std::string_view member) { return trees_[0].erase(member_key(member)); }
+  void erase_range(uint64_t begin, uint64_t end) { trees_[0].erase_range(begin, end); }
+  std::string at(uint64_t rank) const { return std::string(member_of(trees_[0].at(rank).key)); }
+  bool visit(uint64_t begin, uint64_t end, Direction direction, Visitor<std::string_view> fn) const;
+  bool for_each(Visitor<std::string_view> fn) const { return visit(0, size(), Direction::forward, fn); }
+  uint64_t scan(uint64_t cursor, uint64_t count, Visitor<std::string_view> fn) const;
+};
+
+}  // namespace cantle::respgate
