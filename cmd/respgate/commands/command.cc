@@ -24,7 +24,7 @@ std::span<const Command> all_commands() {
          {string_commands,      key_commands,          hash_commands,      list_commands,         set_commands,
           sorted_set_commands,  sorted_range_commands, combining_commands, sampling_commands,     script_commands,
           connection_commands,  transaction_commands,  server_commands,    keyspace_commands,     bit_commands,
-          lcs_commands,         sort_commands,         stream_commands,    stream_group_commands, geo_commands,
+          lcs_commands,         sort_commands,         stream_commands,    stream_group_commands, stream_info_commands, geo_commands,
           hyperloglog_commands, dump_commands,         function_commands,  pubsub_commands,       client_commands,
           info_commands,        introspection_commands})
       for (const auto& command : family()) all.push_back(command);

@@ -105,6 +105,7 @@ Commands lcs_commands();
 Commands sort_commands();
 Commands stream_commands();
 Commands stream_group_commands();
+Commands stream_info_commands();
 Commands geo_commands();
 Commands hyperloglog_commands();
 Commands dump_commands();
