@@ -5,7 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/copy/roles.h"
-#include "lib/client/maps.h"
+#include "lib/client/metadata/md_maps.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 
