@@ -82,6 +82,8 @@ UNITY ?= 32
 ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
+# So is the simulation of respgate, which depends on most of its headers.
+ALONE += $(wildcard test/sim/resp/*.cc)
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
@@ -202,7 +204,7 @@ UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out %/io.a %/coord.a,$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
-  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate partc routegen splitter zkctl) test/support test/drill)
+  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
 	$(call link,-lgtest -Wl$(comma)--wrap=clock_gettime$(comma)--wrap=getrandom)
 # The simulated drill calls the tools' main functions.
 $(B)/obj/test/sim/%_main.o: $(B)/obj/cmd/%/main.o
