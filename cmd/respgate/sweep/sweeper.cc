@@ -1,0 +1,168 @@
+#include "cmd/respgate/sweep/sweeper.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "cmd/respgate/data/keys.h"
+#include "cmd/respgate/sweep/tree_sweep.h"
+#include "lib/base/log.h"
+#include "lib/io/loop.h"
+#include "lib/metrics/scrape.h"
+#include "lib/model/fence.h"
+#include "lib/model/map/redis_format.h"
+#include "lib/model/messages/limit_messages.h"
+#include "lib/model/restore_marker.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kTreeSweepsMax = 16;  // at a time
+constexpr int kSweepRestFactor = 10;   // a pause lasts at least this many times as long as the listing
+constexpr base::Duration kSweepLockMax = std::chrono::hours(24);
+
+}  // namespace
+
+class Sweeper::Pass {
+ public:
+  Pass(Sweeper& sweeper, std::string_view token)
+      : sweeper_(sweeper),
+        options_(sweeper.options_),
+        session_(sweeper.loop_, sweeper.discovery_, token),
+        renewal_(sweeper.loop_, [this] { renew_lock(); }) {
+    scan_.table = options_.table;
+    scan_.begin = kOwnerKeyPrefix;
+    scan_.end = kPageKeyPrefix;
+    scan_.end.back()++;
+    scan_.level = model::Level::linearizable;
+    scan_.keys_only = true;
+    scan_.limit = static_cast<uint32_t>(std::min<size_t>(options_.listed_max, 1000));
+    session_.client().with_map(options_.table, {}, [this](const base::Result<client::MapPtr>& map) {
+      if (!map) return finish(base::fail(map.error()));
+      const auto& settings = (*map)->options;
+      if (model::redis_format(settings) != model::RedisFormat::paged || settings.contains(model::kRestoringOption))
+        return finish(base::ok());
+      take_lock();
+    });
+  }
+
+  base::Duration rest() const { return std::max(options_.interval, kSweepRestFactor * listing_time_); }
+
+ private:
+  // The lock expires shortly before this gateway's next pass.
+  uint64_t lock_ms() const { return 1 + static_cast<uint64_t>(base::to_ms(std::min(rest(), kSweepLockMax))) * 9 / 10; }
+
+  void take_lock() {
+    model::Expect unlocked;
+    unlocked.absent = true;
+    const auto taken = [this](const base::Result<model::WriteReply>& reply) {
+      if (!reply && reply.error().code == base::Code::condition_failed) return finish(base::ok());
+      // A full table takes no lock, but needs the sweep most.
+      if (!reply && !model::is_table_full(reply.error())) return finish(base::fail(reply.error()));
+      renewal_.start(options_.interval / 2);
+      list();
+    };
+    session_.client().cas(options_.table, lock_key_, unlocked, std::string(),
+                          {.timeout = options_.timeout, .ttl_ms = lock_ms()}, taken);
+  }
+
+  void renew_lock() {
+    session_.client().put(options_.table, lock_key_, "", {.timeout = options_.timeout, .ttl_ms = lock_ms()},
+                          [this](const base::Result<model::WriteReply>&) { renewal_.start(options_.interval / 2); });
+  }
+
+  void list() {
+    const auto began = sweeper_.loop_.now();
+    session_.client().scan(scan_, options_.timeout, [this, began](const base::Result<model::ScanReply>& page) {
+      if (!page) return finish(base::fail(page.error()));
+      listing_time_ += sweeper_.loop_.now() - began;
+      for (const auto& record : page->records) {
+        if (const auto key = parse_page_key(record.key)) waiting_[key->tree].list(key->page, key->part);
+        if (const auto tree = parse_owner_key(record.key)) waiting_.try_emplace(*tree);
+      }
+      scan_.cursor = page->cursor;
+      listed_ += page->records.size();
+      if (listed_ < options_.listed_max && !scan_.cursor.empty()) return list();
+      listed_ = 0;
+      sweep_trees();
+    });
+  }
+
+  void sweep_trees() {
+    const TreeSweep::Target target{session_.client(), options_.table, options_.timeout, sweeper_.counts_.deleted};
+    while (!waiting_.empty() && running_.size() < kTreeSweepsMax) {
+      auto next = waiting_.extract(waiting_.begin());
+      running_.try_emplace(next.key(), target, next.key(), std::move(next.mapped()),
+                           [this, tree = next.key()](const base::Status& status) { swept(tree, status); });
+    }
+    if (!running_.empty()) return;
+    if (!scan_.cursor.empty()) return list();
+    if (status_) sweeper_.counts_.passes++;
+    finish(status_);
+  }
+
+  // One damaged, busy or unavailable tree must not keep the others from being swept.
+  void swept(TreeId tree, const base::Status& status) {
+    running_.erase(tree);
+    if (!status) {
+      if (status_ || status.error().code == base::Code::corrupt) status_ = status;
+      if (status.error().code == base::Code::denied || status.error().detail == model::kStandbyDetail) {
+        waiting_.clear();
+        scan_.cursor.clear();
+      }
+    }
+    sweep_trees();
+  }
+
+  // The delay lets the last release of a reservation leave before the session is closed.
+  void finish(const base::Status& status) {
+    session_.client().after(std::chrono::milliseconds(20), [&sweeper = sweeper_, status] {
+      sweeper.loop_.defer(sweeper.lifetime_.guard([&sweeper, status] { sweeper.end_pass(status); }));
+    });
+  }
+
+  Sweeper& sweeper_;
+  const SweepOptions& options_;
+  const std::string lock_key_ = internal_key("sweeper");
+  gateway::Session session_;
+  io::Timer renewal_;
+  model::ScanRequest scan_;
+  size_t listed_ = 0;
+  base::Duration listing_time_{};
+  std::map<TreeId, PageMarks> waiting_;
+  std::map<TreeId, TreeSweep> running_;
+  base::Status status_ = base::ok();
+};
+
+Sweeper::Sweeper(io::Loop& loop, gateway::Discovery discovery, SweepOptions options)
+    : loop_(loop),
+      discovery_(std::move(discovery)),
+      options_(std::move(options)),
+      timer_(loop, [this] { start_pass(); }) {
+  if (options_.interval.count() > 0) timer_.start(options_.interval);
+}
+
+Sweeper::~Sweeper() = default;
+
+void Sweeper::start_pass() {
+  if (!token_) return timer_.start(options_.interval);
+  pass_ = std::make_unique<Pass>(*this, *token_);
+}
+
+void Sweeper::end_pass(const base::Status& status) {
+  timer_.start(pass_->rest());
+  pass_.reset();
+  if (status || status.error().detail == model::kStandbyDetail) return;
+  if (status.error().code == base::Code::denied) token_.reset();
+  counts_.errors++;
+  base::log(base::Level::warn, "sweep-failed", {{"table", options_.table}, {"error", status.error().text}});
+}
+
+void Sweeper::collect(metrics::Scrape& scrape) const {
+  scrape.add("cantle_redis_sweeps_total", counts_.passes);
+  scrape.add("cantle_redis_sweep_errors_total", counts_.errors);
+  scrape.add("cantle_redis_swept_pages_total", counts_.deleted);
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,58 @@
+// Sweeper: periodically lists the table's pages and owners, and runs a TreeSweep for each tree.
+//
+// A gateway has no rights, so each pass opens a session with the token of the latest writer. A lock record with a TTL
+// keeps other gateways from repeating the work; safety does not depend on it.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "lib/client/gateway/sessions.h"
+#include "lib/io/timer.h"
+
+namespace cantle::metrics {
+class Scrape;
+}
+
+namespace cantle::respgate {
+
+struct SweepOptions {
+  std::string table{};
+  base::Duration timeout{};     // of each request
+  base::Duration interval{};    // 0: never sweep
+  size_t listed_max = 100'000;  // records to list before their trees are swept
+};
+
+class Sweeper {
+ public:
+  Sweeper(io::Loop& loop, gateway::Discovery discovery, SweepOptions options);
+  ~Sweeper();
+
+  // The servers have accepted this token for a write.
+  void offer(std::string_view token) {
+    if (token_ != token) token_ = token;
+  }
+  void collect(metrics::Scrape& scrape) const;
+
+ private:
+  class Pass;
+  struct Counts {
+    uint64_t passes = 0, errors = 0, deleted = 0;
+  };
+
+  void start_pass();
+  void end_pass(const base::Status& status);
+
+  io::Loop& loop_;
+  const gateway::Discovery discovery_;
+  const SweepOptions options_;
+  std::optional<std::string> token_;
+  Counts counts_;
+  io::Timer timer_;
+  std::unique_ptr<Pass> pass_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace cantle::respgate
