@@ -1,6 +1,7 @@
 // List: elements ordered by position.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -25,6 +26,14 @@ class List : public Collection {
   void push_back(std::string_view element) { insert(size(), element); }
   void set(uint64_t index, std::string_view element) { trees_[0].set_at(index, element); }
   void erase_range(uint64_t begin, uint64_t end) { trees_[0].erase_range(begin, end); }
+
+  // Serves value.h. The elements are the keys of the items.
+  bool open_flat(std::span<const PageItem> items, PageSource& source) {
+    Page leaf;
+    for (const auto& item : items) leaf.insert(leaf.size(), {{}, item.key});
+    trees_[0].open(std::move(leaf), 0, source);
+    return true;
+  }
 };
 
 }  // namespace cantle::respgate

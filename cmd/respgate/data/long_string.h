@@ -10,6 +10,9 @@ namespace cantle::respgate {
 
 class LongString : public Collection {
  public:
+  static constexpr size_t kChunkBytes = size_t{16} << 10;
+  static constexpr uint64_t kBytesMax = uint64_t{1} << 30;
+
   LongString() : LongString(std::string_view()) {}
   explicit LongString(std::string_view text);
 
@@ -18,7 +21,7 @@ class LongString : public Collection {
   std::string read(uint64_t offset, uint64_t length) const;
   // Visits consecutive pieces of the range.
   bool visit(uint64_t offset, uint64_t length, Visitor<std::string_view> fn) const;
-  // Extends the string as needed. A gap reads as zero bytes and takes almost no space.
+  // Extends the string as needed, up to kBytesMax. A gap reads as zero bytes and takes almost no space.
   void write(uint64_t offset, std::string_view bytes);
   bool valid() const;  // checks a decoded head
 };

@@ -17,6 +17,8 @@ uint32_t member_hash(std::string_view member);
 
 class Members : public Collection {
  public:
+  using PairVisitor = Visitor<std::string_view, std::string_view>;
+
   uint64_t size() const { return trees_[0].size(); }
   bool empty() const { return size() == 0; }
   bool contains(std::string_view member) const;
@@ -24,14 +26,16 @@ class Members : public Collection {
   void prefetch(std::span<const std::string> members, size_t stride = 1) const;
   void prefetch_ranks(std::vector<uint64_t> ranks) const { trees_.back().prefetch_ranks(std::move(ranks)); }
 
- protected:
-  using PairVisitor = Visitor<std::string_view, std::string_view>;
+  // These serve value.h. They pass each member with its stored value.
+  bool open_flat(std::span<const PageItem> items, PageSource& source);
+  bool visit_members(uint64_t begin, uint64_t end, Direction direction, PairVisitor fn) const;
 
+ protected:
   explicit Members(size_t tree_count) : Collection(tree_count) {}
   static std::string member_key(std::string_view member);
   std::string_view member_of(std::string_view key) const;
-  bool visit_members(uint64_t begin, uint64_t end, Direction direction, PairVisitor fn) const;
   // Visits about `count` members, or all of a small collection. Returns the next cursor; 0 starts and ends a scan.
+  // Members with equal hashes are visited together, even after the visitor has returned false.
   uint64_t scan_members(uint64_t cursor, uint64_t count, PairVisitor fn) const;
 };
 

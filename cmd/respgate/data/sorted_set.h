@@ -39,9 +39,12 @@ class SortedSet : public Members {
   // Linear in the smaller of the erased and the remaining members.
   void erase_range(uint64_t begin, uint64_t end);
 
+  // These serve value.h.
+  bool open_flat(std::span<const PageItem> items, PageSource& source);
+  bool valid() const;
+
  private:
-  double checked_score(uint64_t bits) const;
-  double decode_score(std::string_view stored) const;
+  double checked(double stored) const;
 };
 
 }  // namespace cantle::respgate

@@ -1,134 +1,231 @@
 #include "cmd/respgate/data/value.h"
 
+#include <algorithm>
 #include <array>
-#include <bit>
-#include <cmath>
-#include <optional>
-#include <vector>
+#include <type_traits>
 
-#include "lib/base/bytes.h"
+#include "lib/base/check.h"
 
 namespace cantle::respgate {
 
 namespace {
 
-constexpr std::string_view kTag = "\xff\xfeRESP";
-constexpr std::string_view kTypeLetters = "-shlez";  // by index in Value
-constexpr size_t kElementMemory = 64;
+constexpr std::string_view kValueTag = "\xff\xfeRESP";
+constexpr size_t kValueHeader = kValueTag.size() + 1;
+// By index in Value.
+constexpr std::string_view kFlatLetters = "-shlez-s";
+constexpr std::string_view kHeadLetters = "--HLEZXS";
 
+// The flat format of these has two strings per element.
 template <class T>
-constexpr bool kIsCollection = !std::is_same_v<T, std::monostate> && !std::is_same_v<T, std::string>;
+constexpr bool kFlatPairs = std::is_same_v<T, Hash> || std::is_same_v<T, SortedSet>;
 
-// Calls `fn` with each string of a collection's encoding.
-template <class Fn>
-void for_each_element(const Value& value, Fn fn) {
-  std::visit(
-      [&]<class T>(const T& collection) {
-        if constexpr (kIsCollection<T>) {
-          for (const auto& item : collection) {
-            if constexpr (std::is_same_v<T, Hash>) {
-              fn(item.first);
-              fn(item.second);
-            } else if constexpr (std::is_same_v<T, SortedSet>) {
-              std::string score;
-              base::put_u64_be(score, std::bit_cast<uint64_t>(item.second));
-              fn(item.first);
-              fn(score);
-            } else {
-              fn(item);
-            }
-          }
-        }
+// The value as a base class of its type, or null.
+template <class Base, class V>
+Base* value_as(V& value) {
+  return std::visit(
+      []<class T>([[maybe_unused]] T& held) -> Base* {
+        if constexpr (std::is_base_of_v<Base, T>)
+          return &held;
+        else
+          return nullptr;
       },
       value);
 }
 
-// Returns no elements if the body is malformed.
-std::vector<std::string_view> split_elements(std::string_view body) {
-  std::vector<std::string_view> elements;
-  while (!body.empty()) {
-    size_t length = 0;
-    bool more = true;
-    for (unsigned shift = 0; more; shift += 7) {
-      if (body.empty() || shift > 21) return {};
-      const auto byte = static_cast<unsigned char>(body[0]);
-      body.remove_prefix(1);
-      length |= size_t{byte & 0x7fU} << shift;
-      more = byte >= 0x80;
-    }
-    if (length > body.size()) return {};
-    elements.push_back(body.substr(0, length));
-    body.remove_prefix(length);
-  }
-  return elements;
+bool has_flat_pairs(const Value& value) {
+  return std::visit([]<class T>(const T&) { return kFlatPairs<T>; }, value);
 }
 
-Value decode_collection(char letter, const std::vector<std::string_view>& elements) {
-  if (letter == 'l') return List(elements.begin(), elements.end());
-  if (letter == 'e') return Set(elements.begin(), elements.end());
-  if (elements.size() % 2 != 0) return {};
-  if (letter == 'h') {
-    Hash hash;
-    for (size_t i = 0; i < elements.size(); i += 2) hash.emplace_hint(hash.end(), elements[i], elements[i + 1]);
-    return hash;
+// Visits the strings of the flat encoding of a hash, list, set or sorted set. Members are in no particular order.
+bool visit_flat(const Value& value, Visitor<std::string_view> fn) {
+  if (const auto* list = std::get_if<List>(&value)) return list->for_each(fn);
+  const auto* members = value_as<const Members>(value);
+  CHECK(members != nullptr);
+  const bool pairs = has_flat_pairs(value);
+  return members->visit_members(
+      0, members->size(), Direction::forward,
+      [&](std::string_view member, std::string_view stored) { return fn(member) && (!pairs || fn(stored)); });
+}
+
+// Returns no items if the body is malformed.
+std::vector<PageItem> split_flat(std::string_view body, bool pairs) {
+  std::vector<PageItem> items;
+  while (!body.empty()) {
+    const auto key = take_sized(body);
+    const auto stored = pairs ? take_sized(body) : std::string_view();
+    if (!key || !stored) return {};
+    items.push_back({*key, *stored});
   }
-  SortedSet members;
-  for (size_t i = 0; letter == 'z' && i < elements.size(); i += 2) {
-    if (elements[i + 1].size() != sizeof(double)) return {};
-    const auto score = std::bit_cast<double>(base::get_u64_be(elements[i + 1].data()));
-    if (std::isnan(score)) return {};
-    members.emplace_hint(members.end(), elements[i], score);
+  return items;
+}
+
+// The size of the record, if a present value is to be stored flat.
+std::optional<size_t> flat_size(const Value& value, size_t record_max) {
+  size_t bytes = kValueHeader;
+  if (const auto* text = std::get_if<std::string>(&value)) {
+    bytes = text->size() + (is_tagged(*text) ? kValueHeader : 0);
+  } else if (const auto* chunked = std::get_if<LongString>(&value)) {
+    if (chunked->has_stored_pages()) return std::nullopt;
+    bytes += chunked->size();
+  } else {
+    const auto* collection = value_as<const Collection>(value);
+    CHECK(collection != nullptr);
+    if (std::holds_alternative<Stream>(value) || collection->has_stored_pages()) return std::nullopt;
+    record_max = kFlatBytesMax;
+    visit_flat(value, [&](std::string_view element) {
+      bytes += sized_bytes(element);
+      return bytes <= record_max;
+    });
   }
-  return members;
+  if (bytes > record_max) return std::nullopt;
+  return bytes;
+}
+
+template <class T>
+Value decode_flat(std::string_view body, PageSource& source) {
+  T collection;
+  if (!collection.open_flat(split_flat(body, kFlatPairs<T>), source)) return {};
+  return collection;
+}
+
+template <class T>
+Value decode_head(std::string_view body, PageSource& source) {
+  T collection;
+  if (!collection.open_head(body, source)) return {};
+  if constexpr (requires { collection.valid(); })
+    if (!collection.valid()) return {};
+  return collection;
+}
+
+Value decode_tagged(char letter, std::string_view body, PageSource& source) {
+  switch (letter) {
+    case 's': return is_tagged(body) ? Value(std::string(body)) : Value();
+    case 'h': return decode_flat<Hash>(body, source);
+    case 'l': return decode_flat<List>(body, source);
+    case 'e': return decode_flat<Set>(body, source);
+    case 'z': return decode_flat<SortedSet>(body, source);
+    case 'H': return decode_head<Hash>(body, source);
+    case 'L': return decode_head<List>(body, source);
+    case 'E': return decode_head<Set>(body, source);
+    case 'Z': return decode_head<SortedSet>(body, source);
+    case 'X': return decode_head<Stream>(body, source);
+    case 'S': return decode_head<LongString>(body, source);
+    default: return {};
+  }
 }
 
 }  // namespace
 
 bool is_present(const Value& value) {
-  return std::visit(
-      []<class T>([[maybe_unused]] const T& held) {
-        if constexpr (kIsCollection<T>)
-          return !held.empty();
-        else
-          return std::is_same_v<T, std::string>;
-      },
-      value);
+  if (const auto* list = std::get_if<List>(&value)) return !list->empty();
+  if (const auto* members = value_as<const Members>(value)) return !members->empty();
+  return !std::holds_alternative<std::monostate>(value);
 }
 
 std::string_view type_name(const Value& value) {
-  constexpr std::array<std::string_view, 6> kNames{"none", "string", "hash", "list", "set", "zset"};
+  constexpr std::array<std::string_view, 8> kNames{"none", "string", "hash", "list", "set", "zset", "stream", "string"};
   return kNames.at(is_present(value) ? value.index() : 0);
 }
 
 size_t memory_of(const Value& value) {
   if (const auto* text = std::get_if<std::string>(&value)) return text->size();
-  size_t bytes = 0;
-  for_each_element(value, [&](const std::string& element) { bytes += kElementMemory + element.size(); });
-  return bytes;
+  const auto* collection = value_as<const Collection>(value);
+  return collection != nullptr ? collection->memory() : 0;
+}
+
+uint64_t stored_bytes(const Value& value) {
+  const auto* collection = value_as<const Collection>(value);
+  return collection != nullptr ? collection->estimated_bytes() : memory_of(value);
+}
+
+TreeId tree_of(const Value& value) {
+  const auto* collection = value_as<const Collection>(value);
+  return collection != nullptr ? collection->tree_id() : 0;
+}
+
+Value copy_value(const Value& value) {
+  return std::visit(
+      []<class T>(const T& held) -> Value {
+        if constexpr (std::is_base_of_v<Collection, T>) {
+          T copy;
+          copy.copy_from(held);
+          return copy;
+        } else {
+          return held;
+        }
+      },
+      value);
+}
+
+bool is_tagged(std::string_view record) { return record.starts_with(kValueTag); }
+
+Value decode_value(std::string_view record, PageSource& source) {
+  if (record.size() >= kValueHeader && is_tagged(record)) {
+    auto value = decode_tagged(record[kValueTag.size()], record.substr(kValueHeader), source);
+    if (is_present(value)) return value;
+  }
+  return std::string(record);
+}
+
+TreeTop top_of_record(std::string_view record) {
+  if (record.size() < kValueHeader || !is_tagged(record)) return {};
+  const char letter = record[kValueTag.size()];
+  if (letter == '-' || kHeadLetters.find(letter) == std::string_view::npos) return {};
+  return Collection::top_of_head(record.substr(kValueHeader));
 }
 
 std::string encode_value(const Value& value) {
+  if (const auto* chunked = std::get_if<LongString>(&value)) return encode_value(chunked->read(0, chunked->size()));
   const auto* text = std::get_if<std::string>(&value);
-  if (text != nullptr && !text->starts_with(kTag)) return *text;
-  auto record = std::string(kTag) + kTypeLetters[value.index()];
-  if (text != nullptr) record += *text;
-  for_each_element(value, [&](const std::string& element) {
-    size_t length = element.size();
-    for (; length >= 0x80; length >>= 7) record += static_cast<char>(length | 0x80);
-    record += static_cast<char>(length);
-    record += element;
+  if (text != nullptr && !is_tagged(*text)) return *text;
+  auto record = std::string(kValueTag) + kFlatLetters[value.index()];
+  if (text != nullptr) return record + *text;
+  std::string body;
+  visit_flat(value, [&](std::string_view element) {
+    put_sized(body, element);
+    return true;
   });
+  if (std::holds_alternative<List>(value)) return record + body;
+  const bool pairs = has_flat_pairs(value);
+  auto items = split_flat(body, pairs);
+  std::sort(items.begin(), items.end(), [](const PageItem& a, const PageItem& b) { return a.key < b.key; });
+  record.reserve(record.size() + body.size());
+  for (const auto& item : items) {
+    put_sized(record, item.key);
+    if (pairs) put_sized(record, item.value);
+  }
   return record;
 }
 
-Value decode_value(std::string_view record) {
-  if (record.size() > kTag.size() && record.starts_with(kTag)) {
-    const char letter = record[kTag.size()];
-    const auto body = record.substr(kTag.size() + 1);
-    if (letter == 's' && body.starts_with(kTag)) return std::string(body);
-    if (auto value = decode_collection(letter, split_elements(body)); is_present(value)) return value;
+SavedValue save_value(Value& value, const PageTarget& target, size_t record_max) {
+  const bool present = is_present(value), needs_head = present && !flat_size(value, record_max);
+  if (const auto* text = std::get_if<std::string>(&value); text != nullptr && needs_head) value = LongString(*text);
+  SavedValue saved;
+  if (present && !needs_head) saved.record = encode_value(value);
+  if (auto* collection = value_as<Collection>(value)) {
+    if (needs_head)
+      saved.record = std::string(kValueTag) + kHeadLetters[value.index()] + collection->save_head(target);
+    else
+      collection->detach();
+    saved.freed = collection->take_freed();
   }
-  return std::string(record);
+  return saved;
+}
+
+PageTotals unsaved_totals(const Value& value, size_t record_max) {
+  if (!is_present(value)) return {1, 0};
+  if (const auto bytes = flat_size(value, record_max)) return {1, *bytes};
+  PageTotals totals;
+  if (const auto* collection = value_as<const Collection>(value)) {
+    collection->add_unsaved(totals);
+    return totals;
+  }
+  // A string needs a leaf per chunk and far fewer inner pages, each with a key, a tag and an item in its parent.
+  const size_t length = std::get<std::string>(value).size(), chunks = length / LongString::kChunkBytes + 1;
+  totals.records = chunks + chunks / 8 + 2;
+  totals.bytes = length + totals.records * 80;
+  return totals;
 }
 
 }  // namespace cantle::respgate

@@ -42,6 +42,9 @@ class Page {
   uint64_t count() const { return is_leaf() ? size() : count_; }
   size_t memory() const { return sizeof(Page) + bytes_.capacity() + ends_.capacity() * sizeof(uint32_t); }
   size_t offset(size_t index) const { return index == 0 ? 0 : ends_[index - 1]; }
+  bool matches(const PageRef& ref) const {
+    return level_ == ref.level && count() == ref.count && bytes_.size() == ref.bytes;
+  }
   PageItem item(size_t index) const;
   PageRef child(size_t index) const;
   uint64_t child_count(size_t index) const;
@@ -57,6 +60,7 @@ class Page {
   void append(const Page& other, size_t begin = 0);
   // Moves the items from `index` on to a new page.
   Page split(size_t index);
+  void shrink();  // releases spare memory
 
  private:
   std::vector<char> bytes_;
@@ -68,6 +72,7 @@ class Page {
 using PagePtr = std::shared_ptr<const Page>;
 
 // A string that starts with its length as an unsigned LEB128 number.
+size_t sized_bytes(std::string_view text);
 void put_sized(std::string& out, std::string_view text);
 std::optional<std::string_view> take_sized(std::string_view& in);
 

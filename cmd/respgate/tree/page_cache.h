@@ -22,7 +22,7 @@ class PageCache {
   // Supersedes any other version of the page. Ignores a page above a quarter of the capacity.
   void insert(TreeId tree, const PageRef& ref, PagePtr page);
   // Marks the page as superseded, because it is being freed.
-  void retire(TreeId tree, PageId id);
+  void retire(PageId id);
   size_t bytes() const { return current_.bytes + retired_.bytes; }
   size_t capacity() const { return capacity_; }
 

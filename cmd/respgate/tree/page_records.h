@@ -14,6 +14,8 @@ namespace cantle::respgate {
 
 constexpr std::string_view kPageKeyPrefix = "\xff\xfeRESPp";
 constexpr std::string_view kOwnerKeyPrefix = "\xff\xfeRESPo";
+constexpr size_t kPageKeyBytes = kPageKeyPrefix.size() + 18;
+constexpr size_t kPageTagBytes = 8;
 constexpr size_t kPagePartBytes = size_t{512} << 10;  // a longer page continues in further records
 
 struct PageKey {

@@ -6,6 +6,7 @@
 // A page ID that has become unreachable is never used again, and the number of a page's records never changes.
 #pragma once
 
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -38,7 +39,8 @@ class PageWalk {
   TreeId tree_;
   std::vector<PageRef> pages_;
   PageCache& cache_;
-  size_t examined_ = 0;  // of pages_
+  size_t examined_ = 0;     // of pages_
+  std::set<PageId> inner_;  // a damaged tree may refer to a page many times
   PageReads reads_;
 };
 

@@ -21,6 +21,7 @@ namespace cantle::respgate {
 
 class PageSource;
 class PageWriter;
+struct PageHandle;
 struct PageTotals;
 
 enum class Direction : uint8_t { forward, backward };
@@ -36,6 +37,8 @@ struct TreeNode {
   Page page = Page();
   std::vector<std::unique_ptr<TreeNode>> children{};  // of an inner page; null if stored and unchanged
   PageRef origin{};                                   // the stored version, if any
+
+  static TreeNode of(Page contents);
 };
 
 class Tree {
@@ -72,6 +75,7 @@ class Tree {
 
   // The rest serves Collection.
   void open(Page root_page, TreeId id, PageSource& source);
+  void split_root();  // open() accepts a root of any size
   const Page& root() const { return root_.page; }
   // The copy reads the same stored pages until save() duplicates them.
   Tree copy() const;
@@ -89,6 +93,11 @@ class Tree {
  private:
   class Reader;
   class Editor;
+
+  bool is_overfull(const Page& page) const;
+  void free_page(const PageRef& ref);
+  void add_all_below(const PageHandle& top, PageTotals& totals) const;
+  void save_below(TreeNode& parent, PageWriter& writer);
 
   TreeNode root_;
   size_t page_bytes_;

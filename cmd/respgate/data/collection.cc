@@ -1,0 +1,119 @@
+#include "cmd/respgate/data/collection.h"
+
+#include <algorithm>
+
+#include "cmd/respgate/tree/page_walk.h"
+#include "cmd/respgate/tree/page_writer.h"
+#include "lib/base/bytes.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kHeadRootsMax = 8;
+constexpr size_t kHeadFramingMax = 64;  // the bytes of a head besides the metadata and the roots
+
+struct DecodedHead {
+  TreeId tree = 0;
+  std::string_view metadata{};
+  std::vector<Page> roots{};
+};
+
+std::optional<DecodedHead> decode_head_body(std::string_view body) {
+  if (body.size() < sizeof(TreeId)) return std::nullopt;
+  DecodedHead head{base::get_u64_be(body.data())};
+  body.remove_prefix(sizeof(TreeId));
+  const auto metadata = take_sized(body);
+  if (!metadata) return std::nullopt;
+  head.metadata = *metadata;
+  while (!body.empty()) {
+    const auto level = static_cast<uint8_t>(body[0]);
+    body.remove_prefix(1);
+    const auto encoding = take_sized(body);
+    if (!encoding || (level > 0 && head.tree == 0) || head.roots.size() == kHeadRootsMax) return std::nullopt;
+    auto root = Page::decode(level, *encoding);
+    if (!root) return std::nullopt;
+    head.roots.push_back(std::move(*root));
+  }
+  return head;
+}
+
+}  // namespace
+
+size_t Collection::memory() const {
+  size_t bytes = metadata_.size();
+  for (const auto& tree : trees_) bytes += tree.memory();
+  return bytes;
+}
+
+uint64_t Collection::estimated_bytes() const {
+  uint64_t bytes = metadata_.size();
+  for (const auto& tree : trees_) bytes += tree.estimated_bytes();
+  return bytes;
+}
+
+bool Collection::open_head(std::string_view body, PageSource& source) {
+  auto head = decode_head_body(body);
+  if (!head || head->roots.size() != trees_.size()) return false;
+  tree_id_ = head->tree;
+  metadata_ = head->metadata;
+  for (size_t i = 0; i < trees_.size(); ++i) trees_[i].open(std::move(head->roots[i]), tree_id_, source);
+  return true;
+}
+
+TreeTop Collection::top_of_head(std::string_view body) {
+  const auto head = decode_head_body(body);
+  if (!head) return {};
+  TreeTop top{head->tree};
+  for (const auto& root : head->roots)
+    for (size_t i = 0; !root.is_leaf() && i < root.size(); ++i) top.children.push_back(root.child(i));
+  return top;
+}
+
+void Collection::copy_from(const Collection& other) {
+  metadata_ = other.metadata_;
+  for (size_t i = 0; i < trees_.size(); ++i) trees_[i] = other.trees_[i].copy();
+  tree_id_ = 0;
+}
+
+bool Collection::has_stored_pages() const {
+  return std::any_of(trees_.begin(), trees_.end(), [](const Tree& tree) { return tree.has_stored_pages(); });
+}
+
+void Collection::add_unsaved(PageTotals& totals) const {
+  ++totals.records;
+  totals.bytes += kHeadFramingMax + metadata_.size();
+  for (const auto& tree : trees_) tree.add_unsaved(totals);
+}
+
+std::string Collection::save_head(const PageTarget& target) {
+  for (auto& tree : trees_) tree.split_root();
+  if (std::all_of(trees_.begin(), trees_.end(), [](const Tree& tree) { return tree.root().is_leaf(); })) {
+    detach();
+  } else {
+    PageWriter writer(target, tree_id_);
+    for (auto& tree : trees_) tree.save(writer);
+    tree_id_ = writer.tree();
+  }
+  std::string body;
+  base::put_u64_be(body, tree_id_);
+  put_sized(body, metadata_);
+  for (const auto& tree : trees_) {
+    body += static_cast<char>(tree.root().level());
+    put_sized(body, tree.root().bytes());
+  }
+  return body;
+}
+
+void Collection::detach() {
+  for (auto& tree : trees_) tree.detach();
+  tree_id_ = 0;
+}
+
+std::vector<std::string> Collection::take_freed() {
+  std::vector<std::string> keys;
+  for (auto& tree : trees_) tree.take_freed(keys);
+  return keys;
+}
+
+}  // namespace cantle::respgate
