@@ -1,0 +1,218 @@
+#include "cmd/respgate/rdb/decoder.h"
+
+#include <liblzf/lzf.h>
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+
+#include "cmd/respgate/protocol/numbers.h"
+
+namespace cantle::respgate::rdb {
+
+namespace {
+
+constexpr size_t kLzfWindow = 8192, kLzfLiteralMax = 32;
+constexpr const char* kBadLzf = "invalid compressed string";
+
+// Moves one LZF instruction to `block`, and returns the size of its output.
+size_t copy_lzf_instruction(Input& in, std::string& block) {
+  const size_t control = in.peek(), match = control >> 5;
+  const auto bytes = in.bytes(match == 0 ? control + 2 : match == 7 ? 3 : 2);
+  if (!in.ok()) return 0;
+  block += bytes;
+  return match == 0 ? control + 1 : match + 2 + (match == 7 ? static_cast<uint8_t>(bytes[1]) : 0);
+}
+
+std::string lzf_literals(std::string_view bytes) {
+  std::string block;
+  for (size_t at = 0; at < bytes.size(); at += kLzfLiteralMax) {
+    const auto run = bytes.substr(at, kLzfLiteralMax);
+    block.append(1, static_cast<char>(run.size() - 1)).append(run);
+  }
+  return block;
+}
+
+// A module type's ID is nine characters of 6 bits each and a 10-bit version.
+std::string module_type_name(uint64_t id) {
+  constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  std::string name;
+  for (int shift = 58; shift >= 10; shift -= 6) name += kLetters[id >> shift & 63];
+  return name;
+}
+
+}  // namespace
+
+void Decoder::value(Tag tag, const ItemSink& sink) {
+  sink_ = &sink;
+  const auto unknown = [&] { in_.fail("unknown value type " + std::to_string(static_cast<int>(tag))); };
+  // Redis and Valkey assign the later numbers independently.
+  if (tag > Tag::stream_v3 && (tag == Tag::valkey_hash_ttls) != (version_ == kValkeyVersion)) return unknown();
+  if (tag == Tag::redis_hash_ttls || tag == Tag::redis_hash_listpack_ttls) in_.bytes(8);  // the earliest expiry
+  switch (tag) {
+    case Tag::string: pieces([&](std::string_view piece) { emit(Chunk{std::string(piece)}); }); break;
+    case Tag::list:
+    case Tag::list_ziplists:
+    case Tag::list_listpacks:
+    case Tag::set:
+    case Tag::zset:
+    case Tag::zset_text_scores:
+    case Tag::hash:
+    case Tag::valkey_hash_ttls:
+    case Tag::redis_hash_ttls: repeat([&] { element(tag); }); break;
+    case Tag::list_ziplist: packed(Packing::ziplist, Tag::list); break;
+    case Tag::zset_ziplist: packed(Packing::ziplist, Tag::zset); break;
+    case Tag::hash_ziplist: packed(Packing::ziplist, Tag::hash); break;
+    case Tag::set_listpack: packed(Packing::listpack, Tag::set); break;
+    case Tag::zset_listpack: packed(Packing::listpack, Tag::zset); break;
+    case Tag::hash_listpack: packed(Packing::listpack, Tag::hash); break;
+    case Tag::redis_hash_listpack_ttls: packed(Packing::listpack, Tag::redis_hash_ttls); break;
+    case Tag::intset: intset(); break;
+    case Tag::stream_v1:
+    case Tag::stream_v2:
+    case Tag::stream_v3: stream(tag); break;
+    case Tag::module_value: module_data(); break;
+    default: unknown();
+  }
+  if (!emitted_ && unsupported_.empty()) unsupported_ = "the collection is empty";
+}
+
+void Decoder::element(Tag tag) {
+  switch (tag) {
+    case Tag::list: return emit(ListElement{text()});
+    case Tag::list_ziplists: return packed(Packing::ziplist, Tag::list);
+    case Tag::list_listpacks: {
+      const auto container = in_.length();
+      in_.require(container == 1 || container == 2, "unknown list node type");
+      return container == 1 ? emit(ListElement{text()}) : packed(Packing::listpack, Tag::list);
+    }
+    case Tag::set: return emit(SetMember{text()});
+    case Tag::zset: return emit(ScoredMember{text(), checked_score(std::bit_cast<double>(in_.little(8)))});
+    case Tag::zset_text_scores: {
+      auto member = text();
+      const auto size = in_.byte();
+      const std::string digits(size == 255 ? "-inf" : size == 254 ? "inf" : size == 253 ? "nan" : in_.bytes(size));
+      return emit(ScoredMember{std::move(member), parse_score(digits)});
+    }
+    default:
+      if (tag == Tag::redis_hash_ttls) field_ttl(in_.length() != 0);
+      emit(HashField{text(), text()});
+      if (tag == Tag::valkey_hash_ttls) field_ttl(in_.signed_little(8) != -1);
+  }
+}
+
+void Decoder::packed(Packing packing, Tag type) {
+  const auto node = text();
+  if (!unsupported_.empty()) return;
+  for (PackedReader elements(packing, node, in_); elements.more();) {
+    switch (type) {
+      case Tag::list: emit(ListElement{elements.text()}); break;
+      case Tag::set: emit(SetMember{elements.text()}); break;
+      case Tag::zset: emit(ScoredMember{elements.text(), parse_score(elements.text())}); break;
+      default: emit(HashField{elements.text(), elements.text()});
+    }
+    if (type == Tag::redis_hash_ttls) field_ttl(elements.integer() != 0);
+  }
+}
+
+void Decoder::intset() {
+  const auto node = text();
+  if (!unsupported_.empty()) return;
+  Input numbers(node);
+  const auto width = numbers.little(4), count = numbers.little(4);
+  if ((width != 2 && width != 4 && width != 8) || node.size() != 8 + width * count) return in_.fail("invalid intset");
+  while (in_.ok() && !numbers.at_end()) emit(SetMember{std::to_string(numbers.signed_little(width))});
+}
+
+void Decoder::module_data() {
+  enum Field : uint8_t { end, signed_integer, unsigned_integer, float32, float64, string };
+  unsupported_ = "module type " + module_type_name(in_.length()) + " is not supported";
+  for (auto field = in_.length(); field != end && in_.ok(); field = in_.length()) {
+    switch (field) {
+      case signed_integer:
+      case unsigned_integer: in_.length(); break;
+      case float32: in_.bytes(4); break;
+      case float64: in_.bytes(8); break;
+      case string: pieces([](std::string_view) {}); break;
+      default: in_.fail("invalid module data");
+    }
+  }
+}
+
+void Decoder::field_ttl(bool present) {
+  if (present) unsupported_ = "hash fields with TTLs are not supported; remove the TTLs with HPERSIST";
+}
+
+double Decoder::checked_score(double score) {
+  in_.require(!std::isnan(score), "invalid score");
+  return score;
+}
+
+double Decoder::parse_score(const std::string& digits) { return checked_score(parse_double(digits).value_or(NAN)); }
+
+void Decoder::repeat(const std::function<void()>& read_one) {
+  for (auto left = in_.length(); left > 0 && in_.ok(); --left) read_one();
+}
+
+void Decoder::emit(const Item& item) {
+  emitted_ = true;
+  if (in_.ok() && unsupported_.empty()) in_.check((*sink_)(item));
+}
+
+std::string Decoder::text() {
+  std::string all;
+  pieces([&](std::string_view piece) {
+    if (all.size() + piece.size() <= kNodeBytesMax) {
+      all += piece;
+    } else {
+      unsupported_ = "an element exceeds " + std::to_string(kNodeBytesMax >> 20) + " MiB";
+    }
+  });
+  return all;
+}
+
+void Decoder::pieces(const Pieces& take) {
+  if (in_.peek() >= 0xc0) {
+    const unsigned encoding = in_.byte() & 0x3fU;
+    if (encoding < 3) return take(std::to_string(in_.signed_little(size_t{1} << encoding)));
+    return encoding == 3 ? compressed_pieces(take) : in_.fail("unknown string encoding");
+  }
+  auto left = in_.length();
+  do {
+    const auto piece = in_.bytes(std::min<uint64_t>(left, kStringChunkBytes));
+    left -= piece.size();
+    take(piece);
+  } while (left > 0 && in_.ok());
+}
+
+// liblzf has no streaming interface, so a long string is divided into blocks of whole instructions. Each block starts
+// with the end of the previous output, to which its matches can refer.
+void Decoder::compressed_pieces(const Pieces& take) {
+  auto input_left = in_.length(), output_left = in_.length();
+  if (output_left > expanded_left_) return in_.check(base::fail(base::Code::too_large, "the value is too large"));
+  expanded_left_ -= output_left;
+  std::string output;
+  while (input_left > 0 && in_.ok()) {
+    const auto history = std::min(output.size(), kLzfWindow);
+    auto block = lzf_literals(std::string_view(output).substr(output.size() - history));
+    const auto start = block.size();
+    size_t size = 0;
+    if (std::max(input_left, output_left) <= kStringChunkBytes) {
+      block += in_.bytes(input_left);
+      size = output_left;
+    }
+    while (block.size() - start < input_left && size < kStringChunkBytes && in_.ok())
+      size += copy_lzf_instruction(in_, block);
+    output.resize(history + size);
+    if (!in_.ok() || size == 0 || size > output_left || block.size() - start > input_left ||
+        lzf_decompress(block.data(), static_cast<unsigned>(block.size()), output.data(),
+                       static_cast<unsigned>(output.size())) != output.size())
+      return in_.fail(kBadLzf);
+    input_left -= block.size() - start;
+    output_left -= size;
+    take(std::string_view(output).substr(history));
+  }
+  in_.require(output_left == 0 && !output.empty(), kBadLzf);
+}
+
+}  // namespace cantle::respgate::rdb

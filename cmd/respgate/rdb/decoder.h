@@ -1,0 +1,63 @@
+// Decoder: turns one RDB value into items as it reads it. Damage and the sink's errors are reported to the Input.
+//
+// It holds one element or packed node at a time, plus the consumers and pending entries of one consumer group. It does
+// not detect duplicate members.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "cmd/respgate/rdb/item.h"
+#include "cmd/respgate/rdb/packed.h"
+
+namespace cantle::respgate::rdb {
+
+constexpr size_t kNodeBytesMax = size_t{64} << 20;  // of a name, an element or a packed node
+
+class Decoder {
+ public:
+  // `expanded_max` limits the total size of the decompressed strings.
+  Decoder(Input& input, unsigned version, uint64_t expanded_max = UINT64_MAX)
+      : in_(input), version_(version), expanded_left_(expanded_max) {}
+
+  std::string text();
+  void value(Tag tag, const ItemSink& sink);
+  void module_data();
+  // Why well-formed data cannot be stored, or empty. Such data is read to its end, but its items are incomplete.
+  const std::string& unsupported() const { return unsupported_; }
+
+ private:
+  using Pieces = std::function<void(std::string_view)>;
+  struct StreamBounds {
+    StreamId first{}, last{};
+    uint64_t entries = 0;
+  };
+
+  void pieces(const Pieces& take);
+  void compressed_pieces(const Pieces& take);
+  void repeat(const std::function<void()>& read_one);
+  void emit(const Item& item);
+  void element(Tag tag);
+  void packed(Packing packing, Tag type);
+  void intset();
+  void field_ttl(bool present);
+  double checked_score(double score);
+  double parse_score(const std::string& digits);
+
+  // In stream_decoder.cc.
+  void stream(Tag tag);
+  void stream_node(StreamBounds& bounds);
+  void stream_group(Tag tag, const StreamBounds& bounds, StreamId last_id);
+  void group_members(Tag tag, const std::string& group);
+
+  Input& in_;
+  unsigned version_;
+  uint64_t expanded_left_;
+  const ItemSink* sink_ = nullptr;
+  bool emitted_ = false;
+  std::string unsupported_;
+};
+
+}  // namespace cantle::respgate::rdb
