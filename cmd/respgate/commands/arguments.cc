@@ -129,16 +129,39 @@ Slice slice(int64_t start, int64_t stop, size_t size) {
   return {static_cast<size_t>(start), static_cast<size_t>(stop) + 1};
 }
 
-base::Result<MultiPop> multi_pop_args(const Args& args, std::string_view front, std::string_view back) {
-  TRY_ASSIGN(const auto keys, integer_arg(args[1], 1, "numkeys should be greater than 0"));
-  const size_t end_at = 2 + static_cast<size_t>(keys);
+Slice limit_slice(Slice range, int64_t offset, int64_t count) {
+  if (offset < 0 || std::cmp_greater_equal(offset, range.size())) return {};
+  range.begin += offset;
+  if (count >= 0) range.end = std::min(range.end, range.begin + count);
+  return range;
+}
+
+Slice end_slice(bool front, int64_t count, size_t size) {
+  const auto range = limit_slice({0, size}, 0, count);
+  return front ? range : range.mirrored(size);
+}
+
+base::Result<MultiPop> multi_pop_args(const Call& call, std::string_view front, std::string_view back) {
+  const auto& args = call.args;
+  const size_t first = call.command.keys.count_at + 1;
+  TRY_ASSIGN(const auto keys, integer_arg(args[first - 1], 1, "numkeys should be greater than 0"));
+  const size_t end_at = first + static_cast<size_t>(keys);
   if (end_at >= args.size() || !(is_word(args[end_at], front) || is_word(args[end_at], back))) return syntax_error();
-  MultiPop pop{std::span(args).subspan(2, keys), is_word(args[end_at], front)};
-  if (end_at + 1 == args.size()) return pop;
-  if (end_at + 2 == args.size() || !is_word(args[end_at + 1], "count")) return syntax_error();
-  TRY_ASSIGN(pop.count, integer_arg(args[end_at + 2], 1, "count should be greater than 0"));
-  if (end_at + 3 < args.size()) return syntax_error();
-  return pop;
+  MultiPop request{std::span(args).subspan(first, keys), is_word(args[end_at], front)};
+  if (end_at + 1 < args.size()) {
+    if (end_at + 2 == args.size() || !is_word(args[end_at + 1], "count")) return syntax_error();
+    TRY_ASSIGN(request.count, integer_arg(args[end_at + 2], 1, "count should be greater than 0"));
+    if (end_at + 3 < args.size()) return syntax_error();
+  }
+  if (call.command.has(Command::blocking)) {
+    TRY_ASSIGN(request.timeout_ms, timeout_seconds_arg(args[1]));
+  }
+  return request;
+}
+
+base::Result<MultiPop> blocking_pop_args(const Args& args, bool from_front) {
+  TRY_ASSIGN(const auto timeout_ms, timeout_seconds_arg(args.back()));
+  return MultiPop{std::span(args).subspan(1, args.size() - 2), from_front, 1, timeout_ms};
 }
 
 base::Result<uint64_t> cursor_arg(std::string_view arg) {

@@ -39,16 +39,27 @@ base::Result<std::string> checked_float_sum(long double a, long double b);
 // Converts inclusive indexes, which count from the end if negative, to a half-open range within `size`.
 struct Slice {
   size_t begin = 0, end = 0;
+
+  size_t size() const { return end - begin; }
+  Slice mirrored(size_t total) const { return {total - end, total - begin}; }  // as counted from the other end
 };
 Slice slice(int64_t start, int64_t stop, size_t size);
+// Applies LIMIT to a range. A negative offset selects nothing, and a negative count all the rest.
+Slice limit_slice(Slice range, int64_t offset, int64_t count);
+// Up to `count` elements at one end.
+Slice end_slice(bool front, int64_t count, size_t size);
+inline Direction direction_of(bool backward) { return backward ? Direction::backward : Direction::forward; }
 
-// LMPOP and ZMPOP: numkeys key... END [COUNT count], where END is `front` or `back`.
 struct MultiPop {
   std::span<const std::string> keys{};
   bool from_front = false;
   int64_t count = 1;
+  std::optional<int64_t> timeout_ms{};  // of a blocking command
 };
-base::Result<MultiPop> multi_pop_args(const Args& args, std::string_view front, std::string_view back);
+// LMPOP, ZMPOP and their blocking forms: [timeout] numkeys key... END [COUNT count], where END is `front` or `back`.
+base::Result<MultiPop> multi_pop_args(const Call& call, std::string_view front, std::string_view back);
+// BLPOP and its relatives: key... timeout.
+base::Result<MultiPop> blocking_pop_args(const Args& args, bool from_front);
 
 // SCAN and its relatives: cursor [MATCH pattern] [COUNT count] [TYPE type], and NOVALUES or NOSCORES.
 struct ScanOptions {

@@ -1,6 +1,7 @@
 // Unions, intersections and differences of sets and sorted sets.
 #include <algorithm>
 #include <cmath>
+#include <vector>
 
 #include "cmd/respgate/commands/collections.h"
 
@@ -10,9 +11,27 @@ namespace {
 
 enum class Combine : uint8_t { unite, intersect, subtract };
 
+constexpr size_t kCandidateBytes = size_t{64} << 10;  // of the members that are looked up together
+
+// A set, whose members have the score 1, or a sorted set, or neither for an absent key.
 struct Operand {
-  SortedSet members{};  // those of a set have the score 1
+  const Set* plain = nullptr;
+  const SortedSet* sorted = nullptr;
   double weight = 1;
+
+  const Members* members() const { return plain != nullptr ? static_cast<const Members*>(plain) : sorted; }
+  uint64_t size() const { return members() != nullptr ? members()->size() : 0; }
+  std::optional<double> weighted_score(std::string_view member) const {
+    if (plain != nullptr && plain->contains(member)) return weight;
+    const auto score = sorted != nullptr ? sorted->score(member) : std::nullopt;
+    return score ? std::optional(*score * weight) : std::nullopt;
+  }
+  // Visits weighted scores in hash order, so that lookups in other collections need each of their pages only once.
+  void for_each(SortedSet::ScoreVisitor fn) const {
+    if (plain != nullptr) plain->for_each([&](std::string_view member) { return fn(member, weight); });
+    if (sorted != nullptr)
+      sorted->scan(0, size(), [&](std::string_view member, double score) { return fn(member, score * weight); });
+  }
 };
 
 struct Combination {
@@ -25,16 +44,10 @@ struct Combination {
 base::Result<Combination> read_operands(View& view, std::span<const std::string> keys, bool allow_sorted) {
   Combination combination;
   for (const auto& key : keys) {
-    auto& members = combination.operands.emplace_back().members;
-    const auto* entry = view.entry(key);
-    if (entry == nullptr || view.exceeded()) continue;
-    view.charge(memory_of(entry->value));
-    if (const auto* sorted = std::get_if<SortedSet>(&entry->value); sorted != nullptr && allow_sorted) {
-      members = *sorted;
-    } else {
-      TRY_ASSIGN(const auto* plain, view.find<Set>(key));
-      for (const auto& member : *plain) members.emplace_hint(members.end(), member, 1);
-    }
+    auto& operand = combination.operands.emplace_back();
+    if (allow_sorted) operand.sorted = view.find<SortedSet>(key).value_or(nullptr);
+    if (operand.sorted != nullptr) continue;
+    TRY_ASSIGN(operand.plain, view.find<Set>(key));
   }
   return combination;
 }
@@ -46,43 +59,88 @@ double aggregate_scores(const std::string& how, double total, double score) {
   return how == "min" ? std::min(total, score) : std::max(total, score);
 }
 
-SortedSet combine(Combine how, Combination& combination) {
-  auto& operands = combination.operands;
-  // Redis adds scores in this order, which affects rounding.
-  if (how != Combine::subtract)
-    std::stable_sort(operands.begin(), operands.end(),
-                     [](const Operand& a, const Operand& b) { return a.members.size() < b.members.size(); });
-  auto result = std::move(operands[0].members);
-  for (auto& entry : result) entry.second = zero_if_nan(entry.second * operands[0].weight);
-  for (const auto& operand : std::span(operands).subspan(1)) {
-    if (how != Combine::unite)
-      std::erase_if(result, [&](const auto& entry) {
-        return operand.members.contains(entry.first) == (how == Combine::subtract);
-      });
-    for (const auto& [member, score] : operand.members) {
-      const double weighted = score * operand.weight;
-      if (const auto old = result.find(member); old != result.end())
-        old->second = aggregate_scores(combination.aggregate, old->second,
-                                       how == Combine::unite ? zero_if_nan(weighted) : weighted);
-      else if (how == Combine::unite)
-        result.emplace(member, zero_if_nan(weighted));
+// An intersection starts from the smallest operand. Redis also adds scores in this order, which affects rounding.
+void order_by_size(std::vector<Operand>& operands) {
+  std::stable_sort(operands.begin(), operands.end(),
+                   [](const Operand& a, const Operand& b) { return a.size() < b.size(); });
+}
+
+// Members of the first operand that may be in an intersection or difference.
+struct Candidates {
+  std::vector<std::string> members{};
+  std::vector<double> scores{};
+  size_t bytes = 0;
+
+  void filter(Budget& budget, Combine how, const Operand& operand, const std::string& aggregate) {
+    if (const auto* other = operand.members()) other->prefetch(members);
+    size_t kept = 0;
+    for (size_t i = 0; i < members.size(); ++i) {
+      budget.step(members[i].size());
+      const auto score = operand.weighted_score(members[i]);
+      if (score.has_value() == (how == Combine::subtract)) continue;
+      scores[kept] = score ? aggregate_scores(aggregate, scores[i], *score) : scores[i];
+      members[kept++].swap(members[i]);
     }
+    members.resize(kept);
   }
-  for (auto& entry : result) entry.second += 0.0;  // turns -0 into 0
+};
+
+// Visits an intersection or difference without keeping it in memory.
+void filter_first(Budget& budget, Combine how, const Combination& combination, SortedSet::ScoreVisitor fn) {
+  Candidates pending;
+  const auto flush = [&] {
+    auto batch = std::exchange(pending, {});
+    for (const auto& operand : std::span(combination.operands).subspan(1))
+      if (!batch.members.empty()) batch.filter(budget, how, operand, combination.aggregate);
+    for (size_t i = 0; i < batch.members.size(); ++i)
+      if (!fn(batch.members[i], batch.scores[i])) return false;
+    return true;
+  };
+  combination.operands[0].for_each([&](std::string_view member, double score) {
+    pending.members.emplace_back(member);
+    pending.scores.push_back(zero_if_nan(score));
+    pending.bytes += sizeof(std::string) + member.size();
+    return pending.bytes < kCandidateBytes || flush();
+  });
+  flush();
+}
+
+template <class T>
+T combine(View& view, Combine how, Combination& combination) {
+  if (how != Combine::subtract) order_by_size(combination.operands);
+  Budget budget(view);
+  T result;
+  const auto add = [&](std::string_view member, double score) {
+    score = zero_if_nan(score);
+    if constexpr (std::is_same_v<T, SortedSet>) {
+      if (const auto old = result.score(member)) score = aggregate_scores(combination.aggregate, *old, score);
+    }
+    add_result(budget, result, member, score);
+    return true;
+  };
+  if (how == Combine::unite) {
+    for (const auto& operand : combination.operands) operand.for_each(add);
+  } else {
+    filter_first(budget, how, combination, add);
+  }
   return result;
 }
 
-Reply limited_count(size_t count, int64_t limit) {
-  return Reply::integer(limit > 0 ? std::min<size_t>(count, limit) : count);
+Reply count_common(View& view, Combination& combination, int64_t limit) {
+  order_by_size(combination.operands);
+  Budget budget(view);
+  int64_t count = 0;
+  filter_first(budget, Combine::intersect, combination, [&](std::string_view, double) { return ++count != limit; });
+  return Reply::integer(count);
 }
 
 template <Combine kHow>
 Outcome combine_sets(const Call& call) {
   const bool store = call.command.has(Command::write);
   TRY_ASSIGN(auto combination, read_operands(call.view, std::span(call.args).subspan(store ? 2 : 1), false));
-  Set result;
-  for (const auto& entry : combine(kHow, combination)) result.insert(result.end(), entry.first);
-  return store ? store_result(call, std::move(result)) : Reply::bulks(result, Reply::Kind::set);
+  auto result = combine<Set>(call.view, kHow, combination);
+  if (store) return store_result(call, std::move(result));
+  return set_reply(call.view, result);
 }
 
 Outcome sintercard(const Call& call) {
@@ -95,7 +153,7 @@ Outcome sintercard(const Call& call) {
     TRY_ASSIGN(limit, integer_arg(args[i + 1], 0, "LIMIT can't be negative"));
   }
   TRY_ASSIGN(auto combination, read_operands(call.view, std::span(args).subspan(2, count), false));
-  return limited_count(combine(Combine::intersect, combination).size(), limit);
+  return count_common(call.view, combination, limit);
 }
 
 base::Status read_combine_options(const Call& call, size_t first, Combine how, Combination& combination) {
@@ -131,10 +189,10 @@ Outcome combine_sorted(const Call& call) {
   if (std::cmp_greater(count, call.args.size() - first)) return syntax_error();
   TRY_ASSIGN(auto combination, read_operands(call.view, std::span(call.args).subspan(first, count), true));
   TRY(read_combine_options(call, first + count, kHow, combination));
-  auto result = combine(kHow, combination);
+  if (call.command.name == "zintercard") return count_common(call.view, combination, combination.limit);
+  auto result = combine<SortedSet>(call.view, kHow, combination);
   if (call.command.has(Command::write)) return store_result(call, std::move(result));
-  if (call.command.name == "zintercard") return limited_count(result.size(), combination.limit);
-  return scored_reply(by_score(result), combination.with_scores, call.resp3);
+  return scored_reply(call.view, result, {0, result.size()}, Direction::forward, combination.with_scores, call.resp3);
 }
 
 }  // namespace
@@ -143,19 +201,19 @@ Commands combining_commands() {
   constexpr Command::Keys kCounted{.count_at = 1}, kStoreCounted{1, 1, 1, 2};
   return {
       {"sdiff", -2, kRead, kAllKeys, &combine_sets<Combine::subtract>},
-      {"sdiffstore", -3, kWrite, kAllKeys, &combine_sets<Combine::subtract>},
+      {"sdiffstore", -3, kStore, kAllKeys, &combine_sets<Combine::subtract>},
       {"sinter", -2, kRead, kAllKeys, &combine_sets<Combine::intersect>},
       {"sintercard", -3, kRead, kCounted, sintercard},
-      {"sinterstore", -3, kWrite, kAllKeys, &combine_sets<Combine::intersect>},
+      {"sinterstore", -3, kStore, kAllKeys, &combine_sets<Combine::intersect>},
       {"sunion", -2, kRead, kAllKeys, &combine_sets<Combine::unite>},
-      {"sunionstore", -3, kWrite, kAllKeys, &combine_sets<Combine::unite>},
+      {"sunionstore", -3, kStore, kAllKeys, &combine_sets<Combine::unite>},
       {"zdiff", -3, kRead, kCounted, &combine_sorted<Combine::subtract>},
-      {"zdiffstore", -4, kWrite, kStoreCounted, &combine_sorted<Combine::subtract>},
+      {"zdiffstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::subtract>},
       {"zinter", -3, kRead, kCounted, &combine_sorted<Combine::intersect>},
       {"zintercard", -3, kRead, kCounted, &combine_sorted<Combine::intersect>},
-      {"zinterstore", -4, kWrite, kStoreCounted, &combine_sorted<Combine::intersect>},
+      {"zinterstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::intersect>},
       {"zunion", -3, kRead, kCounted, &combine_sorted<Combine::unite>},
-      {"zunionstore", -4, kWrite, kStoreCounted, &combine_sorted<Combine::unite>},
+      {"zunionstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::unite>},
   };
 }
 

@@ -1,5 +1,6 @@
 // Lists.
 #include <algorithm>
+#include <deque>
 
 #include "cmd/respgate/commands/collections.h"
 
@@ -7,70 +8,85 @@ namespace cantle::respgate {
 
 namespace {
 
-void push_one(List& list, bool front, std::string value) {
-  list.insert(front ? list.begin() : list.end(), std::move(value));
-}
+void push_one(List& list, bool front, std::string_view value) { list.insert(front ? 0 : list.size(), value); }
 
-std::string pop_one(List& list, bool front) {
-  auto value = std::move(front ? list.front() : list.back());
-  front ? list.pop_front() : list.pop_back();
-  return value;
-}
-
-Reply pop_many(List& list, bool front, int64_t count) {
-  auto out = Reply::array();
-  for (; count > 0 && !list.empty(); --count) out.add(Reply::bulk(pop_one(list, front)));
+Reply list_reply(const List& list, Slice range, Direction direction) {
+  auto out = array_for(range.size());
+  list.visit(range.begin, range.end, direction, [&](std::string_view element) { return out.add(bulk_of(element)); });
   return out;
 }
+
+Reply pop_elements(View& view, const std::string& key, List& list, const MultiPop& request) {
+  const auto range = end_slice(request.from_front, request.count, list.size());
+  auto out = list_reply(list, range, direction_of(!request.from_front));
+  if (range.size() == 0 || out.oversized()) return out;
+  list.erase_range(range.begin, range.end);
+  view.changed(key);
+  if (request.timeout_ms) {
+    Args undo{request.from_front ? "lpush" : "rpush", key};
+    for (size_t i = out.items.size(); i-- > 0;) undo.push_back(out.items[i].text);
+    view.undo_with(std::move(undo));
+  }
+  return out;
+}
+
+Reply only_item(Reply array) { return array.oversized() ? std::move(array) : std::move(array.items[0]); }
 
 Outcome push(const Call& call) {
   TRY_ASSIGN(auto* list, call.view.open<List>(call.key()));
   if (list->empty() && call.command.name.ends_with('x')) return Reply::integer(0);
-  for (const auto& value : std::span(call.args).subspan(2)) push_one(*list, call.command.name[0] == 'l', value);
+  Budget budget(call.view);
+  for (const auto& value : std::span(call.args).subspan(2)) {
+    budget.step();
+    push_one(*list, call.command.name[0] == 'l', value);
+  }
   return changed_count(call, list->size());
 }
 
 Outcome pop(const Call& call) {
   if (call.args.size() > 3) return arity_error(call.command.name);
-  const bool counted = call.args.size() == 3, front = call.command.name[0] == 'l';
+  const bool counted = call.args.size() == 3;
   TRY_ASSIGN(const auto count, counted ? count_arg(call.args[2]) : 1);
   TRY_ASSIGN(auto* list, call.view.find<List>(call.key()));
   if (list == nullptr) return counted ? Reply::null_array() : Reply::null();
-  if (count > 0) call.view.changed(call.key());
-  return counted ? pop_many(*list, front, count) : Reply::bulk(pop_one(*list, front));
+  auto out = pop_elements(call.view, call.key(), *list, {.from_front = call.command.name[0] == 'l', .count = count});
+  if (counted) return out;
+  return only_item(std::move(out));
+}
+
+Outcome blocking_pop(const Call& call) {
+  TRY_ASSIGN(const auto request, blocking_pop_args(call.args, call.command.name == "blpop"));
+  return pop_first<List>(call.view, request, [&](const std::string& key, List& list) {
+    return array_of_two(Reply::bulk(key), only_item(pop_elements(call.view, key, list, request)));
+  });
 }
 
 Outcome lmpop(const Call& call) {
-  TRY_ASSIGN(const auto request, multi_pop_args(call.args, "left", "right"));
-  for (const auto& key : request.keys) {
-    TRY_ASSIGN(auto* list, call.view.find<List>(key));
-    if (list == nullptr) continue;
-    call.view.changed(key);
-    return Reply::array({Reply::bulk(key), pop_many(*list, request.from_front, request.count)});
-  }
-  return Reply::null_array();
+  TRY_ASSIGN(const auto request, multi_pop_args(call, "left", "right"));
+  return pop_first<List>(call.view, request, [&](const std::string& key, List& list) {
+    return array_of_two(Reply::bulk(key), pop_elements(call.view, key, list, request));
+  });
 }
 
-// Null if the index is out of range.
-base::Result<std::string*> element_at(List& list, const std::string& arg) {
-  TRY_ASSIGN(auto index, integer_arg(arg));
-  if (index < 0) index += std::ssize(list);
-  return index >= 0 && index < std::ssize(list) ? &list[index] : nullptr;
+// The result is at least the list's size if the index is out of range.
+base::Result<uint64_t> list_index_arg(const List& list, const std::string& arg) {
+  TRY_ASSIGN(const auto index, integer_arg(arg));
+  return static_cast<uint64_t>(index) + (index < 0 ? list.size() : 0);
 }
 
 Outcome lindex(const Call& call) {
-  TRY_ASSIGN(auto* list, call.view.find<List>(call.key()));
+  TRY_ASSIGN(const auto* list, call.view.find<List>(call.key()));
   if (list == nullptr) return Reply::null();
-  TRY_ASSIGN(const auto* element, element_at(*list, call.args[2]));
-  return Reply::bulk_or_null(element);
+  TRY_ASSIGN(const auto index, list_index_arg(*list, call.args[2]));
+  return index < list->size() ? Reply::bulk(list->at(index)) : Reply::null();
 }
 
 Outcome lset(const Call& call) {
   TRY_ASSIGN(auto* list, call.view.find<List>(call.key()));
   if (list == nullptr) return refuse("no such key");
-  TRY_ASSIGN(auto* element, element_at(*list, call.args[2]));
-  if (element == nullptr) return refuse("index out of range");
-  *element = call.args[3];
+  TRY_ASSIGN(const auto index, list_index_arg(*list, call.args[2]));
+  if (index >= list->size()) return refuse("index out of range");
+  list->set(index, call.args[3]);
   call.view.changed(call.key());
   return Reply::ok();
 }
@@ -81,27 +97,51 @@ Outcome lrange(const Call& call) {
   TRY_ASSIGN(const auto stop, integer_arg(call.args[3]));
   TRY_ASSIGN(auto* list, call.view.open<List>(call.key()));
   const auto range = slice(start, stop, list->size());
-  if (call.command.name == "lrange") return Reply::bulks(List(list->begin() + range.begin, list->begin() + range.end));
-  if (!list->empty()) call.view.changed(call.key());
-  list->resize(range.end);
-  list->erase(list->begin(), list->begin() + range.begin);
+  if (call.command.name == "lrange") return list_reply(*list, range, Direction::forward);
+  if (list->empty()) return Reply::ok();
+  list->erase_range(range.end, list->size());
+  list->erase_range(0, range.begin);
+  call.view.changed(call.key());
   return Reply::ok();
+}
+
+// Visits the indexes of `wanted` among the first or last `limit` elements, or among all if that is 0.
+void find_elements(View& view, const List& list, std::string_view wanted, bool from_front, int64_t limit,
+                   Visitor<uint64_t> fn) {
+  Budget budget(view);
+  const auto range = end_slice(from_front, limit == 0 ? INT64_MAX : limit, list.size());
+  uint64_t edge = from_front ? range.begin : range.end;
+  list.visit(range.begin, range.end, direction_of(!from_front), [&](std::string_view element) {
+    budget.step();
+    const uint64_t index = from_front ? edge++ : --edge;
+    return element != wanted || fn(index);
+  });
 }
 
 Outcome lrem(const Call& call) {
   TRY_ASSIGN(const auto count, integer_arg(call.args[2]));
   TRY_ASSIGN(auto* list, call.view.open<List>(call.key()));
-  const bool forward = count >= 0;
-  List kept;
+  const bool from_front = count >= 0;
+  Budget budget(call.view);
+  std::deque<Slice> runs;
   int64_t removed = 0;
-  while (!list->empty()) {
-    auto value = pop_one(*list, forward);
-    if (value == call.args[3] && (count == 0 || (forward ? removed : -removed) != count))
-      ++removed;
-    else
-      push_one(kept, !forward, std::move(value));
+  find_elements(call.view, *list, call.args[3], from_front, 0, [&](uint64_t index) {
+    if (!runs.empty() && runs.back().end == index) {
+      ++runs.back().end;
+    } else if (!runs.empty() && runs.back().begin == index + 1) {
+      --runs.back().begin;
+    } else {
+      budget.hold(sizeof(Slice));
+      runs.push_back({index, index + 1});
+    }
+    ++removed;
+    return (from_front ? removed : -removed) != count;
+  });
+  if (from_front) std::reverse(runs.begin(), runs.end());  // erasing from the back keeps the other indexes valid
+  for (const auto& run : runs) {
+    budget.step();
+    list->erase_range(run.begin, run.end);
   }
-  *list = std::move(kept);
   return changed_count(call, removed);
 }
 
@@ -110,9 +150,13 @@ Outcome linsert(const Call& call) {
   if (!after && !is_word(call.args[2], "before")) return syntax_error();
   TRY_ASSIGN(auto* list, call.view.find<List>(call.key()));
   if (list == nullptr) return Reply::integer(0);
-  const auto pivot = std::find(list->begin(), list->end(), call.args[3]);
-  if (pivot == list->end()) return Reply::integer(-1);
-  list->insert(pivot + int{after}, call.args[4]);
+  uint64_t pivot = list->size();
+  find_elements(call.view, *list, call.args[3], true, 0, [&](uint64_t index) {
+    pivot = index;
+    return false;
+  });
+  if (pivot == list->size()) return Reply::integer(-1);
+  list->insert(pivot + (after ? 1 : 0), call.args[4]);
   return changed_count(call, list->size());
 }
 
@@ -144,17 +188,13 @@ base::Result<PositionOptions> position_options(const Args& args) {
 Outcome lpos(const Call& call) {
   TRY_ASSIGN(const auto options, position_options(call.args));
   TRY_ASSIGN(const auto* list, call.view.open<List>(call.key()));
-  const auto size = std::ssize(*list);
   auto out = Reply::array();
   auto skip = std::abs(options.rank) - 1;
-  for (int64_t i = 0; i < size && (options.maxlen == 0 || i < options.maxlen); ++i) {
-    const auto index = options.rank > 0 ? i : size - 1 - i;
-    if ((*list)[index] != call.args[2] || skip-- > 0) continue;
-    if (options.count < 0) return Reply::integer(index);
-    out.add(Reply::integer(index));
-    if (std::ssize(out.items) == options.count) break;
-  }
-  return options.count < 0 ? Reply::null() : out;
+  find_elements(call.view, *list, call.args[2], options.rank > 0, options.maxlen, [&](uint64_t index) {
+    return skip-- > 0 || (out.add(Reply::integer(index)) && std::ssize(out.items) != std::abs(options.count));
+  });
+  if (options.count >= 0) return out;
+  return out.items.empty() ? Reply::null() : out.items[0];
 }
 
 base::Result<bool> is_left(const std::string& arg) {
@@ -162,24 +202,38 @@ base::Result<bool> is_left(const std::string& arg) {
   return is_word(arg, "left");
 }
 
+// LMOVE, RPOPLPUSH and their blocking forms.
 Outcome lmove(const Call& call) {
-  TRY_ASSIGN(const bool from_front, call.args.size() > 3 ? is_left(call.args[3]) : false);
-  TRY_ASSIGN(const bool to_front, call.args.size() > 3 ? is_left(call.args[4]) : true);
-  call.view.entry(call.args[2]);  // fetches both keys together
-  TRY_ASSIGN(auto* source, call.view.find<List>(call.key()));
-  if (source == nullptr) return Reply::null();
-  TRY_ASSIGN(auto* target, call.view.open<List>(call.args[2]));
-  auto value = pop_one(*source, from_front);
-  push_one(*target, to_front, value);
-  call.view.changed(call.key());
-  call.view.changed(call.args[2]);
-  return Reply::bulk(std::move(value));
+  const auto& args = call.args;
+  MultiPop request{.keys = std::span(args).subspan(1, 1)};
+  TRY_ASSIGN(const bool from_front, args.size() > 4 ? is_left(args[3]) : false);
+  TRY_ASSIGN(const bool to_front, args.size() > 4 ? is_left(args[4]) : true);
+  if (call.command.has(Command::blocking)) {
+    TRY_ASSIGN(request.timeout_ms, timeout_seconds_arg(args.back()));
+  }
+  auto out = pop_first<List>(call.view, request, [&](const std::string& key, List& source) -> Outcome {
+    TRY_ASSIGN(auto* target, call.view.open<List>(args[2]));
+    const auto range = end_slice(from_front, 1, source.size());
+    auto value = source.at(range.begin);
+    source.erase_range(range.begin, range.end);
+    push_one(*target, to_front, value);
+    call.view.changed(key);
+    call.view.changed(args[2]);
+    return Reply::bulk(std::move(value));
+  });
+  if (out && out->kind == Reply::Kind::null_array) return Reply::null();
+  return out;
 }
 
 }  // namespace
 
 Commands list_commands() {
   return {
+      {"blmove", 6, kBlockingWrite | Command::no_script, kTwoKeys, lmove},
+      {"blmpop", -5, kBlockingWrite, {.count_at = 2}, lmpop},
+      {"blpop", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_pop},
+      {"brpop", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_pop},
+      {"brpoplpush", 4, kBlockingWrite | Command::no_script, kTwoKeys, lmove},
       {"lindex", 3, kRead, kOneKey, lindex},
       {"linsert", 5, kWrite, kOneKey, linsert},
       {"llen", 2, kRead, kOneKey, &count_members<List>},

@@ -8,32 +8,30 @@ namespace {
 Outcome sadd(const Call& call) {
   TRY_ASSIGN(auto* members, call.view.open<Set>(call.key()));
   const size_t before = members->size();
-  members->insert(call.args.begin() + 2, call.args.end());
+  const auto added = std::span(call.args).subspan(2);
+  members->prefetch(added);
+  Budget budget(call.view);
+  for (const auto& member : added) {
+    budget.step();
+    members->insert(member);
+  }
   return changed_count(call, members->size() - before);
 }
 
 Outcome smembers(const Call& call) {
   TRY_ASSIGN(const auto* members, call.view.open<Set>(call.key()));
-  return Reply::bulks(*members, Reply::Kind::set);
-}
-
-Outcome smismember(const Call& call) {
-  TRY_ASSIGN(const auto* members, call.view.open<Set>(call.key()));
-  auto out = Reply::array();
-  for (const auto& member : std::span(call.args).subspan(2)) out.add(Reply::integer(members->contains(member)));
-  return out;
+  return set_reply(call.view, *members);
 }
 
 Outcome smove(const Call& call) {
   const auto& member = call.args[3];
-  call.view.entry(call.args[2]);  // fetches both keys together
   TRY_ASSIGN(auto* source, call.view.find<Set>(call.key()));
   if (source == nullptr) return Reply::integer(0);
   TRY_ASSIGN(auto* target, call.view.open<Set>(call.args[2]));
   if (source == target) return Reply::integer(source->contains(member));
-  const size_t moved = source->erase(member);
-  if (moved > 0 && target->insert(member).second) call.view.changed(call.args[2]);
-  return changed_count(call, moved);
+  if (!source->erase(member)) return Reply::integer(0);
+  if (target->insert(member)) call.view.changed(call.args[2]);
+  return changed_count(call, 1);
 }
 
 }  // namespace
@@ -42,9 +40,9 @@ Commands set_commands() {
   return {
       {"sadd", -3, kWrite, kOneKey, sadd},
       {"scard", 2, kRead, kOneKey, &count_members<Set>},
-      {"sismember", 3, kRead, kOneKey, &has_member<Set>},
+      {"sismember", 3, kRead, kOneKey, &look_up_member<Set, membership<Set>>},
       {"smembers", 2, kRead, kOneKey, smembers},
-      {"smismember", -3, kRead, kOneKey, smismember},
+      {"smismember", -3, kRead, kOneKey, &look_up_members<Set, membership<Set>>},
       {"smove", 4, kWrite, kTwoKeys, smove},
       {"srem", -3, kWrite, kOneKey, &remove_members<Set>},
   };

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <functional>
 
 #include "cmd/respgate/commands/collections.h"
 
@@ -11,23 +12,22 @@ namespace {
 
 enum class By : uint8_t { unset, rank, score, lex };
 
-// Compares a member with one end of a range: true if the member is on the inner side.
-using Bound = std::function<bool(const Scored&)>;
+// One end of a range: returns the number of members before it.
+using Bound = std::function<uint64_t(const SortedSet&)>;
 
 base::Result<Bound> score_bound(const std::string& arg, bool is_min) {
   const bool open = arg.starts_with('(');
   char* end = nullptr;
   const double limit = std::strtod(arg.c_str() + int{open}, &end);
   if (*end != '\0' || std::isnan(limit)) return refuse("min or max is not a float");
-  return [=](const Scored& s) { return s.score == limit ? !open : (s.score > limit) == is_min; };
+  return [=](const SortedSet& members) { return members.count_below(limit, open == is_min); };
 }
 
 base::Result<Bound> lex_bound(std::string_view arg, bool is_min) {
-  if (arg == "-" || arg == "+") return [all = (arg == "-") == is_min](const Scored&) { return all; };
+  if (arg == "-" || arg == "+")
+    return [all = arg == "+"](const SortedSet& members) { return all ? members.size() : 0; };
   if (!arg.starts_with('(') && !arg.starts_with('[')) return refuse("min or max not valid string range item");
-  const bool open = arg[0] == '(';
-  return
-      [=, limit = arg.substr(1)](const Scored& s) { return s.member == limit ? !open : (s.member > limit) == is_min; };
+  return [=](const SortedSet& members) { return members.count_below_member(arg.substr(1), (arg[0] == '(') == is_min); };
 }
 
 struct RangeQuery {
@@ -36,26 +36,29 @@ struct RangeQuery {
   int64_t offset = 0, limit = -1;
 };
 
+struct RankRange {
+  SortedSet* members = nullptr;
+  Slice ranks{};  // in ascending order, also for a reverse query
+};
+
 // The members of the key args[at] between args[at + 1] and args[at + 2].
-base::Result<std::vector<Scored>> select_range(const Call& call, size_t at, const RangeQuery& query) {
-  const bool by_rank = query.by == By::rank, swapped = query.reverse && !by_rank;
-  const auto &low = call.args[at + (swapped ? 2 : 1)], &high = call.args[at + (swapped ? 1 : 2)];
-  const auto bound = [&](const std::string& arg, bool is_min) -> base::Result<Bound> {
-    if (by_rank) return [](const Scored&) { return true; };
+base::Result<RankRange> select_range(const Call& call, size_t at, const RangeQuery& query) {
+  const auto oriented = [&](Slice range, size_t size) { return query.reverse ? range.mirrored(size) : range; };
+  if (query.by == By::rank) {
+    TRY_ASSIGN(const auto start, integer_arg(call.args[at + 1]));
+    TRY_ASSIGN(const auto stop, integer_arg(call.args[at + 2]));
+    TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.args[at]));
+    return RankRange{members, oriented(slice(start, stop, members->size()), members->size())};
+  }
+  const auto bound = [&](bool is_min) {
+    const auto& arg = call.args[at + (is_min == query.reverse ? 2 : 1)];
     return query.by == By::score ? score_bound(arg, is_min) : lex_bound(arg, is_min);
   };
-  TRY_ASSIGN(const auto start, by_rank ? integer_arg(low) : query.offset);
-  TRY_ASSIGN(const auto stop, by_rank ? integer_arg(high) : -1);
-  TRY_ASSIGN(const auto above_min, bound(low, true));
-  TRY_ASSIGN(const auto below_max, bound(high, false));
-  TRY_ASSIGN(const auto* members, call.view.open<SortedSet>(call.args[at]));
-
-  auto order = by_score(*members);
-  std::erase_if(order, [&](const Scored& s) { return !above_min(s) || !below_max(s); });
-  if (query.reverse) std::reverse(order.begin(), order.end());
-  auto range = start < 0 && !by_rank ? Slice() : slice(start, stop, order.size());
-  if (query.limit >= 0) range.end = std::min(range.end, range.begin + query.limit);
-  return std::vector(order.begin() + range.begin, order.begin() + range.end);
+  TRY_ASSIGN(const auto low, bound(true));
+  TRY_ASSIGN(const auto high, bound(false));
+  TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.args[at]));
+  const uint64_t begin = low(*members), end = std::max(begin, high(*members)), total = members->size();
+  return RankRange{members, oriented(limit_slice(oriented({begin, end}, total), query.offset, query.limit), total)};
 }
 
 // ZRANGE and ZRANGESTORE (`by` is unset) take the kind and the direction as options.
@@ -88,29 +91,37 @@ template <By kBy, bool kReverse = false>
 Outcome zrange(const Call& call) {
   TRY_ASSIGN(const auto query, range_options(call.args, 4, {kBy, kReverse}, false));
   TRY_ASSIGN(const auto selected, select_range(call, 1, query));
-  return scored_reply(selected, query.with_scores, call.resp3);
+  return scored_reply(call.view, *selected.members, selected.ranks, direction_of(query.reverse), query.with_scores,
+                      call.resp3);
+}
+
+SortedSet copy_ranks(View& view, const SortedSet& members, Slice ranks) {
+  Budget budget(view);
+  SortedSet result;
+  members.visit(ranks.begin, ranks.end, Direction::forward, [&](std::string_view member, double score) {
+    add_result(budget, result, member, score);
+    return true;
+  });
+  return result;
 }
 
 Outcome zrangestore(const Call& call) {
   TRY_ASSIGN(const auto query, range_options(call.args, 5, {}, true));
   TRY_ASSIGN(const auto selected, select_range(call, 2, query));
-  SortedSet result;
-  for (const auto& [score, member] : selected) result.emplace(member, score);
-  return store_result(call, std::move(result));
+  return store_result(call, copy_ranks(call.view, *selected.members, selected.ranks));
 }
 
 template <By kBy>
 Outcome zcount(const Call& call) {
   TRY_ASSIGN(const auto selected, select_range(call, 1, {kBy}));
-  return Reply::integer(selected.size());
+  return Reply::integer(selected.ranks.size());
 }
 
 template <By kBy>
 Outcome zremrange(const Call& call) {
   TRY_ASSIGN(const auto selected, select_range(call, 1, {kBy}));
-  TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.key()));
-  for (const auto& removed : selected) members->erase(std::string(removed.member));
-  return changed_count(call, selected.size());
+  selected.members->erase_range(selected.ranks.begin, selected.ranks.end);
+  return changed_count(call, selected.ranks.size());
 }
 
 }  // namespace
@@ -122,7 +133,7 @@ Commands sorted_range_commands() {
       {"zrange", -4, kRead, kOneKey, &zrange<By::unset>},
       {"zrangebylex", -4, kRead, kOneKey, &zrange<By::lex>},
       {"zrangebyscore", -4, kRead, kOneKey, &zrange<By::score>},
-      {"zrangestore", -5, kWrite, kTwoKeys, zrangestore},
+      {"zrangestore", -5, kStore, kTwoKeys, zrangestore},
       {"zremrangebylex", 4, kWrite, kOneKey, &zremrange<By::lex>},
       {"zremrangebyrank", 4, kWrite, kOneKey, &zremrange<By::rank>},
       {"zremrangebyscore", 4, kWrite, kOneKey, &zremrange<By::score>},

@@ -1,6 +1,8 @@
 // Sorted sets: adding, looking up and popping members.
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <vector>
 
 #include "cmd/respgate/commands/collections.h"
 
@@ -12,14 +14,16 @@ struct AddOptions {
   bool nx = false, xx = false, gt = false, lt = false, ch = false, incr = false;
   size_t first = 2;  // the first score's index in the arguments
   std::vector<double> scores{};
+  std::vector<std::string> members{};
 };
 
 base::Result<AddOptions> add_options(const Call& call) {
   AddOptions o{.incr = call.command.name == "zincrby"};
-  const std::map<std::string, bool*> flags{{"nx", &o.nx}, {"xx", &o.xx}, {"gt", &o.gt},
-                                           {"lt", &o.lt}, {"ch", &o.ch}, {"incr", &o.incr}};
+  const std::array<std::pair<std::string_view, bool*>, 6> flags{
+      {{"nx", &o.nx}, {"xx", &o.xx}, {"gt", &o.gt}, {"lt", &o.lt}, {"ch", &o.ch}, {"incr", &o.incr}}};
   for (; o.first < call.args.size(); ++o.first) {
-    const auto flag = flags.find(lower(call.args[o.first]));
+    const auto* flag =
+        std::find_if(flags.begin(), flags.end(), [&](const auto& f) { return is_word(call.args[o.first], f.first); });
     if (flag == flags.end()) break;
     *flag->second = true;
   }
@@ -32,6 +36,7 @@ base::Result<AddOptions> add_options(const Call& call) {
   for (size_t i = o.first; i < call.args.size(); i += 2) {
     TRY_ASSIGN(const auto score, score_arg(call.args[i]));
     o.scores.push_back(score);
+    o.members.push_back(call.args[i + 1]);
   }
   return o;
 }
@@ -39,22 +44,25 @@ base::Result<AddOptions> add_options(const Call& call) {
 Outcome zadd(const Call& call) {
   TRY_ASSIGN(const auto options, add_options(call));
   TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.key()));
+  members->prefetch_changes(options.members, options.incr ? std::span<const double>() : options.scores);
+  Budget budget(call.view);
   size_t added = 0, updated = 0;
   Reply last_score;
   for (size_t i = 0; i < options.scores.size(); ++i) {
-    const auto& member = call.args[options.first + (2 * i) + 1];
+    budget.step();
+    const auto& member = options.members[i];
     double score = options.scores[i];
-    const auto old = members->find(member);
-    if (old == members->end() ? options.xx : options.nx) continue;
-    if (old == members->end()) {
+    const auto old = members->score(member);
+    if (old ? options.nx : options.xx) continue;
+    if (!old) {
       ++added;
     } else {
-      if (options.incr) score += old->second;
+      if (options.incr) score += *old;
       if (std::isnan(score)) return refuse("resulting score is not a number (NaN)");
-      if ((options.gt && score <= old->second) || (options.lt && score >= old->second)) continue;
-      if (score != old->second) ++updated;
+      if ((options.gt && score <= *old) || (options.lt && score >= *old)) continue;
+      if (score != *old) ++updated;
     }
-    (*members)[member] = score + 0.0;  // turns -0 into 0
+    if (old != score) members->set(member, score + 0.0);  // turns -0 into 0
     if (options.incr) last_score = Reply::real(score);
   }
   if (added + updated > 0) call.view.changed(call.key());
@@ -62,20 +70,8 @@ Outcome zadd(const Call& call) {
 }
 
 Reply score_of(const SortedSet& members, const std::string& member) {
-  const auto found = members.find(member);
-  return found == members.end() ? Reply::null() : Reply::real(found->second);
-}
-
-Outcome zscore(const Call& call) {
-  TRY_ASSIGN(const auto* members, call.view.open<SortedSet>(call.key()));
-  return score_of(*members, call.args[2]);
-}
-
-Outcome zmscore(const Call& call) {
-  TRY_ASSIGN(const auto* members, call.view.open<SortedSet>(call.key()));
-  auto out = Reply::array();
-  for (const auto& member : std::span(call.args).subspan(2)) out.add(score_of(*members, member));
-  return out;
+  const auto score = members.score(member);
+  return score ? Reply::real(*score) : Reply::null();
 }
 
 Outcome zrank(const Call& call) {
@@ -83,78 +79,73 @@ Outcome zrank(const Call& call) {
   if (call.args.size() > 4) return arity_error(call.command.name);
   if (with_score && !is_word(call.args[3], "withscore")) return syntax_error();
   TRY_ASSIGN(const auto* members, call.view.open<SortedSet>(call.key()));
-  const auto found = members->find(call.args[2]);
-  if (found == members->end()) return with_score ? Reply::null_array() : Reply::null();
-  const auto rank = std::count_if(members->begin(), members->end(), [&](const auto& other) {
-    return other.second < found->second || (other.second == found->second && other.first < found->first);
-  });
-  auto reply = Reply::integer(call.command.name == "zrank" ? rank : std::ssize(*members) - 1 - rank);
-  return with_score ? Reply::array({reply, Reply::real(found->second)}) : reply;
+  const auto rank = members->rank(call.args[2]);
+  if (!rank) return with_score ? Reply::null_array() : Reply::null();
+  auto reply = Reply::integer(call.command.name == "zrank" ? *rank : members->size() - 1 - *rank);
+  return with_score ? Reply::array({reply, score_of(*members, call.args[2])}) : reply;
 }
 
-Reply pop_scored(SortedSet& members, bool lowest, int64_t count, bool nested) {
-  auto order = by_score(members);
-  if (!lowest) std::reverse(order.begin(), order.end());
-  order.resize(std::min<size_t>(order.size(), count));
-  auto out = scored_reply(order, true, nested);
-  for (const auto& popped : order) members.erase(std::string(popped.member));
+Reply pop_scored(View& view, const std::string& key, SortedSet& members, const MultiPop& request, bool nested) {
+  const auto range = end_slice(request.from_front, request.count, members.size());
+  auto out = scored_reply(view, members, range, direction_of(!request.from_front), true, nested);
+  if (range.size() == 0 || out.oversized()) return out;
+  if (request.timeout_ms) {
+    Args undo{"zadd", key, "nx"};
+    members.visit(range.begin, range.end, Direction::forward, [&](std::string_view member, double score) {
+      undo.push_back(format_double(score));
+      undo.emplace_back(member);
+      return true;
+    });
+    view.undo_with(std::move(undo));
+  }
+  members.erase_range(range.begin, range.end);
+  view.changed(key);
   return out;
 }
 
 Outcome zpop(const Call& call) {
   if (call.args.size() > 3) return syntax_error();
   const bool counted = call.args.size() == 3;
-  TRY_ASSIGN(const auto count, counted ? count_arg(call.args[2]) : 1);
+  MultiPop request{.from_front = call.command.name == "zpopmin"};
+  TRY_ASSIGN(request.count, counted ? count_arg(call.args[2]) : 1);
   TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.key()));
-  if (count > 0 && !members->empty()) call.view.changed(call.key());
-  return pop_scored(*members, call.command.name == "zpopmin", count, counted && call.resp3);
+  return pop_scored(call.view, call.key(), *members, request, counted && call.resp3);
+}
+
+Outcome blocking_zpop(const Call& call) {
+  TRY_ASSIGN(const auto request, blocking_pop_args(call.args, call.command.name == "bzpopmin"));
+  return pop_first<SortedSet>(call.view, request, [&](const std::string& key, SortedSet& members) {
+    auto popped = pop_scored(call.view, key, members, request, false);
+    if (popped.oversized()) return popped;
+    return Reply::array({Reply::bulk(key), popped.items[0], popped.items[1]});
+  });
 }
 
 Outcome zmpop(const Call& call) {
-  TRY_ASSIGN(const auto request, multi_pop_args(call.args, "min", "max"));
-  for (const auto& key : request.keys) {
-    TRY_ASSIGN(auto* members, call.view.find<SortedSet>(key));
-    if (members == nullptr) continue;
-    call.view.changed(key);
-    return Reply::array({Reply::bulk(key), pop_scored(*members, request.from_front, request.count, true)});
-  }
-  return Reply::null_array();
+  TRY_ASSIGN(const auto request, multi_pop_args(call, "min", "max"));
+  return pop_first<SortedSet>(call.view, request, [&](const std::string& key, SortedSet& members) {
+    return array_of_two(Reply::bulk(key), pop_scored(call.view, key, members, request, true));
+  });
 }
 
 }  // namespace
 
-std::vector<Scored> by_score(const SortedSet& members) {
-  std::vector<Scored> order;
-  order.reserve(members.size());
-  for (const auto& [member, score] : members) order.push_back({score, member});
-  std::stable_sort(order.begin(), order.end(), [](const Scored& a, const Scored& b) { return a.score < b.score; });
-  return order;
-}
-
-Reply scored_reply(std::span<const Scored> members, bool with_scores, bool resp3) {
-  auto out = Reply::array();
-  for (const auto& [score, member] : members) {
-    if (with_scores)
-      out.add_pair(Reply::bulk(std::string(member)), Reply::real(score), resp3);
-    else
-      out.add(Reply::bulk(std::string(member)));
-  }
-  return out;
-}
-
 Commands sorted_set_commands() {
   return {
+      {"bzmpop", -5, kBlockingWrite, {.count_at = 2}, zmpop},
+      {"bzpopmax", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_zpop},
+      {"bzpopmin", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_zpop},
       {"zadd", -4, kWrite, kOneKey, zadd},
       {"zcard", 2, kRead, kOneKey, &count_members<SortedSet>},
       {"zincrby", 4, kWrite, kOneKey, zadd},
       {"zmpop", -4, kWrite, {.count_at = 1}, zmpop},
-      {"zmscore", -3, kRead, kOneKey, zmscore},
+      {"zmscore", -3, kRead, kOneKey, &look_up_members<SortedSet, score_of>},
       {"zpopmax", -2, kWrite, kOneKey, zpop},
       {"zpopmin", -2, kWrite, kOneKey, zpop},
       {"zrank", -3, kRead, kOneKey, zrank},
       {"zrem", -3, kWrite, kOneKey, &remove_members<SortedSet>},
       {"zrevrank", -3, kRead, kOneKey, zrank},
-      {"zscore", 3, kRead, kOneKey, zscore},
+      {"zscore", 3, kRead, kOneKey, &look_up_member<SortedSet, score_of>},
   };
 }
 
