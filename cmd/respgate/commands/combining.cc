@@ -129,9 +129,10 @@ T combine(View& view, Combine how, Combination& combination) {
 Reply count_common(View& view, Combination& combination, int64_t limit) {
   order_by_size(combination.operands);
   Budget budget(view);
+  const int64_t most = limit > 0 ? limit : INT64_MAX;
   int64_t count = 0;
-  filter_first(budget, Combine::intersect, combination, [&](std::string_view, double) { return ++count != limit; });
-  return Reply::integer(count);
+  filter_first(budget, Combine::intersect, combination, [&](std::string_view, double) { return ++count < most; });
+  return Reply::integer(std::min(count, most));
 }
 
 template <Combine kHow>

@@ -36,7 +36,7 @@ Reply StringValue::reply(Slice range) const {
 
 base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
   const uint64_t end = offset + bytes.size();
-  if (end > kStringBytesMax) return refuse("string exceeds maximum allowed size (proto-max-bulk-len)");
+  if (end > LongString::kBytesMax) return refuse("string exceeds maximum allowed size (proto-max-bulk-len)");
   if (end > model::kValueMax) TRY(view_->require_upgrade("a string above 1 MiB"));
   if (!present()) {
     view_->put(*key_, std::string());
@@ -51,8 +51,8 @@ base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
     flat->replace(offset, bytes.size(), bytes);
   } else {
     if (flat != nullptr) entry_->value = LongString(*flat);
-    // Even one byte in a gap adds a page.
-    view_->charge(std::max(bytes.size(), kTreePageBytes));
+    // Even one byte in a gap can add a chunk.
+    view_->charge(std::max(bytes.size(), LongString::kChunkBytes));
     std::get<LongString>(entry_->value).write(offset, bytes);
   }
   view_->changed(*key_);

@@ -11,8 +11,6 @@
 
 namespace cantle::respgate {
 
-constexpr uint64_t kStringBytesMax = uint64_t{512} << 20;
-
 class StringValue {
  public:
   static base::Result<StringValue> find(View& view, const std::string& key);  // the error is WRONGTYPE

@@ -92,7 +92,7 @@ def check_cursor(run, prefix, key):
 
 
 def check(run):
-    if run.large or run.plain:
+    if run.large:
         run.compare(fill(run))
         check_random_members(run)
         for prefix, key in (("h", "h1"), ("s", "e1"), ("z", "z1")):

@@ -1,0 +1,59 @@
+#!/usr/bin/env bats
+# respgate's commands, compared with those of redis-server.
+# bats file_tags=san
+load ../../lib/cluster
+load ../../lib/resp
+
+setup_file() {
+  cluster_up --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s
+  cli -e dbsize
+}
+teardown_file() { cluster_down; }
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  # SORT ALPHA depends on the locale, and the precision of timeouts on hz.
+  spawn redis.log env LC_ALL=C redis-server --port 0 --unixsocket "$PWD/redis.sock" --save '' --hz 200
+  REDIS_PID=$SPAWN_PID
+  wait_for 60 redis-cli -e -s redis.sock ping
+}
+teardown() {
+  kill "$REDIS_PID" && wait "$REDIS_PID"
+  resp_down
+  cluster_diagnose
+}
+
+# differential URL MODE SEEDS COMMANDS
+differential() {
+  resp_python resp/differential.py "$1" "unix://$PWD/redis.sock" --modes "$2" --seed "${SEED:-1}" \
+    --seeds "${SEEDS:-$3}" --commands "$4"
+}
+
+plain_gateway() {
+  zkctl table create "$1" --replication quorum --keyspace hash --buckets 4
+  resp_up --table "$1" --timeout 120s
+}
+
+@test "each command of Redis is implemented and in the manual, or listed as unsupported" {
+  resp_python resp/command_table.py "$CANTLE_RESP" "unix://$PWD/redis.sock" "$BATS_TEST_DIRNAME/../../../man"
+}
+
+@test "random commands get the same replies as from redis-server" {
+  differential "$CANTLE_RESP" small 4 3000
+}
+
+@test "random commands get the same replies on values that span many pages" {
+  differential "$CANTLE_RESP" large 2 400
+}
+
+@test "random commands get the same replies on a table that has not been upgraded" {
+  plain_gateway plain
+  differential "$RESP_URL" plain 2 1000
+}
+
+# bats test_tags=full
+@test "longer runs of random commands get the same replies" {
+  SEED=${SEED:-11}
+  differential "$CANTLE_RESP" large 4 3000
+  plain_gateway plain_long
+  differential "$RESP_URL" plain 4 3000
+}
