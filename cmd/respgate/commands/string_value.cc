@@ -35,8 +35,9 @@ Reply StringValue::reply(Slice range) const {
 }
 
 base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
+  constexpr uint64_t kRedisStringMax = uint64_t{512} << 20;
   const uint64_t end = offset + bytes.size();
-  if (end > LongString::kBytesMax) return refuse("string exceeds maximum allowed size (proto-max-bulk-len)");
+  if (end > kRedisStringMax) return refuse("string exceeds maximum allowed size (proto-max-bulk-len)");
   if (end > model::kValueMax) TRY(view_->require_upgrade("a string above 1 MiB"));
   if (!present()) {
     view_->put(*key_, std::string());
@@ -51,9 +52,12 @@ base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
     flat->replace(offset, bytes.size(), bytes);
   } else {
     if (flat != nullptr) entry_->value = LongString(*flat);
-    // Even one byte in a gap can add a chunk.
-    view_->charge(std::max(bytes.size(), LongString::kChunkBytes));
-    std::get<LongString>(entry_->value).write(offset, bytes);
+    auto& paged = std::get<LongString>(entry_->value);
+    // Even one byte can add a chunk, so the length of the argument does not bound the memory.
+    const size_t before = paged.memory();
+    paged.write(offset, bytes);
+    view_->charge(std::max(paged.memory(), before) - before);
+    view_->check_time();
   }
   view_->changed(*key_);
   return base::ok();
