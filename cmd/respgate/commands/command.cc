@@ -4,13 +4,14 @@
 #include <unordered_map>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/txn/prefetch.h"
 
 namespace cantle::respgate {
 
 std::vector<size_t> Command::key_positions(const Args& args) const {
   std::vector<size_t> positions;
   const auto last = keys.last < 0 ? std::ssize(args) + keys.last : keys.last;
-  for (int i = keys.first; i > 0 && i <= last; i += keys.step) positions.push_back(i);
+  for (int i = keys.first; i > 0 && i <= last && i < std::ssize(args); i += keys.step) positions.push_back(i);
   const auto count = keys.count_at > 0 ? parse_integer(args[keys.count_at]).value_or(0) : 0;
   for (int i = 1; i <= count && keys.count_at + i < std::ssize(args); ++i) positions.push_back(keys.count_at + i);
   if (keys.find != nullptr) std::ranges::copy(keys.find(args), std::back_inserter(positions));
@@ -20,13 +21,13 @@ std::vector<size_t> Command::key_positions(const Args& args) const {
 std::span<const Command> all_commands() {
   static const auto table = [] {
     Commands all;
-    for (const auto family :
-         {string_commands,      key_commands,          hash_commands,      list_commands,         set_commands,
-          sorted_set_commands,  sorted_range_commands, combining_commands, sampling_commands,     script_commands,
-          connection_commands,  transaction_commands,  server_commands,    keyspace_commands,     bit_commands,
-          lcs_commands,         sort_commands,         stream_commands,    stream_group_commands, stream_info_commands, geo_commands,
-          hyperloglog_commands, dump_commands,         function_commands,  pubsub_commands,       client_commands,
-          info_commands,        introspection_commands})
+    for (const auto family : {string_commands,   key_commands,         hash_commands,         list_commands,
+                              set_commands,      sorted_set_commands,  sorted_range_commands, combining_commands,
+                              sampling_commands, script_commands,      connection_commands,   transaction_commands,
+                              server_commands,   keyspace_commands,    bit_commands,          lcs_commands,
+                              sort_commands,     stream_commands,      stream_group_commands, stream_info_commands,
+                              geo_commands,      hyperloglog_commands, dump_commands,         function_commands,
+                              pubsub_commands,   client_commands,      info_commands,         introspection_commands})
       for (const auto& command : family()) all.push_back(command);
     return all;
   }();
@@ -41,6 +42,32 @@ const Command* find_command(std::string_view name) {
   }();
   const auto found = by_name.find(lower(name.substr(0, 32)));
   return found == by_name.end() ? nullptr : found->second;
+}
+
+Outcome run_handler(const Call& call) {
+  const auto& command = call.command;
+  const auto positions = command.key_positions(call.args);
+  if (positions.size() > 1 && !is_blind_write(command, call.args)) {
+    Prefetch prefetch(call.view.workspace);
+    prefetch.add(command, call.args, call.view.db);
+    prefetch.run();
+  }
+  auto outcome = std::get<DataHandler>(command.handler)(call);
+  if (outcome && command.has(Command::read) && !command.has(Command::script))
+    for (const auto at : positions) ++(call.view.exists(call.args[at]) ? call.view.hits : call.view.misses);
+  return outcome;
+}
+
+base::Result<uint8_t> database_arg(std::string_view arg) {
+  TRY_ASSIGN(const auto db, integer_arg(arg));
+  if (!std::in_range<int32_t>(db))
+    return refuse("value is out of range, value must between -2147483648 and 2147483647");
+  if (db < 0 || db >= kDatabases) return refuse("DB index is out of range");
+  return static_cast<uint8_t>(db);
+}
+
+tl::unexpected<base::Error> no_database_error() {
+  return refuse("no database is selected, because SELECT failed; send a valid SELECT");
 }
 
 }  // namespace cantle::respgate

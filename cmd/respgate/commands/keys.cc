@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
@@ -10,7 +11,7 @@ namespace {
 Outcome del(const Call& call) {
   int64_t count = 0;
   for (const auto& key : std::span(call.args).subspan(1)) {
-    if (call.view.entry(key) == nullptr) continue;
+    if (!call.view.exists(key)) continue;
     call.view.erase(key);
     ++count;
   }
@@ -18,51 +19,99 @@ Outcome del(const Call& call) {
 }
 
 Outcome exists(const Call& call) {
-  return Reply::integer(std::count_if(call.args.begin() + 1, call.args.end(),
-                                      [&](const auto& key) { return call.view.entry(key) != nullptr; }));
+  return Reply::integer(
+      std::count_if(call.args.begin() + 1, call.args.end(), [&](const auto& key) { return call.view.exists(key); }));
 }
 
-Outcome type(const Call& call) {
-  const auto* entry = call.view.entry(call.key());
-  return Reply::status(entry != nullptr ? std::string(type_name(entry->value)) : "none");
+Outcome key_type(const Call& call) { return Reply::status(std::string(call.view.type_of(call.key()))); }
+
+struct KeyTarget {
+  uint8_t db = 0;
+  const std::string& name;
+  bool replace = false;
+};
+
+// Moves or copies the command's first key. False if that is absent or the target is taken.
+bool transfer_key(const Call& call, const KeyTarget& target, bool keep_source) {
+  auto& workspace = call.view.workspace;
+  View other(workspace);
+  other.db = target.db;
+  auto* source = call.view.entry(call.key());
+  if (source == nullptr || (!target.replace && other.exists(target.name))) return false;
+  auto entry = keep_source ? Entry{copy_value(source->value), source->expiry} : std::move(*source);
+  keep_source ? call.view.charge(memory_of(entry.value)) : call.view.erase(call.key());
+  // The server decides whether a stored expiry time has passed, so this bypasses the check in View::put().
+  workspace.modify(target.db, target.name).entry = std::move(entry);
+  return true;
 }
 
-// The server decides whether a stored expiry time has passed, so it bypasses the check in View::put().
-void copy_entry(View& view, const Entry& source, const std::string& key) {
-  view.put(key, source.value);
-  view.entry(key)->expiry = source.expiry;
+base::Status check_key_target(const Call& call, const KeyTarget& target) {
+  if (target.db != call.view.db) return call.view.require_upgrade("a database other than 0");
+  if (target.name == call.key()) return refuse("source and destination objects are the same");
+  return base::ok();
 }
 
 Outcome rename_key(const Call& call) {
-  const bool only_new = call.command.name == "renamenx";
-  const bool taken = only_new && call.view.entry(call.args[2]) != nullptr;
-  const auto* source = call.view.entry(call.key());
-  if (source == nullptr) return refuse("no such key");
-  if (!taken && call.key() != call.args[2]) {
-    copy_entry(call.view, *source, call.args[2]);
-    call.view.erase(call.key());
-  }
-  return only_new ? Reply::integer(!taken) : Reply::ok();
+  const bool replace = call.command.name == "rename";
+  if (!call.view.exists(call.key())) return refuse("no such key");
+  const bool renamed = call.key() != call.args[2] && transfer_key(call, {call.view.db, call.args[2], replace}, false);
+  return replace ? Reply::ok() : Reply::integer(renamed);
+}
+
+Outcome move_key(const Call& call) {
+  TRY_ASSIGN(const auto db, database_arg(call.args[2]));
+  const KeyTarget target{db, call.key()};
+  TRY(check_key_target(call, target));
+  return Reply::integer(transfer_key(call, target, false));
 }
 
 Outcome copy_key(const Call& call) {
-  bool replace = false;
+  KeyTarget target{call.view.db, call.args[2]};
   for (size_t i = 3; i < call.args.size(); ++i) {
     if (is_word(call.args[i], "replace")) {
-      replace = true;
+      target.replace = true;
     } else if (is_word(call.args[i], "db") && i + 1 < call.args.size()) {
-      TRY_ASSIGN(const auto db, integer_arg(call.args[++i]));
-      if (db != 0) return refuse("DB index is out of range");
+      TRY_ASSIGN(target.db, database_arg(call.args[++i]));
     } else {
       return syntax_error();
     }
   }
-  if (call.key() == call.args[2]) return refuse("source and destination objects are the same");
-  const bool taken = !replace && call.view.entry(call.args[2]) != nullptr;
-  const auto* source = call.view.entry(call.key());
-  if (source == nullptr || taken) return Reply::integer(0);
-  copy_entry(call.view, *source, call.args[2]);
-  return Reply::integer(1);
+  TRY(check_key_target(call, target));
+  return Reply::integer(transfer_key(call, target, true));
+}
+
+// The encoding that Redis 7.0 with its default settings chooses for a new key with this value.
+const char* redis_encoding(const Value& value) {
+  const auto is_short = [](std::string_view text) { return text.size() <= 64; };
+  const auto is_integer = [](std::string_view text) { return parse_integer(text).has_value(); };
+  const auto short_field = [&](std::string_view field, std::string_view text) {
+    return is_short(field) && is_short(text);
+  };
+  const auto short_member = [&](std::string_view member, double) { return is_short(member); };
+  if (const auto* text = std::get_if<std::string>(&value))
+    return is_integer(*text) ? "int" : text->size() <= 44 ? "embstr" : "raw";
+  if (const auto* hash = std::get_if<Hash>(&value))
+    return hash->size() <= 512 && hash->for_each(short_field) ? "listpack" : "hashtable";
+  if (const auto* set = std::get_if<Set>(&value))
+    return set->size() <= 512 && set->for_each(is_integer) ? "intset" : "hashtable";
+  if (const auto* sorted = std::get_if<SortedSet>(&value))
+    return sorted->size() <= 128 && sorted->for_each(short_member) ? "listpack" : "skiplist";
+  return std::holds_alternative<List>(value) ? "quicklist" : std::holds_alternative<Stream>(value) ? "stream" : "raw";
+}
+
+Outcome describe_object(const Call& call) {
+  const auto what = lower(call.args[1]);
+  if (what != "help" && what != "encoding" && what != "refcount" && what != "idletime" && what != "freq")
+    return subcommand_error(call.args);
+  if (call.args.size() != (what == "help" ? 2U : 3U)) return arity_error("object|" + what);
+  if (what == "help")
+    return Reply::array({Reply::status("OBJECT ENCODING <key>: the encoding that Redis would use for the value."),
+                         Reply::status("OBJECT REFCOUNT <key>: 1, because keys never share a value.")});
+  const auto* entry = call.view.entry(call.args[2]);
+  if (entry == nullptr) return Reply::null();
+  if (what == "encoding") return Reply::bulk(redis_encoding(entry->value));
+  if (what == "refcount") return Reply::integer(1);
+  return refuse("idle time and access frequency are not tracked, because keys are never evicted");
 }
 
 struct ExpireConditions {
@@ -104,9 +153,9 @@ Outcome expire(const Call& call) {
 
 Outcome ttl(const Call& call) {
   const auto name = call.command.name;
-  const auto* entry = call.view.entry(call.key());
-  if (entry == nullptr || entry->expiry.at_ms == 0) return Reply::integer(entry == nullptr ? -2 : -1);
-  const auto ms = std::max<int64_t>(entry->expiry.at_ms - (name.ends_with("ttl") ? call.view.now_ms : 0), 0);
+  const auto expiry = call.view.expiry_of(call.key());
+  if (!expiry || expiry->at_ms == 0) return Reply::integer(expiry ? -1 : -2);
+  const auto ms = std::max<int64_t>(expiry->at_ms - (name.ends_with("ttl") ? call.view.now_ms : 0), 0);
   return Reply::integer(name.starts_with('p') ? ms : (ms / 1000) + int{ms % 1000 >= 500});
 }
 
@@ -123,22 +172,24 @@ Outcome persist(const Call& call) {
 Commands key_commands() {
   return {
       {"copy", -3, kWrite, kTwoKeys, copy_key},
-      {"del", -2, kWrite, kAllKeys, del},
-      {"exists", -2, kRead, kAllKeys, exists},
+      {"del", -2, kWrite | Command::metadata, kAllKeys, del},
+      {"exists", -2, kRead | Command::metadata, kAllKeys, exists},
       {"expire", -3, kWrite, kOneKey, expire},
       {"expireat", -3, kWrite, kOneKey, expire},
-      {"expiretime", 2, kRead, kOneKey, ttl},
+      {"expiretime", 2, kRead | Command::metadata, kOneKey, ttl},
+      {"move", 3, kWrite, kOneKey, move_key},
+      {"object", -2, kRead, {2, 2, 1}, describe_object},
       {"persist", 2, kWrite, kOneKey, persist},
       {"pexpire", -3, kWrite, kOneKey, expire},
       {"pexpireat", -3, kWrite, kOneKey, expire},
-      {"pexpiretime", 2, kRead, kOneKey, ttl},
-      {"pttl", 2, kRead, kOneKey, ttl},
+      {"pexpiretime", 2, kRead | Command::metadata, kOneKey, ttl},
+      {"pttl", 2, kRead | Command::metadata, kOneKey, ttl},
       {"rename", 3, kWrite, kTwoKeys, rename_key},
       {"renamenx", 3, kWrite, kTwoKeys, rename_key},
-      {"touch", -2, kRead, kAllKeys, exists},
-      {"ttl", 2, kRead, kOneKey, ttl},
-      {"type", 2, kRead, kOneKey, type},
-      {"unlink", -2, kWrite, kAllKeys, del},
+      {"touch", -2, kRead | Command::metadata, kAllKeys, exists},
+      {"ttl", 2, kRead | Command::metadata, kOneKey, ttl},
+      {"type", 2, kRead | Command::metadata, kOneKey, key_type},
+      {"unlink", -2, kWrite | Command::metadata, kAllKeys, del},
   };
 }
 

@@ -1,142 +1,122 @@
-// Commands that scan the table. They are linearizable for each key, but not atomic.
+// Commands that scan the table. They are atomic in MULTI and in scripts; SWAPDB always is.
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
-#include "cmd/respgate/server/caller.h"
-#include "lib/base/bytes.h"
-#include "lib/client/scan/read_ahead.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
+#include "cmd/respgate/txn/errors.h"
+#include "cmd/respgate/txn/key_scan.h"
 
 namespace cantle::respgate {
 
 namespace {
 
-constexpr uint32_t kPageKeys = 1000;
+// SCAN returns fewer keys than requested once it has read this many records.
+constexpr size_t kScanEffort = 20'000;
 
-// Reads the table in hash order, page by page.
-struct Walk {
-  using Next = std::function<void()>;
-  Table table;
-  Respond done;
-  uint32_t from_hash = 0, page_keys = kPageKeys;
-  bool with_values = false;
-  std::function<void(const std::vector<model::ScanRecord>&, const Next&)> on_page{};  // calls Next, or responds
-  Next at_end{};
-  std::unique_ptr<client::ReadAhead> pages{};
-};
-
-void read_page(const std::shared_ptr<const Walk>& walk, std::string cursor) {
-  model::ScanRequest request;
-  request.table = walk->table.name();
-  request.cursor = std::move(cursor);
-  request.limit = walk->page_keys;
-  request.keys_only = !walk->with_values;
-  request.level = model::Level::linearizable;
-  walk->pages->scan(std::move(request), walk->table.timeout(), [walk](base::Result<model::ScanReply> page) {
-    if (!page) return walk->done(base::fail(resp_error(page.error(), false)));
-    walk->on_page(page->records,
-                  [walk, next = page->cursor] { next.empty() ? walk->at_end() : read_page(walk, next); });
-  });
-}
-
-void start_walk(Walk walk) {
-  walk.pages = std::make_unique<client::ReadAhead>(walk.table.client(),
-                                                   client::ReadAheadOptions{.memory = client::kGatewayReadAhead});
-  model::ScanCursor cursor;
-  base::put_u32_be(cursor.bound, walk.from_hash);
-  read_page(std::make_shared<const Walk>(std::move(walk)), model::encode_cursor(cursor));
-}
-
-// The cursor is the hash of the next key. A page never ends between two keys with the same hash.
-void scan(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
-  const auto cursor = cursor_arg(args[1]);
-  if (!cursor || *cursor > UINT32_MAX) return done(refuse("invalid cursor"));
-  const auto options = scan_options(args, 2);
-  if (!options) return done(base::fail(options.error()));
-  struct Progress {
-    Reply keys = Reply::array();
-    uint32_t seen = 0, hash = 0;
-  };
-  const auto progress = std::make_shared<Progress>();
-  const auto count = static_cast<uint32_t>(std::min<int64_t>(options->count, model::kScanRecordsMax - 1));
-  const auto finish = [progress, done](uint32_t next) {
-    done(Reply::array({Reply::bulk(std::to_string(next)), progress->keys}));
-  };
-  const auto on_page = [=, table = *caller->table](const auto& records, const auto& next) {
-    const auto& mapping = model::key_mapping(*table.client().map_in_hand(table.name()));
-    for (const auto& record : records) {
-      const auto hash = base::get_u32_be(mapping.boundary(record.key).append(4, '\0').data());
-      if (std::exchange(progress->hash, hash) != hash && progress->seen >= count) return finish(hash);
-      ++progress->seen;
-      if (glob_matches(options->pattern, record.key) &&
-          (!options->type || options->type == type_name(decode_value(record.value))))
-        progress->keys.add(Reply::bulk(record.key));
+// The cursor is the hash of the next key. A reply never ends between two keys with the same hash.
+Outcome scan_keyspace(const Call& call) {
+  auto& view = call.view;
+  const auto cursor = cursor_arg(call.args[1]);
+  if (!cursor || *cursor > UINT32_MAX) return refuse("invalid cursor");
+  TRY_ASSIGN(const auto options, scan_options(call.args, 2));
+  const auto count = static_cast<uint32_t>(std::min<int64_t>(options.count, model::kScanRecordsMax - 1));
+  auto hash = static_cast<uint32_t>(*cursor);
+  KeyScan keys(view.workspace, {view.db, !view.standalone, hash, count + 1, options.type.has_value()});
+  auto found = Reply::array();
+  const auto finish = [&](uint32_t next) { return Reply::array({Reply::bulk(std::to_string(next)), found}); };
+  for (size_t seen = 0, effort = view.workspace.scanned + kScanEffort; !keys.at_end();) {
+    if (view.workspace.scanned >= effort && keys.next_hash() > hash) return finish(keys.next_hash());
+    for (auto& key : keys.next_page()) {
+      if (std::exchange(hash, key.hash) != key.hash && seen >= count) return finish(hash);
+      ++seen;
+      view.check_time();
+      if (glob_matches(options.pattern, key.name) && (!options.type || options.type == key.type))
+        found.add(Reply::bulk(std::move(key.name)));
     }
-    next();
-  };
-  start_walk({*caller->table, done, static_cast<uint32_t>(*cursor), count + 1, options->type.has_value(), on_page,
-              [finish] { finish(0); }});
+  }
+  return finish(0);
 }
 
-void keys(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
-  if (const auto valid = check_pattern(args[1]); !valid) return done(base::fail(valid.error()));
-  const auto found = std::make_shared<Reply>(Reply::array());
-  const auto on_page = [found, done, pattern = args[1]](const auto& records, const auto& next) {
-    for (const auto& record : records)
-      if (glob_matches(pattern, record.key) && !found->add(Reply::bulk(record.key)))
-        return done(refuse("the reply is larger than 64 MiB; use SCAN"));
-    next();
-  };
-  start_walk({.table = *caller->table, .done = done, .on_page = on_page, .at_end = [found, done] { done(*found); }});
+Outcome matching_keys(const Call& call) {
+  TRY(check_pattern(call.args[1]));
+  auto found = Reply::array();
+  for (KeyScan keys(call.view.workspace, {call.view.db, !call.view.standalone}); !keys.at_end();)
+    for (auto& key : keys.next_page()) {
+      call.view.check_time();
+      if (glob_matches(call.args[1], key.name) && !found.add(Reply::bulk(std::move(key.name))))
+        return refuse("the reply is larger than 64 MiB; use SCAN");
+    }
+  return found;
 }
 
-void dbsize(const std::shared_ptr<Caller>& caller, const Args&, const Respond& done) {
-  const auto count = std::make_shared<size_t>();
-  const auto on_page = [count](const auto& records, const auto& next) {
-    *count += records.size();
-    next();
-  };
-  start_walk({*caller->table, done, 0, model::kScanRecordsMax, false, on_page, [=] { done(Reply::integer(*count)); }});
+Outcome dbsize(const Call& call) {
+  size_t count = 0;
+  KeyScan keys(call.view.workspace, {call.view.db, !call.view.standalone, 0, model::kScanRecordsMax});
+  while (!keys.at_end()) count += keys.next_page().size();
+  return Reply::integer(count);
 }
 
-void first_key_from(const Table& table, uint32_t hash, const Respond& done) {
-  const auto on_page = [done](const auto& records, const auto& next) {
-    records.empty() ? next() : done(Reply::bulk(records[0].key));
-  };
-  start_walk({table, done, hash, 1, false, on_page,
-              [=] { hash == 0 ? done(Reply::null()) : first_key_from(table, 0, done); }});
+Outcome randomkey(const Call& call) {
+  for (const auto hash : {static_cast<uint32_t>(call.view.random.u64()), 0U})
+    for (KeyScan keys(call.view.workspace, {call.view.db, !call.view.standalone, hash, 1}); !keys.at_end();)
+      if (const auto page = keys.next_page(); !page.empty()) return Reply::bulk(page[0].name);
+  return Reply::null();
 }
 
-void randomkey(const std::shared_ptr<Caller>& caller, const Args&, const Respond& done) {
-  first_key_from(*caller->table, static_cast<uint32_t>(caller->gateway.loop.random().u64()), done);
+Outcome flush_keys(const Call& call) {
+  if (!is_flush_mode(std::span(call.args).subspan(1))) return syntax_error();
+  auto& workspace = call.view.workspace;
+  const auto db = call.command.name == "flushdb" ? std::optional(call.view.db) : std::nullopt;
+  for (KeyScan keys(workspace, {db, !call.view.standalone}); !keys.at_end();) {
+    std::vector<model::BatchOp> deletes;
+    for (auto& key : keys.next_page()) {
+      if (call.view.standalone)
+        deletes.push_back({model::Op::del, std::move(key.stored), ""});
+      else
+        workspace.modify(key.db, key.name).entry = {};
+    }
+    if (deletes.empty()) continue;
+    workspace.store.renew_deadline();
+    workspace.error_suffix = " (some keys may already be deleted)";
+    if (const auto deleted = workspace.store.write(std::move(deletes)); !deleted)
+      return base::fail(deleted.error().code, resp_error(deleted.error(), true).text.append(workspace.error_suffix));
+  }
+  return Reply::ok();
 }
 
-void flushdb(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
-  if (!is_flush_mode(std::span(args).subspan(1))) return done(syntax_error());
-  const Respond failed = [done](const Outcome& outcome) {
-    done(base::fail(outcome.error().code, outcome.error().text + " (some keys may already be deleted)"));
-  };
-  const auto on_page = [failed, table = *caller->table](const auto& records, const Walk::Next& next) {
-    if (records.empty()) return next();
-    std::vector<model::BatchOp> ops;
-    ops.reserve(records.size());
-    for (const auto& record : records) ops.push_back({model::Op::del, record.key, ""});
-    table.client().batch(table.name(), std::move(ops), {.timeout = table.timeout(), .may_divide = true},
-                         [failed, next](const base::Result<model::WriteReply>& reply) {
-                           reply ? next() : failed(base::fail(resp_error(reply.error(), true)));
-                         });
-  };
-  start_walk({.table = *caller->table, .done = failed, .on_page = on_page, .at_end = [done] { done(Reply::ok()); }});
+Outcome swapdb(const Call& call) {
+  for (const size_t at : {1U, 2U})
+    if (!std::in_range<int32_t>(parse_integer(call.args[at]).value_or(INT64_MAX)))
+      return refuse(at == 1 ? "invalid first DB index" : "invalid second DB index");
+  TRY_ASSIGN(const auto first, database_arg(call.args[1]));
+  TRY_ASSIGN(const auto second, database_arg(call.args[2]));
+  if (first == second) return Reply::ok();
+  TRY(call.view.require_upgrade("SWAPDB"));
+  auto& workspace = call.view.workspace;
+  std::set<std::string> names;
+  std::vector<KeyRead> present;
+  for (const auto db : {first, second})
+    for (KeyScan keys(workspace, {db, true}); !keys.at_end();)
+      for (auto& key : keys.next_page()) {
+        names.insert(std::move(key.name));
+        present.push_back({std::move(key.stored)});
+        if (2 * names.size() > model::kTxnKeysMax)
+          return refuse("SWAPDB is limited to 5000 keys; use MOVE, or point the clients at the other database");
+      }
+  workspace.prefetch(present);
+  for (const auto& read : present) workspace.load(read.key);
+  for (const auto& name : names) std::swap(workspace.modify(first, name).entry, workspace.modify(second, name).entry);
+  return Reply::ok();
 }
 
 }  // namespace
 
 Commands keyspace_commands() {
+  constexpr unsigned kReadAll = kRead | Command::keyspace, kWriteAll = kWrite | Command::keyspace;
   return {
-      {"dbsize", 1, kRead, kNoKeys, dbsize},       {"flushall", -1, kWrite, kNoKeys, flushdb},
-      {"flushdb", -1, kWrite, kNoKeys, flushdb},   {"keys", 2, kRead, kNoKeys, keys},
-      {"randomkey", 1, kRead, kNoKeys, randomkey}, {"scan", -2, kRead, kNoKeys, scan},
+      {"dbsize", 1, kReadAll, kNoKeys, dbsize},        {"flushall", -1, kWriteAll, kNoKeys, flush_keys},
+      {"flushdb", -1, kWriteAll, kNoKeys, flush_keys}, {"keys", 2, kReadAll, kNoKeys, matching_keys},
+      {"randomkey", 1, kReadAll, kNoKeys, randomkey},  {"scan", -2, kReadAll, kNoKeys, scan_keyspace},
+      {"swapdb", 3, kWriteAll, kNoKeys, swapdb},
   };
 }
 

@@ -1,6 +1,7 @@
 // MULTI and WATCH. admit() queues the commands and handles EXEC.
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
@@ -26,7 +27,9 @@ Outcome discard(Caller& caller, const Args& args) {
 }
 
 void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
-  const auto record = [caller, done](base::Result<Snapshot> snapshot) {
+  const bool upgraded = caller->table->upgraded();
+  const auto record = [caller, args, upgraded, done](base::Result<Snapshot> snapshot) {
+    if (caller->table->upgraded() != upgraded) return watch(caller, args, done);
     if (!snapshot) {
       caller->watch_failed = true;
       return done(base::fail(resp_error(snapshot.error(), false)));
@@ -36,9 +39,14 @@ void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
           .found = state.found, .version = state.version, .stamp = state.found ? std::nullopt : state.stamp};
     done(Reply::ok());
   };
-  Set keys;
-  for (const auto& key : std::span(args).subspan(1))
-    if (is_storable(key) && !caller->watched.contains(key)) keys.insert(key);
+  const auto format = upgraded ? model::RedisFormat::paged : model::RedisFormat::plain;
+  std::set<std::string> keys;
+  for (const auto& name : std::span(args).subspan(1)) {
+    // A key that the table cannot store yet can still be created after an upgrade.
+    auto key = locate_key(format, caller->db, name);
+    if (key.empty()) key = stored_key(caller->db, name);
+    if (!caller->watched.contains(key)) keys.insert(std::move(key));
+  }
   if (keys.size() + caller->watched.size() > kWatchedKeysMax)
     return record(base::fail(base::Code::too_large, "a connection can watch at most 1000 keys"));
   if (keys.empty()) return done(Reply::ok());

@@ -8,9 +8,11 @@
 #include <string>
 #include <string_view>
 
+#include "lib/model/map/redis_format.h"
+
 namespace cantle::respgate {
 
-constexpr std::string_view kReservedPrefix = "\xff\xfeRESP";
+constexpr std::string_view kReservedPrefix = model::kRedisReservedPrefix;
 constexpr uint8_t kDatabases = 16;
 constexpr size_t kKeyNameMax = size_t{64} << 10;
 

@@ -1,98 +1,103 @@
 #include "cmd/respgate/data/view.h"
 
-#include "lib/client/txn/logic/read_stamp.h"
-#include "lib/model/expiry.h"
+#include "cmd/respgate/txn/errors.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
-namespace {
-
-constexpr size_t kChargeMax = size_t{128} << 20;
-constexpr std::chrono::seconds kRunTimeMax{10};
-
-auto over_limit(const std::string& text) { return base::fail(base::Code::too_large, text); }
-
-}  // namespace
-
-bool is_storable(const std::string& key) { return !key.empty() && key.size() <= model::kKeyMax; }
+View::View(Workspace& keys) : workspace(keys), now_ms(keys.now_ms), random(keys.store.random()) {}
 
 Entry* View::entry(const std::string& key) {
-  const auto [at, fresh] = slots_.try_emplace(key);
-  auto& slot = at->second;
-  if (fresh && is_storable(key)) {
-    if (const auto stored = snapshot_.find(key); stored != snapshot_.end())
-      slot.read = &stored->second;
-    else
-      missing_.push_back(key);
-    if (slot.read != nullptr && slot.read->found)
-      slot.entry = {decode_value(slot.read->value), {static_cast<int64_t>(slot.read->expires_ms.value_or(0))}};
-  }
-  return is_present(slot.entry.value) ? &slot.entry : nullptr;
+  auto& found = workspace.load(workspace.locate(db, key)).entry;
+  return is_present(found.value) ? &found : nullptr;
 }
 
-void View::changed(const std::string& key) { slots_[key].written = true; }
+// An emptied collection is kept, because it lists the pages to delete.
+Entry& View::fill_absent(const std::string& key, Value empty) {
+  auto& found = workspace.load(workspace.locate(db, key)).entry;
+  if (found.value.index() != empty.index()) found.value = std::move(empty);
+  found.expiry = {};
+  return found;
+}
+
+void View::changed(const std::string& key) { workspace.modify(db, key); }
 
 void View::put(const std::string& key, Value value, Expiry expiry) {
   charge(memory_of(value));
-  auto& slot = slots_[key];
-  slot.written = true;
-  slot.entry = expiry.at_ms != 0 && expiry.at_ms <= now_ms ? Entry() : Entry{std::move(value), expiry};
+  workspace.modify(db, key).entry =
+      expiry.at_ms != 0 && expiry.at_ms <= now_ms ? Entry() : Entry{std::move(value), expiry};
 }
 
-bool View::unchanged_since(const std::string& key, const model::TxnValue& before) {
-  entry(key);
-  const auto& slot = slots_[key];
-  if (slot.written) return false;
-  if (slot.read != nullptr && !slot.read->found && !before.found && before.stamp)
-    watched_absent_.emplace_back(key, before);
-  return slot.read == nullptr ||
-         (slot.read->found == before.found && (!before.found || slot.read->version == before.version));
+std::optional<Expiry> View::expiry_of(const std::string& key) {
+  const auto stored = workspace.locate(db, key);
+  if (const auto* slot = workspace.loaded(stored))
+    return is_present(slot->entry.value) ? std::optional(slot->entry.expiry) : std::nullopt;
+  const auto& state = workspace.read(stored, false);
+  return state.found ? std::optional(Expiry{static_cast<int64_t>(state.expires_ms.value_or(0))}) : std::nullopt;
 }
 
-void View::charge(size_t bytes) {
-  charged_ += bytes;
-  if (charged_ > kChargeMax) exceed("the transaction needs more than 128 MiB of memory");
+std::string_view View::type_of(const std::string& key) {
+  if (!exists(key)) return "none";
+  const auto stored = workspace.locate(db, key);
+  if (workspace.loaded(stored) == nullptr &&
+      !is_tagged(workspace.split(stored, workspace.read(stored, false).value).value))
+    return "string";
+  return type_name(workspace.load(stored).entry.value);
 }
 
-void View::check_time() {
-  if (std::chrono::steady_clock::now() - started_ > kRunTimeMax) exceed("the transaction ran for more than 10 seconds");
+void View::prefetch(std::span<const std::string> keys) {
+  std::vector<KeyRead> wanted;
+  for (const auto& key : keys) wanted.push_back({workspace.locate(db, key)});
+  workspace.prefetch(std::move(wanted));
 }
+
+base::Status View::require_upgrade(std::string_view feature) {
+  if (workspace.is_upgraded()) return base::ok();
+  return base::fail(base::Code::invalid, "ERR " + upgrade_advice(feature, workspace.store.table()));
+}
+
+const std::string& View::internal(std::string_view name) {
+  const auto key = workspace.is_upgraded() ? internal_key(name) : std::string();
+  const auto written = workspace.records.find(key);
+  if (written == workspace.records.end()) return workspace.read(key, true).value;
+  ++workspace.write_uses;
+  return written->second;
+}
+
+void View::put_internal(std::string_view name, std::string value) {
+  if (!workspace.is_upgraded()) workspace.refuse(upgrade_advice("this command", workspace.store.table()));
+  charge(value.size());
+  workspace.records[internal_key(name)] = std::move(value);
+  ++workspace.write_uses;
+}
+
+base::Status View::publish(const Message& message) {
+  TRY(require_upgrade("publish/subscribe"));
+  const auto encoded = encode_message(message);
+  charge(encoded.size());
+  if (workspace.records[message_key(message_slot(message.channel))].append(encoded).size() > model::kValueMax)
+    workspace.refuse("the messages of one command, MULTI block or script exceed 1 MiB");
+  ++workspace.write_uses;
+  return base::ok();
+}
+
+void View::block(Wait awaited) {
+  if (!standalone) return;
+  for (const auto& key : awaited.keys) {
+    const auto stored = workspace.locate(db, key);
+    const auto* state = workspace.reads.use(stored, false);
+    if (!stored.empty())
+      awaited.seen[stored] = state != nullptr && state->found ? std::optional(state->version) : std::nullopt;
+  }
+  wait = std::move(awaited);
+}
+
+void View::check_time() { workspace.check_time(); }
+void View::charge(size_t bytes) { workspace.charge(bytes); }
+bool View::stopped() const { return workspace.stopped().has_value(); }
 
 void View::exceed(std::string text) {
-  if (!exceeded_) exceeded_ = std::move(text);
-}
-
-base::Result<model::TxnOp> View::write_of(const std::string& table, const std::string& key, const Entry& state) const {
-  if (!is_storable(key))
-    return over_limit("the key has " + std::to_string(key.size()) + " bytes; it must have 1 to " +
-                      std::to_string(model::kKeyMax));
-  if (!is_present(state.value)) return model::TxnOp{.op = model::TxnOpKind::del, .table = table, .key = key};
-  model::TxnOp op{.op = model::TxnOpKind::put, .table = table, .key = key, .value = encode_value(state.value)};
-  if (op.value.size() > model::kValueMax)
-    return over_limit("the " + std::string(type_name(state.value)) + " would have " + std::to_string(op.value.size()) +
-                      " bytes; the limit is " + std::to_string(model::kValueMax));
-  const auto at = static_cast<uint64_t>(state.expiry.at_ms);
-  if (at > model::kExpiresMaxMs) return over_limit("invalid expire time: it is after the year 9999");
-  const uint64_t ttl = at == 0 ? 0 : at - static_cast<uint64_t>(now_ms);
-  if (at == 0 || (state.expiry.relative && ttl <= model::kTtlMaxMs))
-    op.ttl_ms = ttl;
-  else
-    op.expires_ms = at;
-  return op;
-}
-
-base::Result<std::vector<model::TxnOp>> View::operations(const std::string& table) const {
-  std::vector<model::TxnOp> ops;
-  for (const auto& [key, slot] : slots_) {
-    if (!slot.written) continue;
-    TRY_ASSIGN(auto op, write_of(table, key, slot.entry));
-    ops.push_back(std::move(op));
-  }
-  if (!ops.empty())
-    for (const auto& [key, slot] : slots_)
-      if (slot.read != nullptr) ops.push_back(client::check_of_read(table, key, *slot.read));
-  for (const auto& [key, before] : watched_absent_) ops.push_back(client::check_of_read(table, key, before));
-  return ops;
+  workspace.set_stop({Stop::Cause::refused, {base::Code::too_large, std::move(text)}});
 }
 
 }  // namespace cantle::respgate

@@ -4,12 +4,10 @@
 #pragma once
 
 #include "cmd/respgate/data/view.h"
+#include "cmd/respgate/txn/errors.h"
 #include "lib/client/gateway/sessions.h"
 
 namespace cantle::respgate {
-
-// The error reply for a failed request.
-base::Error resp_error(const base::Error& error, bool wrote);
 
 class Table {
  public:
@@ -22,8 +20,9 @@ class Table {
   void read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
   // The same, with stamps instead of values.
   void read_stamps(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
-  void commit(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
-              client::Done<model::TxnReply> done) const;
+  // As Client::txn(), but a single get or put takes the faster plain request.
+  void transact(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
+                client::Done<model::TxnReply> done) const;
 
   // By the cached map. The error is a reply that gives the upgrade command; `feature` is the subject of its sentence.
   bool upgraded() const;

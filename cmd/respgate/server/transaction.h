@@ -1,21 +1,22 @@
-// Runs units as one optimistic transaction: fetch the keys that they read, run them, commit their writes on the
-// condition that those keys are unchanged, and start again after a conflict. Repeated conflicts make it reserve the
-// keys.
+// Runs units as one optimistic transaction: run them, commit their writes on the condition that their reads are
+// unchanged, and start again after a conflict.
 //
 // Invariants
-//   * A fetched snapshot existed at one instant, so a run on it that writes nothing needs no commit, unless it
-//     watches an absent key.
-//   * A run is repeated only after a definite conflict. The servers deduplicate a retried commit.
-//   * If the units together exceed a limit or are denied, only the first ones run. The caller submits the others again,
-//     so only the unit at fault gets the error.
+//   * A reply, even an error, is based on a state that existed at one instant. A run that read in several requests is
+//     therefore validated even if it wrote nothing.
+//   * A run is repeated only if it certainly had no effect. The servers deduplicate a retried commit.
+//   * A unit is never divided. If a group fails, only the units at fault get the error, where they can be identified.
+//     The caller submits the unfinished units again, with a new deadline.
 #pragma once
 
-#include "cmd/respgate/server/table.h"
 #include "cmd/respgate/server/unit.h"
+#include "cmd/respgate/txn/store.h"
 
 namespace cantle::respgate {
 
-// Finishes at least the first unit, then calls `done`, possibly from inside the call. The units must live until then.
-void run_transaction(const Table& table, std::vector<Unit*> units, base::Instant deadline, std::function<void()> done);
+// Keeps the leading units that can share a transaction.
+void trim_to_group(std::vector<Unit*>& units);
+// Finishes at least one unit of such a group. Returns the stored keys of the Redis keys that it wrote.
+std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units);
 
 }  // namespace cantle::respgate

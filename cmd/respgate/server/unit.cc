@@ -1,42 +1,85 @@
 #include "cmd/respgate/server/unit.h"
 
+#include <algorithm>
+
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/txn/prefetch.h"
 
 namespace cantle::respgate {
 
 namespace {
 
-constexpr size_t kGroupReplyBytes = size_t{4} << 20;
-
 Reply run_step(const Step& step, View& view, bool resp3) {
   if (step.ready) return *step.ready;
-  return reply_of(std::get<DataHandler>(step.command->handler)({*step.command, step.args, view, resp3}));
+  view.db = step.db;
+  auto reply = reply_of(run_handler({*step.command, step.args, view, resp3}));
+  view.check_time();
+  return reply;
 }
 
-Reply run_exec(const Unit& unit, View& view) {
-  bool unchanged = true;
-  for (const auto& [key, before] : unit.watched) unchanged = view.unchanged_since(key, before) && unchanged;
-  // On a run that only finds the keys to fetch, the commands' keys are needed too.
-  if (!unchanged && view.missing().empty()) return Reply::null_array();
+Reply run_exec(Unit& unit, View& view) {
+  for (const auto& [key, before] : unit.watched)
+    unit.aborted = unit.aborted || !view.workspace.unchanged_since(key, before);
+  if (unit.aborted) return Reply::null_array();
   auto replies = Reply::array();
-  for (const auto& step : unit.steps) {
-    view.check_time();
-    if (view.exceeded() || !replies.add(run_step(step, view, unit.resp3))) break;
-  }
+  for (const auto& step : unit.steps)
+    if (!replies.add(run_step(step, view, unit.resp3))) break;
   return replies;
 }
 
 }  // namespace
 
-size_t run_units(std::span<Unit* const> units, View& view) {
-  size_t count = 0;
-  for (size_t bytes = 0; count < units.size() && bytes < kGroupReplyBytes && !view.exceeded(); ++count) {
-    auto& unit = *units[count];
-    unit.reply = unit.exec ? run_exec(unit, view) : run_step(unit.steps[0], view, unit.resp3);
-    if (unit.reply.oversized()) view.exceed("the reply size is out of range: the limit is 64 MiB");
-    bytes += unit.reply.bytes();
+bool may_write(const Unit& unit) {
+  return std::ranges::any_of(unit.steps,
+                             [](const Step& step) { return !step.ready && !step.command->has(Command::read); });
+}
+
+bool runs_alone(const Unit& unit) {
+  return !unit.exec && !unit.steps[0].ready && unit.steps[0].command->has(Command::keyspace);
+}
+
+std::vector<std::string> declared_keys(const Unit& unit, bool upgraded) {
+  const auto format = upgraded ? model::RedisFormat::paged : model::RedisFormat::plain;
+  std::vector<std::string> keys;
+  for (const auto& step : unit.steps)
+    if (!step.ready)
+      for (const auto at : step.command->key_positions(step.args))
+        keys.push_back(locate_key(format, step.db, step.args[at]));
+  for (const auto& watch : unit.watched) keys.push_back(watch.first);
+  std::erase(keys, "");
+  return keys;
+}
+
+void prefetch_units(std::span<Unit* const> units, Workspace& workspace) {
+  if (units.size() == 1 && !units[0]->exec) return;  // run_handler() does it
+  Prefetch prefetch(workspace);
+  for (const auto* unit : units) {
+    for (const auto& watch : unit->watched) prefetch.add_watched(watch.first);
+    for (const auto& step : unit->steps)
+      if (!step.ready) prefetch.add(*step.command, step.args, step.db);
   }
-  return count;
+  prefetch.run();
+}
+
+void run_unit(Unit& unit, Workspace& workspace) {
+  View view(workspace);
+  view.standalone = !unit.exec && !unit.steps[0].ready && !unit.steps[0].command->has(Command::script);
+  view.subscriptions = unit.subscriptions;
+  unit.aborted = false;
+  unit.reply = unit.exec ? run_exec(unit, view) : run_step(unit.steps[0], view, unit.resp3);
+  if (unit.reply.oversized()) workspace.refuse("the reply size is out of range: the limit is 64 MiB");
+  unit.wait = std::move(view.wait);
+  unit.undo = view.standalone ? std::move(view.undo) : Args();
+  unit.hits = view.hits;
+  unit.misses = view.misses;
+}
+
+void fail_unit(Unit& unit, std::string error_reply) {
+  unit.reply = Reply::error(std::move(error_reply));
+  unit.wait.reset();
+  unit.undo.clear();
+  unit.hits = unit.misses = 0;
+  unit.aborted = unit.finished = true;
 }
 
 }  // namespace cantle::respgate

@@ -1,0 +1,156 @@
+#include "cmd/respgate/txn/cluster_store.h"
+
+#include <algorithm>
+
+#include "lib/client/scan/read_ahead.h"
+#include "lib/io/loop.h"
+#include "lib/model/map/timeline.h"
+
+namespace cantle::respgate {
+
+using base::Code;
+
+namespace {
+
+constexpr std::chrono::milliseconds kTimeSlice{2}, kHeavyTime{50}, kHeavyPoll{10};
+constexpr size_t kHeavyMemory = size_t{8} << 20;
+constexpr size_t kHeavyRunsMax = 4;
+// A commit gets at least this part of the timeout. With less, it would risk an unknown outcome.
+constexpr int kCommitMarginDivisor = 4;
+constexpr int kProbeDivisor = 4;
+
+}  // namespace
+
+ClusterStore::ClusterStore(const Table& served, Fiber& fiber, TxnResources& resources, base::Instant deadline)
+    : table_(served),
+      fiber_(fiber),
+      resources_(resources),
+      loop_(served.client().loop()),
+      map_(served.client().map_in_hand(served.name())),
+      deadline_(deadline),
+      resumed_(loop_.refresh_now()) {}
+
+ClusterStore::~ClusterStore() {
+  if (heavy_) resources_.heavy.remove(this);
+}
+
+model::RedisFormat ClusterStore::format() const {
+  return map_ ? model::redis_format(map_->options) : model::RedisFormat::plain;
+}
+bool ClusterStore::is_standby() const { return map_ && model::starts_closed(*map_); }
+const model::KeyMapping& ClusterStore::mapping() const {
+  return map_ ? model::key_mapping(*map_) : model::identity_mapping();
+}
+base::Random& ClusterStore::random() { return loop_.random(); }
+base::WallMs ClusterStore::wall_ms() { return loop_.wall_ms(); }
+base::Instant ClusterStore::now() { return loop_.now(); }
+
+// Once the fiber is cancelled, the client may no longer exist.
+template <class T, class Start>
+base::Result<T> ClusterStore::await(const Start& start) {
+  running_ += now() - resumed_;
+  auto result = fiber_.await<T>(start);
+  resumed_ = loop_.refresh_now();
+  if (!fiber_.cancelled())
+    if (auto map = table_.client().map_in_hand(table())) map_ = std::move(map);
+  return result;
+}
+
+base::Result<base::Duration> ClusterStore::time_left() {
+  const auto left = deadline_ - now();
+  if (left.count() <= 0)
+    return base::fail(Code::conflict, "the keys were busy or unavailable until the timeout; nothing was applied");
+  sent_ = true;
+  return left;
+}
+
+base::Result<model::TxnReply> ClusterStore::transact(std::vector<model::TxnOp> ops, const Reserve& reservation) {
+  TRY_ASSIGN(auto timeout, time_left());
+  if (ops[0].op != model::TxnOpKind::get) timeout = std::max(timeout, table_.timeout() / kCommitMarginDivisor);
+  return await<model::TxnReply>([&](auto done) {
+    table_.transact(std::move(ops), {.timeout = timeout, .reservation = reservation}, std::move(done));
+  });
+}
+
+base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {
+  TRY_ASSIGN(const auto timeout, time_left());
+  request.table = table();
+  request.level = model::Level::linearizable;
+  return await<model::ScanReply>([&](auto done) {
+    if (request.with_stamp) return table_.client().scan(std::move(request), timeout, std::move(done));
+    if (!pages_)
+      pages_ = std::make_unique<client::ReadAhead>(table_.client(),
+                                                   client::ReadAheadOptions{.memory = client::kGatewayReadAhead});
+    pages_->scan(std::move(request), timeout, std::move(done));
+  });
+}
+
+base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {
+  TRY_ASSIGN(const auto timeout, time_left());
+  client::WriteOptions options{.timeout = timeout, .may_divide = true};
+  if (ops[0].op == model::Op::put) options.ttl_ms = 0;
+  const auto send = [&](auto done) { table_.client().batch(table(), std::move(ops), options, std::move(done)); };
+  return await<model::WriteReply>(send).map([](const auto&) { return base::Nothing(); });
+}
+
+void ClusterStore::renew_deadline() {
+  deadline_ = now() + table_.timeout();
+  running_ = {};
+  if (std::exchange(heavy_, false)) resources_.heavy.remove(this);
+}
+
+void ClusterStore::release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) {
+  if (fiber_.cancelled()) return;
+  table_.transact(std::move(reads), {.timeout = table_.timeout(), .reservation = reservation},
+                  [](const base::Result<model::TxnReply>&) {});
+}
+
+std::vector<base::Status> ClusterStore::probe(const std::vector<std::vector<std::string>>& key_sets) {
+  struct Probes {
+    std::vector<base::Status> results;
+    size_t pending = 0;
+  };
+  if (!sent_) return {};  // it timed out in the executor's queue, which must not fall further behind
+  const auto probes = std::make_shared<Probes>();
+  probes->results.resize(key_sets.size());
+  const auto finished = await<base::Nothing>([&](const auto& done) {
+    for (size_t i = 0; i < key_sets.size(); ++i) {
+      if (key_sets[i].empty()) continue;
+      ++probes->pending;
+      table_.read_stamps(key_sets[i], {.timeout = table_.timeout() / kProbeDivisor},
+                         [probes, i, done](const base::Result<Snapshot>& read) {
+                           if (!read) probes->results[i] = base::fail(read.error());
+                           if (--probes->pending == 0) done(base::ok());
+                         });
+    }
+    if (probes->pending == 0) done(base::ok());
+  });
+  return finished ? probes->results : std::vector<base::Status>();
+}
+
+base::Result<base::Duration> ClusterStore::pause(size_t memory_used) {
+  if (loop_.refresh_now() - resumed_ > kTimeSlice) {
+    // Testing before this slice is counted keeps one descheduling from making a short command heavy.
+    if (!heavy_ && running_ > kHeavyTime) TRY(wait_for_heavy_slot());
+    const auto next_turn = [this](const auto& done) { loop_.next_turn([done] { done(base::ok()); }); };
+    TRY(await<base::Nothing>(next_turn));
+  }
+  if (!heavy_ && memory_used > kHeavyMemory) TRY(wait_for_heavy_slot());
+  return running_;
+}
+
+base::Status ClusterStore::wait_for_heavy_slot() {
+  auto& queue = resources_.heavy;
+  queue.push_back(this);
+  heavy_ = true;
+  const auto sleep = [this](const auto& done) { table_.client().after(kHeavyPoll, [done] { done(base::ok()); }); };
+  while (queue.size() > kHeavyRunsMax &&
+         std::count(queue.begin(), std::next(queue.begin(), kHeavyRunsMax), this) == 0) {
+    if (now() >= deadline_)
+      return base::fail(Code::overloaded, "other long commands kept the gateway busy until the timeout");
+    TRY(await<base::Nothing>(sleep));
+  }
+  return base::ok();
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,67 @@
+// ClusterStore: a Store that sends requests to the cluster and suspends its fiber until they finish.
+//
+// Only a few long or large transactions run at once, in order of arrival. That bounds the gateway's memory and the
+// delay of short commands.
+#pragma once
+
+#include <list>
+
+#include "cmd/respgate/server/table.h"
+#include "cmd/respgate/tree/page_cache.h"
+#include "cmd/respgate/txn/fibers.h"
+#include "cmd/respgate/txn/store.h"
+
+namespace cantle::client {
+class ReadAhead;
+}
+
+namespace cantle::respgate {
+
+// Shared by the transactions of a gateway.
+struct TxnResources {
+  PageCache page_cache = PageCache();
+  size_t staging_bytes = model::kTxnBytesMax;
+  std::list<const Store*> heavy{};
+};
+
+class ClusterStore final : public Store {
+ public:
+  ClusterStore(const Table& served, Fiber& fiber, TxnResources& resources, base::Instant deadline);
+  ~ClusterStore() override;
+
+  const std::string& table() const override { return table_.name(); }
+  model::RedisFormat format() const override;
+  bool is_standby() const override;
+  const model::KeyMapping& mapping() const override;
+  PageCache& page_cache() override { return resources_.page_cache; }
+  size_t staging_bytes() const override { return resources_.staging_bytes; }
+  base::Random& random() override;
+  base::WallMs wall_ms() override;
+  base::Instant now() override;
+
+  base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) override;
+  base::Result<model::ScanReply> scan(model::ScanRequest request) override;
+  base::Status write(std::vector<model::BatchOp> ops) override;
+  void renew_deadline() override;
+  void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) override;
+  std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
+  base::Result<base::Duration> pause(size_t memory_used) override;
+
+ private:
+  template <class T, class Start>
+  base::Result<T> await(const Start& start);
+  base::Result<base::Duration> time_left();
+  base::Status wait_for_heavy_slot();
+
+  const Table& table_;
+  Fiber& fiber_;
+  TxnResources& resources_;
+  io::Loop& loop_;
+  client::MapPtr map_;
+  base::Instant deadline_, resumed_;
+  base::Duration running_{0};  // until resumed_
+  bool heavy_ = false, sent_ = false;
+  std::unique_ptr<client::ReadAhead> pages_;
+};
+
+}  // namespace cantle::respgate

@@ -1,0 +1,17 @@
+// Error replies that originate in the cluster.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "lib/base/result.h"
+
+namespace cantle::respgate {
+
+// The error reply for a failed request.
+base::Error resp_error(const base::Error& error, bool wrote);
+// Whether the request was retried until its deadline, rather than refused at once.
+bool is_try_again(const base::Error& error);
+std::string upgrade_advice(std::string_view feature, std::string_view table);
+
+}  // namespace cantle::respgate

@@ -1,0 +1,89 @@
+#include "cmd/respgate/txn/key_scan.h"
+
+#include <algorithm>
+
+#include "lib/base/bytes.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kAtomicScanRecordsMax = 100'000;
+constexpr uint32_t kSparsePageRecords = 1000;
+
+uint32_t leading_hash(std::string routing_key) { return base::get_u32_be(routing_key.append(4, '\0').data()); }
+
+}  // namespace
+
+KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace), options_(options) {
+  if (const auto db = options.db.value_or(0); db != 0) {
+    run_.locate(db, {});  // refuses it on a table without databases
+    request_.begin = database_prefix(db);
+    request_.end = database_prefix(static_cast<uint8_t>(db + 1));
+  }
+  base::put_u32_be(bound_, options.from_hash);
+  model::ScanCursor cursor;
+  cursor.bound = bound_;
+  request_.cursor = model::encode_cursor(cursor);
+  request_.limit = options.page_records;
+  request_.keys_only = !options.with_types;
+}
+
+uint32_t KeyScan::next_hash() const { return leading_hash(bound_); }
+
+std::vector<ScannedKey> KeyScan::next_page() {
+  if (!options_.atomic) run_.store.renew_deadline();
+  run_.check_time();
+  auto page = run_.require(options_.atomic ? run_.reads.scan(request_) : run_.store.scan(request_));
+  run_.check_format();
+  run_.scanned += page.records.size();
+  if (options_.atomic && run_.scanned > kAtomicScanRecordsMax)
+    run_.refuse("a transaction can scan at most 100000 records; use SCAN outside MULTI and scripts");
+  request_.cursor = page.cursor;
+  const auto begin = std::exchange(bound_, at_end() ? "" : run_.require(model::decode_cursor(page.cursor)).bound);
+
+  std::vector<ScannedKey> keys;
+  for (auto& record : page.records) {
+    if (const auto* slot = run_.loaded(record.key); slot != nullptr && slot->written) continue;
+    if (auto key = select(record.key); key && describe(*key, std::move(record.value))) keys.push_back(std::move(*key));
+  }
+  // Small requests would make little progress among the pages of large collections.
+  if (2 * keys.size() < page.records.size() && request_.limit < kSparsePageRecords) request_.limit *= 4;
+  if (run_.write_uses > 0) add_written(begin, keys);
+  return keys;
+}
+
+std::optional<ScannedKey> KeyScan::select(const std::string& stored) const {
+  const auto db = run_.format == model::RedisFormat::plain ? std::optional<uint8_t>(0) : database_of(stored);
+  if (!db || *db != options_.db.value_or(*db)) return std::nullopt;
+  return ScannedKey{leading_hash(run_.store.mapping().boundary(stored)), stored, *db};
+}
+
+// False if the key has been deleted meanwhile.
+bool KeyScan::describe(ScannedKey& key, std::string record) {
+  if (request_.keys_only && is_digest_key(key.stored)) {
+    if (!options_.atomic) run_.store.renew_deadline();
+    auto reply = run_.require(run_.store.transact({get_op(run_.store.table(), {key.stored, false})}, {}));
+    if (!reply.values[0].found) return false;
+    record = std::move(reply.values[0].value);
+  }
+  const auto [name, value] = run_.split(key.stored, record);
+  key.name = name;
+  if (options_.with_types) key.type = is_tagged(value) ? type_name(decode_value(value, run_)) : "string";
+  return true;
+}
+
+void KeyScan::add_written(const std::string& begin, std::vector<ScannedKey>& keys) {
+  for (const auto& [stored, slot] : run_.slots) {
+    if (!slot.written || !is_present(slot.entry.value)) continue;
+    const auto position = run_.store.mapping().routing_key(stored);
+    auto key = position >= begin && (at_end() || position < bound_) ? select(stored) : std::nullopt;
+    if (!key) continue;
+    key->name = slot.name;
+    key->type = type_name(slot.entry.value);
+    keys.push_back(std::move(*key));
+  }
+  std::ranges::stable_sort(keys, {}, &ScannedKey::hash);
+}
+
+}  // namespace cantle::respgate

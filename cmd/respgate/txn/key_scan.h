@@ -1,0 +1,45 @@
+// KeyScan: lists Redis keys in the order of their hashes, and hides internal records.
+//
+// An atomic scan includes the run's own writes, and the commit checks that its ranges are unchanged. Any other scan is
+// linearizable only for each key, and each of its pages gets a new deadline.
+#pragma once
+
+#include "cmd/respgate/txn/workspace.h"
+
+namespace cantle::respgate {
+
+struct ScannedKey {
+  uint32_t hash = 0;
+  std::string stored{};
+  uint8_t db = 0;
+  std::string name{};
+  std::string_view type{};  // if requested
+};
+
+class KeyScan {
+ public:
+  struct Options {
+    std::optional<uint8_t> db{};  // none: all
+    bool atomic = false;
+    uint32_t from_hash = 0, page_records = 1000;
+    bool with_types = false;
+  };
+
+  // These throw RunStopped.
+  KeyScan(Workspace& workspace, const Options& options);
+  std::vector<ScannedKey> next_page();  // may be empty before the end
+  bool at_end() const { return request_.cursor.empty(); }
+  uint32_t next_hash() const;  // no later page has a lower one
+
+ private:
+  std::optional<ScannedKey> select(const std::string& stored) const;
+  bool describe(ScannedKey& key, std::string record);
+  void add_written(const std::string& begin, std::vector<ScannedKey>& keys);
+
+  Workspace& run_;
+  const Options options_;
+  model::ScanRequest request_;
+  std::string bound_;  // the routing key at which the next page starts
+};
+
+}  // namespace cantle::respgate

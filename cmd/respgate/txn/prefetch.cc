@@ -1,0 +1,57 @@
+#include "cmd/respgate/txn/prefetch.h"
+
+#include <algorithm>
+
+#include "cmd/respgate/commands/arguments.h"
+
+namespace cantle::respgate {
+
+bool is_blind_write(const Command& command, const Args& args) {
+  if (command.name != "set") return command.has(Command::blind);
+  return std::none_of(args.begin() + 3, args.end(), [](const std::string& option) {
+    return is_word(option, "nx") || is_word(option, "xx") || is_word(option, "get") || is_word(option, "keepttl");
+  });
+}
+
+void Prefetch::add(const Command& command, const Args& args, uint8_t db) {
+  const bool blind = is_blind_write(command, args);
+  bool is_destination = command.has(Command::stores);
+  for (const auto at : command.key_positions(args)) {
+    auto key = locate_key(workspace_.format, db, args[at]);
+    const bool whole = !std::exchange(is_destination, false) && !command.has(Command::metadata);
+    if (blind) overwritten_.insert(key);
+    if (overwritten_.contains(key)) continue;
+    add_member(key, command.name, args);
+    keys_.push_back({std::move(key), whole});
+  }
+}
+
+// A command with many members prefetches them itself.
+void Prefetch::add_member(const std::string& key, std::string_view command, const Args& args) {
+  static const std::set<std::string_view> member_first{
+      "hdel",    "hexists", "hget",      "hincrby", "hincrbyfloat", "hmget", "hmset",    "hset",  "hsetnx",
+      "hstrlen", "sadd",    "sismember", "srem",    "zrank",        "zrem",  "zrevrank", "zscore"};
+  if (member_first.contains(command)) {
+    members_[key].members.push_back(args[2]);
+  } else if (command == "zadd" || command == "zincrby") {
+    members_[key].scored.push_back(args.back());
+    members_[key].scores.push_back(score_arg(args[args.size() - 2]).value_or(0));
+  }
+}
+
+void Prefetch::run() {
+  workspace_.prefetch(std::move(keys_));
+  for (const auto& [key, wanted] : members_) {
+    if (wanted.members.size() + wanted.scored.size() < 2) continue;
+    const auto& value = workspace_.load(key).entry.value;
+    if (tree_of(value) == 0) continue;
+    if (const auto* hash = std::get_if<Hash>(&value)) hash->prefetch(wanted.members);
+    if (const auto* set = std::get_if<Set>(&value)) set->prefetch(wanted.members);
+    if (const auto* sorted = std::get_if<SortedSet>(&value)) {
+      sorted->prefetch(wanted.members);
+      sorted->prefetch_changes(wanted.scored, wanted.scores);
+    }
+  }
+}
+
+}  // namespace cantle::respgate

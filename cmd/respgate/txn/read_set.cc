@@ -1,0 +1,130 @@
+#include "cmd/respgate/txn/read_set.h"
+
+#include <utility>
+
+#include "cmd/respgate/data/keys.h"
+#include "lib/client/txn/logic/read_stamp.h"
+
+namespace cantle::respgate {
+
+model::TxnOp get_op(const std::string& table, const KeyRead& read) {
+  constexpr size_t kTypeBytes = 16;
+  model::TxnOp op{.table = table, .key = read.key};
+  if (!read.whole) op.head = static_cast<uint32_t>(kTypeBytes + (is_digest_key(read.key) ? kKeyNameMax : 0));
+  return op;
+}
+
+Store::Reserve ReadSet::reservation() {
+  return may_reserve_ && contention_.reserves() ? contention_.for_read(store_.wall_ms()) : std::nullopt;
+}
+
+// A reader continues without reservations.
+bool ReadSet::lacks_writer_role(const base::Error& error) {
+  return error.code == base::Code::denied && contention_.reserves() && std::exchange(may_reserve_, false);
+}
+
+base::Result<bool> ReadSet::fetch(const std::vector<KeyRead>& keys) {
+  auto wanted = std::exchange(expected_, {});
+  for (const auto& [key, whole] : keys)
+    if (const auto known = keys_.find(key); known == keys_.end() || (whole && !known->second.whole))
+      wanted[key] |= whole;
+  if (wanted.empty()) return true;
+  const auto send = [&] {
+    std::vector<model::TxnOp> gets;
+    gets.reserve(wanted.size());
+    for (const auto& [key, whole] : wanted) gets.push_back(get_op(store_.table(), {key, whole}));
+    return store_.transact(std::move(gets), reservation());
+  };
+  auto reply = send();
+  if (!reply && lacks_writer_role(reply.error())) reply = send();
+  if (reservation())
+    for (const auto& entry : wanted) reserved_.insert(entry.first);
+  if (!reply) return base::fail(reply.error());
+
+  ++instants_;
+  bool repeatable = true;
+  auto value = reply->values.begin();
+  for (const auto& [key, whole] : wanted) {
+    auto& read = keys_[key];
+    if (read.used && (!value->found || value->version != read.state.version)) repeatable = false;
+    bytes_ += key.size() + value->value.size();
+    read.whole = whole || value->length.value_or(0) <= value->value.size();
+    read.state = std::move(*value++);
+  }
+  return repeatable;
+}
+
+const model::TxnValue* ReadSet::use(const std::string& key, bool whole) {
+  const auto known = keys_.find(key);
+  if (known == keys_.end() || (whole && !known->second.whole)) return nullptr;
+  known->second.used = true;
+  return &known->second.state;
+}
+
+base::Result<model::ScanReply> ReadSet::scan(model::ScanRequest request) {
+  request.with_stamp = true;
+  request.reservation = reservation();
+  auto page = store_.scan(request);
+  if (!page) return lacks_writer_role(page.error()) ? scan(std::move(request)) : page;
+  if (!page->stamp)
+    return base::fail(
+        base::Code::invalid,
+        "a scan in MULTI or a script needs cluster format 6; upgrade all servers, then run zkctl upgrade");
+  ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = store_.table(), .stamp = page->stamp});
+  ranges_reserved_ = request.reservation.has_value();
+  return page;
+}
+
+void ReadSet::add_checks(std::vector<model::TxnOp>& ops) const {
+  for (const auto& [key, read] : keys_)
+    if (read.used) ops.push_back(client::check_of_read(store_.table(), key, read.state));
+  ops.insert(ops.end(), ranges_.begin(), ranges_.end());
+}
+
+base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops) {
+  if (!reservation()) return store_.transact(std::move(ops), {});
+  auto unnamed = reserved_;
+  for (const auto& op : ops) unnamed.erase(op.key);
+  auto reply = store_.transact(std::move(ops), contention_.for_commit(store_.wall_ms()));
+  if (reply) {
+    reserved_ = std::move(unnamed);
+    ranges_reserved_ = false;
+  }
+  return reply;
+}
+
+void ReadSet::clear() {
+  auto held = std::exchange(ranges_, {});
+  if (!std::exchange(ranges_reserved_, false)) held.clear();
+  for (const auto& key : std::exchange(reserved_, {})) held.push_back({.table = store_.table(), .key = key, .head = 0});
+  if (contention_.reserves()) {
+    if (const auto ending = contention_.for_commit(store_.wall_ms()); ending && !held.empty())
+      store_.release(std::move(held), *ending);
+    contention_.run_id = store_.random().u64() | 1;
+  }
+  keys_.clear();
+  expected_.clear();
+  instants_ = bytes_ = 0;
+}
+
+void ReadSet::refresh() {
+  const auto last_run = std::exchange(keys_, {});
+  clear();
+  for (const auto& [key, read] : last_run)
+    if (read.used) expected_.emplace(key, read.whole);
+}
+
+void ReadSet::conflict() {
+  refresh();
+  contention_.conflict(store_.wall_ms(), store_.random());
+}
+
+void ReadSet::conflict(const std::string& key, model::TxnValue current) {
+  if (conflicts() > 0 || has_ranges() || !keys_.contains(key)) return conflict();
+  contention_.conflict(store_.wall_ms(), store_.random());
+  keys_[key] = {std::move(current), true};
+  for (auto& entry : keys_) entry.second.used = false;
+  instants_ = keys_.size();
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,52 @@
+// Store: the table as one transaction uses it. Each call returns when its request has finished.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/base/random.h"
+#include "lib/base/time.h"
+#include "lib/model/key_mapping.h"
+#include "lib/model/map/redis_format.h"
+#include "lib/model/messages/txn_messages.h"
+
+namespace cantle::respgate {
+
+class PageCache;
+
+struct KeyRead {
+  std::string key{};
+  bool whole = true;  // otherwise only the first bytes of the value
+};
+
+class Store {
+ public:
+  using Reserve = std::optional<model::Reservation>;
+
+  virtual ~Store() = default;
+
+  virtual const std::string& table() const = 0;
+  virtual model::RedisFormat format() const = 0;  // as of the last reply
+  virtual bool is_standby() const = 0;
+  virtual const model::KeyMapping& mapping() const = 0;
+  virtual PageCache& page_cache() = 0;
+  virtual size_t staging_bytes() const = 0;  // a larger transaction writes its pages before its commit
+  virtual base::Random& random() = 0;
+  virtual base::WallMs wall_ms() = 0;
+  virtual base::Instant now() = 0;
+
+  // Requests fail after the transaction's deadline.
+  virtual base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) = 0;
+  virtual base::Result<model::ScanReply> scan(model::ScanRequest request) = 0;
+  virtual base::Status write(std::vector<model::BatchOp> ops) = 0;  // not atomic
+  virtual void renew_deadline() = 0;
+  // These ignore the deadline.
+  virtual void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) = 0;  // does not wait
+  virtual std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) = 0;
+
+  // Lets other transactions run if this one has used its time slice. Returns its total running time.
+  virtual base::Result<base::Duration> pause(size_t memory_used) = 0;
+};
+
+}  // namespace cantle::respgate

@@ -1,0 +1,200 @@
+#include "cmd/respgate/txn/workspace.h"
+
+#include "cmd/respgate/txn/errors.h"
+#include "lib/base/bytes.h"
+#include "lib/client/txn/logic/read_stamp.h"
+
+namespace cantle::respgate {
+
+using base::Code;
+using model::RedisFormat;
+
+namespace {
+
+constexpr size_t kRunMemoryMax = size_t{128} << 20;
+constexpr std::chrono::seconds kRunTimeMax{10};
+
+}  // namespace
+
+std::string locate_key(RedisFormat format, uint8_t db, const std::string& name) {
+  if (format == RedisFormat::plain) return db == 0 && name.size() <= model::kKeyMax ? name : std::string();
+  return name.size() <= kKeyNameMax ? stored_key(db, name) : std::string();
+}
+
+Workspace::Workspace(Store& table, ReadSet& read_set, bool may_divide_reads)
+    : PageSource(table.page_cache()),
+      store(table),
+      reads(read_set),
+      format(table.format()),
+      now_ms(static_cast<int64_t>(table.wall_ms())),
+      may_divide_reads_(may_divide_reads) {}
+
+std::string Workspace::locate(uint8_t db, const std::string& name) {
+  auto key = locate_key(format, db, name);
+  // Another gateway may have upgraded the table and stored this key elsewhere.
+  if ((key.empty() || key.starts_with(kReservedPrefix)) && !is_upgraded() && db != 0)
+    refuse(upgrade_advice("a database other than 0", store.table()));
+  return key;
+}
+
+void Workspace::prefetch(std::vector<KeyRead> keys) {
+  std::erase_if(keys, [this](const KeyRead& wanted) { return wanted.key.empty() || slots.contains(wanted.key); });
+  fetch(keys);
+}
+
+void Workspace::fetch(const std::vector<KeyRead>& keys) {
+  throw_if_stopped();
+  auto repeatable = reads.fetch(keys);
+  if (!repeatable && repeatable.error().code == Code::too_large && may_divide_reads_ &&
+      keys.size() <= model::kTxnKeysMax) {
+    const auto middle = keys.begin() + std::ssize(keys) / 2;
+    if (keys.size() > 1) {
+      fetch({keys.begin(), middle});
+      return fetch({middle, keys.end()});
+    }
+    repeatable = reads.fetch(keys);  // without the previous run's keys
+  }
+  if (!require(std::move(repeatable))) stop({});
+  check_format();
+  // Up to half of them were prefetched for the previous run.
+  if (reads.size() > 2 * model::kTxnKeysMax) refuse("the transaction reads more than 10000 keys; divide it");
+  charge(0);
+  check_time();
+}
+
+const model::TxnValue& Workspace::read(const std::string& key, bool whole) {
+  static const model::TxnValue absent;
+  throw_if_stopped();
+  if (key.empty()) return absent;
+  if (const auto* state = reads.use(key, whole)) return *state;
+  fetch({{key, whole}});
+  return *reads.use(key, whole);
+}
+
+NamedRecord Workspace::split(const std::string& key, std::string_view record) {
+  if (format == RedisFormat::plain) return {key, record};
+  const auto parts = split_record(key, record);
+  if (!parts) refuse("record " + base::escape(key) + " is damaged; restore it, or delete it with partc");
+  return *parts;
+}
+
+Workspace::Slot* Workspace::loaded(const std::string& key) {
+  throw_if_stopped();
+  const auto found = slots.find(key);
+  if (found == slots.end()) return nullptr;
+  write_uses += found->second.written;
+  return &found->second;
+}
+
+Workspace::Slot& Workspace::load(const std::string& key) {
+  if (auto* known = loaded(key)) return *known;
+  const auto& state = read(key, true);
+  auto& slot = slots[key];
+  if (!state.found) return slot;
+  slot.entry = {decode_value(split(key, state.value).value, *this),
+                {static_cast<int64_t>(state.expires_ms.value_or(0))}};
+  slot.tree = tree_of(slot.entry.value);
+  // A head that was copied with another tool would share mutable pages.
+  if (slot.tree != 0 && !heads_.emplace(slot.tree, key).second)
+    refuse("key " + base::escape(key) + " shares its pages with another key; copy large values only with COPY");
+  return slot;
+}
+
+Workspace::Slot& Workspace::modify(uint8_t db, const std::string& name) {
+  throw_if_stopped();
+  auto key = locate(db, name);
+  if (key.empty() || (format != RedisFormat::paged && key != name))
+    refuse("the key has " + std::to_string(name.size()) + " bytes; " +
+           (name.size() > kKeyNameMax ? "the limit is " + std::to_string(kKeyNameMax)
+                                      : upgrade_advice("an empty, long or reserved key", store.table())));
+  auto& slot = slots[std::move(key)];
+  if (!std::exchange(slot.written, true)) {
+    slot.name = name;
+    charge(sizeof(Slot) + name.size());
+  }
+  ++write_uses;
+  return slot;
+}
+
+bool Workspace::unchanged_since(const std::string& key, const model::TxnValue& before) {
+  if (const auto* slot = loaded(key); slot != nullptr && slot->written) return false;
+  const auto& state = read(key, false);
+  if (!state.found && !before.found && before.stamp)
+    watch_checks.push_back(client::check_of_read(store.table(), key, before));
+  return state.found == before.found && (!before.found || state.version == before.version);
+}
+
+const std::string* Workspace::head_of(TreeId tree) const {
+  const auto found = heads_.find(tree);
+  return found == heads_.end() ? nullptr : &found->second;
+}
+
+// After an upgrade, any request makes the client fetch the new map.
+bool Workspace::is_upgraded() {
+  if (format != RedisFormat::paged && reads.empty()) fetch({{internal_key(""), false}});
+  return format == RedisFormat::paged;
+}
+
+void Workspace::check_format() {
+  if (store.format() != format) stop({});
+}
+
+void Workspace::check_time() {
+  throw_if_stopped();
+  const auto running = require(store.pause(memory()));
+  if (!started_) started_ = running;
+  if (running - *started_ > kRunTimeMax) refuse("the transaction ran for more than 10 seconds");
+}
+
+void Workspace::charge(size_t bytes) {
+  charged_ += bytes;
+  if (memory() > kRunMemoryMax)
+    set_stop({Stop::Cause::refused, {Code::too_large, "the transaction needs more than 128 MiB of memory"}});
+}
+
+void Workspace::set_stop(Stop reason) {
+  reason.error.text += error_suffix;
+  if (!stop_) stop_ = std::move(reason);
+}
+
+void Workspace::stop(Stop reason) {
+  set_stop(std::move(reason));
+  throw RunStopped();
+}
+
+void Workspace::throw_if_stopped() const {
+  if (stop_) throw RunStopped();
+}
+
+std::vector<PageRecord> Workspace::read_pages(const std::vector<std::string>& keys) {
+  throw_if_stopped();
+  std::vector<model::TxnOp> gets;
+  gets.reserve(keys.size());
+  for (const auto& key : keys) gets.push_back(get_op(store.table(), {key}));
+  auto reply = store.transact(std::move(gets), {});
+  if (!reply && reply.error().code == Code::too_large) stop({});  // the pages have grown since the head was read
+  auto values = require(std::move(reply)).values;
+  std::vector<PageRecord> pages(keys.size());
+  for (size_t i = 0; i < pages.size(); ++i)
+    if (values[i].found) pages[i] = std::move(values[i].value);
+  return pages;
+}
+
+void Workspace::bad_page(TreeId tree) {
+  const auto* key = head_of(tree);
+  if (key == nullptr) refuse("a value is damaged; restore it from a backup, or delete it");
+  const auto version = read(*key, false).version;
+  const auto head = require(store.transact({get_op(store.table(), {*key, false})}, {})).values[0];
+  if (!head.found || head.version != version) stop({});
+  if (store.is_standby())
+    stop({Stop::Cause::refused, {Code::unavailable, "the standby has not yet received all pages of this value"}});
+  refuse("a page of key " + base::escape(split(*key, head.value).name.substr(0, model::kKeyMax)) +
+         " is missing or damaged; restore the key from a backup, or delete it");
+}
+
+void Workspace::page_used(size_t copied) {
+  charge(copied);
+  check_time();
+}
+
+}  // namespace cantle::respgate

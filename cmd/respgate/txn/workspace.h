@@ -1,0 +1,94 @@
+// Workspace: the decoded values and pending writes of one run of a transaction, by stored key.
+//
+// A function that reads can suspend, and throws RunStopped once the run has a Stop.
+#pragma once
+
+#include <map>
+#include <span>
+
+#include "cmd/respgate/data/view.h"
+#include "cmd/respgate/tree/page_source.h"
+#include "cmd/respgate/txn/read_set.h"
+
+namespace cantle::respgate {
+
+// The stored key of a name, or "" if it has none.
+std::string locate_key(model::RedisFormat format, uint8_t db, const std::string& name);
+
+struct Stop {
+  enum class Cause : uint8_t {
+    stale,    // something that the run read has changed
+    refused,  // a limit or damage, which counts only if the reads were consistent
+    request,  // a request failed
+  };
+  Cause cause = Cause::stale;
+  base::Error error{};
+};
+
+class Workspace final : public PageSource {
+ public:
+  struct Slot {
+    Entry entry{};
+    bool written = false;
+    std::string name{};  // if written
+    TreeId tree = 0;     // as stored
+  };
+
+  // `may_divide_reads`: read in several requests if one would be too large.
+  Workspace(Store& table, ReadSet& read_set, bool may_divide_reads);
+
+  std::string locate(uint8_t db, const std::string& name);
+  void prefetch(std::vector<KeyRead> keys);
+  const model::TxnValue& read(const std::string& key, bool whole);  // ignores this run's writes
+  // Splits a record into its key's name and its value.
+  NamedRecord split(const std::string& key, std::string_view record);
+  Slot* loaded(const std::string& key);  // null unless it was loaded or written
+  Slot& load(const std::string& key);
+  Slot& modify(uint8_t db, const std::string& name);  // does not read
+  // Whether the key is still in the state `before`. If that has a stamp, the commit checks the rest.
+  bool unchanged_since(const std::string& key, const model::TxnValue& before);
+  const std::string* head_of(TreeId tree) const;  // the key from which it was loaded, if any
+
+  bool is_upgraded();  // asks a server before it answers false
+  void check_format();
+  void check_time();
+  void charge(size_t bytes);
+  size_t memory() const { return charged_ + reads.bytes(); }
+
+  void set_stop(Stop reason);  // the first one counts
+  [[noreturn]] void stop(Stop reason);
+  [[noreturn]] void refuse(std::string text) { stop({Stop::Cause::refused, {base::Code::too_large, std::move(text)}}); }
+  const std::optional<Stop>& stopped() const { return stop_; }
+  template <class T>
+  T require(base::Result<T> result) {
+    if (!result) stop({Stop::Cause::request, result.error()});
+    return std::move(*result);
+  }
+
+  std::vector<PageRecord> read_pages(const std::vector<std::string>& keys) override;
+  void bad_page(TreeId tree) override;
+  void page_used(size_t copied) override;
+
+  Store& store;
+  ReadSet& reads;
+  const model::RedisFormat format;
+  const int64_t now_ms;
+  std::map<std::string, Slot> slots;
+  std::map<std::string, std::string> records;  // writes of internal records; an empty value deletes
+  std::vector<model::TxnOp> watch_checks;      // of watched keys that are absent
+  uint64_t write_uses = 0;                     // grows with each write, and each read of one
+  size_t scanned = 0;                          // records
+  std::string_view error_suffix;               // for a command that is not atomic
+
+ private:
+  void throw_if_stopped() const;
+  void fetch(const std::vector<KeyRead>& keys);
+
+  const bool may_divide_reads_;
+  std::map<TreeId, std::string> heads_;
+  size_t charged_ = 0;
+  std::optional<base::Duration> started_;  // the transaction's running time before this run
+  std::optional<Stop> stop_;
+};
+
+}  // namespace cantle::respgate

@@ -1,0 +1,58 @@
+// MemoryStore: a hash table in memory, with the servers' checks and limits.
+#pragma once
+
+#include <functional>
+
+#include "cmd/respgate/data/view.h"
+#include "cmd/respgate/tree/page_cache.h"
+#include "cmd/respgate/txn/store.h"
+
+namespace cantle::respgate {
+
+class MemoryStore final : public Store {
+ public:
+  using Ops = std::vector<model::TxnOp>;
+
+  void put(const std::string& key, std::string record, std::optional<uint64_t> expires_ms = {});
+  void clear_cache() { cache_.emplace(); }
+
+  const std::string& table() const override { return table_; }
+  model::RedisFormat format() const override;
+  bool is_standby() const override { return standby; }
+  const model::KeyMapping& mapping() const override;
+  PageCache& page_cache() override { return cache_ ? *cache_ : cache_.emplace(); }
+  size_t staging_bytes() const override { return model::kTxnBytesMax; }
+  base::Random& random() override { return random_; }
+  base::WallMs wall_ms() override { return static_cast<base::WallMs>(time_ms + clock_error_ms); }
+  base::Instant now() override { return {}; }
+  base::Result<model::TxnReply> transact(Ops ops, const Reserve& reservation) override;
+  base::Result<model::ScanReply> scan(model::ScanRequest request) override;
+  base::Status write(std::vector<model::BatchOp> batch) override;
+  void renew_deadline() override {}
+  void release(Ops, const model::Reservation&) override {}
+  std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
+  base::Result<base::Duration> pause(size_t) override { return base::Duration(0); }
+
+  Snapshot records;
+  bool is_upgraded = true, standby = false;
+  int64_t time_ms = 1'700'000'000'000;
+  int64_t clock_error_ms = 0;                                       // of the gateway
+  size_t reads = 0, commits = 0, batches = 0, reserving_reads = 0;  // requests
+  size_t bytes_read = 0;
+  Ops last_commit;
+  // Called before each transaction, except those that it runs itself. Its error fails the request.
+  std::function<base::Status(const Ops&)> before_request;
+
+ private:
+  model::TxnValue state_of(const std::string& key) const;
+  bool holds(const model::TxnOp& check) const;
+  void apply(const model::TxnOp& op);
+
+  const std::string table_ = "t";
+  std::optional<PageCache> cache_;
+  base::SeededRandom random_{1};
+  uint64_t lsn_ = 0;
+  bool in_hook_ = false;
+};
+
+}  // namespace cantle::respgate
