@@ -10,12 +10,13 @@
 
 #include <compare>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "cmd/respgate/data/collection.h"
 
 namespace cantle::respgate {
 
@@ -29,7 +30,7 @@ struct StreamId {
   auto operator<=>(const StreamId&) const = default;
 };
 
-class Stream {
+class Stream : public Collection {
  public:
   using Name = std::string_view;
   using Fields = std::vector<std::string>;  // names and values alternate
@@ -57,19 +58,22 @@ class Stream {
     uint64_t deliveries = 1;
   };
 
+  Stream();
+  bool valid() const;  // checks a decoded head
+
   Counters counters() const;
   void set_counters(const Counters& updated);
 
-  size_t size() const;
+  size_t size() const { return entry_tree().size(); }
   // `id` must be above last_id. Updates last_id and entries_added.
   void append(StreamId id, std::span<const std::string> fields);
   bool erase(StreamId id);  // updates max_deleted_id
   void erase_oldest(size_t count);
   std::optional<Fields> find(StreamId id) const;
+  void prefetch(std::span<const StreamId> ids) const;
   size_t count_before(StreamId id) const;
   StreamId id_at(size_t rank) const;
-  void each_entry(Range range, const std::function<bool(StreamId, Fields)>& visit, size_t limit = SIZE_MAX,
-                  bool reverse = false) const;
+  void each_entry(Range range, Visitor<StreamId, Fields> visit, size_t limit = SIZE_MAX, bool reverse = false) const;
 
   std::vector<Group> groups() const;  // by name
   size_t group_count() const;
@@ -85,11 +89,17 @@ class Stream {
 
   // Without a consumer, these cover the whole group.
   size_t pending_count(Name group, std::optional<Name> consumer = {}) const;
-  void each_pending(Name group, std::optional<Name> consumer, Range range, const std::function<bool(Pending)>& visit,
+  void each_pending(Name group, std::optional<Name> consumer, Range range, Visitor<Pending> visit,
                     size_t limit = SIZE_MAX, bool reverse = false) const;
   std::optional<Pending> find_pending(Name group, StreamId id) const;
   void put_pending(Name group, const Pending& pending);  // takes it from its previous consumer
   bool erase_pending(Name group, StreamId id);
+
+ private:
+  Tree& entry_tree() { return trees_[0]; }
+  Tree& group_tree() { return trees_[1]; }
+  const Tree& entry_tree() const { return trees_[0]; }
+  const Tree& group_tree() const { return trees_[1]; }
 };
 
 }  // namespace cantle::respgate

@@ -1,0 +1,82 @@
+// What the comparison with redis-server cannot check: clocks, cost, blocking and limits.
+#include "test/unit/respgate/harness.h"
+
+namespace cantle::respgate {
+namespace {
+
+class RespStream : public RespHarness {
+ protected:
+  void add_entries(int count) {
+    ASSERT_EQ(run({"xgroup", "create", "s", "g", "0", "mkstream"}).text, "OK");
+    std::vector<Args> commands;
+    for (int i = 1; i <= count; ++i) commands.push_back({"xadd", "s", std::to_string(i), "f", std::string(100, 'v')});
+    ASSERT_EQ(std::ssize(exec(commands).items), count);
+  }
+};
+
+TEST_F(RespStream, a_clock_that_steps_back_gives_ascending_ids_and_no_negative_idle_time) {
+  add_entries(0);
+  const auto now = std::to_string(store_.time_ms);
+  EXPECT_EQ(run({"xadd", "s", "*", "a", "b"}).text, now + "-0");
+  run({"xreadgroup", "group", "g", "c", "streams", "s", ">"});
+  store_.time_ms -= 500;
+  EXPECT_EQ(run({"xadd", "s", "*", "a", "b"}).text, now + "-1");
+  EXPECT_EQ(show({"xpending", "s", "g", "-", "+", "9"}), "[[" + now + "-0, c, 0, 1]]");
+  store_.time_ms += 600;
+  EXPECT_EQ(show({"xclaim", "s", "g", "d", "101", now, "justid"}), "[]");
+  EXPECT_EQ(show({"xclaim", "s", "g", "d", "100", now, "justid"}), "[" + now + "-0]");
+}
+
+TEST_F(RespStream, a_blocked_read_resumes_after_the_last_id_that_it_saw) {
+  add_entries(3);
+  const auto wait = run_command({"xread", "block", "0", "streams", "s", "new", "$", "$"}).wait.value_or(Wait{});
+  EXPECT_EQ(wait.keys, (Args{"s", "new"}));
+  ASSERT_EQ(wait.retry, (Args{"xread", "block", "0", "count", "1000", "streams", "s", "new", "3-0", "0-0"}));
+  run({"xadd", "s", "4", "a", "b"});
+  EXPECT_EQ(show(wait.retry), "[[s, [[4-0, [a, b]]]]]");
+}
+
+TEST_F(RespStream, a_blocked_consumer_writes_nothing_that_would_wake_the_others) {
+  add_entries(0);
+  const auto before = store_.commits;
+  EXPECT_TRUE(run_command({"xreadgroup", "group", "g", "c", "block", "0", "streams", "s", ">"}).wait);
+  EXPECT_EQ(store_.commits, before);
+}
+
+TEST_F(RespStream, long_pending_lists_are_redelivered_claimed_and_deleted_in_full) {
+  add_entries(2500);
+  for (const auto* position : {">", "0"}) {
+    const auto reply = run({"xreadgroup", "group", "g", "c", "streams", "s", position});
+    EXPECT_EQ(reply.items.at(0).items.at(1).items.size(), 2500U);
+  }
+  EXPECT_EQ(run({"xautoclaim", "s", "g", "d", "0", "-", "count", "2000"}).items.at(0).text, "2001-0");
+  EXPECT_EQ(show({"xpending", "s", "g", "2000", "+", "2"}), "[[2000-0, d, 0, 3], [2001-0, c, 0, 2]]");
+  EXPECT_EQ(show({"xgroup", "delconsumer", "s", "g", "d"}), "2000");
+  EXPECT_EQ(show({"xpending", "s", "g"}), "[500, 2001-0, 2500-0, [[c, 500]]]");
+}
+
+TEST_F(RespStream, a_reply_over_the_limit_delivers_nothing) {
+  add_entries(0);
+  for (int i = 0; i < 65; ++i) run({"xadd", "s", "*", "f", std::string(size_t{1} << 20, 'v')});
+  run({"xadd", "small", "1", "a", "b"});
+  run({"xgroup", "create", "small", "g", "0"});
+  EXPECT_EQ(run({"xreadgroup", "group", "g", "c", "noack", "streams", "small", "s", ">", ">"}).kind,
+            Reply::Kind::error);
+  EXPECT_EQ(show({"xreadgroup", "group", "g", "c", "streams", "small", ">"}), "[[small, [[1-0, [a, b]]]]]");
+}
+
+TEST_F(RespStream, approximate_trimming_makes_progress_under_a_small_limit) {
+  add_entries(50);
+  EXPECT_EQ(show({"xtrim", "s", "maxlen", "~", "5"}), "0");
+  EXPECT_EQ(show({"xtrim", "s", "maxlen", "~", "5", "limit", "10"}), "10");
+}
+
+TEST_F(RespStream, needs_an_upgraded_table) {
+  store_.is_upgraded = false;
+  EXPECT_NE(run({"xadd", "s", "*", "a", "b"}).text.find("redis_format"), std::string::npos);
+  EXPECT_NE(run({"xgroup", "create", "s", "g", "$", "mkstream"}).text.find("redis_format"), std::string::npos);
+  EXPECT_TRUE(store_.records.empty());
+}
+
+}  // namespace
+}  // namespace cantle::respgate
