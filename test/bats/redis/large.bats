@@ -1,0 +1,20 @@
+#!/usr/bin/env bats
+# Collections that together are larger than the gateway's memory. ELEMENTS sets their size.
+# bats file_tags=full,early
+load ../../lib/cluster
+load ../../lib/resp
+
+export BATS_TEST_TIMEOUT=900
+
+setup_file() { cluster_up --servers 1 --mdservers 1 --resp; }
+teardown_file() { cluster_down; }
+teardown() { cluster_diagnose; }
+
+@test "a list, a hash and a sorted set of 2 million elements each work with the gateway under 256 MiB" {
+  local pid peak
+  read -r pid _ <"$CLUSTER_DIR/run/respgate.pid"
+  resp_python resp/large.py "$CANTLE_RESP" "${ELEMENTS:-2000000}"
+  peak=$(awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/$pid/status")
+  echo "# peak memory of the gateway: $peak MiB" >&3
+  assert [ "$peak" -lt 256 ]
+}
