@@ -43,6 +43,27 @@ TEST_F(RespStream, a_blocked_consumer_writes_nothing_that_would_wake_the_others)
   EXPECT_EQ(store_.commits, before);
 }
 
+TEST_F(RespStream, commands_read_and_write_only_a_few_pages) {
+  add_entries(5000);
+  run({"xreadgroup", "group", "g", "c", "count", "4000", "streams", "s", ">"});
+  ASSERT_GT(store_.records.size(), 400U);
+  for (const auto& command : std::vector<Args>{{"xadd", "s", "maxlen", "5000", "*", "a", "b"},
+                                               {"xrange", "s", "2000", "+", "count", "1"},
+                                               {"xdel", "s", "2500"},
+                                               {"xreadgroup", "group", "g", "d", "count", "1", "streams", "s", ">"},
+                                               {"xreadgroup", "group", "g", "d", "streams", "s", "0"},
+                                               {"xautoclaim", "s", "g", "d", "0", "1000", "count", "1"},
+                                               {"xack", "s", "g", "3000"},
+                                               {"xpending", "s", "g"},
+                                               {"xinfo", "stream", "s", "full"}}) {
+    store_.clear_cache();
+    store_.bytes_read = 0;
+    EXPECT_NE(run(command).kind, Reply::Kind::error) << command[0];
+    EXPECT_LT(store_.bytes_read, 40'000U) << command[0];
+    EXPECT_LT(store_.last_commit.size(), 20U) << command[0];
+  }
+}
+
 TEST_F(RespStream, long_pending_lists_are_redelivered_claimed_and_deleted_in_full) {
   add_entries(2500);
   for (const auto* position : {">", "0"}) {
