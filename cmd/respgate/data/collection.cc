@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cmd/respgate/tree/page_walk.h"
 #include "cmd/respgate/tree/page_writer.h"
 #include "lib/base/bytes.h"
 
@@ -65,8 +64,7 @@ TreeTop Collection::top_of_head(std::string_view body) {
   const auto head = decode_head_body(body);
   if (!head) return {};
   TreeTop top{head->tree};
-  for (const auto& root : head->roots)
-    for (size_t i = 0; !root.is_leaf() && i < root.size(); ++i) top.children.push_back(root.child(i));
+  for (const auto& root : head->roots) add_children(top.children, root);
   return top;
 }
 

@@ -14,7 +14,6 @@
 namespace cantle::respgate {
 
 struct PageTarget;
-struct TreeTop;
 
 // A collection up to this size is stored as one record, in the flat format.
 constexpr size_t kFlatBytesMax = size_t{16} << 10;

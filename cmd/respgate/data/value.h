@@ -14,7 +14,6 @@
 #include "cmd/respgate/data/members.h"
 #include "cmd/respgate/data/sorted_set.h"
 #include "cmd/respgate/data/stream.h"
-#include "cmd/respgate/tree/page_walk.h"
 #include "cmd/respgate/tree/page_writer.h"
 
 namespace cantle::respgate {

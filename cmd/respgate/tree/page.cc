@@ -36,6 +36,10 @@ std::string_view read_sized(const char* in) {
 
 }  // namespace
 
+void add_children(std::vector<PageRef>& refs, const Page& page) {
+  for (size_t i = 0; !page.is_leaf() && i < page.size(); ++i) refs.push_back(page.child(i));
+}
+
 size_t sized_bytes(std::string_view text) {
   size_t bytes = 1 + text.size();
   for (size_t length = text.size(); length >= 0x80; length >>= 7) ++bytes;

@@ -25,6 +25,12 @@ struct PageRef {
   uint8_t level = 0;
 };
 
+// The part of a head that refers to pages.
+struct TreeTop {
+  TreeId tree = 0;
+  std::vector<PageRef> children{};
+};
+
 struct PageItem {
   std::string_view key{}, value{};
 };
@@ -70,6 +76,8 @@ class Page {
 };
 
 using PagePtr = std::shared_ptr<const Page>;
+
+void add_children(std::vector<PageRef>& refs, const Page& page);  // a leaf has none
 
 // A string that starts with its length as an unsigned LEB128 number.
 size_t sized_bytes(std::string_view text);

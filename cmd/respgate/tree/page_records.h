@@ -43,7 +43,7 @@ class PageReads {
   void add(const PageRef& ref) { wanted_.push_back(ref); }
   std::vector<std::string> next_keys(TreeId tree) const;  // none if all pages are loaded
   // Takes one result per key, and reports the pages in the order in which they were added. False if a record is absent
-  // or malformed, or belongs to another version; the other pages of the batch are still reported.
+  // or malformed, or belongs to another version; the other pages are unaffected.
   [[nodiscard]] bool supply(std::span<const PageRecord> records, const Loaded& loaded);
 
  private:
