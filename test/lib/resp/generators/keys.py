@@ -9,6 +9,7 @@ set ODD V; rename K ODD; renamenx ODD K; copy ODD K replace
 """
 TOP_LEVEL = """
 keys GLOB; scan 0 count 1000 [match,GLOB] [type,string|type,zset]; randomkey; watch missing; unwatch; exec; discard
+swapdb DB DB|DB|16
 """
 EXACT = {"object"}
 FAR_SECONDS = 4 * 10**9  # absolute expiry times are later, and every TTL ends earlier
