@@ -53,6 +53,7 @@ Outcome run_handler(const Call& call) {
     prefetch.run();
   }
   auto outcome = std::get<DataHandler>(command.handler)(call);
+  if (outcome && outcome->oversized()) call.view.exceed("the reply size is out of range: the limit is 64 MiB");
   if (outcome && command.has(Command::read) && !command.has(Command::script))
     for (const auto at : positions) ++(call.view.exists(call.args[at]) ? call.view.hits : call.view.misses);
   return outcome;

@@ -43,8 +43,8 @@ void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
   std::set<std::string> keys;
   for (const auto& name : std::span(args).subspan(1)) {
     // A key that the table cannot store yet can still be created after an upgrade.
-    auto key = locate_key(format, caller->db, name);
-    if (key.empty()) key = stored_key(caller->db, name);
+    auto key = locate_key(format, caller->db.value_or(0), name);
+    if (key.empty()) key = stored_key(caller->db.value_or(0), name);
     if (!caller->watched.contains(key)) keys.insert(std::move(key));
   }
   if (keys.size() + caller->watched.size() > kWatchedKeysMax)

@@ -94,6 +94,7 @@ void View::block(Wait awaited) {
 
 void View::check_time() { workspace.check_time(); }
 void View::charge(size_t bytes) { workspace.charge(bytes); }
+void View::release(size_t bytes) { workspace.release(bytes); }
 bool View::stopped() const { return workspace.stopped().has_value(); }
 
 void View::exceed(std::string text) {

@@ -6,7 +6,6 @@
 // Ownership: pointers to values are valid until the key is replaced or erased.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -17,6 +16,7 @@
 #include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/data/value.h"
 #include "cmd/respgate/pubsub/message.h"
+#include "cmd/respgate/script/script_ref.h"
 #include "lib/base/random.h"
 #include "lib/model/messages/txn_messages.h"
 
@@ -82,8 +82,9 @@ class View {
 
   // Call it in long loops. It lets other clients run, and stops a run that has exceeded a limit.
   void check_time();
-  // These three neither suspend nor throw.
+  // These neither suspend nor throw.
   void charge(size_t bytes);      // counts memory that the transaction has added, and fails it at a limit
+  void release(size_t bytes);     // undoes charge()
   void exceed(std::string text);  // fails the transaction for exceeding a limit: nothing is written
   bool stopped() const;
 
@@ -97,6 +98,7 @@ class View {
   uint32_t hits = 0, misses = 0;                 // keys that read commands found or did not find
   std::optional<Wait> wait;
   Args undo;
+  ScriptRef script{};  // of the current step
 
  private:
   template <class T>

@@ -12,6 +12,7 @@ namespace {
 Reply run_step(const Step& step, View& view, bool resp3) {
   if (step.ready) return *step.ready;
   view.db = step.db;
+  view.script = step.script;
   auto reply = reply_of(run_handler({*step.command, step.args, view, resp3}));
   view.check_time();
   return reply;
@@ -44,7 +45,8 @@ std::vector<std::string> declared_keys(const Unit& unit, bool upgraded) {
   for (const auto& step : unit.steps)
     if (!step.ready)
       for (const auto at : step.command->key_positions(step.args))
-        keys.push_back(locate_key(format, step.db, step.args[at]));
+        if (!step.args[at].empty())  // some scripts pass it as a placeholder
+          keys.push_back(locate_key(format, step.db, step.args[at]));
   for (const auto& watch : unit.watched) keys.push_back(watch.first);
   std::erase(keys, "");
   return keys;

@@ -12,6 +12,7 @@ struct Step {
   Args args{};
   std::optional<Reply> ready{};  // the reply of a command that needs no data
   uint8_t db = 0;
+  ScriptRef script{};
 };
 
 struct Unit {

@@ -4,7 +4,7 @@
 
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
-#include "lib/model/map/timeline.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::respgate {
 

@@ -3,8 +3,8 @@
 // A function that reads can suspend, and throws RunStopped once the run has a Stop.
 #pragma once
 
+#include <algorithm>
 #include <map>
-#include <span>
 
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/tree/page_source.h"
@@ -53,6 +53,7 @@ class Workspace final : public PageSource {
   void check_format();
   void check_time();
   void charge(size_t bytes);
+  void release(size_t bytes) { charged_ -= std::min(charged_, bytes); }
   size_t memory() const { return charged_ + reads.bytes(); }
 
   void set_stop(Stop reason);  // the first one counts

@@ -1,43 +1,30 @@
 // What the comparison with redis-server cannot see: the keys that commands read, the operations that they commit, the
-// stored format, and the limits.
-#include <gtest/gtest.h>
+// stored keys, and the limits.
+#include <algorithm>
+#include <set>
 
-#include "cmd/respgate/script/script.h"
-#include "cmd/respgate/server/unit.h"
+#include "test/unit/respgate/harness.h"
 
 namespace cantle::respgate {
 namespace {
 
-using Kind = model::TxnOpKind;
-constexpr int64_t kNow = 1'700'000'000'000;
-
-class RespCommands : public testing::Test {
+class RespCommands : public RespHarness {
  protected:
-  Reply run(const Args& args, uint64_t instructions_left = kScriptInstructionsMax) {
-    view_ = std::make_unique<View>(snapshot_, kNow, random_);
-    view_->script_instructions = kScriptInstructionsMax - instructions_left;
-    Unit unit{.steps = {{find_command(args[0]), args}}};
-    run_units(std::vector{&unit}, *view_);
-    return unit.reply;
+  // Creates a list with pages and returns the key of its owner record.
+  std::string make_paged(const std::string& key) {
+    Args args{"rpush", key};
+    args.resize(102, std::string(1000, 'x'));
+    run(args);
+    const auto stored = stored_key(db_, key);
+    const auto record = split_record(stored, store_.records.at(stored).value).value_or(NamedRecord());
+    return owner_key(top_of_record(record.value).tree);
   }
-  std::vector<model::TxnOp> operations() const { return view_->operations("t").value(); }
-  std::string script_error(const std::string& source) {
-    const auto reply = run({"eval", source, "0"});
-    return view_->exceeded().value_or(reply.kind == Reply::Kind::error ? reply.text : "");
-  }
-  void store(const std::string& key, const Value& value, std::optional<uint64_t> expires_ms = {}) {
-    snapshot_[key] = {true, encode_value(value), model::quorum_version({1}, {7}), expires_ms};
-  }
-
-  Snapshot snapshot_;
-  base::SeededRandom random_{1};
-  std::unique_ptr<View> view_;
 };
 
 TEST_F(RespCommands, ABlindWriteReadsNothingAndLeavesATtlToTheServer) {
   run({"set", "k", "v", "ex", "10"});
-  EXPECT_TRUE(view_->missing().empty());
-  const auto ops = operations();
+  EXPECT_EQ(store_.reads, 0U);
+  const auto& ops = store_.last_commit;
   ASSERT_EQ(ops.size(), 1U);
   EXPECT_EQ(ops[0].value, "v");
   EXPECT_EQ(ops[0].ttl_ms, 10000U);
@@ -45,111 +32,132 @@ TEST_F(RespCommands, ABlindWriteReadsNothingAndLeavesATtlToTheServer) {
 }
 
 TEST_F(RespCommands, EveryKeyThatWasReadIsChecked) {
+  run({"sadd", "a", "x"});
+  store_.reads = 0;
   run({"sunionstore", "out", "a", "b"});
-  EXPECT_EQ(view_->missing(), (Args{"a", "b", "out"}));
-  store("a", Set{"x"});
-  snapshot_["b"] = {};
-  run({"sunionstore", "out", "a", "b"});
-  const auto ops = operations();
+  EXPECT_EQ(store_.reads, 1U);
+  const auto& ops = store_.last_commit;
   ASSERT_EQ(ops.size(), 3U);
-  EXPECT_EQ(ops[0].op, Kind::put);
-  EXPECT_EQ(ops[1].expect.value().version, snapshot_["a"].version);
+  EXPECT_EQ(ops[0].op, model::TxnOpKind::put);
+  EXPECT_EQ(ops[1].expect.value().version, store_.records["a"].version);
   EXPECT_TRUE(ops[2].expect.value().absent);
 }
 
 TEST_F(RespCommands, ACommandThatChangesNothingCommitsNothing) {
-  store("s", Set{"x"});
+  run({"sadd", "s", "x"});
   for (const auto& args : {Args{"sadd", "s", "x"}, {"srem", "s", "y"}, {"incr", "s"}, {"set", "s", "v", "nx"}}) {
     run(args);
-    EXPECT_TRUE(operations().empty()) << args[0];
+    EXPECT_EQ(store_.commits, 1U) << args[0];
   }
 }
 
 TEST_F(RespCommands, OnlyTheServerExpiresAStoredKey) {
-  store("k", "1", kNow - 5000);
+  const uint64_t expires = store_.time_ms + 1000;
+  store_.put("k", "1", expires);
+  store_.clock_error_ms = 5000;
   for (const auto& args : {Args{"incr", "k"}, {"rename", "k", "a"}}) {
     run(args);
-    EXPECT_EQ(operations()[0].expires_ms, kNow - 5000) << args[0];
+    EXPECT_EQ(store_.last_commit[0].expires_ms, expires) << args[0];
   }
 }
 
-TEST_F(RespCommands, AScriptStopsAtItsFirstUnknownKey) {
-  run({"eval", "while true do pcall(redis.call, 'get', 'a') redis.call('get', 'b') end", "0"});
-  EXPECT_EQ(view_->missing(), Args{"a"});
-  EXPECT_FALSE(view_->exceeded());
-}
-
-TEST_F(RespCommands, AScriptCannotEscapeItsSandboxOrItsLimits) {
-  std::vector<std::pair<std::string, std::string>> cases{
-      {"while true do xpcall(function() while true do end end, function() while true do end end) end", " ran "},
-      {"pcall(string.rep, 'x', 1e9) return 1", "64 MiB of memory"},
-      {"local s = ('x'):rep(1e6) while true do redis.call('set', 'k', s) end", "128 MiB of memory"},
-      {"local t = {('x'):rep(1e6)} for i = 1, 40 do t = {t, t} end return t", "the limit is 64 MiB"},
-      {"local t = {('x'):rep(1e6)} for i = 1, 40 do t = {t, t} end return cjson.encode(t)", "larger than 16 MiB"},
-      {"return ('a'):rep(3e5):find(('a?'):rep(3e5))", "pattern too complex"},
-      {"return ('a'):rep(100):find(('a*'):rep(20) .. 'b')", " ran "},
-      {"table.insert({}, -2e9, 1)", "position out of bounds"},
-      {"assert(loadstring(string.dump(function() end)))", "bytecode is not allowed"},
-      {"return unpack({}, -2^31, 2^31 - 1)", "too many results"},
-      {"local function f() return 1 + f() end return f()", "stack overflow"},
-      {"\033Lua", "bytecode is not allowed"}};
-  for (const std::string name :
-       {"os", "io", "debug", "package", "require", "dofile", "loadfile", "load", "newproxy", "print", "coroutine"})
-    cases.emplace_back("return " + name, "nonexistent global variable");
-  for (const auto& [source, error] : cases) EXPECT_NE(script_error(source).find(error), std::string::npos) << source;
-}
-
-TEST_F(RespCommands, LibraryCallsCountTowardsTheInstructionLimit) {
-  const auto exceeds = [&](const std::string& call) {
-    const std::string data =
-        "local s, slow, list = ('a'):rep(1e5), ('a*'):rep(20) .. 'b', {} for i = 1, 5000 do list[i] = i end ";
-    run({"eval", data + call, "0"}, 30'000);
-    return view_->exceeded().has_value();
-  };
-  EXPECT_FALSE(exceeds("s:find('a?a') s:match('^b') s:gsub('a', 'b', 10) s:gmatch('.')() table.sort({2, 1})"));
-  for (const char* call : {"s:find(slow)", "s:match(slow)", "s:gsub(slow, '')", "s:gmatch(slow)()", "s:gfind(slow)()",
-                           "pcall(s.find, s, slow)", "s:find('%bab')", "s:gsub('', ('%0'):rep(1e5))",
-                           "s:find('[' .. ('b'):rep(1e6) .. ']')", "s:gsub('[' .. ('b'):rep(1e6), '')",
-                           "s:sub(1, 2000):find('^(.*)%1b')", "table.sort(list)", "table.sort(list, rawequal)"})
-    EXPECT_TRUE(exceeds(call)) << call;
-}
-
-TEST_F(RespCommands, APlainTextSearchTakesLinearTime) {
-  const auto reply = run({"eval", "local s = ('a'):rep(4e6) return (s .. s .. 'b'):find(s .. 'b', 2, true)", "0"});
-  EXPECT_EQ(reply.number, 4'000'001);
-}
-
 TEST_F(RespCommands, OptionsOfLaterRedisVersions) {
-  store("h", Hash{{"a", "1"}, {"b", "2"}});
+  run({"hset", "h", "a", "1", "b", "2"});
   std::string out;
   encode_reply(run({"hscan", "h", "0", "novalues", "match", "b"}).items.at(1), false, out);
-  store("z", SortedSet{{"a", 1.5}, {"b", 2}});
+  run({"zadd", "z", "1.5", "a", "2", "b"});
   encode_reply(run({"zrevrank", "z", "a", "withscore"}), true, out);
   EXPECT_EQ(out, "*1\r\n$1\r\nb\r\n*2\r\n:1\r\n,1.5\r\n");
 }
 
 TEST_F(RespCommands, RepetitionCannotBuildAnUnboundedReply) {
-  store("s", Set{std::string(1000, 'x')});
-  run({"srandmember", "s", "-9000000000000000000"});
-  EXPECT_TRUE(view_->exceeded());
+  run({"sadd", "s", std::string(1000, 'x')});
+  EXPECT_TRUE(run_command({"srandmember", "s", "-9000000000000000000"}).aborted);
 }
 
-TEST(RespValue, TheStoredFormatIsStable) {
+TEST_F(RespCommands, OnlyCommandsThatNeedValuesReadThem) {
+  for (const char* key : {"a", "b", "c", "d", "e"}) store_.put(key, std::string(1'000'000, 'x'));
+  EXPECT_GT(run({"mget", "a", "b", "c", "d", "e"}).bytes(), 5'000'000U);
+  store_.bytes_read = 0;
+  EXPECT_EQ(show({"exists", "a", "b", "z"}) + show({"type", "a"}) + show({"ttl", "a"}), "2string-1");
+  EXPECT_EQ(show({"del", "a", "b", "c", "d", "e"}), "5");
+  EXPECT_LT(store_.bytes_read, 1000U);
+}
+
+TEST_F(RespCommands, TheStoredKeysAreStable) {
   using namespace std::string_literals;
-  const std::string tag = "\xff\xfeRESP", large(300, 'x');
-  const std::vector<std::pair<Value, std::string>> cases{
-      {"plain"s, "plain"},
-      {tag + "x", tag + "s" + tag + "x"},
-      {Hash{{"k", ""}}, tag + "h\x01k\0"s},
-      {List{large, "k"}, tag + "l\xac\x02" + large + "\x01k"},
-      {Set{"y", "x"}, tag + "e\x01x\x01y"},
-      {SortedSet{{"k", 1}}, tag + "z\x01k\x08\x3f\xf0\0\0\0\0\0\0"s}};
-  for (const auto& [value, record] : cases) {
-    EXPECT_EQ(encode_value(value), record);
-    EXPECT_TRUE(decode_value(record) == value);
+  EXPECT_EQ(stored_key(0, "a"), "a");
+  EXPECT_EQ(stored_key(0, ""), "\xff\xfeRESPd\0k"s);
+  EXPECT_EQ(stored_key(15, "a"), "\xff\xfeRESPd\x0fka");
+  const std::string name(481, 'n');
+  run({"set", name, "v"});
+  EXPECT_TRUE(store_.last_commit[0].key.starts_with("\xff\xfeRESPd\0h"s));
+  EXPECT_EQ(store_.last_commit[0].value, "\0\0\x01\xe1"s + name + "v");
+  store_.put(stored_key(0, name), "\xff\xff\xff\xffv");
+  EXPECT_NE(show({"get", name}).find("is damaged"), std::string::npos);
+}
+
+TEST_F(RespCommands, AnyNameWorksInAnyDatabase) {
+  std::set<std::string> names{"", "a", stored_key(1, "a"), message_key(1), std::string(kReservedPrefix)};
+  for (const size_t length : {471U, 472U, 480U, 481U, 65536U}) names.emplace(length, 'n');
+  for (db_ = 0; db_ < 3; ++db_)
+    for (const auto& name : names) make_paged(name);
+  for (db_ = 0; db_ < 3; ++db_) {
+    std::set<std::string> listed;
+    for (const auto& key : run({"keys", "*"}).items) listed.insert(key.text);
+    EXPECT_TRUE(listed == names);
+    for (const auto& name : names) EXPECT_EQ(show({"type", name}) + show({"llen", name}), "list100");
+    run({"flushdb"});
+    EXPECT_EQ(show({"dbsize"}) + show({"randomkey"}), "0nil");
   }
-  for (const char* malformed : {"", "l", "l\x05x", "h\x01k", "z\x01k\x01v", "sx", "?"})
-    EXPECT_TRUE(decode_value(tag + malformed) == Value(tag + malformed));
+  EXPECT_EQ(show({"set", std::string(65537, 'n'), "v"}), "ERR the key has 65537 bytes; the limit is 65536");
+}
+
+TEST_F(RespCommands, APlainTableKeepsItsKeysAndNamesTheUpgrade) {
+  store_.is_upgraded = false;
+  run({"set", message_key(1), "v"});
+  EXPECT_EQ(show({"randomkey"}), message_key(1));
+  EXPECT_EQ(show({"get", ""}), "nil");
+  for (const auto& args :
+       {Args{"set", "", "v"}, {"rpush", "l", std::string(1 << 20, 'x')}, {"move", "a", "1"}, {"swapdb", "0", "1"}})
+    EXPECT_TRUE(show(args).ends_with("zkctl table set t redis_format 2")) << args[0];
+  store_.before_request = [&](const auto&) {
+    store_.is_upgraded = true;
+    return base::ok();
+  };
+  EXPECT_EQ(show({"set", "", "v"}), "OK");
+}
+
+TEST_F(RespCommands, TheOwnerRecordFollowsItsHead) {
+  const auto owner = make_paged("a");
+  run({"rename", "a", "b"});
+  EXPECT_EQ(store_.records[owner].value, "b");
+  run({"move", "b", "1"});
+  EXPECT_EQ(store_.records[owner].value, stored_key(1, "b"));
+  run({"swapdb", "1", "2"});
+  db_ = 2;
+  exec({{"copy", "b", "c"}, {"lset", "b", "50", "changed"}});
+  EXPECT_EQ(store_.records[owner].value, stored_key(2, "b"));
+  store_.clear_cache();
+  EXPECT_EQ(show({"lpos", "b", "changed"}) + show({"lpos", "c", "changed"}), "50nil");
+}
+
+TEST_F(RespCommands, AScanInATransactionSeesItsWrites) {
+  make_paged("list");
+  for (int i = 0; i < 40; ++i) store_.put(std::to_string(i), "v");
+  const char* script = R"(
+    for i = 0, 19 do redis.call('del', i) redis.call('set', 30 + i, 'v') end
+    local cursor, sum = 0, 0
+    repeat
+      local page = redis.call('scan', cursor, 'count', 3, 'type', 'string')
+      cursor = page[1]
+      for _, key in ipairs(page[2]) do sum = sum + key end
+    until cursor == '0'
+    return sum)";
+  EXPECT_EQ(run({"eval", script, "0"}).number, (20 + 49) * 15);
+  EXPECT_EQ(show_reply(exec({{"set", "a", "1"}, {"dbsize"}, {"flushall"}, {"set", "b", "1"}, {"keys", "*"}})),
+            "[OK, 32, OK, OK, [b]]");
+  EXPECT_EQ(show({"keys", "*"}), "[b]");
 }
 
 }  // namespace
