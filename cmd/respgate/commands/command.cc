@@ -11,7 +11,7 @@ namespace cantle::respgate {
 std::vector<size_t> Command::key_positions(const Args& args) const {
   std::vector<size_t> positions;
   const auto last = keys.last < 0 ? std::ssize(args) + keys.last : keys.last;
-  for (int i = keys.first; i > 0 && i <= last && i < std::ssize(args); i += keys.step) positions.push_back(i);
+  for (int i = keys.first; i > 0 && i <= last; i += keys.step) positions.push_back(i);
   const auto count = keys.count_at > 0 ? parse_integer(args[keys.count_at]).value_or(0) : 0;
   for (int i = 1; i <= count && keys.count_at + i < std::ssize(args); ++i) positions.push_back(keys.count_at + i);
   if (keys.find != nullptr) std::ranges::copy(keys.find(args), std::back_inserter(positions));

@@ -99,6 +99,8 @@ const char* redis_encoding(const Value& value) {
   return std::holds_alternative<List>(value) ? "quicklist" : std::holds_alternative<Stream>(value) ? "stream" : "raw";
 }
 
+std::vector<size_t> object_key(const Args& args) { return std::vector<size_t>(args.size() == 3 ? 1 : 0, 2); }
+
 Outcome describe_object(const Call& call) {
   const auto what = lower(call.args[1]);
   if (what != "help" && what != "encoding" && what != "refcount" && what != "idletime" && what != "freq")
@@ -178,7 +180,7 @@ Commands key_commands() {
       {"expireat", -3, kWrite, kOneKey, expire},
       {"expiretime", 2, kRead | Command::metadata, kOneKey, ttl},
       {"move", 3, kWrite, kOneKey, move_key},
-      {"object", -2, kRead, {2, 2, 1}, describe_object},
+      {"object", -2, kRead, {.find = object_key}, describe_object},
       {"persist", 2, kWrite, kOneKey, persist},
       {"pexpire", -3, kWrite, kOneKey, expire},
       {"pexpireat", -3, kWrite, kOneKey, expire},

@@ -15,6 +15,8 @@ constexpr size_t kGroupReplyBytes = size_t{4} << 20;
 constexpr size_t kGroupMemory = size_t{16} << 20;
 constexpr std::chrono::milliseconds kGroupTime{500};
 
+constexpr uint8_t kUnitTimeoutsMax = 3;
+
 class Transaction {
  public:
   Transaction(Store& store, std::vector<Unit*> units) : store_(store), reads_(store), units_(std::move(units)) {}
@@ -147,6 +149,8 @@ class Transaction {
         if (ran.needs_commit) fail(*ran.unit, error);
     if (none_failed())
       for (auto* unit : units_) fail(*unit, error);
+    for (auto* unit : units_)
+      if (!unit->finished && ++unit->timeouts >= kUnitTimeoutsMax) fail(*unit, error);
     units_.clear();
   }
 

@@ -32,6 +32,7 @@ struct Unit {
   Args undo{};                 // likewise
   bool aborted = false;        // it failed as a whole, was abandoned, or a watched key had changed
   uint32_t hits = 0, misses = 0;
+  uint8_t timeouts = 0;  // of the groups that it was in
 };
 
 bool may_write(const Unit& unit);
