@@ -60,23 +60,4 @@ base::Status Stream::drain() {
   return base::ok();
 }
 
-Progress::Progress(bool asked) : on_(asked || ::isatty(STDERR_FILENO)), terminal_(::isatty(STDERR_FILENO)) {}
-
-bool Progress::due(base::Instant now) {
-  if (!on_ || now < next_) return false;
-  next_ = now + std::chrono::seconds(terminal_ ? 1 : 10);
-  return true;
-}
-
-void Progress::show(const std::string& line) {
-  std::fprintf(stderr, terminal_ ? "\r\033[K%s" : "%s\n", line.c_str());
-  std::fflush(stderr);
-  shown_ = true;
-}
-
-void Progress::end() {
-  if (shown_ && terminal_) std::fputs("\r\033[K", stderr);
-  shown_ = false;
-}
-
 }  // namespace cantle::partc

@@ -11,6 +11,7 @@
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/daemon/output_file.h"
+#include "lib/daemon/progress.h"
 
 namespace cantle::partc {
 
@@ -41,19 +42,6 @@ class Stream {
   uint64_t bytes_ = 0;
 };
 
-// Progress: one line on stderr, rewritten once a second on a terminal, else a new line every ten.
-// Off where stderr is no terminal, unless asked for.
-class Progress {
- public:
-  explicit Progress(bool asked);
-  bool due(base::Instant now);
-  void show(const std::string& line);
-  void end();
-  bool on() const { return on_; }
-
- private:
-  bool on_, terminal_, shown_ = false;
-  base::Instant next_;
-};
+using daemon::Progress;
 
 }  // namespace cantle::partc

@@ -15,6 +15,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
+#include "lib/daemon/decompress.h"
 
 namespace cantle::daemon {
 namespace {
@@ -300,14 +301,17 @@ TextInput::Source make_stage(Arguments... arguments) {
 
 }  // namespace
 
+TextInput::Source decompressed(TextInput::Source source) {
+  return make_stage<Gunzip>(make_stage<Unzstd>(std::move(source)));
+}
+
 TextInput::TextInput(Source source, const std::string& encoding) {
   text_ = [source = std::move(source), count = bytes_read_] {
     auto bytes = source();
     if (bytes) *count += bytes->size();
     return bytes;
   };
-  if (encoding != "binary")
-    text_ = make_stage<NormalizeLines>(make_stage<Transcode>(make_stage<Gunzip>(make_stage<Unzstd>(text_)), encoding));
+  if (encoding != "binary") text_ = make_stage<NormalizeLines>(make_stage<Transcode>(decompressed(text_), encoding));
 }
 
 base::Result<TextInput> TextInput::open(const std::string& path, const std::string& encoding, BeforeRead before_read) {
