@@ -18,6 +18,7 @@ namespace cantle::respgate::rdb {
 
 constexpr size_t kStringChunkBytes = size_t{256} << 10;
 constexpr size_t kEntryStringsMax = 1000000;  // names and values of one stream entry
+constexpr size_t kPartItemsMax = 20000;       // for RESTOREPART
 
 struct Chunk {
   std::string bytes{};
