@@ -104,6 +104,13 @@ constexpr Metric kCatalog[] = {
      "forwarded"},
     {"cantle_gateway_tokens", gauge, {}, "httpgate respgate", "Different client tokens in use."},
     {"cantle_gateway_watches", gauge, {}, "httpgate", "Open watch streams."},
+    {"cantle_redis_sweeps_total", counter, {}, "respgate", "Searches for unused pages that finished without an error."},
+    {"cantle_redis_sweep_errors_total",
+     counter,
+     {},
+     "respgate",
+     "Searches for unused pages that failed or skipped a collection."},
+    {"cantle_redis_swept_pages_total", counter, {}, "respgate", "Unused page records deleted by the sweeper."},
     {"cantle_watch_events_total", counter, {}, "partd", "Change events sent to watchers.", "watch_events"},
     {"cantle_watches_waiting", gauge, {}, "partd", "Watch requests waiting for a change.", "watches_waiting"},
     // Health
