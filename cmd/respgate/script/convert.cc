@@ -123,6 +123,8 @@ void push_reply(lua_State* lua, const Reply& reply, bool resp3) {
     case big_number:
     case verbatim: return push_text(lua, reply.text);
     case array:
+    case push:
+    case sequence:
     case set:
     case map: return push_collection(lua, reply, resp3);
   }

@@ -1,5 +1,6 @@
 // The Lua 5.1 API. Lua raises errors with longjmp, so a function that can raise one must hold no object with a
-// destructor at that time. Nearly every API call can raise an out-of-memory error.
+// destructor at that time. Nearly every API call can raise an out-of-memory error. No C++ exception may pass through
+// Lua.
 #pragma once
 
 #include <lua5.1/lua.hpp>
@@ -14,6 +15,12 @@ inline std::string_view text_at(lua_State* lua, int index) {
   size_t length = 0;
   const char* text = lua_tolstring(lua, index, &length);
   return text == nullptr ? std::string_view() : std::string_view(text, length);
+}
+
+// Raises an error unless the argument is a string or a number.
+inline std::string_view check_text(lua_State* lua, int argument) {
+  luaL_checkstring(lua, argument);
+  return text_at(lua, argument);
 }
 
 // Pushes table[name], ignoring metatables, and returns its type.

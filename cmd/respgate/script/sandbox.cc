@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <climits>
 #include <cmath>
+#include <cstdlib>
 #include <cstring>
 #include <initializer_list>
 
@@ -51,9 +52,9 @@ size_t search_start(lua_State* lua) {
 }
 
 int guard_match(lua_State* lua) {
-  PatternSearch search(text_at(lua, 1), check_pattern(lua), true, instructions_left(lua));
+  PatternSearch search(text_at(lua, 1), check_pattern(lua), true, LuaState::of(lua).instructions_left());
   search.find(search_start(lua));
-  count_instructions(lua, search.steps());
+  LuaState::of(lua).count_instructions(search.steps());
   return call_guarded(lua);
 }
 
@@ -75,9 +76,9 @@ int guard_find(lua_State* lua) {
 }
 
 int guard_gsub(lua_State* lua) {
-  PatternSearch search(text_at(lua, 1), check_pattern(lua), true, instructions_left(lua));
+  PatternSearch search(text_at(lua, 1), check_pattern(lua), true, LuaState::of(lua).instructions_left());
   search.find_all(luaL_optint(lua, 4, INT_MAX), text_at(lua, 3).size());
-  count_instructions(lua, search.steps());
+  LuaState::of(lua).count_instructions(search.steps());
   return call_guarded(lua);
 }
 
@@ -85,9 +86,9 @@ int guard_gsub(lua_State* lua) {
 // iterator.
 int guard_next_match(lua_State* lua) {
   PatternSearch search(text_at(lua, lua_upvalueindex(1)), text_at(lua, lua_upvalueindex(2)), false,
-                       instructions_left(lua));
+                       LuaState::of(lua).instructions_left());
   search.find(lua_tointeger(lua, lua_upvalueindex(3)));
-  count_instructions(lua, search.steps());
+  LuaState::of(lua).count_instructions(search.steps());
   return lua_tocfunction(lua, lua_upvalueindex(4))(lua);
 }
 
@@ -175,10 +176,11 @@ void make_read_only(lua_State* lua) {
 // cjson's buffer is outside the script's memory limit, and a table can refer to one large value many times.
 void measure_json(lua_State* lua, int depth, size_t& bytes) {
   bytes += 8 + (lua_type(lua, -1) == LUA_TSTRING ? lua_objlen(lua, -1) : 0);
-  if (bytes > kScriptMemoryMax / 4) luaL_error(lua, "Cannot serialise, the value is larger than 16 MiB");
+  if (bytes > kScriptEncodedMax) luaL_error(lua, "Cannot serialise, the value is larger than 16 MiB");
   if (!lua_istable(lua, -1)) return;
   if (depth > kJsonDepthMax) luaL_error(lua, "Cannot serialise, excessive nesting (%d)", depth);
   luaL_checkstack(lua, 3, "JSON");
+  LuaState::of(lua).count_instructions(1);
   for (lua_pushnil(lua); lua_next(lua, -2) != 0;) {
     measure_json(lua, depth + 1, bytes);
     lua_pop(lua, 1);
@@ -186,16 +188,75 @@ void measure_json(lua_State* lua, int depth, size_t& bytes) {
   }
 }
 
+// cjson frees its buffers before it raises an error of its own, but would leak them if an allocation raised one.
+int call_json(lua_State* lua, std::span<char> input) {
+  auto& state = LuaState::of(lua);
+  lua_pushvalue(lua, lua_upvalueindex(2));
+  lua_pushvalue(lua, 1);
+  const bool ok = [&] {
+    const LuaState::NoMemoryErrors scope(state, input);
+    return lua_pcall(lua, 1, 1, 0) == 0;
+  }();
+  state.check();
+  return ok ? 1 : luaL_error(lua, "%s", lua_tostring(lua, -1));
+}
+
 int guard_encode(lua_State* lua) {
+  if (lua_gettop(lua) != 1) return call_guarded(lua);
   size_t bytes = 0;
-  if (lua_gettop(lua) == 1) measure_json(lua, 1, bytes);
-  return call_guarded(lua);
+  measure_json(lua, 1, bytes);
+  LuaState::of(lua).count_buffer(bytes);
+  call_json(lua, {});
+  LuaState::of(lua).count_buffer(lua_objlen(lua, -1));
+  return 1;
+}
+
+// The string is overwritten only when the state has stopped, so no script sees that.
+int guard_decode(lua_State* lua) {
+  if (lua_gettop(lua) != 1 || lua_isstring(lua, 1) == 0) return call_guarded(lua);
+  const auto text = text_at(lua, 1);
+  return call_json(lua, {const_cast<char*>(text.data()), text.size()});
+}
+
+// Lua's generator belongs to the process. This one is private to the run, and gives Redis's numbers for a given seed.
+struct Rand48 {
+  uint16_t words[3];
+
+  static Rand48& of(lua_State* lua) { return *static_cast<Rand48*>(lua_touserdata(lua, lua_upvalueindex(1))); }
+  void seed(uint32_t value) { *this = {{0x330e, static_cast<uint16_t>(value), static_cast<uint16_t>(value >> 16)}}; }
+};
+
+int math_randomseed(lua_State* lua) {
+  Rand48::of(lua).seed(static_cast<uint32_t>(luaL_checkinteger(lua, 1)));
+  return 0;
+}
+
+int math_random(lua_State* lua) {
+  double value = static_cast<double>(nrand48(Rand48::of(lua).words) % INT32_MAX) / INT32_MAX;
+  const int count = lua_gettop(lua);
+  if (count > 2) return luaL_error(lua, "wrong number of arguments");
+  if (count > 0) {
+    const double low = count == 2 ? luaL_checkint(lua, 1) : 1, high = luaL_checkint(lua, count);
+    luaL_argcheck(lua, low <= high, count, "interval is empty");
+    value = low + std::floor(value * (high - low + 1));
+  }
+  lua_pushnumber(lua, value);
+  return 1;
+}
+
+void open_random(lua_State* lua, uint32_t seed) {
+  static constexpr luaL_Reg kFunctions[] = {
+      {"random", math_random}, {"randomseed", math_randomseed}, {nullptr, nullptr}};
+  static_cast<Rand48*>(lua_newuserdata(lua, sizeof(Rand48)))->seed(seed);
+  luaL_openlib(lua, "math", kFunctions, 1);
+  lua_pop(lua, 1);
 }
 
 // As in Redis, an error from redis.call() is caught as its text.
 int protected_call(lua_State* lua) {
   luaL_checkany(lua, 1);
   const bool ok = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0) == 0;
+  if (!ok) LuaState::of(lua).check();
   if (!ok && lua_istable(lua, 1)) lua_remove(lua, push_field(lua, 1, "err") == LUA_TSTRING ? 1 : 2);
   lua_pushboolean(lua, int{ok});
   lua_insert(lua, 1);
@@ -208,6 +269,7 @@ int protected_call_with_handler(lua_State* lua) {
   lua_settop(lua, 2);
   lua_insert(lua, 1);
   const bool ok = lua_pcall(lua, 0, LUA_MULTRET, 0) == 0;
+  if (!ok) LuaState::of(lua).check();
   if (ok)
     lua_remove(lua, 1);
   else
@@ -230,14 +292,17 @@ void open_json(lua_State* lua) {
   }
   lua_setglobal(lua, "cjson");
   guard(lua, "cjson", "encode", guard_encode);
+  guard(lua, "cjson", "decode", guard_decode);
 }
 
 }  // namespace
 
-void open_sandbox(lua_State* lua) {
-  for (const auto open : {luaopen_base, luaopen_table, luaopen_string, luaopen_math, luaopen_bit})
+void open_sandbox(lua_State* lua, uint32_t random_seed) {
+  for (const auto open :
+       {luaopen_base, luaopen_table, luaopen_string, luaopen_math, luaopen_bit, open_cmsgpack, open_struct})
     open_library(lua, open);
   open_json(lua);
+  open_random(lua, random_seed);
   for (const char* name : {"coroutine", "dofile", "load", "loadfile", "newproxy", "print"}) {
     lua_pushnil(lua);
     lua_setglobal(lua, name);
@@ -257,21 +322,32 @@ void open_sandbox(lua_State* lua) {
   for (const char* name : {"gmatch", "gfind"}) guard(lua, "string", name, guard_gmatch);
 }
 
-void push_environment(lua_State* lua) {
-  for (const char* name : {"redis", "cjson", "bit"}) {
-    lua_getglobal(lua, name);
-    make_read_only(lua);
-    lua_setglobal(lua, name);
-  }
+void make_strict(lua_State* lua) {
   lua_pushcfunction(lua, [](lua_State* l) {
     return luaL_error(l, "Script attempted to access nonexistent global variable '%s'", luaL_checkstring(l, 2));
   });
   wrap_in_table(lua, "__index");
-  lua_setmetatable(lua, LUA_GLOBALSINDEX);
-  lua_pushvalue(lua, LUA_GLOBALSINDEX);
+  lua_setmetatable(lua, -2);
   make_read_only(lua);
+}
+
+void push_environment(lua_State* lua) {
+  for (const char* name : {"redis", "cjson", "cmsgpack", "struct", "bit"}) {
+    lua_getglobal(lua, name);
+    make_read_only(lua);
+    lua_setglobal(lua, name);
+  }
+  lua_pushvalue(lua, LUA_GLOBALSINDEX);
+  make_strict(lua);
   lua_pushvalue(lua, -1);
   lua_setglobal(lua, "_G");
+}
+
+void redirect_proxy(lua_State* lua, int proxy) {
+  lua_getmetatable(lua, proxy);
+  lua_insert(lua, -2);
+  lua_setfield(lua, -2, "__index");
+  lua_pop(lua, 1);
 }
 
 }  // namespace cantle::respgate

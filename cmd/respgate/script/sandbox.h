@@ -1,22 +1,24 @@
 // The Lua libraries that a script may use. None of them reaches files, the process or the bytecode loader, and none
-// can run script code while the instruction hook is off.
+// can run script code while the instruction hook is off. They need the interpreter of a LuaState.
 #pragma once
 
 #include <cstdint>
 
-#include "cmd/respgate/script/lua.h"
+#include "cmd/respgate/script/lua_state.h"
 
 namespace cantle::respgate {
 
-constexpr size_t kScriptMemoryMax = size_t{64} << 20;
+constexpr size_t kScriptEncodedMax = size_t{16} << 20;  // of one value in JSON or MessagePack
 
-// The interpreter defines these two. A library function counts its work as instructions, which raises an error if the
-// script is then over a limit.
-uint64_t instructions_left(lua_State* lua);
-void count_instructions(lua_State* lua, uint64_t count);
+void open_sandbox(lua_State* lua, uint32_t random_seed);
+int open_cmsgpack(lua_State* lua);
+int open_struct(lua_State* lua);
 
-void open_sandbox(lua_State* lua);
-// Pushes the script's environment, in which reading an unknown global variable or setting any is an error.
+// Replaces the table on top of the stack with a proxy in which reading an unknown name or setting any is an error.
+void make_strict(lua_State* lua);
+// Pushes the script's environment, which is such a proxy of the global variables.
 void push_environment(lua_State* lua);
+// Pops a table, and makes the proxy at the positive index `proxy` show it.
+void redirect_proxy(lua_State* lua, int proxy);
 
 }  // namespace cantle::respgate

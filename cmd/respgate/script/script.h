@@ -1,14 +1,33 @@
-// Runs Lua scripts against a transaction's view. Each run has a new interpreter, so scripts share no state.
+// Script: a compiled script or function library. Errors are whole replies.
 #pragma once
 
-#include "cmd/respgate/commands/command.h"
+#include <array>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "lib/base/result.h"
 
 namespace cantle::respgate {
 
-constexpr uint64_t kScriptInstructionsMax = 50'000'000;  // for the scripts of one transaction together
+// Bit i of a set of flags is name i. Only no-writes means anything on a gateway.
+constexpr std::array<std::string_view, 5> kScriptFlags{"no-writes", "allow-oom", "allow-stale", "no-cluster",
+                                                       "allow-cross-slot-keys"};
+constexpr unsigned kScriptNoWrites = 1;
+unsigned script_flag(std::string_view name);  // 0 if unknown
 
-base::Status check_script(const std::string& source);  // compiles it
-// A script that reaches a limit fails the transaction. One that reads a key outside the snapshot is cut short.
-Outcome run_script(const Call& call, std::span<const std::string> keys, std::span<const std::string> args);
+struct Script {
+  std::string digest{};
+  std::string bytecode{};           // never from a client or the table: Lua does not verify bytecode reliably
+  std::optional<unsigned> flags{};  // of a script with a #!lua line
+};
+using ScriptPtr = std::shared_ptr<const Script>;
+
+std::string script_digest(std::string_view source);  // SHA-1 in lower-case hex
+base::Result<ScriptPtr> compile_script(std::string_view source);
+base::Result<ScriptPtr> compile_library(std::string_view source);
+base::Result<std::string> library_name(std::string_view source);
+base::Status check_function_name(std::string_view name);  // also for libraries
 
 }  // namespace cantle::respgate

@@ -1,35 +1,43 @@
-// ScriptCache: one gateway's scripts by SHA-1 digest. Above its limit it drops the least recently used ones; clients
-// then get NOSCRIPT and send the script again.
+// ScriptCache: one gateway's compiled scripts and libraries by digest. Above its limit it drops the least recently used
+// ones. Clients then get NOSCRIPT and send the script again; a library is read from the table again.
 #pragma once
 
 #include <list>
 #include <string>
 #include <unordered_map>
 
-#include "lib/base/result.h"
+#include "cmd/respgate/script/script.h"
+#include "cmd/respgate/script/script_ref.h"
 
 namespace cantle::respgate {
 
-constexpr size_t kScriptCacheBytes = size_t{32} << 20;
+constexpr const char* kRedisVersion = "7.0.15";  // whose replies the gateway reproduces
+constexpr int kRedisVersionNumber = 0x07000f;
 
-std::string script_digest(std::string_view source);  // in lower-case hex
-
-class ScriptCache {
+class ScriptLru {
  public:
-  base::Result<std::string> add(const std::string& source);  // returns the digest, or the compiler's error
-  const std::string* find(const std::string& digest);        // null if unknown
-  void clear() { *this = {}; }
+  explicit ScriptLru(size_t bytes_max) : bytes_max_(bytes_max) {}
+
+  void insert(const ScriptPtr& script);
+  ScriptPtr find(const std::string& digest);  // null if unknown
+  void clear() { *this = ScriptLru(bytes_max_); }
   size_t size() const { return index_.size(); }
+  size_t bytes() const { return bytes_; }
 
  private:
-  struct Script {
-    std::string digest, source;
-    size_t bytes() const { return source.size() + 256; }
-  };
+  std::list<ScriptPtr> scripts_;  // most recently used first
+  std::unordered_map<std::string, std::list<ScriptPtr>::iterator> index_;
+  size_t bytes_max_, bytes_ = 0;
+};
 
-  std::list<Script> scripts_;  // most recently used first
-  std::unordered_map<std::string, std::list<Script>::iterator> index_;
-  size_t bytes_ = 0;
+class ScriptCache : public ScriptLru {
+ public:
+  ScriptCache() : ScriptLru(size_t{32} << 20) {}
+
+  base::Result<ScriptPtr> add(const std::string& source);  // compiles it if it is new
+
+  ScriptLru libraries{size_t{16} << 20};
+  size_t memory_in_use = 0;  // by the scripts that are running or suspended
 };
 
 }  // namespace cantle::respgate

@@ -1,0 +1,40 @@
+#include "cmd/respgate/script/library_index.h"
+
+#include <algorithm>
+
+#include "cmd/respgate/protocol/numbers.h"
+
+namespace cantle::respgate {
+
+std::string encode_library_index(const LibraryIndex& index) {
+  std::string record;
+  for (const auto& [name, entry] : index) {
+    record.append(name).append(" ").append(entry.digest).append(" ").append(std::to_string(entry.bytes));
+    for (const auto& function : entry.functions) record.append(" ").append(function);
+    record += '\n';
+  }
+  return record;
+}
+
+std::optional<LibraryIndex> decode_library_index(std::string_view record) {
+  const auto take = [](std::string_view& text, char separator) {
+    const auto part = text.substr(0, text.find(separator));
+    text.remove_prefix(std::min(text.size(), part.size() + 1));
+    return part;
+  };
+  if (!record.empty() && record.back() != '\n') return {};
+  LibraryIndex index;
+  while (!record.empty()) {
+    auto line = take(record, '\n');
+    const auto name = take(line, ' '), digest = take(line, ' ');
+    const auto bytes = parse_integer(take(line, ' ')).value_or(0);
+    if (name.empty() || digest.size() != 40 || bytes <= 0 || line.empty()) return {};
+    LibraryEntry entry{std::string(digest), static_cast<size_t>(bytes)};
+    while (!line.empty())
+      if (entry.functions.emplace_back(take(line, ' ')).empty()) return {};
+    if (!index.emplace(name, std::move(entry)).second) return {};
+  }
+  return index;
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,70 @@
+// LuaState: a Lua interpreter with limits on its memory and instructions. Once it has stopped, every instruction raises
+// an error, so a script cannot catch that error and continue.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+
+#include "cmd/respgate/script/lua.h"
+
+namespace cantle::respgate {
+
+constexpr uint64_t kScriptInstructionsMax = 50'000'000;     // for the scripts of one transaction together
+constexpr size_t kScriptMemoryMax = size_t{64} << 20;       // live data; twice as much with garbage
+constexpr size_t kAllScriptsMemoryMax = size_t{256} << 20;  // with garbage
+
+class LuaState {
+ public:
+  enum class Stop : uint8_t { none, owner, instructions, memory, total_memory };
+
+  // The counters are shared with other states. `may_continue` is called regularly; it may suspend but must not throw.
+  LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue);
+  ~LuaState();
+  LuaState(const LuaState&) = delete;
+  LuaState& operator=(const LuaState&) = delete;
+
+  static LuaState& of(lua_State* lua);
+  lua_State* get() const { return lua_; }
+  // Runs `body` on an empty stack, under the limits. False: it raised the error that is now on top of the stack.
+  bool protect(const std::function<void(lua_State*)>& body);
+  Stop stopped() const { return stopped_; }
+
+  // For library functions. These two raise an error if the script must stop.
+  void check();
+  void count_instructions(uint64_t count);
+  uint64_t instructions_left() const;
+  // Counts a buffer outside Lua's heap that only grows.
+  void count_buffer(size_t bytes);
+
+  // While it exists, an allocation beyond a limit stops the state but succeeds. It protects code that would leak if an
+  // error passed through it. `input` is filled with zeros at that moment, to end a parser that is reading it.
+  class NoMemoryErrors {
+   public:
+    explicit NoMemoryErrors(LuaState& state, std::span<char> input = {});
+    ~NoMemoryErrors();
+
+   private:
+    LuaState& state_;
+  };
+
+ private:
+  static void* allocate(void* self, void* block, size_t old_size, size_t size);
+  static void hook(lua_State* lua, lua_Debug* info);
+  bool may_grow(size_t bytes);
+  void collect_garbage();
+  void stop(Stop reason);
+
+  size_t& total_memory_;
+  uint64_t& instructions_;
+  std::function<bool()> may_continue_;
+  size_t memory_ = 0, buffer_ = 0, collect_at_ = kScriptMemoryMax;
+  size_t unchecked_bytes_ = 0;
+  uint64_t check_at_ = 0;  // instructions
+  bool may_raise_ = false;
+  std::span<char> input_;
+  Stop stopped_ = Stop::none;
+  lua_State* lua_ = nullptr;
+};
+
+}  // namespace cantle::respgate
