@@ -27,7 +27,7 @@ RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
-  redis-server redis-tools python3-redis python3-django-redis util-linux-extra systemd
+  redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq util-linux-extra systemd
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
@@ -310,6 +310,7 @@ FUZZ_SOURCES += $(wildcard lib/client/txn/logic/*.cc) lib/client/scan/logic/inst
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/tree/*.cc) $(addprefix cmd/respgate/data/,value.cc collection.cc members.cc sorted_set.cc long_string.cc stream.cc)
+FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc
@@ -318,7 +319,7 @@ $(FUZZ_OBJ)/%.o: %.cc
 	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_SOURCES))
 	@mkdir -p $(@D)
-	@clang++ -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -o $@
+	@clang++ -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -o $@
 fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	@for f in $(FUZZERS); do mkdir -p build/fuzz/new/$$f; echo "  RUN   $$f"; \
