@@ -60,7 +60,15 @@ Outcome restore_key(const Call& call) {
   TRY_ASSIGN(const auto expiry,
              restore_arguments(call.view, call.key(), call.args[2], std::span(call.args).subspan(4)));
   Value value;
-  TRY(read_payload(call.args[3], [&](const rdb::Item& item) { return append_item(call.view, value, item); }));
+  size_t charged = 0;
+  const auto status = read_payload(call.args[3], [&](const rdb::Item& item) {
+    const auto bytes = rdb::bytes_of(item);
+    charged += bytes;
+    call.view.charge(bytes);
+    return append_item(call.view, value, item);
+  });
+  call.view.release(charged);  // put() charges the finished value
+  TRY(status);
   if (std::holds_alternative<Stream>(value)) TRY(call.view.require_upgrade("a stream"));
   call.view.put(call.key(), std::move(value), expiry);
   return Reply::ok();

@@ -116,7 +116,7 @@ struct ItemAppender {
   }
 
   bool operator()(const rdb::Chunk& item) const {
-    if (item_count(value) + item.bytes.size() > LongString::kBytesMax) return false;
+    if (item_count(value) + item.bytes.size() > rdb::kStringBytesMax) return false;
     auto* flat = as<std::string>();
     auto* paged = as<LongString>();
     if (flat != nullptr) flat->append(item.bytes);
@@ -187,7 +187,6 @@ bool visit_items(View& view, const Value& value, ItemCursor& cursor, Visitor<con
 }
 
 base::Status append_item(View& view, Value& value, const rdb::Item& item) {
-  view.charge(rdb::bytes_of(item));
   view.check_time();
   if (std::visit(ItemAppender{value}, item)) return base::ok();
   return base::fail(base::Code::corrupt, "an element is repeated, out of order or invalid");

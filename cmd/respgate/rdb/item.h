@@ -16,6 +16,7 @@
 
 namespace cantle::respgate::rdb {
 
+constexpr size_t kStringBytesMax = size_t{512} << 20;
 constexpr size_t kStringChunkBytes = size_t{256} << 10;
 constexpr size_t kEntryStringsMax = 1000000;  // names and values of one stream entry
 constexpr size_t kPartItemsMax = 20000;       // for RESTOREPART

@@ -50,7 +50,8 @@ base::Result<std::unique_ptr<Spool>> download(const Flags& flags, Reporter& repo
   const std::vector<Args> optional{{"info", "cluster"}, {"replconf", "capa", "eof"}, {"replconf", "rdb-only", "1"}};
   TRY_ASSIGN(const auto replies, server->pipeline(optional));
   if (replies[0].text.find("cluster_enabled:1") != std::string::npos)
-    base::log(base::Level::warn, "the source is one node of a Redis Cluster; import the other primaries too", {});
+    base::log(base::Level::warn, "import",
+              {{"warning", "the source is one node of a Redis Cluster; import the other primaries too"}});
   reporter.progress("waiting for the source's snapshot", true);
   server->send({"sync"});
   auto& in = server->input();

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "cmd/respgate/data/keys.h"
-#include "cmd/respgate/data/long_string.h"
 #include "cmd/respgate/transfer/download.h"
 #include "cmd/respgate/transfer/gateway_reads.h"
 #include "cmd/respgate/transfer/key_comparer.h"
@@ -36,7 +35,7 @@ base::Result<std::string> find_obstacle(rdb::FileReader& file) {
   if (record.text.size() > kKeyNameMax) return "its name exceeds 64 KiB";
   if (std::cmp_greater(record.expiry_ms.value_or(0), model::kExpiresMaxMs))
     return "it expires after the year 9999; PERSIST the key on the source";
-  if (string_bytes > LongString::kBytesMax) return "the string exceeds 512 MiB";
+  if (string_bytes > rdb::kStringBytesMax) return "the string exceeds 512 MiB";
   return largest > kItemBytesMax ? "an element exceeds 15 MiB" : "";
 }
 
@@ -129,7 +128,8 @@ class Importer {
     });
     if (!status) return base::fail(std::move(status).error().wrap(daemon::input_name(flags_.path)));
     reporter_.hide();
-    if (!has_checksum_) base::log(base::Level::warn, "the snapshot has no checksum, so damage can go unnoticed", {});
+    if (!has_checksum_)
+      base::log(base::Level::warn, "import", {{"warning", "the snapshot has no checksum, so damage can go unnoticed"}});
     return check_skipped();
   }
 
