@@ -1,0 +1,221 @@
+#!/usr/bin/env bats
+# Copying data between Redis and respgate: import, export and MIGRATE.
+# bats file_tags=san
+load ../../lib/cluster
+load ../../lib/resp
+
+setup_file() { cluster_up --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s; }
+teardown_file() { cluster_down; }
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  SNAPSHOTS=$BATS_TEST_DIRNAME/snapshots OLD=unix://$PWD/old.sock
+  flush
+}
+teardown() {
+  resp_down
+  kill_jobs KILL
+  if [ -n "${OWN_CLUSTER:-}" ]; then own_cluster_down; else cluster_diagnose; fi
+}
+
+flush() { cli -e flushall && cli -e function flush; }
+dataset() { resp_python resp/dataset.py "$@"; }
+old() { redis-cli -e -s old.sock "$@"; }
+
+# redis_up NAME [FLAG...]: starts redis-server on NAME.sock, with the data of NAME.rdb if it exists.
+redis_up() {
+  spawn "$1.log" redis-server --port 0 --unixsocket "$PWD/$1.sock" --dbfilename "$1.rdb" --save '' --hz 100 \
+    --enable-debug-command yes --sanitize-dump-payload yes --repl-diskless-sync-delay 0 "${@:2}"
+  wait_for 60 redis-cli -e -s "$1.sock" ping || { cat "$1.log" && return 1; }
+}
+
+# imports CONDITION ARG...: the import succeeds, and its summary meets the jq condition.
+imports() {
+  respgate import --json "${@:2}" >summary
+  cat summary
+  jq -e "$1" summary
+}
+
+# The gateway holds the data of the server "old", and so does a new server that loads an export.
+round_trip() {
+  dataset compare "$OLD" "$CANTLE_RESP"
+  respgate export new.rdb
+  redis_up new
+  dataset compare "$OLD" "unix://$PWD/new.sock"
+}
+
+@test "every type goes from a running Redis 7 into the table and back" {
+  redis_up old
+  dataset small "$OLD"
+  dataset sizes "$OLD"
+  imports '.keys > 600 and .libraries == 1 and .imported == .keys + 1 and .verified == .imported' "$OLD"
+  assert_equal "$(cli fcall greet 0 ann)" 'hello ann'
+  assert_equal "$(cli pfcount visitors dense)" "$(old pfcount visitors dense)"
+  round_trip
+  # These commands walk the exported nodes backwards.
+  cmp <(old xrevrange sizes-stream + -) <(redis-cli -s new.sock xrevrange sizes-stream + -)
+}
+
+@test "files from Redis 6 and Valkey 9 are imported" {
+  cp "$SNAPSHOTS/redis6.rdb" six.rdb
+  redis_up six
+  gzip <six.rdb | imports '.verified == 26' -
+  dataset compare "unix://$PWD/six.sock" "$CANTLE_RESP"
+  flush
+  redis_up old
+  dataset small "$OLD"
+  imports '.verified == 27' "$SNAPSHOTS/valkey9.rdb"
+  dataset compare "$OLD" "$CANTLE_RESP" seen-time
+}
+
+@test "MIGRATE copies every type from Redis" {
+  local db keys
+  redis_up old
+  dataset small "$OLD"
+  old function flush
+  for db in 0 1 15; do
+    mapfile -t keys < <(old -n "$db" keys '*')
+    old -n "$db" migrate 127.0.0.1 "${CANTLE_RESP##*:}" '' "$db" 120000 copy keys "${keys[@]}"
+    # MIGRATE sends relative TTLs, so the expiry times differ slightly.
+    assert_equal "$(printf 'persist %s\n' hash string0 | cli -n "$db")" "$(printf 'persist %s\n' hash string0 | old -n "$db")"
+  done
+  dataset compare "$OLD" "$CANTLE_RESP"
+}
+
+@test "existing keys change only on request, and differences are reported" {
+  local file=$SNAPSHOTS/valkey9.rdb
+  cli -n 15 set string0 mine
+  run -4 respgate import "$file"
+  assert_output --regexp "'string0' of database 15 at offset [0-9]+ has a different value.*nothing was written"
+  assert_equal "$(cli dbsize)" 0
+  imports '.existing == 1 and .verified == .imported' "$file" --existing keep
+  assert_equal "$(cli -n 15 get string0)" mine
+
+  printf '%s\n' 'persist hash' 'del list' 'xack stream workers 1-9' | cli
+  cli function load replace $'#!lua name=greetings\nredis.register_function("greet", function() return 1 end)'
+  run -2 respgate import "$file" --compare-only
+  assert_line --regexp "'hash'.* different expiry time"
+  assert_line --regexp "'list'.* missing"
+  assert_line --regexp '^different +5$'
+  imports '.existing == 0 and .verified == 27' "$file" --existing replace
+  imports '.imported == 0 and .verified == 27' "$file"
+}
+
+@test "a damaged file is reported, and nothing is written" {
+  head -c -11 "$SNAPSHOTS/redis6.rdb" >short.rdb
+  run -1 respgate import short.rdb --skip-unsupported
+  assert_output --regexp "short.rdb: offset [0-9]+, in key 'string0' of database 15 at offset [0-9]+: .*truncated"
+  LC_ALL=C sed s/visitors/visitorz/ "$SNAPSHOTS/redis6.rdb" >changed.rdb
+  run -1 respgate import changed.rdb
+  assert_output --regexp 'checksum at offset [0-9]+ does not match'
+  cat "$SNAPSHOTS/redis6.rdb" - <<<'*1' >appendonly.aof
+  run -1 respgate import appendonly.aof
+  assert_output --partial 'append-only file'
+  CANTLE_RESP='' imports '.keys == 26 and .imported == 0' "$SNAPSHOTS/redis6.rdb" --dry-run
+  assert_equal "$(cli dbsize)" 0
+}
+
+@test "unsupported keys are listed, and skipped only on request" {
+  run -1 respgate import "$SNAPSHOTS/valkey9-field-ttl.rdb"
+  assert_output --regexp "key 'session' of database 0 at offset [0-9]+: hash fields with TTLs"
+  assert_equal "$(cli -n 1 dbsize)" 0
+  imports '.skipped == 1 and .verified == 1' "$SNAPSHOTS/valkey9-field-ttl.rdb" --skip-unsupported
+
+  redis_up old --databases 17 --rdbchecksum no
+  printf '%s\n' 'debug set-active-expire 0' 'set gone 1 px 1' 'set far 1 exat 300000000000' 'set kept 1' 'select 16' \
+    'set high 1' 'debug sleep 0.01' save | old
+  run -0 imports '.skipped == 2 and .expired == 1 and .verified == 1' old.rdb --skip-unsupported
+  assert_line --regexp "'high' of database 16 at offset"
+  assert_line --regexp "'far' .* year 9999"
+  assert_line --partial 'no checksum'
+  assert_equal "$(cli keys '*')" kept
+}
+
+@test "a source's password comes from a file" {
+  redis_up old --repl-diskless-sync no --user copier on '>s3cret' +sync --user reader on '>s3cret' +get
+  old set a 1
+  run -64 respgate export out.rdb --gateway "$OLD"
+  assert_output --partial 'not a respgate'
+  old config set requirepass other
+  printf 's3cret\r\n' >password
+  run -64 respgate import "${CANTLE_RESP/\/\////:s3cret@}"
+  refute_output --partial s3cret
+  run -77 respgate import "$OLD"
+  assert_output --partial --source-password-file
+  run -77 respgate import "$OLD" --source-user reader --source-password-file password
+  assert_output --partial 'import an RDB backup'
+  imports '.verified == 1' "$OLD" --source-user copier --source-password-file password
+  run -64 respgate import old.rdb --table other
+  run -64 respgate import old.rdb --gateway "$CANTLE_RESP/1"
+}
+
+# bats test_tags=full
+@test "large keys go in and out, also after an interrupted import" {
+  redis_up old
+  dataset large "$OLD" 3000 1600
+  old save
+  # This proxy stops forwarding requests in the middle of the first key.
+  spawn proxy.log socat -t 600 UNIX-LISTEN:proxy.sock,fork,readbytes=3000000 "TCP:${CANTLE_RESP#*//},shut-none"
+  wait_for 60 test -S proxy.sock
+  spawn import.log respgate import old.rdb --gateway "unix:$PWD/proxy.sock" --progress
+  wait_for 120 has_keys
+  kill "$SPAWN_PID"
+  wait "$SPAWN_PID" || assert_equal $? 143
+  run -0 cat import.log
+  assert_line --regexp 'interrupted; writing: .*imported at least 0 of 6 records.*run the command again'
+  run -0 cli keys '*'
+  assert_output --regexp '^respgate-import:[0-9a-f]+$'
+  assert [ "$(cli ttl "$output")" -gt 0 ]
+
+  imports '.verified == 6' old.rdb
+  round_trip
+  imports '.existing == 6 and .imported == 0' old.rdb --existing keep
+  cli lset big-list -1 changed
+  run -2 respgate import old.rdb --compare-only
+  assert_line --regexp '^different +1$'
+}
+has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
+
+# bats test_tags=full
+@test "an export reads a large key again if it changes, and fails if it keeps changing" {
+  cli setrange big 5000000 x
+  resp_python resp/export_race.py "$CANTLE_RESP" 2 new.rdb
+  redis_up new
+  cmp <(cli get big) <(redis-cli -s new.sock get big)
+  cp new.rdb before.rdb
+  run -4 resp_python resp/export_race.py "$CANTLE_RESP" 1000 new.rdb
+  assert_output --regexp "key 'big'.*keeps changing.*new.rdb was not written"
+  cmp before.rdb new.rdb
+}
+
+# bats test_tags=full
+@test "a table that has not been upgraded is exported, and an import names the upgrade" {
+  zkctl table create plain --replication quorum --keyspace hash --buckets 4
+  resp_up --table plain --timeout 120s
+  run -1 respgate import "$SNAPSHOTS/redis6.rdb" --gateway "$RESP_URL"
+  assert_output --regexp 'zkctl table set plain redis_format 2.*nothing was written'
+  URL=$RESP_URL cli hset h f v
+  respgate export - --gateway "$RESP_URL" | imports '.verified == 1' -
+}
+
+# bats test_tags=full
+@test "import and export use TLS and tokens" {
+  local port
+  port=$(free_port)
+  load ../../lib/tls
+  make_ca ca
+  issue ca server IP:127.0.0.1
+  issue ca client
+  redis_up old --bind 127.0.0.1 --tls-port "$port" --tls-cert-file server.pem --tls-key-file server.key --tls-ca-cert-file ca.pem
+  old set a 1
+  CLUSTER_DIR=$PWD/secure OWN_CLUSTER=1
+  cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s
+  zkctl token create reader --reader resp >reader.token
+  zkctl token create writer --writer resp >writer.token
+  server reload
+  local source=("rediss://127.0.0.1:$port" --source-tls-cert client.pem --source-tls-key client.key)
+  run -69 respgate import "${source[@]}" --source-tls-ca "$CANTLE_TLS_CA"
+  assert_output --partial certificate
+  run -77 respgate import "${source[@]}" --source-tls-ca ca.pem --token-file reader.token
+  imports '.verified == 1' "${source[@]}" --source-tls-ca ca.pem --token-file writer.token
+  respgate export new.rdb --token-file reader.token --json | jq -e '.keys == 1'
+}

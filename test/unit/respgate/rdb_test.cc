@@ -1,0 +1,170 @@
+// RDB input that redis-server 7.0 cannot generate, and the commands for parts. test/bats/redis/transfer.bats covers the
+// files of real servers.
+#include <liblzf/lzf.h>
+
+#include "cmd/respgate/rdb/file_reader.h"
+#include "cmd/respgate/rdb/payload.h"
+#include "test/unit/respgate/harness.h"
+
+namespace cantle::respgate::rdb {
+namespace {
+
+using namespace std::string_literals;
+
+std::string with_checksum(std::string bytes) {
+  put_little(bytes, crc64(bytes), 8);
+  return bytes;
+}
+std::string file_of(const std::string& body) { return with_checksum("REDIS0012" + body + "\xff"); }
+std::string payload_of(const std::string& body) { return with_checksum(body + "\x0c\0"s); }
+
+std::string part_of(const std::vector<Item>& items) {
+  std::string part;
+  for (const auto& item : items) put_item(part, item);
+  return part;
+}
+
+// Lists each record with the reason why it is unsupported, or returns the error.
+std::string survey(const std::string& bytes) {
+  size_t at = 0;
+  FileReader file([&] { return bytes.substr(std::min(at++, bytes.size()), 1); });
+  for (std::string records;;) {
+    const auto more = file.next();
+    if (!more || !*more) return more ? records : "error: " + more.error().text;
+    const auto status = file.read_value([](const Item&) { return base::ok(); });
+    if (!status) return "error: " + status.error().text;
+    records += file.record().text + "(" + file.record().unsupported.substr(0, 21) + ")";
+  }
+}
+
+std::string listpack_of(const std::vector<std::string>& elements) {
+  ListpackWriter writer;
+  for (const auto& element : elements) writer.add_text(element);
+  std::string out;
+  put_text(out, writer.finish());
+  return out;
+}
+
+using Rdb = RespHarness;
+
+TEST_F(Rdb, checksum_has_the_parameters_of_redis) { EXPECT_EQ(crc64("6789", crc64("12345")), 0xe9c6d914c4b8d9ca); }
+
+TEST_F(Rdb, every_truncation_and_bit_flip_is_detected) {
+  const auto file = file_of("\xf4\1\2\3\xfe\1\xfd\1\2\3\4\x10\1h" + listpack_of({"f", "v"}) + "\1\1l\2\1x\xc1\1\2");
+  ASSERT_EQ(survey(file), "h()l()");
+  for (size_t bit = 0; bit < 8 * file.size(); ++bit) {
+    auto damaged = file;
+    damaged[bit / 8] = static_cast<char>(file[bit / 8] ^ 1 << bit % 8);
+    EXPECT_TRUE(survey(damaged).starts_with("error")) << bit;
+    EXPECT_TRUE(survey(file.substr(0, bit / 8)).starts_with("error")) << bit;
+  }
+}
+
+TEST_F(Rdb, errors_name_the_key_and_the_offset) {
+  EXPECT_EQ(survey(file_of("\xfe\3\x63\2k\n")),
+            "error: offset 15, in key 'k%0A' of database 3 at offset 11: unknown value type 99");
+  EXPECT_EQ(survey(file_of("\0\1k\1v\xf1"s)),
+            "error: offset 15, after key 'k' of database 0 at offset 9: unknown record type 241");
+  EXPECT_EQ(survey("REDIS0009\1\1k\x81" + std::string(8, '\x7f')),
+            "error: offset 21, in key 'k' of database 0 at offset 9: the data is truncated");
+  EXPECT_TRUE(survey("REDIS0013").starts_with("error: RDB version 13 is not supported"));
+}
+
+TEST_F(Rdb, module_data_is_reported_and_reading_continues) {
+  const auto data = "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\2\2\1\7\3wxyz\4stuvwxyz\5\2{}\0"s;
+  EXPECT_EQ(survey(file_of("\xf7" + data + "\7\1j" + data + "\0\1k\1v"s)),
+            "(module type ReJSON-RL)j(module type ReJSON-RL)k()");
+  EXPECT_EQ(run({"restore", "j", "0", payload_of("\7" + data)}).text,
+            "ERR Bad data format: module type ReJSON-RL is not supported");
+}
+
+TEST_F(Rdb, a_redis_7_4_hash_is_unsupported_only_if_a_field_has_a_ttl) {
+  const std::string earliest(8, '\1');
+  EXPECT_EQ(survey(file_of("\x18\1p" + earliest + "\1\0\1f\1v\x18\1q"s + earliest + "\2\1\1f\1v\0\1g\1v\x19\1r"s + earliest +
+                           listpack_of({"f", "v", "9"}) + "\x19\1s" + earliest + listpack_of({"f", "v", "0"}))),
+            "p()q(hash fields with TTLs)r(hash fields with TTLs)s()");
+}
+
+TEST_F(Rdb, a_long_compressed_string_arrives_in_bounded_chunks) {
+  base::SeededRandom random(1);
+  std::string text, body = "\0\xc3"s, decoded;
+  while (text.size() < 4 * kStringChunkBytes)
+    text += std::to_string(random.below(1000000)) +
+            text.substr(text.size() - std::min<size_t>(text.size(), random.below(8200)), random.below(400));
+  std::string block(text.size(), '\0');
+  const auto size = static_cast<unsigned>(text.size());
+  block.resize(lzf_compress(text.data(), size, block.data(), size));
+  put_length(body, block.size());
+  put_length(body, size);
+  EXPECT_TRUE(read_payload(payload_of(body + block), [&](const Item& item) {
+    EXPECT_LT(bytes_of(item), kStringChunkBytes + 300);
+    decoded += std::get<Chunk>(item).bytes;
+    return base::ok();
+  }));
+  EXPECT_TRUE(decoded == text);
+}
+
+TEST_F(Rdb, a_bad_payload_leaves_the_old_value) {
+  run({"set", "k", "old"});
+  for (const auto& body : {"\1\2\1x"s, "\1\0"s, "\0\1xy"s, "\4\2\1f\1v\1f\1w"s, "\3\1\1m\xfd"s, "\x10" + listpack_of({"f"}),
+                           "\0\xc3\2\3\x20\0"s, "\0\xc3\2\x80\x7f\0\0\0\0x"s, "\x0b\x08\3\0\0\0\0\0\0\0"s}) {
+    EXPECT_EQ(run({"restore", "k", "0", payload_of(body), "replace"}).kind, Reply::Kind::error) << base::to_hex(body);
+    EXPECT_EQ(show({"get", "k"}), "old");
+  }
+}
+
+TEST_F(Rdb, a_digest_ignores_only_member_order_and_chunk_boundaries) {
+  const auto digest = [](const std::vector<Item>& items) {
+    Digest result;
+    for (const auto& item : items) result.add(item);
+    return result;
+  };
+  EXPECT_EQ(digest({Chunk{"ab"}}), digest({Chunk{"a"}, Chunk{"b"}}));
+  EXPECT_EQ(digest({SetMember{"a"}, SetMember{"b"}}), digest({SetMember{"b"}, SetMember{"a"}}));
+  EXPECT_NE(digest({Chunk{""}}), digest({Chunk{"\0"s}}));
+  EXPECT_NE(digest({ListElement{"a"}, ListElement{"b"}}), digest({ListElement{"b"}, ListElement{"a"}}));
+  EXPECT_NE(digest({SetMember{"a"}}), digest({ListElement{"a"}}));
+  EXPECT_NE(digest({HashField{"ab", "c"}}), digest({HashField{"a", "bc"}}));
+  EXPECT_NE(digest({ScoredMember{"a", 1}}), digest({ScoredMember{"a", 2}}));
+}
+
+TEST_F(Rdb, a_part_is_applied_entirely_and_at_most_once) {
+  const auto part = part_of({ListElement{"x"}});
+  EXPECT_EQ(show({"restorepart", "tmp", "0", part}), "1");
+  EXPECT_EQ(show({"restorepart", "tmp", "1", part}), "2");
+  EXPECT_EQ(show({"ttl", "tmp"}), "3600");
+  run({"set", "k", "old"});
+  for (const auto& refused : std::vector<Args>{{"restorepart", "tmp", "1", part},
+                                               {"restorepart", "gone", "2", part},
+                                               {"restorepart", "tmp", "2", part + part_of({SetMember{"y"}})},
+                                               {"restorepart", "tmp", "2", part, "k", "0"}})
+    EXPECT_EQ(run(refused).kind, Reply::Kind::error);
+  EXPECT_EQ(show({"restorepart", "tmp", "2", "", "k", "0", "replace"}), "2");
+  EXPECT_EQ(show({"lrange", "k", "0", "-1"}), "[x, x]");
+  EXPECT_EQ(show({"ttl", "k"}), "-1");
+  EXPECT_EQ(show({"exists", "tmp", "gone"}), "0");
+}
+
+TEST_F(Rdb, a_stream_can_be_divided_before_any_item) {
+  std::vector<Item> items{StreamEntry{{1, 0}, {"f", ""}}, StreamEntry{{2, 0}, {"f", "v"}}, Stream::Counters{{9, 0}, {3, 0}, 5}};
+  for (const char* group : {"g", "h"}) {
+    items.insert(items.end(), {Stream::Group{group, {3, 0}, 3}, GroupConsumer{group, {"c", 7}}});
+    for (uint64_t ms = 1; ms <= 3; ++ms) items.emplace_back(GroupPending{group, {{ms, 0}, "c", 8, 2}});
+  }
+  for (size_t padding = 65300; padding < 65540; padding += 3) {
+    std::get<StreamEntry>(items[0]).fields[1].resize(padding);
+    run({"restorepart", "s", "0", part_of(items)});
+    const auto first = run({"dumppart", "s"}).items;
+    ASSERT_EQ(first.size(), 3U);
+    const auto rest = first[0].text.empty() ? "" : run({"dumppart", "s", first[0].text}).items.at(2).text;
+    EXPECT_TRUE(first[2].text + rest == part_of(items)) << padding;
+  }
+}
+
+TEST_F(Rdb, a_pending_entry_needs_its_group_and_consumer) {
+  EXPECT_EQ(run({"restorepart", "s", "0", part_of({GroupConsumer{"g", {"c"}}})}).kind, Reply::Kind::error);
+  EXPECT_EQ(run({"restorepart", "s", "0", part_of({Stream::Group{"g"}, GroupPending{"g"}})}).kind, Reply::Kind::error);
+}
+
+}  // namespace
+}  // namespace cantle::respgate::rdb
