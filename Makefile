@@ -311,6 +311,7 @@ FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/tree/*.cc) $(addprefix cmd/respgate/data/,value.cc collection.cc members.cc sorted_set.cc long_string.cc stream.cc)
 FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
+FUZZ_SOURCES += $(wildcard cmd/respgate/rdb/*.cc) $(addprefix cmd/respgate/,data/hyperloglog.cc transfer/reply_reader.cc)
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc

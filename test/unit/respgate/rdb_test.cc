@@ -80,9 +80,10 @@ TEST_F(Rdb, module_data_is_reported_and_reading_continues) {
 
 TEST_F(Rdb, a_redis_7_4_hash_is_unsupported_only_if_a_field_has_a_ttl) {
   const std::string earliest(8, '\1');
-  EXPECT_EQ(survey(file_of("\x18\1p" + earliest + "\1\0\1f\1v\x18\1q"s + earliest + "\2\1\1f\1v\0\1g\1v\x19\1r"s + earliest +
-                           listpack_of({"f", "v", "9"}) + "\x19\1s" + earliest + listpack_of({"f", "v", "0"}))),
-            "p()q(hash fields with TTLs)r(hash fields with TTLs)s()");
+  EXPECT_EQ(
+      survey(file_of("\x18\1p" + earliest + "\1\0\1f\1v\x18\1q"s + earliest + "\2\1\1f\1v\0\1g\1v\x19\1r"s + earliest +
+                     listpack_of({"f", "v", "9"}) + "\x19\1s" + earliest + listpack_of({"f", "v", "0"}))),
+      "p()q(hash fields with TTLs)r(hash fields with TTLs)s()");
 }
 
 TEST_F(Rdb, a_long_compressed_string_arrives_in_bounded_chunks) {
@@ -106,8 +107,9 @@ TEST_F(Rdb, a_long_compressed_string_arrives_in_bounded_chunks) {
 
 TEST_F(Rdb, a_bad_payload_leaves_the_old_value) {
   run({"set", "k", "old"});
-  for (const auto& body : {"\1\2\1x"s, "\1\0"s, "\0\1xy"s, "\4\2\1f\1v\1f\1w"s, "\3\1\1m\xfd"s, "\x10" + listpack_of({"f"}),
-                           "\0\xc3\2\3\x20\0"s, "\0\xc3\2\x80\x7f\0\0\0\0x"s, "\x0b\x08\3\0\0\0\0\0\0\0"s}) {
+  for (const auto& body :
+       {"\1\2\1x"s, "\1\0"s, "\0\1xy"s, "\4\2\1f\1v\1f\1w"s, "\3\1\1m\xfd"s, "\x10" + listpack_of({"f"}),
+        "\0\xc3\2\3\x20\0"s, "\0\xc3\2\x80\x7f\0\0\0\0x"s, "\x0b\x08\3\0\0\0\0\0\0\0"s}) {
     EXPECT_EQ(run({"restore", "k", "0", payload_of(body), "replace"}).kind, Reply::Kind::error) << base::to_hex(body);
     EXPECT_EQ(show({"get", "k"}), "old");
   }
@@ -146,7 +148,8 @@ TEST_F(Rdb, a_part_is_applied_entirely_and_at_most_once) {
 }
 
 TEST_F(Rdb, a_stream_can_be_divided_before_any_item) {
-  std::vector<Item> items{StreamEntry{{1, 0}, {"f", ""}}, StreamEntry{{2, 0}, {"f", "v"}}, Stream::Counters{{9, 0}, {3, 0}, 5}};
+  std::vector<Item> items{StreamEntry{{1, 0}, {"f", ""}}, StreamEntry{{2, 0}, {"f", "v"}},
+                          Stream::Counters{{9, 0}, {3, 0}, 5}};
   for (const char* group : {"g", "h"}) {
     items.insert(items.end(), {Stream::Group{group, {3, 0}, 3}, GroupConsumer{group, {"c", 7}}});
     for (uint64_t ms = 1; ms <= 3; ++ms) items.emplace_back(GroupPending{group, {{ms, 0}, "c", 8, 2}});
