@@ -207,7 +207,7 @@ has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
   issue ca client
   redis_up old --bind 127.0.0.1 --tls-port "$port" --tls-cert-file server.pem --tls-key-file server.key --tls-ca-cert-file ca.pem
   old set a 1
-  CLUSTER_DIR=$PWD/secure OWN_CLUSTER=1
+  export CLUSTER_DIR=$PWD/secure OWN_CLUSTER=1
   cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s
   zkctl token create reader --reader resp >reader.token
   zkctl token create writer --writer resp >writer.token

@@ -1,4 +1,4 @@
-"""HyperLogLog. Redis caches the count in the string, so the sketches are deleted before other commands can read them."""
+"""HyperLogLog. Redis caches the count in the string, so the sketches are deleted before other commands read them."""
 TEMPLATES = "pfcount K [K]"
 SKETCHES = ["pf1", "pf2", "pf3"]
 HEADER = b"HYLL\1\0\0\0\0\0\0\0\0\0\0\x80"
