@@ -21,13 +21,13 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev \
-  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev libboost-context-dev liblzf-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
-  redis-server redis-tools python3-redis python3-django-redis util-linux-extra systemd
+  redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq util-linux-extra systemd
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
@@ -82,6 +82,8 @@ UNITY ?= 32
 ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
+# So is the simulation of respgate, which depends on most of its headers.
+ALONE += $(wildcard test/sim/resp/*.cc)
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
@@ -168,7 +170,7 @@ endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
-$(B)/bin/respgate $(B)/test/unit_respgate: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1
+$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 LIBRARY := libcantle.so.0
@@ -202,7 +204,7 @@ UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out %/io.a %/coord.a,$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
-  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate partc routegen splitter zkctl) test/support test/drill)
+  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
 	$(call link,-lgtest -Wl$(comma)--wrap=clock_gettime$(comma)--wrap=getrandom)
 # The simulated drill calls the tools' main functions.
 $(B)/obj/test/sim/%_main.o: $(B)/obj/cmd/%/main.o
@@ -306,7 +308,10 @@ FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc 
 FUZZ_SOURCES += $(addprefix cmd/partc/storage/,location.cc rclone_log.cc)
 FUZZ_SOURCES += $(wildcard lib/client/txn/logic/*.cc) lib/client/scan/logic/instant_cursor.cc
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
-FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/data/value.cc
+FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc)
+FUZZ_SOURCES += $(wildcard cmd/respgate/tree/*.cc) $(addprefix cmd/respgate/data/,value.cc collection.cc members.cc sorted_set.cc long_string.cc stream.cc)
+FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
+FUZZ_SOURCES += $(wildcard cmd/respgate/rdb/*.cc) $(addprefix cmd/respgate/,data/hyperloglog.cc transfer/reply_reader.cc)
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc
@@ -315,7 +320,7 @@ $(FUZZ_OBJ)/%.o: %.cc
 	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_SOURCES))
 	@mkdir -p $(@D)
-	@clang++ -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -o $@
+	@clang++ -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
 fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	@for f in $(FUZZERS); do mkdir -p build/fuzz/new/$$f; echo "  RUN   $$f"; \
