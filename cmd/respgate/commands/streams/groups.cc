@@ -1,15 +1,12 @@
 // Consumer groups: XGROUP, and the count of the entries that a group has read.
 #include <algorithm>
 
+#include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/commands/streams/streams.h"
 
 namespace cantle::respgate {
 
 namespace {
-
-std::string stream_help_hint(const Call& call) {
-  return call.command.name == "xinfo" ? "Try XINFO HELP." : "Try XGROUP HELP.";
-}
 
 struct XgroupOptions {
   bool make_stream = false;
@@ -141,28 +138,13 @@ base::Result<StreamGroup> find_stream_group(View& view, const std::string& key, 
                     "NOGROUP No such key '" + key + "' or consumer group '" + name + "'" + context);
 }
 
-Outcome run_stream_subcommand(const Call& call, std::initializer_list<StreamSubcommand> subcommands) {
-  const auto wrong_arity = [&] { return arity_error(std::string(call.command.name) + '|' + lower(call.args[1])); };
-  for (const auto& subcommand : subcommands) {
-    if (!is_word(call.args[1], subcommand.name)) continue;
-    if (!Command{subcommand.name, subcommand.arity}.accepts(call.args.size())) return wrong_arity();
-    return subcommand.handler(call);
-  }
-  if (!is_word(call.args[1], "help"))
-    return refuse("unknown subcommand '" + call.args[1].substr(0, 128) + "'. " + stream_help_hint(call));
-  if (call.args.size() > 2) return wrong_arity();
-  auto out = Reply::array();
-  for (const auto& subcommand : subcommands) out.add(Reply::status(std::string(subcommand.usage)));
-  return out;
-}
-
 std::vector<size_t> stream_subcommand_keys(const Args& args) {
   return args.size() > 2 ? std::vector<size_t>{2} : std::vector<size_t>();
 }
 
 tl::unexpected<base::Error> stream_usage_error(const Call& call) {
   return refuse("unknown subcommand or wrong number of arguments for '" + call.args[1] + "'. " +
-                stream_help_hint(call));
+                (call.command.name == "xinfo" ? "Try XINFO HELP." : "Try XGROUP HELP."));
 }
 
 base::Result<Stream::Group> subcommand_group(const Call& call, const Stream& stream) {

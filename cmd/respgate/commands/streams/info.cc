@@ -1,4 +1,5 @@
 // XINFO.
+#include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/commands/streams/streams.h"
 
 namespace cantle::respgate {
@@ -127,9 +128,12 @@ Outcome xinfo_stream(const Call& call) {
 }
 
 Outcome xinfo(const Call& call) {
-  return run_stream_subcommand(call, {{"consumers", 4, "CONSUMERS key group", xinfo_consumers},
-                                      {"groups", 3, "GROUPS key", xinfo_groups},
-                                      {"stream", -3, "STREAM key [FULL [COUNT count]]", xinfo_stream}});
+  static constexpr SubcommandRow<DataHandler> kRows[] = {
+      {"CONSUMERS key group", 4, xinfo_consumers},
+      {"GROUPS key", 3, xinfo_groups},
+      {"STREAM key [FULL [COUNT count]]", -3, xinfo_stream},
+  };
+  return dispatch_subcommand(kRows, call.args, call);
 }
 
 }  // namespace

@@ -58,13 +58,6 @@ std::vector<Stream::Pending> pending_batch(const StreamGroup& target, std::optio
 void record_delivery(View& view, const StreamGroup& target, const Stream::Pending& pending);
 
 // XGROUP and XINFO.
-struct StreamSubcommand {
-  std::string_view name;
-  int arity = 0;  // as in Command
-  std::string_view usage;
-  DataHandler handler = nullptr;
-};
-Outcome run_stream_subcommand(const Call& call, std::initializer_list<StreamSubcommand> subcommands);
 std::vector<size_t> stream_subcommand_keys(const Args& args);
 tl::unexpected<base::Error> stream_usage_error(const Call& call);
 // Finds the group that follows the subcommand's key.
