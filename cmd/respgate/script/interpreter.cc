@@ -31,6 +31,11 @@ void push_strings(lua_State* lua, std::span<const std::string> values) {
   }
 }
 
+void add_valkey_alias(lua_State* lua, int globals) {
+  lua_getfield(lua, globals, "redis");
+  lua_setfield(lua, globals, "server");
+}
+
 // Its members hold everything that must survive a Lua error.
 class Interpreter {
  public:
@@ -62,6 +67,7 @@ class Interpreter {
       api_.push_table(RedisApi::Use::library);
       make_strict(lua);
       wrap_in_table(lua, "redis");
+      add_valkey_alias(lua, lua_gettop(lua));
       make_strict(lua);
       redirect_proxy(lua, 1);
       invoke(lua, 0);
@@ -110,6 +116,7 @@ class Interpreter {
     api_.push_table(use);
     lua_setglobal(lua, "redis");
     push_environment(lua);
+    add_valkey_alias(lua, LUA_GLOBALSINDEX);
     if (luaL_loadbuffer(lua, script.bytecode.data(), script.bytecode.size(), "script") != 0) lua_error(lua);
     lua_pushvalue(lua, -2);
     lua_setfenv(lua, -2);

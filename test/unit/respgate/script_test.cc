@@ -160,6 +160,11 @@ TEST_F(RespScripts, ACachedLibraryIsNotReadAgainUntilAnotherGatewayReplacesIt) {
   for (const auto& [key, record] : store_.records) EXPECT_FALSE(record.found) << key;
 }
 
+TEST_F(RespScripts, ALibraryFromValkeyRuns) {
+  run({"function", "load", "#!lua name=a\nserver.register_function('f', function() return server.call('ping') end)"});
+  EXPECT_EQ(show({"fcall", "f", "0"}), "PONG");
+}
+
 TEST_F(RespScripts, ARestoreOfLibrariesIsAtomic) {
   const auto restore = [&](const Args& codes) {
     return show({"function", "restore", dump_functions(codes), "replace"});
