@@ -20,18 +20,23 @@ struct Flags {
   Options options;
   std::vector<std::string> listen{"127.0.0.1:6379"}, endpoints;
   gateway::ListenerCertificate certificate{"resp", "", ""};
-  std::string timeout = "10s", idle_timeout = "0";
+  std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m";
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
 };
+
+base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
+  auto duration = daemon::parse_duration(text);
+  if (!duration) return base::fail(std::move(duration).error().wrap(name));
+  return *duration;
+}
 
 base::Result<Options> server_options(const Flags& flags) {
   auto options = flags.options;
   options.buffered_bytes_max = flags.max_buffer_mib << 20;
   TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
-  auto idle = daemon::parse_duration(flags.idle_timeout);
-  if (!idle) return base::fail(std::move(idle).error().wrap("--idle-timeout"));
-  options.idle_timeout = *idle;
+  TRY_ASSIGN(options.idle_timeout, duration_flag("--idle-timeout", flags.idle_timeout));
+  TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
   return options;
 }
 
@@ -49,6 +54,19 @@ base::Status reload(const Flags& flags, io::Tls* tls) {
   return tls->reload(settings);
 }
 
+void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
+  scrape.add("cantle_connections", state.clients.size());
+  scrape.add("cantle_gateway_tokens", state.sessions.size());
+  scrape.add("cantle_gateway_blocked_clients", state.blocker.size());
+  scrape.add("cantle_gateway_push_backs_total", state.push_backs);
+  scrape.add("cantle_gateway_push_back_errors_total", state.failed_push_backs);
+  scrape.add("cantle_gateway_subscribers", state.broker.subscriptions.subscribers());
+  scrape.add("cantle_gateway_subscribers_dropped_total", state.broker.counts.dropped_subscribers);
+  scrape.add("cantle_gateway_messages_total", state.broker.counts.delivered);
+  scrape.add("cantle_gateway_page_cache_bytes", state.executor.resources.page_cache.bytes());
+  state.sweeper.collect(scrape);
+}
+
 base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(auto options, server_options(flags));
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
@@ -57,16 +75,19 @@ base::Result<int> serve(const Flags& flags) {
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   metrics::Requests requests(logged_as_slow());
-  requests.set_slow_ms(flags.monitoring.slow_request_ms);
   options.observe = [&](std::string_view command, std::string_view error, base::Duration took) {
     requests.record({command, took, error, flags.options.table}, loop.now());
   };
   Server server(loop, cluster.discovery, options);
   auto& connections = server.connections();
+  const auto set_slow_threshold = [&] {
+    requests.set_slow_ms(flags.monitoring.slow_request_ms);
+    server.state().slow_log.threshold = std::chrono::milliseconds(flags.monitoring.slow_request_ms);
+  };
+  set_slow_threshold();
   metrics::Endpoint endpoint(loop, "respgate", [&](metrics::Scrape& scrape) {
     requests.collect(scrape);
-    scrape.add("cantle_connections", connections.size());
-    scrape.add("cantle_gateway_tokens", server.tokens());
+    collect_gateway(server.state(), scrape);
     if (const auto at = tls ? tls->expiry() : std::nullopt)
       scrape.add("cantle_certificate_expiry_timestamp_seconds", *at, {"resp"});
   });
@@ -77,7 +98,7 @@ base::Result<int> serve(const Flags& flags) {
   about.drain = [&](std::function<void()> done) { connections.drain(std::move(done)); };
   about.reload = [&]() -> base::Status {
     TRY(reload(flags, tls.get()));
-    requests.set_slow_ms(flags.monitoring.slow_request_ms);
+    set_slow_threshold();
     return base::ok();
   };
   about.status = [&] { return std::to_string(connections.size()) + " connections"; };
@@ -85,6 +106,7 @@ base::Result<int> serve(const Flags& flags) {
   daemon::Supervisor life(loop, std::move(about));
   for (const auto& address : addresses) {
     TRY_ASSIGN(const auto bound, connections.listen(address, tls));
+    if (server.state().tcp_port == 0) server.state().tcp_port = bound.port;
     gateway::log_listener(bound, tls.get(), "redis", "resp");
   }
   life.ready();
@@ -107,6 +129,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--resp-key", f.certificate.key, "PEM private key of --resp-cert");
   setting("--timeout", f.timeout, "Time limit of a command, including retries");
   setting("--idle-timeout", f.idle_timeout, "Close a connection that is idle for this long; 0: never");
+  setting("--sweep-interval", f.sweep_interval, "Time between searches for the pages of deleted collections; 0: never");
   setting("--max-connections", f.options.connections_max, "Maximum number of connections")
       ->check(CLI::Range(1, 1000000));
   setting("--max-buffer-mib", f.max_buffer_mib, "Maximum buffered requests and replies of all connections together")

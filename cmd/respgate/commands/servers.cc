@@ -1,68 +1,35 @@
-// What the gateway reports about itself.
+// Settings, replication and other small server commands.
 #include <algorithm>
 
-#include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/caller.h"
-#include "lib/io/loop.h"
 
 namespace cantle::respgate {
 
 namespace {
 
-using Settings = std::vector<std::pair<std::string, std::string>>;
-
-Reply describe_command(const Command* command) {
-  if (command == nullptr) return Reply::null();
-  const auto none = Reply::array({}, Reply::Kind::set);
-  auto flags = none;
-  if (command->has(Command::write)) flags.add(Reply::status("write"));
-  if (command->has(Command::read)) flags.add(Reply::status("readonly"));
-  if (command->has(Command::script) || !std::holds_alternative<DataHandler>(command->handler))
-    flags.add(Reply::status("noscript"));
-  if (command->has(Command::no_auth)) flags.add(Reply::status("no_auth"));
-  if (command->keys.count_at > 0) flags.add(Reply::status("movablekeys"));
-  return Reply::array({Reply::bulk(std::string(command->name)), Reply::integer(command->arity), flags,
-                       Reply::integer(command->keys.first), Reply::integer(command->keys.last),
-                       Reply::integer(command->keys.step), none, none, none, none});
-}
-
-Outcome keys_of_command(const Args& args) {
-  const auto* command = find_command(args[0]);
-  if (command == nullptr) return refuse("Invalid command specified");
-  if (command->keys.first == 0 && command->keys.count_at == 0) return refuse("The command has no key arguments");
-  if (!command->accepts(args.size())) return refuse("Invalid number of arguments specified for command");
-  auto out = Reply::array();
-  for (const auto at : command->key_positions(args)) out.add(Reply::bulk(args[at]));
-  return out;
-}
-
-Outcome command_command(Caller&, const Args& args) {
-  const auto word = args.size() > 1 ? lower(args[1]) : "info";
-  if (word == "count" && args.size() == 2) return Reply::integer(all_commands().size());
-  if (word == "getkeys" && args.size() > 2) return keys_of_command({args.begin() + 2, args.end()});
-  if (word != "info" && (word != "list" || args.size() > 2)) return subcommand_error(args);
-  if (args.size() > 2 + all_commands().size()) return arity_error("command|info");
-  auto out = Reply::array();
-  for (size_t i = 2; i < args.size(); ++i) out.add(describe_command(find_command(args[i])));
-  if (args.size() <= 2)
-    for (const auto& command : all_commands())
-      out.add(word == "list" ? Reply::bulk(std::string(command.name)) : describe_command(&command));
-  return out;
-}
-
-Outcome config(Caller& caller, const Args& args) {
-  if (!is_word(args[1], "get") || args.size() < 3) return subcommand_error(args);
+Outcome config_get(Caller& caller, const Args& args) {
   for (const auto& pattern : args) TRY(check_pattern(pattern));
-  const auto& options = caller.gateway.options;
-  const Settings settings{{"appendfsync", "always"},
-                          {"appendonly", "yes"},
-                          {"databases", "1"},
-                          {"maxclients", std::to_string(options.connections_max)},
-                          {"maxmemory", "0"},
-                          {"maxmemory-policy", "noeviction"},
-                          {"notify-keyspace-events", ""},
-                          {"save", ""},
-                          {"timeout", std::to_string(base::to_ms(options.idle_timeout) / 1000)}};
+  const auto& state = caller.gateway;
+  const auto slow_us = base::to_ms(state.slow_log.threshold) * 1000;
+  const std::pair<std::string, std::string> settings[] = {
+      {"appendfsync", "always"},
+      {"appendonly", "yes"},
+      {"cluster-enabled", "no"},
+      {"databases", std::to_string(caller.table->upgraded() ? kDatabases : 1)},
+      {"maxclients", std::to_string(state.options.connections_max)},
+      {"maxmemory", "0"},
+      {"maxmemory-clients", std::to_string(state.options.buffered_bytes_max)},
+      {"maxmemory-policy", "noeviction"},
+      {"notify-keyspace-events", ""},
+      {"port", std::to_string(state.tcp_port)},
+      {"proto-max-bulk-len", std::to_string(kRequestBytesMax)},
+      {"replica-read-only", "yes"},
+      {"save", ""},
+      {"slave-read-only", "yes"},
+      {"slowlog-log-slower-than", std::to_string(slow_us > 0 ? slow_us : -1)},
+      {"slowlog-max-len", std::to_string(SlowLog::kEntriesMax)},
+      {"timeout", std::to_string(base::to_ms(state.options.idle_timeout) / 1000)}};
   auto out = Reply::map();
   for (const auto& setting : settings)
     if (std::any_of(args.begin() + 2, args.end(), [&](const auto& p) { return glob_matches(lower(p), setting.first); }))
@@ -70,44 +37,79 @@ Outcome config(Caller& caller, const Args& args) {
   return out;
 }
 
-Outcome info(Caller& caller, const Args& args) {
-  const auto& state = caller.gateway;
-  const auto line = [](const char* name, auto number) { return name + (":" + std::to_string(number)) + "\r\n"; };
-  const Settings sections{
-      {"Server", std::string("redis_version:") + kRedisVersion +
-                     "\r\nredis_mode:standalone\r\nserver_name:respgate\r\ncantle_version:" CANTLE_VERSION "\r\n" +
-                     line("uptime_in_seconds", base::to_ms(state.loop.now() - state.started) / 1000)},
-      {"Clients", line("connected_clients", state.connections) + line("maxclients", state.options.connections_max)},
-      {"Memory",
-       "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n" + line("number_of_cached_scripts", state.scripts.size())},
-      {"Persistence", "loading:0\r\n"},
-      {"Stats", line("total_connections_received", state.connections_total) +
-                    line("total_commands_processed", state.commands_total)},
-      {"Replication", "role:master\r\n"},
-      {"Cluster", "cluster_enabled:0\r\n"}};
-  const auto asked = [&](std::string_view name) {
-    return std::any_of(args.begin() + 1, args.end(), [&](const auto& arg) { return is_word(arg, name); });
-  };
-  const bool all = args.size() == 1 || asked("all") || asked("default") || asked("everything");
-  std::string text;
-  for (const auto& [name, lines] : sections)
-    if (all || asked(lower(name)))
-      text.append(text.empty() ? "# " : "\r\n# ").append(name).append("\r\n").append(lines);
-  return Reply{.kind = Reply::Kind::verbatim, .text = "txt:" + text};
+Outcome config_resetstat(Caller& caller, const Args&) {
+  if (!caller.is_operator) return base::fail(base::Code::denied, "NOPERM CONFIG RESETSTAT requires the operator role");
+  caller.gateway.statistics = Statistics();
+  return Reply::ok();
+}
+
+Outcome config_command(Caller& caller, const Args& args) {
+  static constexpr SubcommandRow<LocalHandler> kRows[] = {{"GET pattern [pattern ...]", -3, config_get},
+                                                          {"RESETSTAT", 2, config_resetstat}};
+  return dispatch_subcommand(kRows, args, caller, args);
+}
+
+// A standby's gateway knows neither the primary's address nor the state of the mirror.
+Outcome role_command(Caller& caller, const Args&) {
+  if (!caller.gateway.standby) return Reply::array({Reply::bulk("master"), Reply::integer(0), Reply::array()});
+  return Reply::array(
+      {Reply::bulk("slave"), Reply::bulk(""), Reply::integer(0), Reply::bulk("unknown"), Reply::integer(-1)});
+}
+
+// Acknowledged writes are already on a majority, so this counts the followers of the smallest one.
+Outcome wait_for_replicas(Caller& caller, const Args& args) {
+  TRY(integer_arg(args[1]));
+  TRY(timeout_ms_arg(args[2]));
+  const auto map = caller.table->client().map_in_hand(caller.table->name());
+  int64_t replicas = map->replicas;
+  for (const auto& partition : map->partitions)
+    replicas = std::min<int64_t>(
+        replicas, std::ranges::count_if(partition.assignments, model::answers_reads, &model::Assignment::state));
+  return Reply::integer(replicas / 2);
+}
+
+Outcome stored_size_of_key(const Call& call) {
+  for (size_t i = 3; i < call.args.size(); i += 2) {
+    if (!is_word(call.args[i], "samples") || i + 1 == call.args.size()) return syntax_error();
+    TRY_ASSIGN(const auto samples, integer_arg(call.args[i + 1]));
+    if (samples < 0) return syntax_error();
+  }
+  const auto* entry = call.view.entry(call.args[2]);
+  return entry == nullptr ? Reply::null() : Reply::integer(call.args[2].size() + stored_bytes(entry->value));
+}
+
+std::vector<size_t> memory_keys(const Args& args) {
+  return args.size() > 2 && is_word(args[1], "usage") ? std::vector<size_t>{2} : std::vector<size_t>();
+}
+
+Outcome memory_command(const Call& call) {
+  static constexpr SubcommandRow<DataHandler> kRows[] = {{"USAGE key [SAMPLES count]", -3, stored_size_of_key}};
+  return dispatch_subcommand(kRows, call.args, call);
 }
 
 Outcome current_time(const Call& call) {
   return Reply::bulks(Args{std::to_string(call.view.now_ms / 1000), std::to_string(call.view.now_ms % 1000 * 1000)});
 }
 
+Outcome last_save(const Call& call) { return Reply::integer(call.view.now_ms / 1000); }
+
+// Clients recognise a standalone server by this error.
+Outcome cluster_disabled(const Call&) { return refuse("This instance has cluster support disabled"); }
+
 }  // namespace
 
 Commands server_commands() {
   return {
-      {"command", -1, 0, kNoKeys, command_command},
-      {"config", -2, 0, kNoKeys, config},
-      {"info", -1, 0, kNoKeys, info},
+      {"asking", 1, 0, kNoKeys, cluster_disabled},
+      {"cluster", -2, 0, kNoKeys, cluster_disabled},
+      {"config", -2, 0, kNoKeys, config_command},
+      {"lastsave", 1, 0, kNoKeys, last_save},
+      {"memory", -2, kRead, {.find = memory_keys}, memory_command},
+      {"readonly", 1, 0, kNoKeys, cluster_disabled},
+      {"readwrite", 1, 0, kNoKeys, cluster_disabled},
+      {"role", 1, 0, kNoKeys, role_command},
       {"time", 1, 0, kNoKeys, current_time},
+      {"wait", 3, 0, kNoKeys, wait_for_replicas},
   };
 }
 

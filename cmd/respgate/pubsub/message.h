@@ -10,7 +10,7 @@
 
 namespace cantle::respgate {
 
-class Subscriptions;  // cmd/respgate/pubsub/logic/subscriptions.h
+class Subscriptions;  // cmd/respgate/pubsub/subscriptions.h
 
 struct Message {
   std::string channel{}, payload{};

@@ -1,5 +1,7 @@
 #include "cmd/respgate/server/caller.h"
 
+#include <algorithm>
+
 #include "cmd/respgate/commands/arguments.h"
 
 namespace cantle::respgate {
@@ -7,6 +9,12 @@ namespace cantle::respgate {
 namespace {
 
 constexpr size_t kQuotedMax = 128;  // bytes of a request that an error repeats
+
+// In RESP2, other replies could not be told from messages.
+bool only_receives(const Caller& caller) { return !caller.resp3 && caller.subscribed(); }
+bool allowed_while_receiving(std::string_view name) {
+  return name.ends_with("subscribe") || name == "ping" || name == "quit" || name == "reset";
+}
 
 base::Status check_request(const Caller& caller, const Command* command, const Args& args) {
   if (command == nullptr) {
@@ -16,7 +24,10 @@ base::Status check_request(const Caller& caller, const Command* command, const A
     return refuse("unknown command '" + args[0].substr(0, kQuotedMax) + "', with args beginning with: " + quoted);
   }
   if (!command->accepts(args.size())) return arity_error(command->name);
-  if (caller.select_refused && command->uses_data()) return no_database_error();
+  if (only_receives(caller) && !allowed_while_receiving(command->name))
+    return refuse("Can't execute '" + std::string(command->name) +
+                  "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
+  if (!caller.db && command->uses_data()) return no_database_error();
   if (!caller.multi || command->has(Command::unqueued)) return base::ok();
   if (std::holds_alternative<AsyncHandler>(command->handler)) return refuse("Command not allowed inside a transaction");
   if (caller.multi->bytes + size_of(args) > kRequestBytesMax)
@@ -24,29 +35,31 @@ base::Status check_request(const Caller& caller, const Command* command, const A
   return base::ok();
 }
 
-// Makes args[1] the script's source.
-base::Status resolve_script(ScriptCache& cache, Step& step) {
-  if (!step.command->name.starts_with("evalsha"))
-    return cache.add(step.args[1]).map([](auto&&) { return base::Nothing(); });
-  const auto* source = cache.find(lower(step.args[1]));
-  if (source == nullptr) return base::fail(base::Code::not_found, "NOSCRIPT No matching script. Please use EVAL.");
-  step.args[1] = *source;
-  return base::ok();
+bool is_select_step(const Step& step) { return step.command != nullptr && step.command->name == "select"; }
+
+// Applies the reply of a SELECT, whatever refused it. The database stays only if it is the one that was asked for.
+void track_select(std::optional<uint8_t>& db, const Step& step) {
+  if (!is_select_step(step) || !step.ready) return;
+  const auto wanted = database_arg(step.args.size() == 2 ? step.args[1] : "");
+  const bool selected = wanted && (step.ready->kind != Reply::Kind::error || db == *wanted);
+  db = selected ? std::optional(*wanted) : std::nullopt;
 }
 
 // Does the part of a command that must happen only once.
-void prepare(Caller& caller, Step& step) {
-  if (step.command->name == "select") {
-    const auto selected = select_database(step.args);
-    caller.select_refused = !selected;
-    step.ready = reply_of(selected);
-  } else if (caller.select_refused && step.command->uses_data()) {
+void prepare(Caller& caller, std::optional<uint8_t>& db, Step& step) {
+  step.db = db.value_or(0);
+  if (!db && step.command->uses_data()) {
     step.ready = reply_of(no_database_error());
   } else if (const auto* local = std::get_if<LocalHandler>(&step.command->handler)) {
     step.ready = reply_of((*local)(caller, step.args));
+    track_select(db, step);
   } else if (step.command->has(Command::script)) {
-    if (auto found = resolve_script(caller.gateway.scripts, step); !found)
-      step.ready = Reply::error(found.error().text);
+    if (auto script = resolve_script(caller.gateway.scripts, *step.command, step.args))
+      step.script = std::move(*script);
+    else
+      step.ready = Reply::error(script.error().text);
+  } else if (step.command->name == "ping" && step.args.size() <= 2 && only_receives(caller)) {
+    step.ready = Reply::bulks(Args{"pong", step.args.size() == 2 ? step.args[1] : ""});
   }
 }
 
@@ -58,12 +71,11 @@ base::Status start_exec(Caller& caller, Unit& unit) {
   caller.unwatch();
   if (failed) return base::fail(base::Code::invalid, "EXECABORT Transaction discarded because of previous errors.");
   size_t bytes = 0;
-  const bool was_refused = caller.select_refused;
+  auto db = caller.db;  // the block may yet be aborted
   for (auto& step : multi.steps) {
-    prepare(caller, step);
-    if (was_refused) caller.select_refused = true;  // the block may yet be aborted
+    prepare(caller, db, step);
     bytes += size_of(step.args) + (step.ready ? step.ready->bytes() : 0);
-    if (bytes > kReplyBytesMax) return refuse("the transaction needs more than 64 MiB for its scripts and replies");
+    if (bytes > kReplyBytesMax) return refuse("the transaction needs more than 64 MiB for its commands and replies");
   }
   unit.exec = true;
   unit.steps = std::move(multi.steps);
@@ -72,16 +84,6 @@ base::Status start_exec(Caller& caller, Unit& unit) {
 
 base::Status fill_unit(Caller& caller, Step step, Unit& unit) {
   const auto* command = step.command;
-  if (auto valid = check_request(caller, command, step.args); !valid) {
-    if (caller.multi) caller.multi->failed = true;
-    if (unit.name == "select") caller.select_refused = true;
-    if (unit.name == "watch" && caller.select_refused) caller.watch_failed = true;
-    if (unit.name != "exec") return valid;
-    caller.multi.reset();
-    caller.unwatch();
-    return base::fail(base::Code::invalid,
-                      "EXECABORT Transaction discarded because of: " + valid.error().text.substr(4));
-  }
   if (command->name == "exec") return start_exec(caller, unit);
   if (command->name == "watch") return refuse("WATCH inside MULTI is not allowed");
   if (caller.multi && !command->has(Command::unqueued)) {
@@ -90,7 +92,7 @@ base::Status fill_unit(Caller& caller, Step step, Unit& unit) {
     unit.reply = Reply::status("QUEUED");
     return base::ok();
   }
-  prepare(caller, step);
+  prepare(caller, caller.db, step);
   if (step.ready)
     unit.reply = std::move(*step.ready);
   else
@@ -98,24 +100,26 @@ base::Status fill_unit(Caller& caller, Step step, Unit& unit) {
   return base::ok();
 }
 
-}  // namespace
-
-void authenticate(const std::shared_ptr<Caller>& caller, const std::string& token, const Respond& done) {
-  const auto& options = caller->gateway.options;
-  const auto session = caller->gateway.sessions.open(token);
-  if (!session) return done(base::fail(resp_error(session.error(), false)));
-  const Table table(**session, options.table, options.timeout);
-  table.verify([caller, table, done](const base::Status& verified) {
-    if (!verified) return done(base::fail(resp_error(verified.error(), false)));
-    caller->table.emplace(table);
-    done(Reply::ok());
-  });
+void reject_request(Caller& caller, Step step, const std::string& error, Unit& unit) {
+  fail_unit(unit, error);
+  step.ready = unit.reply;
+  track_select(caller.db, step);
+  if (caller.multi) caller.multi->failed = true;
+  if (unit.name == "watch" && !caller.db) caller.watch_failed = true;
+  if (unit.name != "exec" || !caller.table) return;
+  caller.multi.reset();
+  caller.unwatch();
+  unit.reply.text = "EXECABORT Transaction discarded because of: " + error.substr(4);
 }
 
-Unit admit(Caller& caller, const Command* command, Args args) {
-  Unit unit;
-  if (command != nullptr) unit.name = command->name;
-  if (const auto filled = fill_unit(caller, {command, std::move(args)}, unit); !filled)
+}  // namespace
+
+Unit admit(Caller& caller, const Command* command, Args args, const base::Status& allowed) {
+  Unit unit{.client = caller.id, .subscriptions = &caller.gateway.broker.subscriptions};
+  if (command != nullptr) caller.last_command = unit.name = command->name;
+  if (const auto valid = allowed ? check_request(caller, command, args) : allowed; !valid || command == nullptr)
+    reject_request(caller, {command, std::move(args)}, valid.error().text, unit);
+  else if (const auto filled = fill_unit(caller, {command, std::move(args)}, unit); !filled)
     unit.reply = Reply::error(filled.error().text);
   unit.resp3 = caller.resp3;
   unit.finished = !unit.exec && unit.steps.empty();
@@ -124,7 +128,17 @@ Unit admit(Caller& caller, const Command* command, Args args) {
 
 bool runs_async(const Caller& caller, const Command* command, const Args& args) {
   return command != nullptr && std::holds_alternative<AsyncHandler>(command->handler) && !caller.multi &&
-         command->accepts(args.size()) && !(caller.select_refused && command->uses_data());
+         check_request(caller, command, args);
+}
+
+bool selects_in_exec(const Unit& unit) { return unit.exec && std::ranges::any_of(unit.steps, is_select_step); }
+
+// If a watched key had changed, the client knows that nothing ran. An error of the whole block refuses its SELECTs.
+void conclude_select(Caller& caller, const Unit& finished) {
+  if (!finished.exec || finished.reply.kind == Reply::Kind::null_array) return;
+  auto db = caller.db;
+  for (const auto& step : finished.steps) track_select(db, step);
+  caller.db = finished.aborted && db != caller.db ? std::nullopt : db;
 }
 
 }  // namespace cantle::respgate

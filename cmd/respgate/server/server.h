@@ -7,18 +7,15 @@ namespace cantle::respgate {
 
 class Server {
  public:
-  Server(io::Loop& loop, gateway::Discovery discovery, const Options& options)
-      : state_{.loop = loop,
-               .options = options,
-               .started = loop.now(),
-               .sessions = {loop, std::move(discovery), options.tokens_max}},
+  Server(io::Loop& loop, const gateway::Discovery& discovery, const Options& options)
+      : state_(loop, discovery, options),
         budget_{options.buffered_bytes_max},
         connections_(loop, options.connections_max, budget_, [this](auto conn, auto closed, bool refused) {
           return std::make_shared<Connection>(state_, budget_, std::move(conn), std::move(closed), refused);
         }) {}
 
   io::ConnectionSet<Connection>& connections() { return connections_; }
-  size_t tokens() const { return state_.sessions.size(); }
+  GatewayState& state() { return state_; }
 
  private:
   GatewayState state_;

@@ -1,0 +1,143 @@
+#include "cmd/respgate/blocking/blocker.h"
+
+#include <algorithm>
+
+#include "lib/base/retryable.h"
+#include "lib/io/loop.h"
+#include "lib/model/fence.h"
+#include "lib/model/key_mapping.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kAwaitedKeysMax = 100'000;
+constexpr int64_t kLongestWaitMs = int64_t{1} << 42;  // 139 years, which still fits a Duration
+// Polling slows down to stay within 2,000 requests and 20,000 keys a second.
+constexpr base::Duration kKeyPollInterval = std::chrono::milliseconds(15);
+constexpr base::Duration kPausePerPoll = std::chrono::microseconds(500);
+constexpr base::Duration kPausePerPolledKey = std::chrono::microseconds(50);
+constexpr base::Duration kStandbyCheckInterval = std::chrono::seconds(1);
+constexpr base::Duration kRefusedCheckInterval = std::chrono::minutes(1);
+
+}  // namespace
+
+base::Result<Blocker::Ticket> Blocker::add(Waiter waiter, const Wait& wait) {
+  if (queue_.places() + wait.seen.size() > kAwaitedKeysMax)
+    return base::fail(base::Code::overloaded,
+                      "TRYAGAIN the blocked clients of a gateway can wait for 100000 keys in total; add a gateway");
+  const auto ticket = queue_.add(wait.seen, wait.group);
+  auto& entry = blocked_.emplace(ticket, Blocked{std::move(waiter)}).first->second;
+  if (wait.timeout_ms > 0) {
+    entry.timer = std::make_unique<io::Timer>(loop_, [this, ticket] { interrupt(ticket, Reply::null_array()); });
+    entry.timer->start(std::chrono::milliseconds(std::min(wait.timeout_ms, kLongestWaitMs)));
+  }
+  if (!poll_timer_.active()) poll_timer_.start(kKeyPollInterval);
+  return ticket;
+}
+
+void Blocker::remove(Ticket ticket) {
+  queue_.remove(ticket);
+  blocked_.erase(ticket);
+  run_ready();
+}
+
+void Blocker::found_nothing(Ticket ticket, const KeyVersions& seen) {
+  queue_.found_nothing(ticket, seen);
+  end_if_due(ticket);
+  run_ready();
+}
+
+void Blocker::interrupt(Ticket ticket, Reply reply) {
+  blocked_.at(ticket).ending = std::move(reply);
+  loop_.defer(lifetime_.guard([this, ticket] { end_if_due(ticket); }));
+}
+
+void Blocker::end_if_due(Ticket ticket) {
+  const auto found = blocked_.find(ticket);
+  if (found == blocked_.end() || queue_.running(ticket)) return;
+  if (auto reply = found->second.ending) {
+    const auto end = found->second.waiter.end;
+    queue_.remove(ticket);
+    blocked_.erase(found);
+    end(std::move(*reply));
+    run_ready();
+  }
+}
+
+void Blocker::written(const std::string& key) {
+  if (blocked_.empty()) return;
+  queue_.changed(key);
+  run_ready();
+}
+
+// A run can finish inside retry(), which then changes the queue.
+void Blocker::run_ready() {
+  if (std::exchange(starting_, true)) return;
+  for (auto tickets = queue_.start_runs(); !tickets.empty(); tickets = queue_.start_runs())
+    for (const auto ticket : tickets)
+      if (const auto found = blocked_.find(ticket); found != blocked_.end()) {
+        const auto retry = found->second.waiter.retry;
+        retry();
+      }
+  starting_ = false;
+}
+
+void Blocker::poll() {
+  if (blocked_.empty()) return;
+  struct Poll {
+    const Table* table = nullptr;
+    std::vector<std::string> keys{};
+  };
+  std::vector<Poll> polls;
+  std::map<std::pair<const client::Client*, const model::Partition*>, size_t> open;
+  auto keys = queue_.keys();
+  for (auto& [key, ticket] : keys) {
+    if (!polling_.insert(key).second) continue;
+    const auto& table = blocked_.at(ticket).waiter.table;
+    const auto map = table.client().map_in_hand(table.name());
+    const auto [at, fresh] = open.try_emplace({&table.client(), map ? model::find_by_key(*map, key) : nullptr});
+    if (fresh || polls[at->second].keys.size() == model::kTxnBasicKeysMax) {
+      at->second = polls.size();
+      polls.push_back({&table});
+    }
+    polls[at->second].keys.push_back(std::move(key));
+  }
+  for (const auto& each : polls) poll_keys(*each.table, each.keys);
+  poll_timer_.start(
+      std::max({kKeyPollInterval, kPausePerPoll * std::ssize(polls), kPausePerPolledKey * std::ssize(keys)}));
+  if (loop_.now() >= standby_check_due_) check_standby();
+}
+
+// The callback holds the table, because its waiters may leave and its session would then be closed.
+void Blocker::poll_keys(const Table& table, const std::vector<std::string>& keys) {
+  table.read_stamps(keys, {.timeout = table.timeout()},
+                    lifetime_.guard([this, table, keys](const base::Result<Snapshot>& states) {
+                      for (const auto& key : keys) {
+                        polling_.erase(key);
+                        // Waiters outlast an outage. After any other error they run, and so get it themselves.
+                        if (!states && !base::is_retryable(states.error().code)) queue_.changed(key);
+                        if (!states) continue;
+                        const auto& state = states->at(key);
+                        queue_.polled(key, state.found ? std::optional(state.version) : std::nullopt);
+                      }
+                      run_ready();
+                    }));
+}
+
+// After a switchover, workers must move to the new primary even if their queues are empty.
+void Blocker::check_standby() {
+  standby_check_due_ = loop_.now() + kStandbyCheckInterval;
+  const auto& newest = *blocked_.rbegin();
+  read_access(newest.second.waiter.table,
+              lifetime_.guard([this, last = newest.first](const base::Result<model::TableAccess>& access) {
+                if (!access && !base::is_retryable(access.error().code))
+                  standby_check_due_ = loop_.now() + kRefusedCheckInterval;
+                if (!access || !access->closed.value_or(false)) return;
+                for (const auto& [ticket, entry] : blocked_)
+                  if (ticket <= last && entry.waiter.writes)
+                    interrupt(ticket, Reply::error(resp_error(model::fence_error(0), false).text));
+              }));
+}
+
+}  // namespace cantle::respgate

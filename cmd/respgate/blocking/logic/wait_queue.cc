@@ -1,0 +1,87 @@
+#include "cmd/respgate/blocking/logic/wait_queue.h"
+
+#include <algorithm>
+
+namespace cantle::respgate {
+
+namespace {
+constexpr size_t kWakeWindowMax = 128;
+}
+
+WaitQueue::Ticket WaitQueue::add(const Versions& seen, const std::string& group) {
+  const Ticket ticket = ++clock_;
+  auto& waiter = waiters_[ticket];
+  for (const auto& [key, version] : seen) {
+    const auto line = lines_.try_emplace({key, group.empty() ? std::to_string(ticket) : group}, Line{version}).first;
+    line->second.waiters.insert(ticket);
+    waiter.lines.push_back(line);
+  }
+  places_ += seen.size();
+  return ticket;
+}
+
+void WaitQueue::remove(Ticket ticket) {
+  const auto& waiter = waiters_.at(ticket);
+  for (const auto entry : waiter.lines) {
+    auto& line = entry->second;
+    line.waiters.erase(ticket);
+    if (line.waiters.empty()) {
+      due_.erase(entry->first);
+      lines_.erase(entry);
+    } else if (line.ready) {
+      if (waiter.started != 0) line.window = std::min(line.window + 1, kWakeWindowMax);
+      due_.insert(entry->first);
+    }
+  }
+  places_ -= waiter.lines.size();
+  waiters_.erase(ticket);
+}
+
+void WaitQueue::found_nothing(Ticket ticket, const Versions& seen) {
+  auto& waiter = waiters_.at(ticket);
+  for (const auto entry : waiter.lines) {
+    auto& [id, line] = *entry;
+    line.window = 1;
+    if (const auto read = seen.find(id.first); read != seen.end()) line.version = read->second;
+    if (line.signalled < waiter.started) line.ready = false;
+    if (line.ready) due_.insert(id);
+  }
+  waiter.started = 0;
+}
+
+void WaitQueue::signal(Lines::value_type& line) {
+  line.second.signalled = ++clock_;
+  line.second.ready = true;
+  due_.insert(line.first);
+}
+
+void WaitQueue::changed(const std::string& key) {
+  for (auto line = lines_.lower_bound({key, ""}); line != lines_.end() && line->first.first == key; ++line)
+    signal(*line);
+}
+
+void WaitQueue::polled(const std::string& key, const KeyVersion& version) {
+  for (auto line = lines_.lower_bound({key, ""}); line != lines_.end() && line->first.first == key; ++line)
+    if (std::exchange(line->second.version, version) != version) signal(*line);
+}
+
+std::set<WaitQueue::Ticket> WaitQueue::start_runs() {
+  std::set<Ticket> tickets;
+  for (const auto& id : std::exchange(due_, {})) {
+    const auto& line = lines_.at(id);
+    auto next = line.waiters.begin();
+    for (size_t i = 0; line.ready && i < line.window && next != line.waiters.end(); ++i, ++next)
+      if (!running(*next)) tickets.insert(*next);
+  }
+  for (const auto ticket : tickets) waiters_.at(ticket).started = ++clock_;
+  return tickets;
+}
+
+std::vector<std::pair<std::string, WaitQueue::Ticket>> WaitQueue::keys() const {
+  std::vector<std::pair<std::string, Ticket>> all;
+  for (const auto& [id, line] : lines_)
+    if (all.empty() || all.back().first != id.first) all.emplace_back(id.first, *line.waiters.begin());
+  return all;
+}
+
+}  // namespace cantle::respgate

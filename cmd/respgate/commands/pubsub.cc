@@ -1,0 +1,121 @@
+// Publish/subscribe.
+#include "cmd/respgate/commands/dispatch.h"
+#include "cmd/respgate/server/prerequisites.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+using ChannelKind = Subscriptions::Kind;
+
+const Subscriptions& subscriptions_of(const Call& call) {
+  static const Subscriptions none;
+  return call.view.subscriptions != nullptr ? *call.view.subscriptions : none;
+}
+
+Outcome publish_message(const Call& call) {
+  TRY(check_channel(call.args[1]));
+  const Message message{call.args[1], call.args[2], call.command.name == "spublish"};
+  TRY(call.view.publish(message));
+  size_t receivers = 0;
+  for (const auto& match : subscriptions_of(call).matches(message)) receivers += match.clients.size();
+  return Reply::integer(receivers);
+}
+
+// Each is sent at once, so that no limit on a reply's size applies.
+void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, const std::string* name) {
+  const auto& names = caller.gateway.broker.subscriptions.of(caller.id).names;
+  const auto count = kind == Subscriptions::shard
+                         ? names[kind].size()
+                         : names[Subscriptions::channel].size() + names[Subscriptions::pattern].size();
+  caller.link.send(
+      Reply::array({Reply::bulk(lower(args[0])), Reply::bulk_or_null(name), Reply::integer(count)}, Reply::Kind::push),
+      caller.resp3);
+}
+
+Outcome add_subscriptions(Caller& caller, ChannelKind kind, const Args& args) {
+  auto& subscriptions = caller.gateway.broker.subscriptions;
+  const auto names = std::span(args).subspan(1);
+  TRY(subscriptions.check(caller.id, kind, names));
+  for (const auto& name : names) {
+    subscriptions.add(caller.id, kind, name);
+    confirm_subscription(caller, kind, args, &name);
+  }
+  return Reply{.kind = Reply::Kind::sequence};
+}
+
+template <ChannelKind kKind>
+void subscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
+  refresh_format(caller, [=] {
+    if (const auto upgraded = caller->table->require_upgrade("publish/subscribe"); !upgraded)
+      return done(base::fail(upgraded.error()));
+    caller->gateway.broker.join(caller->id, caller->link, *caller->table, [=](const base::Status& joined) {
+      done(joined ? add_subscriptions(*caller, kKind, args) : base::fail(resp_error(joined.error(), false)));
+    });
+  });
+}
+
+template <ChannelKind kKind>
+void unsubscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
+  auto& subscriptions = caller->gateway.broker.subscriptions;
+  const auto& own = subscriptions.of(caller->id).names[kKind];
+  const auto names = args.size() > 1 ? Args(args.begin() + 1, args.end()) : Args(own.begin(), own.end());
+  if (names.empty()) confirm_subscription(*caller, kKind, args, nullptr);
+  for (const auto& name : names) {
+    subscriptions.remove(caller->id, kKind, name);
+    confirm_subscription(*caller, kKind, args, &name);
+  }
+  done(Reply{.kind = Reply::Kind::sequence});
+}
+
+template <ChannelKind kKind>
+Outcome list_channels(const Call& call) {
+  if (call.args.size() > 3) return arity_error("pubsub|" + lower(call.args[1]));
+  TRY(check_pattern(call.args.back()));
+  auto out = Reply::array();
+  for (const auto& entry : subscriptions_of(call).index(kKind))
+    if (call.args.size() == 2 || glob_matches(call.args[2], entry.first)) out.add(Reply::bulk(entry.first));
+  return out;
+}
+
+template <ChannelKind kKind>
+Outcome count_subscribers(const Call& call) {
+  const auto& index = subscriptions_of(call).index(kKind);
+  auto out = Reply::array();
+  for (const auto& name : std::span(call.args).subspan(2))
+    out.add_pair(Reply::bulk(name), Reply::integer(index.contains(name) ? index.at(name).size() : 0), false);
+  return out;
+}
+
+Outcome count_patterns(const Call& call) {
+  return Reply::integer(subscriptions_of(call).index(Subscriptions::pattern).size());
+}
+
+Outcome pubsub_command(const Call& call) {
+  static constexpr SubcommandRow<DataHandler> kRows[] = {
+      {"CHANNELS [pattern]", -2, list_channels<Subscriptions::channel>},
+      {"NUMPAT", 2, count_patterns},
+      {"NUMSUB [channel ...]", -2, count_subscribers<Subscriptions::channel>},
+      {"SHARDCHANNELS [pattern]", -2, list_channels<Subscriptions::shard>},
+      {"SHARDNUMSUB [channel ...]", -2, count_subscribers<Subscriptions::shard>},
+  };
+  return dispatch_subcommand(kRows, call.args, call);
+}
+
+}  // namespace
+
+Commands pubsub_commands() {
+  return {
+      {"psubscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::pattern>},
+      {"publish", 3, kWrite | Command::pubsub, kNoKeys, publish_message},
+      {"pubsub", -2, Command::pubsub, kNoKeys, pubsub_command},
+      {"punsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::pattern>},
+      {"spublish", 3, kWrite | Command::pubsub, kNoKeys, publish_message},
+      {"ssubscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::shard>},
+      {"subscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::channel>},
+      {"sunsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::shard>},
+      {"unsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::channel>},
+  };
+}
+
+}  // namespace cantle::respgate

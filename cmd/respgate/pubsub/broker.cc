@@ -1,0 +1,144 @@
+#include "cmd/respgate/pubsub/broker.h"
+
+#include <algorithm>
+#include <deque>
+#include <utility>
+
+#include "lib/base/log.h"
+#include "lib/client/watch/watch.h"
+#include "lib/io/loop.h"
+#include "lib/io/timer.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kDeliveredPerTurn = size_t{1} << 20;
+constexpr size_t kEarlyMessageBytesMax = size_t{32} << 20;
+
+Reply message_push(const Message& message, const Subscriptions::Match& match) {
+  const bool by_pattern = match.kind == Subscriptions::pattern;
+  const auto* type = message.shard ? "smessage" : "message";
+  auto push = Reply::array({Reply::bulk(by_pattern ? "pmessage" : type)}, Reply::Kind::push);
+  if (by_pattern) push.add(Reply::bulk(match.name));
+  push.add(Reply::bulk(message.channel));
+  push.add(Reply::bulk(message.payload));
+  return push;
+}
+
+}  // namespace
+
+struct Broker::Feed {
+  explicit Feed(Table served) : table(std::move(served)) {}
+
+  const Table table;
+  std::unique_ptr<client::Watch> watch;
+  std::unique_ptr<io::Timer> deadline;  // null once the watch has caught up
+  std::map<uint64_t, ClientLink*> links;
+  std::vector<client::Done<base::Nothing>> joining;
+  std::deque<Message> messages;  // of one record, or all that arrive before the watch has caught up
+  size_t early_bytes = 0;
+  bool yielded = false;
+};
+
+void Broker::join(uint64_t id, ClientLink& link, const Table& table, const client::Done<base::Nothing>& done) {
+  auto& feed = joined_[id];
+  if (!feed) feed = open(table);
+  feed->links[id] = &link;
+  feed->deadline ? feed->joining.push_back(done) : done(base::ok());
+}
+
+void Broker::leave(uint64_t id) {
+  subscriptions.remove_all(id);
+  const auto found = joined_.find(id);
+  if (found == joined_.end()) return;
+  auto& feed = *found->second;
+  feed.links.erase(id);
+  if (feed.links.empty()) feeds_.erase(&feed.table.client());
+  joined_.erase(found);
+}
+
+Broker::FeedPtr Broker::open(const Table& table) {
+  auto& feed = feeds_[&table.client()];
+  if (feed) return feed;
+  feed = std::make_shared<Feed>(table);
+  const std::weak_ptr<Feed> weak = feed;
+  model::WatchOptions options{.prefix = message_prefix()};
+  options.timeout = std::max(options.timeout, table.timeout());
+  feed->watch = std::make_unique<client::Watch>(table.client(), table.name(), options, [this, weak] {
+    if (const auto alive = weak.lock(); alive && !alive->yielded) pump(alive);
+  });
+  feed->deadline = std::make_unique<io::Timer>(table.client().loop(), [this, weak] {
+    if (const auto alive = weak.lock())
+      fail(alive, {base::Code::unavailable, "cannot subscribe while a partition of the table is unavailable"});
+  });
+  feed->deadline->start(table.timeout());
+  return feed;
+}
+
+// A feed without links has already been removed.
+void Broker::pump(const FeedPtr& feed) {
+  feed->yielded = false;
+  for (turn_bytes_ = 0; turn_bytes_ < kDeliveredPerTurn;) {
+    if (feed->links.empty()) return;
+    const auto more = advance(*feed);
+    if (!more) return fail(feed, more.error());
+    if (!*more) return;
+  }
+  feed->yielded = true;
+  feed->table.client().loop().next_turn([this, weak = std::weak_ptr(feed)] {
+    if (const auto alive = weak.lock()) pump(alive);
+  });
+}
+
+// Handles one message or event. False: there is none.
+base::Result<bool> Broker::advance(Feed& feed) {
+  if (!feed.deadline && !feed.messages.empty()) {
+    deliver(feed, feed.messages.front());
+    feed.messages.pop_front();
+    return true;
+  }
+  TRY_ASSIGN(const auto event, feed.watch->next());
+  if (!event) return false;
+  if (event->type == model::WatchEvent::Type::synced) {
+    feed.deadline.reset();
+    for (const auto& done : std::exchange(feed.joining, {})) done(base::ok());
+  } else if (event->type == model::WatchEvent::Type::put) {
+    TRY_ASSIGN(auto messages, decode_messages(event->value));
+    if (feed.deadline) feed.early_bytes += event->value.size() + messages.size() * sizeof(Message);
+    if (feed.early_bytes > kEarlyMessageBytesMax)
+      return base::fail(base::Code::overloaded, "32 MiB of messages arrived before all partitions had answered");
+    std::ranges::move(messages, std::back_inserter(feed.messages));
+  }
+  return true;
+}
+
+void Broker::deliver(const Feed& feed, const Message& message) {
+  turn_bytes_ += (1 + subscriptions.index(Subscriptions::pattern).size()) * (1 + message.channel.size());
+  for (const auto& match : subscriptions.matches(message)) {
+    const auto push = message_push(message, match);
+    for (const auto id : match.clients) {
+      const auto link = feed.links.find(id);
+      if (link == feed.links.end()) continue;
+      turn_bytes_ += push.bytes();
+      ++counts.delivered;
+      link->second->push(push);
+    }
+  }
+}
+
+void Broker::fail(const FeedPtr& feed, const base::Error& error) {
+  feeds_.erase(&feed->table.client());
+  size_t dropped = 0;
+  for (const auto& [id, link] : std::exchange(feed->links, {})) {
+    joined_.erase(id);
+    if (!subscriptions.has(id)) continue;
+    ++dropped;
+    link->close();
+  }
+  counts.dropped_subscribers += dropped;
+  if (dropped > 0) base::log(base::Level::warn, "subscribers_closed", {{"count", dropped}, {"error", error.text}});
+  for (const auto& done : std::exchange(feed->joining, {})) done(base::fail(error));
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,44 @@
+// Broker: delivers published messages to this gateway's subscribers, from one watch of the message records per token.
+//
+// Invariants
+//   * Once join() has succeeded, the client gets every later message that it subscribes to, or is disconnected.
+//   * A watch lasts until its last client leaves, even without subscriptions. A later SUBSCRIBE then takes effect at
+//     once, which matters to clients such as Celery that do not wait for the confirmation.
+#pragma once
+
+#include "cmd/respgate/pubsub/subscriptions.h"
+#include "cmd/respgate/server/link.h"
+#include "cmd/respgate/server/table.h"
+
+namespace cantle::respgate {
+
+class Broker {
+ public:
+  struct Counts {
+    uint64_t delivered = 0, dropped_subscribers = 0;
+  };
+
+  // Calls `done`, possibly from inside the call, when the token's watch has caught up. The link must live until
+  // leave(), which may not be called before `done`.
+  void join(uint64_t id, ClientLink& link, const Table& table, const client::Done<base::Nothing>& done);
+  void leave(uint64_t id);
+
+  Subscriptions subscriptions;
+  Counts counts;
+
+ private:
+  struct Feed;
+  using FeedPtr = std::shared_ptr<Feed>;
+
+  FeedPtr open(const Table& table);
+  void pump(const FeedPtr& feed);
+  base::Result<bool> advance(Feed& feed);
+  void deliver(const Feed& feed, const Message& message);
+  void fail(const FeedPtr& feed, const base::Error& error);
+
+  std::map<const client::Client*, FeedPtr> feeds_;
+  std::map<uint64_t, FeedPtr> joined_;
+  size_t turn_bytes_ = 0;  // read and delivered by the current pump()
+};
+
+}  // namespace cantle::respgate

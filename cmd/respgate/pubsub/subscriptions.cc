@@ -1,0 +1,75 @@
+#include "cmd/respgate/pubsub/subscriptions.h"
+
+#include "cmd/respgate/commands/arguments.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kChannelNameMax = 4096;
+constexpr size_t kSubscribedPatternsMax = 10'000;  // each message is matched against all of them
+constexpr size_t kSubscriberBytesMax = size_t{32} << 20;
+
+size_t subscription_bytes(const std::string& name) { return 2 * name.size() + 256; }
+
+}  // namespace
+
+base::Status check_channel(std::string_view name) {
+  if (name.size() > kChannelNameMax) return refuse("a channel name is limited to 4096 bytes");
+  return base::ok();
+}
+
+base::Status Subscriptions::check(uint64_t client, Kind kind, std::span<const std::string> names) const {
+  const auto& own = of(client);
+  size_t bytes = own.bytes, patterns = indexes_[pattern].size();
+  for (const auto& name : names) {
+    TRY(kind == pattern ? check_pattern(name) : check_channel(name));
+    if (!own.names[kind].contains(name)) bytes += subscription_bytes(name);
+    if (kind == pattern && !indexes_[pattern].contains(name)) ++patterns;
+  }
+  if (bytes > kSubscriberBytesMax) return refuse("the subscriptions of a connection are limited to 32 MiB");
+  if (patterns > kSubscribedPatternsMax) return refuse("a gateway is limited to 10000 different patterns");
+  return base::ok();
+}
+
+void Subscriptions::add(uint64_t client, Kind kind, const std::string& name) {
+  auto& own = subscribers_[client];
+  if (!own.names[kind].insert(name).second) return;
+  own.bytes += subscription_bytes(name);
+  indexes_[kind][name].insert(client);
+}
+
+void Subscriptions::remove(uint64_t client, Kind kind, const std::string& name) {
+  const auto entry = indexes_[kind].find(name);
+  if (entry == indexes_[kind].end() || entry->second.erase(client) == 0) return;
+  if (entry->second.empty()) indexes_[kind].erase(entry);
+  auto& own = subscribers_.at(client);
+  own.bytes -= subscription_bytes(name);
+  own.names[kind].erase(name);
+  if (own.bytes == 0) subscribers_.erase(client);
+}
+
+void Subscriptions::remove_all(uint64_t client) {
+  const auto names = of(client).names;
+  for (const auto kind : {channel, pattern, shard})
+    for (const auto& name : names[kind]) remove(client, kind, name);
+}
+
+std::vector<Subscriptions::Match> Subscriptions::matches(const Message& message) const {
+  std::vector<Match> all;
+  const auto kind = message.shard ? shard : channel;
+  if (const auto entry = indexes_[kind].find(message.channel); entry != indexes_[kind].end())
+    all.push_back({kind, entry->first, {entry->second.begin(), entry->second.end()}});
+  if (message.shard) return all;
+  for (const auto& [glob, clients] : indexes_[pattern])
+    if (glob_matches(glob, message.channel)) all.push_back({pattern, glob, {clients.begin(), clients.end()}});
+  return all;
+}
+
+const Subscriptions::Subscriber& Subscriptions::of(uint64_t client) const {
+  static const Subscriber none;
+  const auto found = subscribers_.find(client);
+  return found == subscribers_.end() ? none : found->second;
+}
+
+}  // namespace cantle::respgate

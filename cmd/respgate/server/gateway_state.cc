@@ -1,0 +1,35 @@
+#include "cmd/respgate/server/gateway_state.h"
+
+#include "cmd/respgate/server/caller.h"
+#include "lib/io/loop.h"
+
+namespace cantle::respgate {
+
+namespace {
+constexpr size_t kRunIdBytes = 20;
+}
+
+GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options settings)
+    : loop(event_loop),
+      options(std::move(settings)),
+      started(loop.now()),
+      sessions(loop, discovery, options.tokens_max),
+      sweeper(loop, discovery, {options.table, options.timeout, options.sweep_interval}) {
+  while (run_id.size() < kRunIdBytes) base::put_u64_be(run_id, loop.random().u64());
+  run_id = base::to_hex(run_id.substr(0, kRunIdBytes));
+  executor.resources.staging_bytes = options.staging_bytes;
+  executor.on_written = [this](const std::string& key) { blocker.written(key); };
+}
+
+void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration took) {
+  const auto error = error_label(unit.reply);
+  if (options.observe) options.observe(unit.name, error, took);
+  statistics.record(unit, took, loop.now());
+  if (slow_log.threshold.count() > 0 && took >= slow_log.threshold)
+    slow_log.add({0, loop.wall_ms(), took, caller.token_id, caller.peer, caller.name}, unit);
+  // A script can return any error, but that does not abort its unit.
+  if (unit.wrote || (unit.aborted && error == "OOM")) sweeper.offer(caller.token);
+  if (unit.wrote || (unit.aborted && error == "READONLY")) standby = !unit.wrote;
+}
+
+}  // namespace cantle::respgate

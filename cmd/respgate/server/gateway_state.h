@@ -1,0 +1,56 @@
+// GatewayState: the options and the parts that all connections share.
+#pragma once
+
+#include "cmd/respgate/blocking/blocker.h"
+#include "cmd/respgate/pubsub/broker.h"
+#include "cmd/respgate/script/script_cache.h"
+#include "cmd/respgate/server/executor.h"
+#include "cmd/respgate/stats/key_counter.h"
+#include "cmd/respgate/stats/statistics.h"
+#include "cmd/respgate/sweep/sweeper.h"
+
+namespace cantle::respgate {
+
+struct Options {
+  std::string table = "resp";
+  size_t connections_max = 10000;
+  size_t buffered_bytes_max = size_t{256} << 20;
+  size_t tokens_max = 64;
+  base::Duration timeout = std::chrono::seconds(10);
+  base::Duration idle_timeout{0};                            // 0: none
+  base::Duration sweep_interval = std::chrono::minutes(10);  // 0: never
+  size_t staging_bytes = model::kTxnBytesMax;
+  // Called for each reply. `error` is from a fixed set, and empty on success.
+  std::function<void(std::string_view command, std::string_view error, base::Duration took)> observe{};
+};
+
+struct GatewayState {
+  GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options settings);
+
+  // Counts a command that is being answered.
+  void record(const Caller& caller, const Unit& unit, base::Duration took);
+
+  io::Loop& loop;
+  const Options options;
+  const base::Instant started;
+  std::string run_id;
+  uint16_t tcp_port = 0;                // of the first TCP listener
+  std::map<uint64_t, Caller*> clients;  // the open connections
+  uint64_t last_client_id = 0;
+  bool standby = false;  // as last seen
+  std::optional<base::Instant> standby_checked;
+  Statistics statistics;
+  SlowLog slow_log;
+  uint64_t push_backs = 0, failed_push_backs = 0;
+
+  ScriptCache scripts;
+  Executor executor;
+  gateway::Sessions sessions;
+  // These use the sessions, so they are destroyed first.
+  Blocker blocker{loop};
+  Broker broker;
+  KeyCounter key_counter;
+  Sweeper sweeper;
+};
+
+}  // namespace cantle::respgate

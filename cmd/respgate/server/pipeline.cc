@@ -1,0 +1,253 @@
+#include "cmd/respgate/server/pipeline.h"
+
+#include <algorithm>
+
+#include "cmd/respgate/blocking/push_back.h"
+#include "cmd/respgate/commands/arguments.h"
+#include "lib/io/loop.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+// A web page can send an HTTP request whose body would be read as inline commands.
+bool is_http(const Args& args) { return is_word(args[0], "post") || is_word(args[0], "host:"); }
+
+// The stream commands block only with the option BLOCK.
+bool may_block(const Unit& unit) {
+  if (unit.exec || unit.steps.empty() || !unit.steps[0].command->has(Command::blocking)) return false;
+  return !unit.name.starts_with('x') ||
+         std::ranges::any_of(unit.steps[0].args, [](const auto& arg) { return is_word(arg, "block"); });
+}
+
+// Whether admit() leaves all of its effects to the transaction.
+bool is_plain_data_command(const Command* command) {
+  return command != nullptr && std::holds_alternative<DataHandler>(command->handler) && !command->has(Command::script);
+}
+
+}  // namespace
+
+Pipeline::Pipeline(GatewayState& gateway, ClientLink& link, std::string peer)
+    : caller_{gateway, link, ++gateway.last_client_id, std::move(peer)} {
+  caller_.connected = caller_.active = gateway.loop.now();
+}
+
+bool Pipeline::advance() {
+  if (busy_ || blocked()) return false;
+  if (batch_.empty()) {
+    if (!read_request() && batch_.empty()) return false;
+    fill_batch();
+  }
+  if (!batch_.empty()) submit(window_);
+  return true;
+}
+
+bool Pipeline::read_request() {
+  if (caller_.quit) return false;
+  if (!request_.empty()) return true;
+  auto next = parser_.next();
+  if (next && *next && is_http(**next)) next = refuse("Protocol error: this is a Redis server, not an HTTP server");
+  if (next)
+    request_ = std::move(*next).value_or(Args());
+  else
+    end_with(next.error().text);
+  return !request_.empty();
+}
+
+void Pipeline::end_with(const std::string& error) {
+  if (batch_.empty()) batch_start_ = caller_.gateway.loop.now();
+  batch_.push_back({{.reply = Reply::error(error), .finished = true}});
+  caller_.quit = true;
+}
+
+void Pipeline::fill_batch() {
+  if (!prerequisite_met_) batch_start_ = caller_.gateway.loop.now();
+  bool after_blocking = false;
+  while (batch_.size() < kUnitsPerTransaction && batch_bytes_ < kBatchBytes && read_request()) {
+    const auto* command = find_command(request_.front());
+    if (after_blocking && !is_plain_data_command(command)) return;
+    const bool admitted = caller_.table || (command != nullptr && command->has(Command::no_auth));
+    const auto prerequisite = prerequisite_met_ ? nullptr : prerequisite_of(caller_, command, request_);
+    const bool async = runs_async(caller_, command, request_);
+    if ((!admitted || prerequisite != nullptr || async) && !batch_.empty()) return;
+    if (!admitted) return log_in_without_token(command);
+    if (async && command != nullptr) return run_async(*command);
+    if (prerequisite != nullptr)
+      return prerequisite(start_async(), [self = shared_from_this()] {
+        self->prerequisite_met_ = true;
+        self->batch_ran();
+      });
+    add_unit(admit(caller_, command, take_request()));
+    auto& unit = batch_.back().unit;
+    after_blocking = after_blocking || may_block(unit);
+    unit.abandoned = after_blocking && input_ended_;
+    if (selects_in_exec(unit)) return;
+  }
+}
+
+Args Pipeline::take_request() {
+  prerequisite_met_ = false;
+  return std::exchange(request_, {});
+}
+
+void Pipeline::add_unit(Unit unit) {
+  batch_bytes_ += unit.reply.bytes();
+  for (const auto& step : unit.steps) batch_bytes_ += size_of(step.args);
+  batch_.push_back({std::move(unit), caller_.muted || caller_.replies_to_skip > 0});
+  if (caller_.replies_to_skip > 0) --caller_.replies_to_skip;
+}
+
+CallerPtr Pipeline::start_async() {
+  busy_ = true;
+  return {shared_from_this(), &caller_};
+}
+
+// If this succeeds, the request is still waiting.
+void Pipeline::log_in_without_token(const Command* command) {
+  authenticate(start_async(), "", [this, self = shared_from_this(), command](const Outcome& outcome) {
+    if (!outcome) {
+      add_unit(admit(caller_, command, take_request(), base::fail(outcome.error())));
+      // Otherwise a pipelined transaction could lose its MULTI or WATCH and run without it.
+      if (!outcome.error().text.starts_with("NOAUTH")) caller_.quit = true;
+    }
+    batch_ran();
+  });
+}
+
+void Pipeline::run_async(const Command& command) {
+  caller_.last_command = command.name;
+  const auto done = [this, self = shared_from_this(), name = command.name](Outcome outcome) {
+    add_unit({.name = name, .resp3 = caller_.resp3, .reply = reply_of(std::move(outcome)), .finished = true});
+    batch_ran();
+  };
+  std::get<AsyncHandler>(command.handler)(start_async(), take_request(), done);
+}
+
+void Pipeline::submit(size_t count) {
+  std::vector<Unit*> units;
+  for (auto& request : batch_) {
+    if (units.size() == count || (request.unit.finished && request.unit.wait)) break;
+    if (!request.unit.finished) units.push_back(&request.unit);
+  }
+  if (units.empty() || !caller_.table) return batch_ran();
+  busy_ = true;
+  caller_.gateway.executor.submit(*caller_.table, std::move(units), [self = shared_from_this()] { self->batch_ran(); });
+}
+
+void Pipeline::batch_ran() {
+  if (blocked() && still_blocked()) return;
+  busy_ = false;
+  send_replies();
+  caller_.link.process();
+}
+
+void Pipeline::send_replies() {
+  caller_.active = caller_.gateway.loop.now();
+  auto next = batch_.begin();
+  for (; next != batch_.end() && next->unit.finished && !next->unit.abandoned; ++next) {
+    auto& unit = next->unit;
+    if (unit.wait && block(unit)) break;
+    conclude_select(caller_, unit);
+    caller_.gateway.record(caller_, unit, caller_.active - batch_start_);
+    if (!next->silent) caller_.link.send(unit.reply, unit.resp3);
+  }
+  if (next == batch_.end()) {
+    batch_ = std::vector<Request>();  // an idle connection keeps no memory
+    batch_bytes_ = 0;
+    window_ = kUnitsPerTransaction;
+    return;
+  }
+  if (next != batch_.begin()) window_ = 2 * static_cast<size_t>(next - batch_.begin());
+  batch_.erase(batch_.begin(), next);
+  if (closed_ || batch_.front().unit.abandoned) discard_batch();
+}
+
+// False: it cannot wait, and has an error reply instead.
+bool Pipeline::block(Unit& unit) {
+  auto wait = std::exchange(unit.wait, std::nullopt).value_or(Wait());
+  unit.abandoned = draining_;
+  if (unit.abandoned) return true;
+  if (!wait.retry.empty()) unit.steps[0].args = std::move(wait.retry);
+  // The time spent blocked does not count as the command's duration.
+  const auto retry = [this, self = shared_from_this()] {
+    batch_start_ = caller_.gateway.loop.now();
+    batch_.front().unit.finished = false;
+    batch_.front().unit.timeouts = 0;
+    submit(1);
+  };
+  const auto end = [this, self = shared_from_this()](Reply reply) {
+    batch_start_ = caller_.gateway.loop.now();
+    caller_.ticket = 0;
+    batch_.front().unit.reply = std::move(reply);
+    batch_ran();
+  };
+  const auto ticket = caller_.gateway.blocker.add({*caller_.table, may_write(unit), retry, end}, wait);
+  if (!ticket) fail_unit(unit, ticket.error().text);
+  caller_.ticket = ticket.value_or(0);
+  return blocked();
+}
+
+// Handles the result of a retry.
+bool Pipeline::still_blocked() {
+  auto& unit = batch_.front().unit;
+  if (!unit.finished) {
+    submit(1);
+    return true;
+  }
+  // A value of another type is not what it waits for. With several keys, that error could hide an element of the
+  // others.
+  const auto& step = unit.steps[0];
+  const bool other_type = error_label(unit.reply) == "WRONGTYPE" && unit.name != "xreadgroup" &&
+                          step.command->key_positions(step.args).size() == 1;
+  if ((!unit.wait && !other_type) || unit.abandoned || draining_) {
+    caller_.gateway.blocker.remove(std::exchange(caller_.ticket, 0));
+    return false;
+  }
+  busy_ = false;
+  caller_.gateway.blocker.found_nothing(caller_.ticket, std::exchange(unit.wait, std::nullopt).value_or(Wait()).seen);
+  return true;
+}
+
+void Pipeline::discard_batch() {
+  std::vector<Step> undo;
+  for (auto& [unit, silent] : std::exchange(batch_, {}))
+    if (unit.finished && !unit.undo.empty())
+      undo.push_back({.command = find_command(unit.undo[0]), .args = std::move(unit.undo), .db = unit.steps[0].db});
+  std::ranges::reverse(undo);
+  caller_.quit = true;
+  auto& state = caller_.gateway;
+  if (blocked()) state.blocker.remove(std::exchange(caller_.ticket, 0));
+  if (undo.empty()) return;
+  busy_ = true;
+  state.push_backs += undo.size();
+  push_back_elements(state.executor, *caller_.table, std::move(undo),
+                     [self = shared_from_this(), &state](size_t failed) {
+                       state.failed_push_backs += failed;
+                       self->caller_.table->client().defer([self] { self->batch_ran(); });
+                     });
+}
+
+void Pipeline::drain() {
+  draining_ = caller_.quit = true;
+  if (blocked() && !busy_) discard_batch();
+}
+
+void Pipeline::end_input() {
+  input_ended_ = true;
+  for (auto next = std::ranges::find_if(batch_, may_block, &Request::unit); next != batch_.end(); ++next)
+    next->unit.abandoned = true;
+  if ((blocked() || closed_) && !busy_) discard_batch();
+}
+
+void Pipeline::close() {
+  closed_ = caller_.quit = true;
+  parser_ = {};
+  end_input();
+}
+
+size_t Pipeline::held_bytes() const {
+  return parser_.buffered() + batch_bytes_ + (caller_.multi ? caller_.multi->bytes : 0) +
+         caller_.gateway.broker.subscriptions.of(caller_.id).bytes;
+}
+
+}  // namespace cantle::respgate

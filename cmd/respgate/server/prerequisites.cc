@@ -1,0 +1,78 @@
+#include "cmd/respgate/server/prerequisites.h"
+
+#include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/info.h"
+#include "lib/io/loop.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+void await_earlier_requests(const CallerPtr&, const std::function<void()>& done) { done(); }
+
+void refresh_access_and_keys(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto both = [pending = std::make_shared<int>(2), done] {
+    if (--*pending == 0) done();
+  };
+  refresh_access(caller, both);
+  caller->gateway.key_counter.refresh(*caller->table, both);
+}
+
+}  // namespace
+
+Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args) {
+  if (command == nullptr || !std::holds_alternative<LocalHandler>(command->handler) || !command->accepts(args.size()))
+    return nullptr;
+  const auto name = command->name;
+  const auto is = [&](std::string_view first, std::string_view second) {
+    return name == first && is_word(args[1], second);
+  };
+  if (name == "select") return args[1] == "0" || (caller.table && caller.table->upgraded()) ? nullptr : refresh_format;
+  if (name == "info" && wants_info_section(args, "keyspace")) return refresh_access_and_keys;
+  if (name == "info") return wants_info_section(args, "replication") ? refresh_access : await_earlier_requests;
+  if (name == "reset") return await_earlier_requests;  // they still need the token
+  if (name == "role" || name == "slowlog" || is("config", "resetstat") || is("client", "list") ||
+      is("client", "kill") || is("client", "unblock"))
+    return refresh_access;
+  return name == "wait" ? await_earlier_requests : nullptr;
+}
+
+void authenticate(const CallerPtr& caller, const std::string& token, const Respond& done) {
+  const auto& options = caller->gateway.options;
+  const auto session = caller->gateway.sessions.open(token);
+  if (!session) return done(base::fail(resp_error(session.error(), false)));
+  const Table table(**session, options.table, options.timeout);
+  table.verify([caller, table, token, done](const base::Status& verified) {
+    if (!verified) return done(base::fail(resp_error(verified.error(), false)));
+    if (const auto id = base::sha256(token); caller->token_id != id) {
+      if (caller->subscribed()) return done(refuse("unsubscribe before you change the token of a connection"));
+      caller->gateway.broker.leave(caller->id);
+      caller->token_id = id;
+    }
+    caller->table.emplace(table);
+    caller->token = token;
+    done(Reply::ok());
+  });
+}
+
+void refresh_access(const CallerPtr& caller, const std::function<void()>& done) {
+  read_access(*caller->table, [caller, done](const base::Result<model::TableAccess>& access) {
+    auto& state = caller->gateway;
+    state.standby_checked = state.loop.now();
+    if (access) state.standby = access->closed.value_or(state.standby);
+    caller->is_operator = access && access->is_operator;
+    done();
+  });
+}
+
+void refresh_format(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto& table = *caller->table;
+  if (table.upgraded()) return done();
+  table.client().maps().fetch(
+      table.name(), nullptr, {}, client::kMapTimeout, [table, done](const base::Result<client::MapPtr>& map) {
+        if (!map) return done();
+        table.client().with_map(table.name(), (*map)->txnseq, [done](const base::Result<client::MapPtr>&) { done(); });
+      });
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,23 @@
+// What the gateway must find out from the servers before it can answer a request.
+//
+// A prerequisite runs after the connection's earlier requests have finished. The command itself stays a LocalHandler,
+// so it also works in MULTI. Callbacks may be called from inside the call.
+#pragma once
+
+#include "cmd/respgate/server/caller.h"
+
+namespace cantle::respgate {
+
+using CallerPtr = std::shared_ptr<Caller>;
+using Prerequisite = void (*)(const CallerPtr&, const std::function<void()>& done);
+
+Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args);  // null if it has none
+
+// Sets caller->table if the servers accept the token. The error is a reply.
+void authenticate(const CallerPtr& caller, const std::string& token, const Respond& done);
+// Updates GatewayState::standby and Caller::is_operator.
+void refresh_access(const CallerPtr& caller, const std::function<void()>& done);
+// Fetches the map again, unless it already shows an upgraded table.
+void refresh_format(const CallerPtr& caller, const std::function<void()>& done);
+
+}  // namespace cantle::respgate

@@ -1,0 +1,22 @@
+// The `table.access` request and its reply. See cantle-protocol(7).
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "lib/model/fields.h"
+
+namespace cantle::model {
+
+struct TableAccessRequest {
+  std::string table;
+  CANTLE_FIELDS(table)
+};
+
+struct TableAccess {
+  bool is_operator = false;      // the caller has that role, or roles are not enforced
+  std::optional<bool> closed{};  // to ordinary writers (lib/model/fence.h); absent if this server cannot tell
+  CANTLE_FIELDS(is_operator, closed)
+};
+
+}  // namespace cantle::model
