@@ -25,7 +25,8 @@ constexpr std::array kMethods = {
     "cas.ttl",       "append.ttl",    "incr.ttl",        "servers",    "update",     "touch",
     "trash.list",    "trash.read",    "tables",          "health",     "txn",        "txn.prepare",
     "txn.resolve",   "txn.read",      "txn.status",      "txn.drain",  "mark",       "mark.step",
-    "fence",         "batch.fenced",  "scan.keep",       "fence.list", "table.size", "activity"};
+    "fence",         "batch.fenced",  "scan.keep",       "fence.list", "table.size", "activity",
+    "table.access"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

@@ -18,7 +18,7 @@ ALLOWED = {
     "reader writer server": "get scan watch",
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
     "server writer": "txn",
-    "reader writer operator server": "route hash md.get md.fetch md.find",
+    "reader writer operator server": "route hash md.get md.fetch md.find table.access",
     "reader writer other operator server": "servers tables",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
         md.change md.outcome md.discover list wake fence.list""",

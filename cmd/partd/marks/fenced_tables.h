@@ -1,7 +1,7 @@
 // Lists the tables that this server closes to ordinary writers (lib/model/fence.h).
 #pragma once
 
-#include <set>
+#include <map>
 
 #include "cmd/partd/tables.h"
 #include "lib/model/fence.h"
@@ -9,19 +9,25 @@
 
 namespace cantle::partd::marks {
 
-// Followers are left out, because their fences may be outdated.
-inline model::FencedTables fenced_tables(store::Engine& engine, const Tables& tables) {
-  std::set<model::TableUuid> fenced;
+// Whether each table is closed. Followers are left out, because their fences may be outdated.
+inline std::map<model::TableUuid, bool> fence_states(store::Engine& engine, const Tables& tables) {
+  std::map<model::TableUuid, bool> closed;
   for (const auto& replica : tables.copies()) {
     const auto map = tables.installed(replica.table);
     if (!map || map->dropped || map->table != replica.copy.table) continue;
     const bool logged = map->replication == model::Replication::quorum;
     if (logged && (replica.role != "leader" || replica.state != "serving")) continue;
-    if (model::is_closed(
-            model::effective_fence(logged ? engine.fence(replica.copy.partition) : 0, starts_closed(*map))))
-      fenced.insert(map->table);
+    closed[map->table] |= model::is_closed(
+        model::effective_fence(logged ? engine.fence(replica.copy.partition) : 0, starts_closed(*map)));
   }
-  return {{fenced.begin(), fenced.end()}};
+  return closed;
+}
+
+inline model::FencedTables fenced_tables(store::Engine& engine, const Tables& tables) {
+  model::FencedTables fenced;
+  for (const auto& [table, closed] : fence_states(engine, tables))
+    if (closed) fenced.tables.push_back(table);
+  return fenced;
 }
 
 }  // namespace cantle::partd::marks

@@ -7,6 +7,7 @@
 #include "lib/model/access/policy.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/mark_lapse.h"
+#include "lib/model/messages/table_access.h"
 #include "lib/model/shifted_lsn.h"
 #include "lib/wire/codec.h"
 
@@ -61,6 +62,16 @@ void Marks::add_handlers(rpc::Server& server) {
   handle("fence", &Marks::take);
   handle("mark.step", &Marks::step);
   handle("scan.keep", &Marks::keep);
+  server.handle("table.access", [this](const rpc::Call& call, const rpc::Responder& responder) {
+    const auto request = wire::decode<model::TableAccessRequest>(call.params);
+    if (!request) return responder.fail(request.error());
+    const auto& who = call.caller.principal;
+    model::TableAccess access{.is_operator = !who || who->permissive || who->is_operator};
+    const auto states = fence_states(storage_.engine(), tables_);
+    if (const auto map = tables_.installed(request->table); map && states.contains(map->table))
+      access.closed = states.at(map->table);
+    responder.ok(wire::encode(access));
+  });
   server.handle("fence.list", [this](const rpc::Call&, const rpc::Responder& responder) {
     responder.ok(wire::encode(fenced_tables(storage_.engine(), tables_)));
   });

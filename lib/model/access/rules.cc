@@ -23,7 +23,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({kAnyReader | kOperator}, {"mark", "job.report"});
   add({.roles = kOperator, .audited = true}, {"fence"});
   add({kServer}, {"mark.step", "table.size", "activity"});
-  add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find"});
+  add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find", "table.access"});
   add({kAnyReader | kOperator | kServer}, {"servers", "tables"});
 
   add({kOperator | kServer}, {"status", "access.status", "partition.load", "sample", "storage.usage", "quorum.report",
