@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/respgate/server/server.h"
+#include "cmd/respgate/transfer/transfer.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
@@ -139,6 +140,48 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for commands in progress on shutdown");
 }
 
+void add_transfer_flags(CLI::App& sub, transfer::Flags& f) {
+  sub.add_option("--gateway", f.gateway, "URL of a running gateway: redis://HOST:PORT, rediss://HOST:PORT or unix:PATH")
+      ->envname("CANTLE_RESP");
+  sub.add_option("--timeout", f.timeout, "Maximum time to wait for a reply, or to retry a request")
+      ->capture_default_str();
+  sub.add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
+}
+
+void add_import_command(CLI::App& app, transfer::Flags& f) {
+  auto& sub = *app.add_subcommand("import", "Copy an RDB file or a running Redis server into a gateway's table");
+  sub.add_option("source", f.path, "RDB file, - for stdin, or the URL of a Redis server")->required();
+  add_transfer_flags(sub, f);
+  auto* existing = sub.add_option("--existing", f.existing, "What to do with keys that already exist and differ")
+                       ->check(CLI::IsMember({"refuse", "keep", "replace"}))
+                       ->capture_default_str();
+  sub.add_flag("--skip-unsupported", f.skip_unsupported, "List the records that cannot be stored, and import the rest");
+  auto* dry_run = sub.add_flag("--dry-run", f.dry_run, "Only check the source; needs no gateway");
+  sub.add_flag("--compare-only", f.compare_only, "Compare the source with the table and write nothing")
+      ->excludes(dry_run, existing);
+  auto* password = sub.add_option("--source-password-file", f.source_password_file, "File with the source's password");
+  sub.add_option("--source-user", f.source_user, "ACL user on the source")->needs(password);
+  sub.add_option("--source-tls-ca", f.source_tls.ca, "PEM file of the source's CAs (default: the system's)")
+      ->check(CLI::ExistingFile);
+  auto* cert = sub.add_option("--source-tls-cert", f.source_tls.cert, "PEM client certificate for the source")
+                   ->check(CLI::ExistingFile);
+  cert->needs(sub.add_option("--source-tls-key", f.source_tls.key, "PEM private key of that certificate")
+                  ->check(CLI::ExistingFile)
+                  ->needs(cert));
+  sub.footer(
+      "--token-file gives the token for the gateway.\nexample: respgate import dump.rdb --gateway "
+      "redis://127.0.0.1:6380");
+}
+
+void add_export_command(CLI::App& app, transfer::Flags& f) {
+  auto& sub = *app.add_subcommand("export", "Write a gateway's table as an RDB file that Redis can load");
+  sub.add_option("file", f.path, "Output file, or - for stdout")->required();
+  add_transfer_flags(sub, f);
+  sub.footer(
+      "--token-file gives the token for the gateway.\nexample: respgate export dump.rdb --gateway "
+      "redis://127.0.0.1:6380");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -152,10 +195,22 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   app.add_subcommand("run", "Run the daemon")
       ->footer("example: respgate run --table resp --listen 127.0.0.1:6379 --endpoints db1:7410,db2:7410");
+  transfer::Flags copy;
+  add_import_command(app, copy);
+  add_export_command(app, copy);
   return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
     };
+    if (!app.got_subcommand("run")) {
+      for (const char* name : {"--table", "--listen", "--endpoints", "--coord", "--cluster"})
+        if (source(name) == daemon::Source::command_line)
+          return base::fail(base::Code::usage,
+                            std::string(name) + " applies only to run; select the table with --gateway");
+      if (source("--timeout") == daemon::Source::command_line && app.get_subcommands()[0]->count("--timeout") == 0)
+        copy.timeout = flags.timeout;
+      return (app.got_subcommand("import") ? transfer::run_import : transfer::run_export)(flags.global, copy);
+    }
     if (source("--token-file") == daemon::Source::command_line)
       return base::fail(base::Code::usage, "respgate has no token of its own; remove --token-file and send AUTH TOKEN");
     if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
