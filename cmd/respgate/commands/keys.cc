@@ -1,7 +1,7 @@
 // Commands for keys of any type, and expiry.
 #include <algorithm>
 
-#include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
@@ -101,19 +101,20 @@ const char* redis_encoding(const Value& value) {
 
 std::vector<size_t> object_key(const Args& args) { return std::vector<size_t>(args.size() == 3 ? 1 : 0, 2); }
 
-Outcome describe_object(const Call& call) {
-  const auto what = lower(call.args[1]);
-  if (what != "help" && what != "encoding" && what != "refcount" && what != "idletime" && what != "freq")
-    return subcommand_error(call.args);
-  if (call.args.size() != (what == "help" ? 2U : 3U)) return arity_error("object|" + what);
-  if (what == "help")
-    return Reply::array({Reply::status("OBJECT ENCODING <key>: the encoding that Redis would use for the value."),
-                         Reply::status("OBJECT REFCOUNT <key>: 1, because keys never share a value.")});
+Outcome object_property(const Call& call) {
   const auto* entry = call.view.entry(call.args[2]);
   if (entry == nullptr) return Reply::null();
-  if (what == "encoding") return Reply::bulk(redis_encoding(entry->value));
-  if (what == "refcount") return Reply::integer(1);
+  if (is_word(call.args[1], "encoding")) return Reply::bulk(redis_encoding(entry->value));
+  if (is_word(call.args[1], "refcount")) return Reply::integer(1);  // keys never share a value
   return refuse("idle time and access frequency are not tracked, because keys are never evicted");
+}
+
+Outcome describe_object(const Call& call) {
+  static constexpr SubcommandRow<DataHandler> kRows[] = {{"ENCODING <key>", 3, object_property},
+                                                         {"FREQ <key> (not tracked)", 3, object_property},
+                                                         {"IDLETIME <key> (not tracked)", 3, object_property},
+                                                         {"REFCOUNT <key>", 3, object_property}};
+  return dispatch_subcommand(kRows, call.args, call);
 }
 
 struct ExpireConditions {

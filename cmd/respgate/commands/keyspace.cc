@@ -76,9 +76,9 @@ Outcome flush_keys(const Call& call) {
     }
     if (deletes.empty()) continue;
     workspace.store.renew_deadline();
-    workspace.error_suffix = " (some keys may already be deleted)";
     if (const auto deleted = workspace.store.write(std::move(deletes)); !deleted)
-      return base::fail(deleted.error().code, resp_error(deleted.error(), true).text.append(workspace.error_suffix));
+      return base::fail(deleted.error().code, resp_error(deleted.error(), true).text + kPartialFlushNote);
+    workspace.deleted_directly = true;
   }
   return Reply::ok();
 }

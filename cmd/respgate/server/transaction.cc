@@ -58,7 +58,10 @@ class Transaction {
     if (!ops.empty() && !commit(std::move(ops))) return;
     for (const auto& [key, slot] : workspace.slots)
       if (slot.written) written_.push_back(key);
-    for (const auto& ran : ran_) ran.unit->finished = true;
+    for (const auto& ran : ran_) {
+      ran.unit->finished = true;
+      ran.unit->wrote = workspace.write_uses > 0 || workspace.deleted_directly;
+    }
     units_.clear();
   }
 

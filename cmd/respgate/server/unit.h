@@ -31,6 +31,7 @@ struct Unit {
   std::optional<Wait> wait{};  // only of a command outside MULTI and scripts
   Args undo{};                 // likewise
   bool aborted = false;        // it failed as a whole, was abandoned, or a watched key had changed
+  bool wrote = false;          // its transaction wrote something
   uint32_t hits = 0, misses = 0;
   uint8_t timeouts = 0;  // of the groups that it was in
 };

@@ -8,6 +8,8 @@
 
 namespace cantle::respgate {
 
+constexpr const char* kPartialFlushNote = " (some keys may already be deleted)";
+
 // The error reply for a failed request.
 base::Error resp_error(const base::Error& error, bool wrote);
 // Whether the request was retried until its deadline, rather than refused at once.

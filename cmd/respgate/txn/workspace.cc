@@ -153,7 +153,7 @@ void Workspace::charge(size_t bytes) {
 }
 
 void Workspace::set_stop(Stop reason) {
-  reason.error.text += error_suffix;
+  if (deleted_directly) reason.error.text += kPartialFlushNote;
   if (!stop_) stop_ = std::move(reason);
 }
 

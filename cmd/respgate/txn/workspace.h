@@ -79,7 +79,7 @@ class Workspace final : public PageSource {
   std::vector<model::TxnOp> watch_checks;      // of watched keys that are absent
   uint64_t write_uses = 0;                     // grows with each write, and each read of one
   size_t scanned = 0;                          // records
-  std::string_view error_suffix;               // for a command that is not atomic
+  bool deleted_directly = false;               // outside the commit, by a flush
 
  private:
   void throw_if_stopped() const;
