@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/respgate/server/server.h"
+#include "cmd/respgate/transfer/transfer.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
@@ -20,18 +21,23 @@ struct Flags {
   Options options;
   std::vector<std::string> listen{"127.0.0.1:6379"}, endpoints;
   gateway::ListenerCertificate certificate{"resp", "", ""};
-  std::string timeout = "10s", idle_timeout = "0";
+  std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m";
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
 };
+
+base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
+  auto duration = daemon::parse_duration(text);
+  if (!duration) return base::fail(std::move(duration).error().wrap(name));
+  return *duration;
+}
 
 base::Result<Options> server_options(const Flags& flags) {
   auto options = flags.options;
   options.buffered_bytes_max = flags.max_buffer_mib << 20;
   TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
-  auto idle = daemon::parse_duration(flags.idle_timeout);
-  if (!idle) return base::fail(std::move(idle).error().wrap("--idle-timeout"));
-  options.idle_timeout = *idle;
+  TRY_ASSIGN(options.idle_timeout, duration_flag("--idle-timeout", flags.idle_timeout));
+  TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
   return options;
 }
 
@@ -49,6 +55,19 @@ base::Status reload(const Flags& flags, io::Tls* tls) {
   return tls->reload(settings);
 }
 
+void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
+  scrape.add("cantle_connections", state.clients.size());
+  scrape.add("cantle_gateway_tokens", state.sessions.size());
+  scrape.add("cantle_gateway_blocked_clients", state.blocker.size());
+  scrape.add("cantle_gateway_push_backs_total", state.push_backs);
+  scrape.add("cantle_gateway_push_back_errors_total", state.failed_push_backs);
+  scrape.add("cantle_gateway_subscribers", state.broker.subscriptions.subscribers());
+  scrape.add("cantle_gateway_subscribers_dropped_total", state.broker.counts.dropped_subscribers);
+  scrape.add("cantle_gateway_messages_total", state.broker.counts.delivered);
+  scrape.add("cantle_gateway_page_cache_bytes", state.executor.resources.page_cache.bytes());
+  state.sweeper.collect(scrape);
+}
+
 base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(auto options, server_options(flags));
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
@@ -57,16 +76,19 @@ base::Result<int> serve(const Flags& flags) {
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   metrics::Requests requests(logged_as_slow());
-  requests.set_slow_ms(flags.monitoring.slow_request_ms);
   options.observe = [&](std::string_view command, std::string_view error, base::Duration took) {
     requests.record({command, took, error, flags.options.table}, loop.now());
   };
   Server server(loop, cluster.discovery, options);
   auto& connections = server.connections();
+  const auto set_slow_threshold = [&] {
+    requests.set_slow_ms(flags.monitoring.slow_request_ms);
+    server.state().slow_log.threshold = std::chrono::milliseconds(flags.monitoring.slow_request_ms);
+  };
+  set_slow_threshold();
   metrics::Endpoint endpoint(loop, "respgate", [&](metrics::Scrape& scrape) {
     requests.collect(scrape);
-    scrape.add("cantle_connections", connections.size());
-    scrape.add("cantle_gateway_tokens", server.tokens());
+    collect_gateway(server.state(), scrape);
     if (const auto at = tls ? tls->expiry() : std::nullopt)
       scrape.add("cantle_certificate_expiry_timestamp_seconds", *at, {"resp"});
   });
@@ -77,7 +99,7 @@ base::Result<int> serve(const Flags& flags) {
   about.drain = [&](std::function<void()> done) { connections.drain(std::move(done)); };
   about.reload = [&]() -> base::Status {
     TRY(reload(flags, tls.get()));
-    requests.set_slow_ms(flags.monitoring.slow_request_ms);
+    set_slow_threshold();
     return base::ok();
   };
   about.status = [&] { return std::to_string(connections.size()) + " connections"; };
@@ -85,6 +107,7 @@ base::Result<int> serve(const Flags& flags) {
   daemon::Supervisor life(loop, std::move(about));
   for (const auto& address : addresses) {
     TRY_ASSIGN(const auto bound, connections.listen(address, tls));
+    if (server.state().tcp_port == 0) server.state().tcp_port = bound.port;
     gateway::log_listener(bound, tls.get(), "redis", "resp");
   }
   life.ready();
@@ -107,6 +130,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--resp-key", f.certificate.key, "PEM private key of --resp-cert");
   setting("--timeout", f.timeout, "Time limit of a command, including retries");
   setting("--idle-timeout", f.idle_timeout, "Close a connection that is idle for this long; 0: never");
+  setting("--sweep-interval", f.sweep_interval, "Time between searches for the pages of deleted collections; 0: never");
   setting("--max-connections", f.options.connections_max, "Maximum number of connections")
       ->check(CLI::Range(1, 1000000));
   setting("--max-buffer-mib", f.max_buffer_mib, "Maximum buffered requests and replies of all connections together")
@@ -114,6 +138,48 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--max-tokens", f.options.tokens_max, "Maximum number of different tokens in use")
       ->check(CLI::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for commands in progress on shutdown");
+}
+
+void add_transfer_flags(CLI::App& sub, transfer::Flags& f) {
+  sub.add_option("--gateway", f.gateway, "URL of a running gateway: redis://HOST:PORT, rediss://HOST:PORT or unix:PATH")
+      ->envname("CANTLE_RESP");
+  sub.add_option("--timeout", f.timeout, "Maximum time to wait for a reply, or to retry a request")
+      ->capture_default_str();
+  sub.add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
+}
+
+void add_import_command(CLI::App& app, transfer::Flags& f) {
+  auto& sub = *app.add_subcommand("import", "Copy an RDB file or a running Redis server into a gateway's table");
+  sub.add_option("source", f.path, "RDB file, - for stdin, or the URL of a Redis server")->required();
+  add_transfer_flags(sub, f);
+  auto* existing = sub.add_option("--existing", f.existing, "What to do with keys that already exist and differ")
+                       ->check(CLI::IsMember({"refuse", "keep", "replace"}))
+                       ->capture_default_str();
+  sub.add_flag("--skip-unsupported", f.skip_unsupported, "List the records that cannot be stored, and import the rest");
+  auto* dry_run = sub.add_flag("--dry-run", f.dry_run, "Only check the source; needs no gateway");
+  sub.add_flag("--compare-only", f.compare_only, "Compare the source with the table and write nothing")
+      ->excludes(dry_run, existing);
+  auto* password = sub.add_option("--source-password-file", f.source_password_file, "File with the source's password");
+  sub.add_option("--source-user", f.source_user, "ACL user on the source")->needs(password);
+  sub.add_option("--source-tls-ca", f.source_tls.ca, "PEM file of the source's CAs (default: the system's)")
+      ->check(CLI::ExistingFile);
+  auto* cert = sub.add_option("--source-tls-cert", f.source_tls.cert, "PEM client certificate for the source")
+                   ->check(CLI::ExistingFile);
+  cert->needs(sub.add_option("--source-tls-key", f.source_tls.key, "PEM private key of that certificate")
+                  ->check(CLI::ExistingFile)
+                  ->needs(cert));
+  sub.footer(
+      "--token-file gives the token for the gateway.\nexample: respgate import dump.rdb --gateway "
+      "redis://127.0.0.1:6380");
+}
+
+void add_export_command(CLI::App& app, transfer::Flags& f) {
+  auto& sub = *app.add_subcommand("export", "Write a gateway's table as an RDB file that Redis can load");
+  sub.add_option("file", f.path, "Output file, or - for stdout")->required();
+  add_transfer_flags(sub, f);
+  sub.footer(
+      "--token-file gives the token for the gateway.\nexample: respgate export dump.rdb --gateway "
+      "redis://127.0.0.1:6380");
 }
 
 }  // namespace
@@ -129,10 +195,22 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   app.add_subcommand("run", "Run the daemon")
       ->footer("example: respgate run --table resp --listen 127.0.0.1:6379 --endpoints db1:7410,db2:7410");
+  transfer::Flags copy;
+  add_import_command(app, copy);
+  add_export_command(app, copy);
   return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
     };
+    if (!app.got_subcommand("run")) {
+      for (const char* name : {"--table", "--listen", "--endpoints", "--coord", "--cluster"})
+        if (source(name) == daemon::Source::command_line)
+          return base::fail(base::Code::usage,
+                            std::string(name) + " applies only to run; select the table with --gateway");
+      if (source("--timeout") == daemon::Source::command_line && app.get_subcommands()[0]->count("--timeout") == 0)
+        copy.timeout = flags.timeout;
+      return (app.got_subcommand("import") ? transfer::run_import : transfer::run_export)(flags.global, copy);
+    }
     if (source("--token-file") == daemon::Source::command_line)
       return base::fail(base::Code::usage, "respgate has no token of its own; remove --token-file and send AUTH TOKEN");
     if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
