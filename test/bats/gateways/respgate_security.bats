@@ -35,3 +35,40 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
   run -0 as writer.token "hello 2 auth default $(<reader.token)" 'del a' reset 'get a'
   assert_output --regexp 'standalone.*NOPERM.*RESET.*NOAUTH'
 }
+
+# bats test_tags=full
+@test "a token manages only its own connections, and revoking it ends its waits" {
+  cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s --respgate-arg --slow-request-ms=1
+  zkctl token create reader --reader resp >reader.token
+  zkctl token create ops --operator >ops.token
+  cp "$CANTLE_ROLES_FILE" roles.before
+  zkctl token create writer --writer resp >writer.token
+  server reload
+  start() { REDISCLI_AUTH=$(<"$1.token") spawn "$1.$2" redis-cli -u "$CANTLE_RESP" --cacert "$CANTLE_TLS_CA" "${@:2}"; }
+  waiting() { [ "$(as ops.token 'client list' | grep -c 'flags=[bP]')" = "$1" ]; }
+  start writer blpop q 0
+  start writer subscribe news
+  start reader subscribe news
+  wait_for 60 waiting 3
+  local id
+  id=$(as writer.token 'client list' | grep -oP '^id=\K\d+(?=.*flags=b)')
+
+  run -0 as reader.token "client list id $id" "client kill id $id" "client unblock $id" 'publish news m' \
+    'config resetstat' role
+  assert_equal "$(cut -d' ' -f1 <<<"$output" | paste -sd' ')" 'OK 0 0 NOPERM NOPERM master 0'
+  run -0 as writer.token 'publish news hello' 'eval "for i = 1, 5e6 do end" 1 private' 'slowlog get -1'
+  assert_line private
+  refute_output --partial "$(<writer.token)"
+  wait_for 60 grep hello reader.subscribe
+  run -0 as reader.token 'slowlog get -1' 'slowlog reset'
+  refute_line eval
+  run -0 as ops.token 'slowlog get -1'
+  assert_line eval
+  refute_line private
+
+  cp roles.before "$CANTLE_ROLES_FILE"
+  server reload
+  wait_for 60 grep NOAUTH writer.blpop
+  wait_for 60 grep 'Server closed' writer.subscribe
+  assert_equal "$(as ops.token 'client kill type pubsub' | paste -sd' ')" 'OK 1'
+}
