@@ -1,4 +1,4 @@
-// Input to respgate: the request parser, and the decoder of stored collections.
+// Input to respgate: the request parser, and the decoders of stored collections and published messages.
 // The first byte chooses the size of the pieces in which the rest arrives.
 #include <cctype>
 #include <cstdint>
@@ -6,6 +6,7 @@
 #include "cmd/respgate/data/value.h"
 #include "cmd/respgate/protocol/parser.h"
 #include "cmd/respgate/protocol/reply.h"
+#include "cmd/respgate/pubsub/message.h"
 #include "lib/base/check.h"
 #include "test/support/page_store.h"
 
@@ -45,6 +46,11 @@ void check_flat_round_trip(std::string_view record) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   const std::string_view input(reinterpret_cast<const char*>(data) + 1, size - 1);
+  if (const auto messages = decode_messages(input)) {
+    std::string record;
+    for (const auto& message : *messages) record += encode_message(message);
+    CHECK(record == input);
+  }
   const auto requests = parse(input, size);
   CHECK(requests == parse(input, data[0] + 1));
   for (const auto& args : requests) {

@@ -23,7 +23,7 @@ class Connection:
         if not line.endswith(b"\r\n"):
             raise EOFError("the server closed the connection")
         kind, text = chr(line[0]), line[1:-2]
-        if kind not in "$=*~%":
+        if kind not in "$=*~%>":
             return kind, text
         if text == b"-1":
             return kind, None

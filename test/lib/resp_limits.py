@@ -1,4 +1,7 @@
-"""Bad input and limits. $RESP_URL is a gateway with --max-connections 8 and --max-buffer-mib 16."""
+"""Bad input and limits. $RESP_URL is a gateway with --max-connections 8 and --max-buffer-mib 16.
+
+Its table has not been upgraded.
+"""
 import os
 import socket
 import time
@@ -43,7 +46,7 @@ class Limits(unittest.TestCase):
             self.assert_error(replies[i], text)
 
     def test_a_transaction_over_a_limit_writes_nothing(self):
-        for bad in (["set", "big", "x" * (MIB + 1)], ["keys", "*"]):
+        for bad in (["set", "big", "x" * (MIB + 1)], ["hello", 3]):
             replies = self.c.pipeline([["multi"], ["set", "never", 1], bad, ["exec"], ["exists", "never"]])
             self.assertEqual((replies[3][0], replies[4]), ("-", (":", b"0")))
 

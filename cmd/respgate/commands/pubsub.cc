@@ -110,10 +110,10 @@ Commands pubsub_commands() {
       {"publish", 3, kWrite | Command::pubsub, kNoKeys, publish_message},
       {"pubsub", -2, Command::pubsub, kNoKeys, pubsub_command},
       {"punsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::pattern>},
-      {"spublish", 3, kWrite | Command::pubsub, kNoKeys, publish_message},
-      {"ssubscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::shard>},
+      {"spublish", 3, kWrite | Command::pubsub | Command::blind, kOneKey, publish_message},
+      {"ssubscribe", -2, Command::pubsub, kAllKeys, &subscribe<Subscriptions::shard>},
       {"subscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::channel>},
-      {"sunsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::shard>},
+      {"sunsubscribe", -1, Command::pubsub, kAllKeys, &unsubscribe<Subscriptions::shard>},
       {"unsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::channel>},
   };
 }

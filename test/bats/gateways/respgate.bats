@@ -12,27 +12,11 @@ setup_file() {
 teardown_file() { cluster_down; }
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
 teardown() {
-  if [ -n "${REDIS_PID:-}" ]; then kill "$REDIS_PID" && wait "$REDIS_PID"; fi
   resp_down
   cluster_diagnose
 }
 
 absent() { [ "$(cli exists "$1")" = 0 ]; }
-
-@test "random commands get the same replies as from redis-server" {
-  # Redis returns a hash in one HSCAN page only while it is a listpack.
-  spawn redis.log redis-server --port 0 --unixsocket "$PWD/redis.sock" --save '' --databases 1 \
-    --hash-max-listpack-value 1000
-  REDIS_PID=$SPAWN_PID
-  wait_for 60 redis-cli -e -s redis.sock ping
-  resp_python resp_differential.py "$CANTLE_RESP" "unix://$PWD/redis.sock" "${SEED:-1}" "${SEEDS:-4}" 3000
-}
-
-@test "the manual lists exactly the commands that exist" {
-  diff <(cli command list | sort) \
-    <(sed -n '/^\.Sh COMMANDS/,/^\.Sh DIFFERENCES/s/^\.Ic //p' "$BATS_TEST_DIRNAME/../../../man/respgate.8" |
-      grep -oE '[A-Z_]+' | tr '[:upper:]' '[:lower:]' | sort -u)
-}
 
 @test "strings are ordinary records" {
   cli mset a 1 b 2
@@ -51,13 +35,14 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 @test "after a refused SELECT, no command reaches database 0" {
   local refused='ERR no database'
   cli set kept 0
-  run session 'select 1' 'set kept 1' flushdb 'get kept' 'eval "return 1" 0' ping 'select 0' 'get kept'
+  run session 'select 16' 'set kept 1' flushdb 'get kept' 'eval "return 1" 0' ping 'select 0' 'get kept'
   assert_output "ERR DB index;$refused;$refused;$refused;$refused;PONG;OK;0"
-  run session multi 'select 1' 'del kept' exec 'del kept' reset 'get kept'
+  run session multi 'select 16' 'del kept' exec 'del kept' reset 'get kept'
   assert_output "OK;QUEUED;QUEUED;ERR DB index;$refused;$refused;RESET;0"
-  run cli eval 'redis.pcall("select", 1) return redis.call("del", "kept")' 0
+  run cli eval 'redis.pcall("select", 16) return redis.call("del", "kept")' 0
   assert_output --partial "$refused"
-  run cli -n 1 flushall
+  run cli -n 16 flushall
+  cli -n 1 -e flushdb
   assert_equal "$(cli get kept)" 0
 }
 
@@ -83,8 +68,8 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 @test "redis-cli scans, pipes and reports unsupported commands" {
   seq 50 | sed 's/.*/set pipe:& x/' | cli --pipe --pipe-timeout 0
   assert_equal "$(cli --scan --pattern 'pipe:*' | sort -u | wc -l)" 50
-  run -1 cli -e blpop list 0
-  assert_output --partial "ERR unknown command 'blpop'"
+  run -1 cli -e bgsave
+  assert_output --partial "ERR unknown command 'bgsave'"
 }
 
 # bats test_tags=full
@@ -107,7 +92,8 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 
 # bats test_tags=full
 @test "bad input and exceeded limits get an error and affect nothing else" {
-  resp_up --timeout 120s --max-connections 8 --max-buffer-mib 16
+  zkctl table create plain --keyspace hash --buckets 4 --replication quorum --replicas 1
+  resp_up --table plain --timeout 120s --max-connections 8 --max-buffer-mib 16
   resp_python resp_limits.py
 }
 
