@@ -91,12 +91,14 @@ Outcome xgroup_delconsumer(const Call& call) {
 }
 
 Outcome xgroup(const Call& call) {
-  return run_stream_subcommand(call,
-                               {{"create", -5, "CREATE key group id|$ [MKSTREAM] [ENTRIESREAD count]", xgroup_create},
-                                {"createconsumer", 5, "CREATECONSUMER key group consumer", xgroup_createconsumer},
-                                {"delconsumer", 5, "DELCONSUMER key group consumer", xgroup_delconsumer},
-                                {"destroy", 4, "DESTROY key group", xgroup_destroy},
-                                {"setid", -5, "SETID key group id|$ [ENTRIESREAD count]", xgroup_setid}});
+  static constexpr SubcommandRow<DataHandler> kRows[] = {
+      {"CREATE key group id|$ [MKSTREAM] [ENTRIESREAD count]", -5, xgroup_create},
+      {"CREATECONSUMER key group consumer", 5, xgroup_createconsumer},
+      {"DELCONSUMER key group consumer", 5, xgroup_delconsumer},
+      {"DESTROY key group", 4, xgroup_destroy},
+      {"SETID key group id|$ [ENTRIESREAD count]", -5, xgroup_setid},
+  };
+  return dispatch_subcommand(kRows, call.args, call);
 }
 
 }  // namespace
