@@ -170,7 +170,7 @@ endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
-$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
+$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 LIBRARY := libcantle.so.0
@@ -209,7 +209,7 @@ $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/cert
 # The simulated drill calls the tools' main functions.
 $(B)/obj/test/sim/%_main.o: $(B)/obj/cmd/%/main.o
 	@mkdir -p $(@D) && objcopy --redefine-sym main=$*_main $< $@
-$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc) | $(B)/test/drill_faults.so $(B)/test/slow_sync.so
+$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc cmd/respgate) | $(B)/test/drill_faults.so $(B)/test/slow_sync.so
 	$(call link)
 $(B)/test/drill_faults.so: $(call obj,test/drill/storage_calls.cc)
 	$(call link,-shared)
