@@ -36,6 +36,7 @@ base::Result<std::optional<int64_t>> read_large(RedisClient& gateway, const std:
     gateway.send({"exec"});
     TRY_ASSIGN(const auto executed, gateway.receive());
     if (atomic || executed.kind == Reply::Kind::array) return expiry;
+    if (attempt + 1 == kValueReadAttempts) TRY(gateway.check(executed));
     receiver.begin();
   }
   return base::fail(base::Code::conflict, "the value keeps changing while it is read; stop its writers");
