@@ -176,9 +176,11 @@ int struct_unpack(lua_State* lua) {
 int struct_size(lua_State* lua) {
   using enum StructField::Kind;
   size_t size = 0;
-  for (StructFormat format(lua); const auto field = format.next(); size += field->gap_at(size) + field->size) {
+  StructFormat format(lua);
+  while (const auto field = format.next()) {
     luaL_argcheck(lua, field->kind != terminated, 1, "option 's' has no fixed size");
     luaL_argcheck(lua, field->kind != characters || field->size > 0, 1, "option 'c0' has no fixed size");
+    size += field->gap_at(size) + field->size;
   }
   lua_pushnumber(lua, static_cast<double>(size));
   return 1;
