@@ -18,7 +18,7 @@ Outcome ping(const Call& call) {
 // admit() changes the database according to the reply.
 Outcome select_db(Caller& caller, const Args& args) {
   TRY_ASSIGN(const auto db, database_arg(args[1]));
-  if (db != 0) TRY(caller.table->require_upgrade("databases 1 to 15"));
+  if (db != 0) TRY(caller.table->require_upgrade("a database other than 0"));
   return Reply::ok();
 }
 

@@ -134,7 +134,7 @@ void Connection::close() {
 }
 
 void Connection::release_when_done() {
-  if (pipeline_->busy() || !closed_) return;
+  if (processing_ || pipeline_->busy() || !closed_) return;
   gateway_.broker.leave(caller_.id);
   std::exchange(closed_, nullptr)();
 }

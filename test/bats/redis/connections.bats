@@ -80,7 +80,7 @@ start_listeners() {
   STARTED+=("$RESP_PID")
   cli -e set k v
   CLUSTER_DIR=$PWD/own cluster_up --servers 1 --mdservers 1
-  background mirror.log partc mirror run dir --from "$east" --tables jobs
+  background mirror.log partc mirror run dir --from "$east" jobs
   wait_for 60 partc get jobs k
   resp_up --table jobs --timeout 120s
   west_url=$RESP_URL
