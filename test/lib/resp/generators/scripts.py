@@ -113,7 +113,8 @@ def message_pack(run):
 
 
 def structure(run):
-    layout = "".join(run.random.choices("b B h H i I l L T f d x i3 I6 i10 < > ! !2".split() + [" "], k=8))
+    """Signed integers above 8 bytes are left out, because Redis does not read back what it packed."""
+    layout = "".join(run.random.choices("b B h H i I l L T f d x i3 I6 I10 < > ! !2".split() + [" "], k=8))
     script = f"local s = struct.pack(ARGV[1], {', '.join(number(run) for _ in range(8))}) " \
         "return {s, struct.size(ARGV[1]), cmsgpack.pack(struct.unpack(ARGV[1], s))}"
     return ["eval", script, 0, layout]
