@@ -58,7 +58,7 @@ start_listeners() {
 
 # bats test_tags=full
 @test "a table gets databases and messages with its upgrade, and dropping it ends every wait" {
-  zkctl table create old --replication quorum --keyspace hash --buckets 1
+  zkctl table create old --replication quorum --replicas 1 --keyspace hash --buckets 1
   resp_up --table old --timeout 120s
   URL=$RESP_URL
   run cli <<<$'set k 0\nselect 1\nflushdb\nselect 0\npublish c m\nblpop q 0.01\nget k'
@@ -74,7 +74,7 @@ start_listeners() {
 # bats test_tags=full
 @test "a standby's gateway is a read-only replica, and a switchover sends blocked workers away" {
   local east=$CANTLE_COORD east_url west_url
-  zkctl table create jobs --replication quorum --keyspace hash --buckets 2 --option redis_format=2
+  zkctl table create jobs --replication quorum --replicas 1 --keyspace hash --buckets 2 --option redis_format=2
   resp_up --table jobs --timeout 120s
   east_url=$RESP_URL URL=$RESP_URL
   STARTED+=("$RESP_PID")
