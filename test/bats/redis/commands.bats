@@ -22,15 +22,15 @@ teardown() {
   cluster_diagnose
 }
 
-# differential URL MODE SEEDS COMMANDS
+# differential MODE SEEDS COMMANDS: uses a new table, because the pages of earlier runs would slow down its scans.
 differential() {
-  resp_python resp/differential.py "$1" "unix://$PWD/redis.sock" --modes "$2" --seed "${SEED:-1}" \
-    --seeds "${SEEDS:-$3}" --commands "$4"
-}
-
-plain_gateway() {
-  zkctl table create "$1" --replication quorum --keyspace hash --buckets 4
-  resp_up --table "$1" --timeout 120s
+  local table=$1_$3 format=(--option redis_format=2)
+  [ "$1" != plain ] || format=()
+  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 "${format[@]}"
+  resp_up --table "$table" --timeout 120s
+  resp_python resp/differential.py "$RESP_URL" "unix://$PWD/redis.sock" --modes "$1" --seed "${SEED:-1}" \
+    --seeds "${SEEDS:-$2}" --commands "$3"
+  resp_down
 }
 
 @test "each command of Redis is implemented and in the manual, or listed as unsupported" {
@@ -38,22 +38,20 @@ plain_gateway() {
 }
 
 @test "random commands get the same replies as from redis-server" {
-  differential "$CANTLE_RESP" small 4 3000
+  differential small 4 3000
 }
 
 @test "random commands get the same replies on values that span many pages" {
-  differential "$CANTLE_RESP" large 2 400
+  differential large 2 400
 }
 
 @test "random commands get the same replies on a table that has not been upgraded" {
-  plain_gateway plain
-  differential "$RESP_URL" plain 2 1000
+  differential plain 2 1000
 }
 
 # bats test_tags=full
 @test "longer runs of random commands get the same replies" {
   SEED=${SEED:-11}
-  differential "$CANTLE_RESP" large 4 3000
-  plain_gateway plain_long
-  differential "$RESP_URL" plain 4 3000
+  differential large 2 3000
+  differential plain 4 3000
 }

@@ -9,6 +9,7 @@ import sys
 from resp import Connection
 
 LATER_ARITY = {"zrank": -3, "zrevrank": -3}  # they take WITHSCORE, as in Redis 7.2
+EXTENSIONS = {"dumppart", "restorepart"}
 
 
 def command_rows(rows):
@@ -40,7 +41,7 @@ def problems(gateway_url, redis_url, manual):
     lines = re.findall(r"^\.(?:It )?Ic (.*?)(?: Cm .*)?$", (manual / "cantle-redis.7").read_text(), re.MULTILINE)
     for name in set(names_in(" ".join(lines))) ^ set(ours):
         yield f"{name} is in only one of COMMAND and cantle-redis(7)"
-    for name in ours.keys() - theirs.keys():
+    for name in ours.keys() - theirs.keys() - EXTENSIONS:
         yield f"{name} is not a Redis command"
     implemented = {name: name in ours for name in theirs}
     for name in ours.keys() & theirs.keys():

@@ -1,5 +1,5 @@
 """Commands for keys of any type, databases and transactions."""
-from replies import Near, scan_page, shape, unordered
+from replies import Near, shape, unordered
 
 TEMPLATES = """
 copy K K [replace] [db,DB]; del K [K]; unlink K; exists K [K] [K]; touch K [K]; type K; rename K K; renamenx K K
@@ -8,7 +8,7 @@ ttl K; pttl K; expiretime K; pexpiretime K; persist K; move K DB|DB|16; object e
 set ODD V; rename K ODD; renamenx ODD K; copy ODD K replace
 """
 TOP_LEVEL = """
-keys GLOB; scan 0 count 1000 [match,GLOB] [type,string|type,zset]; randomkey; watch missing; unwatch; exec; discard
+keys GLOB; scan x|0,count,0|0,match; randomkey; watch missing; unwatch; exec; discard
 swapdb DB DB|DB|16
 """
 EXACT = {"object"}
@@ -42,6 +42,21 @@ def select_in_transaction(run):
     return [["unwatch"], ["multi"], run.data_command(), ["select", run.word("DB")], run.data_command(), ["exec"]]
 
 
+def scan_all(server, options):
+    cursor, keys = 0, []
+    while cursor != b"0":
+        (_, cursor), (_, page) = server.call("scan", cursor, "count", 1000, *options)[1]
+        keys += page
+    return sorted(keys)
+
+
+def check(run):
+    for _ in range(2 if run.large else 20):
+        options = run.expand(None, "[match,GLOB] [type,string|type,zset|type,hash]")
+        ours, theirs = (scan_all(server, options) for server in run.servers)
+        assert ours == theirs, f"scan {options}: {ours}, {theirs}"
+
+
 def expiry(command, reply):
     if reply[0] != ":" or int(reply[1]) <= 0:
         return reply
@@ -51,5 +66,5 @@ def expiry(command, reply):
 
 WORDS = {"ODD": odd_key}
 SEQUENCES = [watch, watch, watch, flush, count_keys, select, select_in_transaction]
-NORMALISE = {"keys": unordered, "scan": scan_page(unordered), "randomkey": shape, "object": shape,
+NORMALISE = {"keys": unordered, "randomkey": shape, "object": shape,
              **dict.fromkeys(["ttl", "pttl", "expiretime", "pexpiretime"], expiry)}
