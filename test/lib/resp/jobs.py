@@ -101,13 +101,15 @@ class Queue:
         self.taken = []  # first deliveries; the others are recovered after a lost reply
         self.numbers = itertools.count()
 
-    def produce(self, number):
+    def produce(self, number, queues):
         """Submits bursts, so that the queue grows to many pages, and then empties and blocks the workers."""
         client = Client(number)
         while len(self.accepted) < JOBS or not os.path.exists("stop"):
+            # The faster queue sends only a few jobs, which leaves the CPU to the other.
+            ahead = len(self.accepted) > min(len(queue.accepted) for queue in queues) + JOBS // 16
             burst = set()
             for _ in range(random.randint(1, max(1, JOBS // 40 // BATCH))):
-                jobs = [(b"%d" % next(self.numbers)).ljust(100, b".") for _ in range(BATCH)]
+                jobs = [(b"%d" % next(self.numbers)).ljust(100, b".") for _ in range(5 if ahead else BATCH)]
                 for job, reply in zip(jobs, client.pipeline([self.submission(job) for job in jobs])):
                     if reply:
                         burst.add(job)
@@ -211,7 +213,7 @@ def start_thread(function, *args):
 def main():
     threading.excepthook = abort
     queues, client = [ListQueue(), StreamQueue()], Client(0)
-    producers = [start_thread(queue.produce, n) for queue in queues for n in range(len(GATEWAYS))]
+    producers = [start_thread(queue.produce, n, queues) for queue in queues for n in range(len(GATEWAYS))]
     others = [start_thread(queue.work, n) for queue in queues for n in range(len(WORKERS))]
     others.append(start_thread(queues[0].audit))
     while any(thread.is_alive() for thread in producers):

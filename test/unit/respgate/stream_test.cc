@@ -27,6 +27,12 @@ TEST_F(RespStream, a_clock_that_steps_back_gives_ascending_ids_and_no_negative_i
   EXPECT_EQ(show({"xclaim", "s", "g", "d", "100", now, "justid"}), "[" + now + "-0]");
 }
 
+// Redis 7.0 also refuses it, but with an unrelated message.
+TEST_F(RespStream, a_generated_sequence_number_does_not_overflow) {
+  run({"xadd", "s", "1-18446744073709551615", "a", "b"});
+  EXPECT_NE(run({"xadd", "s", "1-*", "a", "b"}).text.find("equal or smaller"), std::string::npos);
+}
+
 TEST_F(RespStream, a_blocked_read_resumes_after_the_last_id_that_it_saw) {
   add_entries(3);
   const auto wait = run_command({"xread", "block", "0", "streams", "s", "new", "$", "$"}).wait.value_or(Wait{});

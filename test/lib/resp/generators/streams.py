@@ -41,11 +41,11 @@ def new_id(run):
 
 def old_id(run):
     ms = max(0, newest(run) - run.random.randrange(400 if run.large else 12))
-    return str(ms) + run.random.choice(["", "", "-0", "-0", "-1", f"-{MAX}"])
+    return str(ms) + run.random.choice(["", "", "-0", "-0", "-1", "-9"])
 
 
 def bound(usual):
-    odd = ["-", "+", "(-", "(", "(0-0", f"({MAX}-{MAX}", "1-", "1-*", "1-2-3", "007", MAX + 1]
+    odd = ["-", "+", "(-", "(", "(0-0", f"({MAX}-{MAX}", f"(1-{MAX}", "1-", "1-*", "1-2-3", "007", MAX + 1]
     return lambda run: run.random.choice([usual, usual, old_id(run), "(" + old_id(run)] * 3 + [run.random.choice(odd)])
 
 
@@ -75,7 +75,7 @@ def fill(run):
 
 def generated_ids(run):
     start = run.random.choice([f"{2**63}-{MAX - 1}", f"{MAX}-{MAX - 1}"])
-    adds = [["xadd", "generated", entry_id, "a", "b"] for entry_id in (start, "*", f"{2**63}-*", "*", "*")]
+    adds = [["xadd", "generated", entry_id, "a", "b"] for entry_id in (start, "*", "*", f"{2**63}-*", "*")]
     return adds + [["xinfo", "stream", "generated"], ["del", "generated"]]
 
 
