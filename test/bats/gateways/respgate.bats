@@ -124,7 +124,8 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 @test "metrics count commands and errors, and a client's text never becomes a label" {
   resp_up --timeout 120s --metrics-listen 127.0.0.1:0
   printf '%s\n' 'set m 1' 'lpush m 1' made-up "eval \"return {err='MINE x'}\" 0" | URL=$RESP_URL cli
-  run -0 curl -sf --noproxy '*' "http://$(grep -oP 'metrics.*\K127\.0\.0\.1:\d+' "$RESP_LOG")/metrics"
+  curl -sf --noproxy '*' "http://$(grep -oP 'metrics.*\K127\.0\.0\.1:\d+' "$RESP_LOG")/metrics" >metrics
+  run -0 grep -E '_count|_errors' metrics
   assert_line 'cantle_request_duration_seconds_count{method="set"} 1'
   assert_line 'cantle_request_errors_total{method="lpush",code="WRONGTYPE"} 1'
   assert_line 'cantle_request_errors_total{method="other",code="ERR"} 1'

@@ -15,6 +15,7 @@ latency histogram none; memory usage K [samples,5|samples,-1|x]; wait 0|x 0|-1|x
 asking; cluster info; readonly; readwrite; unsubscribe [M]; punsubscribe [GLOB]; sunsubscribe [M]
 """
 NORMALISE = {"time": shape, "lastsave": shape, "memory": shape}
+EXACT = {"pubsub"}  # in MULTI and scripts, Redis checks the arity of a subcommand earlier
 UPGRADED = {"publish", "spublish"}
 
 
