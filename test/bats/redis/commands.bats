@@ -26,7 +26,7 @@ teardown() {
 differential() {
   local table=$1_$3 format=(--option redis_format=2)
   [ "$1" != plain ] || format=()
-  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 "${format[@]}"
+  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 --replicas 1 "${format[@]}"
   resp_up --table "$table" --timeout 120s
   resp_python resp/differential.py "$RESP_URL" "unix://$PWD/redis.sock" --modes "$1" --seed "${SEED:-1}" \
     --seeds "${SEEDS:-$2}" --commands "$3"
