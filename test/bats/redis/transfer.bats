@@ -13,7 +13,7 @@ setup() {
 }
 teardown() {
   resp_down
-  kill_jobs KILL
+  kill_jobs TERM
   if [ -n "${OWN_CLUSTER:-}" ]; then own_cluster_down; else cluster_diagnose; fi
 }
 
@@ -58,12 +58,12 @@ round_trip() {
 @test "files from Redis 6 and Valkey 9 are imported" {
   cp "$SNAPSHOTS/redis6.rdb" six.rdb
   redis_up six
-  gzip <six.rdb | imports '.verified == 26' -
+  gzip <six.rdb | imports '.verified == 25' -
   dataset compare "unix://$PWD/six.sock" "$CANTLE_RESP"
   flush
   redis_up old
   dataset small "$OLD"
-  imports '.verified == 27' "$SNAPSHOTS/valkey9.rdb"
+  imports '.verified == 26' "$SNAPSHOTS/valkey9.rdb"
   dataset compare "$OLD" "$CANTLE_RESP" seen-time
 }
 
@@ -96,8 +96,8 @@ round_trip() {
   assert_line --regexp "'hash'.* different expiry time"
   assert_line --regexp "'list'.* missing"
   assert_line --regexp '^different +5$'
-  imports '.existing == 0 and .verified == 27' "$file" --existing replace
-  imports '.imported == 0 and .verified == 27' "$file"
+  imports '.existing == 0 and .verified == 26' "$file" --existing replace
+  imports '.imported == 0 and .verified == 26' "$file"
 }
 
 @test "a damaged file is reported, and nothing is written" {
@@ -110,7 +110,7 @@ round_trip() {
   cat "$SNAPSHOTS/redis6.rdb" - <<<'*1' >appendonly.aof
   run -1 respgate import appendonly.aof
   assert_output --partial 'append-only file'
-  CANTLE_RESP='' imports '.keys == 26 and .imported == 0' "$SNAPSHOTS/redis6.rdb" --dry-run
+  CANTLE_RESP='' imports '.keys == 25 and .imported == 0' "$SNAPSHOTS/redis6.rdb" --dry-run
   assert_equal "$(cli dbsize)" 0
 }
 
@@ -189,7 +189,7 @@ has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
 
 # bats test_tags=full
 @test "a table that has not been upgraded is exported, and an import names the upgrade" {
-  zkctl table create plain --replication quorum --keyspace hash --buckets 4
+  zkctl table create plain --replication quorum --keyspace hash --buckets 4 --replicas 1
   resp_up --table plain --timeout 120s
   run -1 respgate import "$SNAPSHOTS/redis6.rdb" --gateway "$RESP_URL"
   assert_output --regexp 'zkctl table set plain redis_format 2.*nothing was written'

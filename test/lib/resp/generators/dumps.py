@@ -32,6 +32,7 @@ def check(run):
     for key in run.all_keys:
         payloads = [server.call("dump", key)[1] for server in run.servers]
         for server, other in zip(run.servers, reversed(payloads)):
-            reply = other and server.call("restore", key, 0, other, "replace")
-            assert reply in (None, ("+", b"OK")), f"restore {key}: {reply}"
+            if other:
+                reply = server.call("restore", key, 0, other, "replace")
+                assert reply == ("+", b"OK"), f"restore {key}: {reply}"
     run.compare_data()
