@@ -195,9 +195,9 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   app.add_subcommand("run", "Run the daemon")
       ->footer("example: respgate run --table resp --listen 127.0.0.1:6379 --endpoints db1:7410,db2:7410");
-  transfer::Flags copy;
-  add_import_command(app, copy);
-  add_export_command(app, copy);
+  transfer::Flags import_flags, export_flags;  // separate: CLI11 also applies the environment to the unused subcommand
+  add_import_command(app, import_flags);
+  add_export_command(app, export_flags);
   return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
@@ -207,9 +207,11 @@ int main(int argc, char** argv) {
         if (source(name) == daemon::Source::command_line)
           return base::fail(base::Code::usage,
                             std::string(name) + " applies only to run; select the table with --gateway");
+      const bool importing = app.got_subcommand("import");
+      auto& copy = importing ? import_flags : export_flags;
       if (source("--timeout") == daemon::Source::command_line && app.get_subcommands()[0]->count("--timeout") == 0)
         copy.timeout = flags.timeout;
-      return (app.got_subcommand("import") ? transfer::run_import : transfer::run_export)(flags.global, copy);
+      return (importing ? transfer::run_import : transfer::run_export)(flags.global, copy);
     }
     if (source("--token-file") == daemon::Source::command_line)
       return base::fail(base::Code::usage, "respgate has no token of its own; remove --token-file and send AUTH TOKEN");
