@@ -68,7 +68,7 @@ void Encoder::put(const StreamEntry& entry) {
   out.add_integer(static_cast<int64_t>(entry.id.seq - node_.origin.seq));
   if (!shared) out.add_integer(std::ssize(names));
   for (size_t i = 0; i < entry.fields.size(); ++i)
-    if (!shared || i % 2 == 1) out.add_text(entry.fields[i]);
+    if (!shared || i % 2 == 1) out.add_text(entry.fields[i], dialect_);
   out.add_integer(shared ? std::ssize(names) + 3 : std::ssize(entry.fields) + 4);  // the elements added above
   if (++node_.count == kStreamNodeEntries || out.bytes() >= kStreamNodeBytes) end_node();
 }
@@ -78,7 +78,7 @@ void Encoder::end_node() {
   out.add_integer(std::exchange(node_.count, 0));
   out.add_integer(0);  // deleted entries
   out.add_integer(std::ssize(node_.names));
-  for (const auto& name : node_.names) out.add_text(name);
+  for (const auto& name : node_.names) out.add_text(name, dialect_);
   out.add_integer(0);
   out.append(node_.entries);
   put_length(body, kRawIdBytes);

@@ -15,6 +15,8 @@ namespace cantle::respgate::rdb {
 
 class Encoder {
  public:
+  explicit Encoder(Dialect dialect = Dialect::redis_7) : dialect_(dialect) {}
+
   base::Status add(const Item& item);  // fails if the item belongs to another type
   void finish();
   Tag type() const { return type_.value_or(Tag::string); }
@@ -53,6 +55,7 @@ class Encoder {
   void put_element(std::string_view text);
   void end_node();
 
+  Dialect dialect_;
   std::optional<Tag> type_;
   uint64_t count_ = 0;  // bytes, elements or stream nodes
   uint64_t entries_ = 0;

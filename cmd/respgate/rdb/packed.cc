@@ -75,7 +75,12 @@ std::string PackedReader::listpack_element() {
   return std::to_string(in_.signed_little(first < 0xf4 ? first - 0xef : 8));
 }
 
-void ListpackWriter::add_text(std::string_view text) {
+bool depends_on_dialect(std::string_view text) {
+  const auto size = 5 + text.size();
+  return size == 0x3fff || size == 0x1fffff || size == 0xfffffff;
+}
+
+void ListpackWriter::add_text(std::string_view text, Dialect dialect) {
   const auto start = body_.size();
   if (text.size() < 0x40) {
     put_big(body_, 0x80 | text.size(), 1);
@@ -85,7 +90,7 @@ void ListpackWriter::add_text(std::string_view text) {
     put_little(body_, text.size() << 8 | 0xf0, 5);
   }
   body_ += text;
-  end_element(start);
+  end_element(start, dialect == Dialect::redis_7 && depends_on_dialect(text));
 }
 
 void ListpackWriter::add_integer(int64_t number) {
@@ -100,11 +105,11 @@ void ListpackWriter::add_integer(int64_t number) {
   end_element(start);
 }
 
-void ListpackWriter::end_element(size_t start) {
+void ListpackWriter::end_element(size_t start, bool extra_group) {
   const uint64_t size = body_.size() - start;
-  // Redis expects an extra group for the sizes that exactly fill two or more groups.
   unsigned groups = 1;
-  while (size > 0x7f && (size + 1) >> (7 * groups) != 0) ++groups;
+  while (size >> (7 * groups) != 0) ++groups;
+  if (extra_group) ++groups;
   put_big(body_, size >> (7 * --groups), 1);
   while (groups-- > 0) put_big(body_, size >> (7 * groups) | 0x80, 1);
   ++count_;

@@ -31,16 +31,21 @@ class PackedReader {
   uint64_t size_, announced_ = 0, count_ = 0;
 };
 
+// A listpack element ends with its size, in groups of 7 bits. If the size exactly fills two or more groups, Redis 7
+// needs an extra group and Valkey 9.1 rejects it. PackedReader accepts both forms.
+enum class Dialect : uint8_t { redis_7, valkey_9_1 };
+bool depends_on_dialect(std::string_view text);
+
 class ListpackWriter {
  public:
-  void add_text(std::string_view text);
+  void add_text(std::string_view text, Dialect dialect = Dialect::redis_7);
   void add_integer(int64_t number);
   void append(const ListpackWriter& other);
   size_t bytes() const { return body_.size(); }
   std::string finish() const;
 
  private:
-  void end_element(size_t start);
+  void end_element(size_t start, bool extra_group = false);
 
   std::string body_;
   uint64_t count_ = 0;

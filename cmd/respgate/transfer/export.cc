@@ -1,6 +1,8 @@
 // respgate export: writes all databases and function libraries as an RDB file.
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/rdb/encoder.h"
 #include "cmd/respgate/transfer/gateway_reads.h"
@@ -17,7 +19,8 @@ constexpr size_t kExportBufferBytes = size_t{1} << 20;
 
 class Exporter {
  public:
-  Exporter(RedisClient& gateway, int fd, Reporter& reporter) : gateway_(gateway), fd_(fd), reporter_(reporter) {}
+  Exporter(RedisClient& gateway, int fd, Reporter& reporter, const std::string& target)
+      : gateway_(gateway), fd_(fd), reporter_(reporter), target_(target) {}
 
   base::Status run() {
     TRY_ASSIGN(const auto codes, read_libraries(gateway_));
@@ -63,11 +66,16 @@ class Exporter {
   }
 
   void begin_value() {
-    value_ = rdb::Encoder();
+    value_ = rdb::Encoder(target_ == "valkey-9.1" ? rdb::Dialect::valkey_9_1 : rdb::Dialect::redis_7);
     overflow_.clear();
   }
 
   base::Status add(const rdb::Item& item) {
+    const auto* entry = std::get_if<rdb::StreamEntry>(&item);
+    if (target_.empty() && entry != nullptr && std::ranges::any_of(entry->fields, rdb::depends_on_dialect))
+      return base::fail(base::Code::usage,
+                        "entry " + entry->id.text() +
+                            " has no encoding that all servers can read; use --target redis-7 or --target valkey-9.1");
     TRY(value_.add(item));
     if (value_.body.size() < kExportBufferBytes) return base::ok();
     show();
@@ -116,6 +124,7 @@ class Exporter {
   RedisClient& gateway_;
   int fd_;
   Reporter& reporter_;
+  const std::string& target_;
   std::string out_ = "REDIS00" + std::to_string(rdb::kWrittenVersion);
   uint64_t checksum_ = 0;
   unsigned written_db_ = kDatabases;
@@ -133,7 +142,7 @@ base::Result<int> run_export(const daemon::GlobalFlags& global, const Flags& fla
   reporter.set_note(to_stdout ? "the output is incomplete" : flags.path + " was not written");
   TRY_ASSIGN(const auto gateway, connect_gateway(global, flags));
   TRY_ASSIGN(const auto file, daemon::OutputFile::open(to_stdout ? "/dev/stdout" : flags.path));
-  Exporter exporter(*gateway, file->fd(), reporter);
+  Exporter exporter(*gateway, file->fd(), reporter, flags.target);
   if (const auto status = exporter.run(); !status)
     return base::fail(status.error().code, status.error().text + "; " + reporter.note());
   reporter.set_note("");

@@ -13,6 +13,8 @@ struct Flags {
   std::string timeout = "2m";
   bool progress = false;
 
+  std::string target;  // only for export; empty if not given
+
   // Only for import.
   std::string existing = "refuse";
   bool skip_unsupported = false, dry_run = false, compare_only = false;

@@ -35,10 +35,10 @@ imports() {
   jq -e "$1" summary
 }
 
-# The gateway holds the data of the server "old", and so does a new server that loads an export.
+# round_trip [EXPORT_FLAG...]: the gateway has the data of the server "old", and so has a server that loads an export.
 round_trip() {
   dataset compare "$OLD" "$CANTLE_RESP"
-  respgate export new.rdb
+  respgate export new.rdb "$@"
   redis_up new
   dataset compare "$OLD" "unix://$PWD/new.sock"
 }
@@ -50,7 +50,10 @@ round_trip() {
   imports '.keys > 600 and .libraries == 1 and .imported == .keys + 1 and .verified == .imported' "$OLD"
   assert_equal "$(cli fcall greet 0 ann)" 'hello ann'
   assert_equal "$(cli pfcount visitors dense)" "$(old pfcount visitors dense)"
-  round_trip
+  run -64 respgate export new.rdb
+  assert_output --regexp "key 'sizes-stream': entry 10-0 .*--target"
+  respgate export - --target valkey-9.1 | imports '.verified > 600' - --compare-only
+  round_trip --target redis-7
   # These commands walk the exported nodes backwards.
   cmp <(old xrevrange sizes-stream + -) <(redis-cli -s new.sock xrevrange sizes-stream + -)
 }

@@ -86,6 +86,15 @@ TEST_F(Rdb, a_redis_7_4_hash_is_unsupported_only_if_a_field_has_a_ttl) {
       "p()q(hash fields with TTLs)r(hash fields with TTLs)s()");
 }
 
+TEST_F(Rdb, listpack_sizes_follow_the_dialect) {
+  for (const auto& [dialect, end] :
+       {std::pair(Dialect::redis_7, "x\0\xff\xff\xff"s), std::pair(Dialect::valkey_9_1, "x\x7f\xff\xff"s)}) {
+    ListpackWriter writer;
+    writer.add_text(std::string(16378, 'x'), dialect);
+    EXPECT_TRUE(writer.finish().ends_with(end));
+  }
+}
+
 TEST_F(Rdb, a_long_compressed_string_arrives_in_bounded_chunks) {
   base::SeededRandom random(1);
   std::string text, body = "\0\xc3"s, decoded;
