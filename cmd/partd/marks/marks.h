@@ -1,4 +1,4 @@
-// Marks: the methods `mark`, `fence`, `fence.list`, `mark.step` and `scan.keep`.
+// Marks: the methods `mark`, `fence`, `fence.list`, `table.access`, `mark.step` and `scan.keep`.
 //
 // The server that receives a request coordinates the mark (cmd/partd/marks/logic/taker.h), so a slow or distant client
 // cannot prolong the pause.
