@@ -12,7 +12,10 @@ constexpr const char* kDecode = R"(
   local input = ...
   pcall(cjson.decode, input)
   local ok, _, value = pcall(cmsgpack.unpack_one, input)
-  if ok then assert(cmsgpack.unpack_one(cmsgpack.pack(value)) == -1) end
+  if ok then
+    local _, result = pcall(cmsgpack.unpack_one, cmsgpack.pack(value))
+    assert(result == -1 or result == 'table index is nil')  -- a deeply nested table is packed as nil, even as a key
+  end
   pcall(cmsgpack.unpack, input)
   local split = input:find('\n', 1, true) or 1
   local format, data = input:sub(1, split - 1), input:sub(split + 1)

@@ -18,7 +18,9 @@ class RespScripts : public RespHarness {
   std::string cached(const Args& args) {
     std::vector units{unit_of(args)};
     auto& step = units[0].steps[0];
-    step.script = resolve_script(cache_, *step.command, args).value();
+    const auto resolved = resolve_script(cache_, *step.command, args);
+    if (!resolved) return resolved.error().text;
+    step.script = *resolved;
     run_pipeline(units);
     return show_reply(units[0].reply);
   }
