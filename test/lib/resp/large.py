@@ -84,8 +84,13 @@ def check_sorted_set():
     moved = [NAMES[n] for n in SCATTERED]
     assert call("zadd", "zset", "ch", *[word for pair in enumerate(moved, -SIZE) for word in pair]) == len(moved)
     assert call("zpopmin", "zset", len(moved))[::2] == moved
+    # This changes every page. It may exceed the limit of working memory, and must then remove nothing.
+    thinned, left = set(NAMES[::50]) - set(moved), SIZE - len(moved)
+    kind, content = CONNECTION.call("zrem", "zset", *thinned)
+    assert b"MiB" in content if kind == "-" else int(content) == len(thinned), content
+    left -= 0 if kind == "-" else len(thinned)
     top = call("zrange", "zset", -1000, -1)
-    assert call("zremrangebyrank", "zset", 0, -1001) == SIZE - len(moved) - 1000
+    assert call("zremrangebyrank", "zset", 0, -1001) == left - 1000
     assert call("zrange", "zset", 0, -1) == top
 
 
