@@ -26,11 +26,12 @@ zinter 2 Z Z|E [weights,W,W] [aggregate,min|aggregate,sum] [withscores]; zinterc
 zunionstore Z 2 Z Z|E [weights,W,W]; zinterstore Z 2 Z Z [aggregate,max]; zdiffstore Z 2 Z Z
 zunion 3 Z Z E weights W W W withscores; zinter 3 Z Z E weights W W W withscores
 rpush ids 1 2 3 ID ID; sort L|E|Z [alpha] [asc|desc] [limit,I,I] [store,L]; sort_ro L|E|Z alpha [desc] [store,L]
-sort ids [by,PATTERN] [desc] [limit,I,I] [get,PATTERN] [get,#] [store,sorted]; sort_ro ids by h*->a alpha get h*->a
+sort ids [by,PATTERN] [desc] [limit,I,I] [get,PATTERN] [get,#] [store,sorted]
+hset name1|name2 a M; sort_ro ids by name*->a alpha [desc] get name*->a
 sort ids|lex by nosort [desc] [limit,I,I] [get,#]; sort E by nosort [desc] [limit,I,I] store L
 """
 # ZRANK and ZREVRANK take WITHSCORE, so their arity is that of Redis 7.2.
-EXACT = {"zrank", "zrevrank", "spop", "lex"}
+EXACT = {"zrank", "zrevrank", "spop", "lex", "name*->a"}
 KEYS = {"H": ["h1", "h2"], "L": ["l1", "l2"], "E": ["e1", "e2", "e3"], "Z": ["z1", "z2", "z3"]}
 WORDS = {
     "W": [1, 2, 0.5, "inf"],

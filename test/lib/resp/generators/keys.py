@@ -20,7 +20,8 @@ def odd_key(run):
 
 
 def watch(run):
-    key = run.word("K")
+    # Not a stream: unlike in Redis, a change to its consumer groups aborts EXEC.
+    key = run.random.choice([key for key in run.all_keys if not key.startswith("x")])
     return [run.random.choice([["setnx", key, 1], ["exists", key]]), ["watch", key]]
 
 
