@@ -62,7 +62,8 @@ round_trip() {
   cp "$SNAPSHOTS/redis6.rdb" six.rdb
   redis_up six
   gzip <six.rdb | imports '.verified == 25' -
-  dataset compare "unix://$PWD/six.sock" "$CANTLE_RESP"
+  # When Redis 7 loads an empty stream of Redis 6, it records the highest possible ID as the first.
+  dataset compare "unix://$PWD/six.sock" "$CANTLE_RESP" recorded-first-entry-id
   flush
   redis_up old
   dataset small "$OLD"

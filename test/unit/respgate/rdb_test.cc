@@ -62,7 +62,7 @@ TEST_F(Rdb, every_truncation_and_bit_flip_is_detected) {
 
 TEST_F(Rdb, errors_name_the_key_and_the_offset) {
   EXPECT_EQ(survey(file_of("\xfe\3\x63\2k\n")),
-            "error: offset 15, in key 'k%0A' of database 3 at offset 11: unknown value type 99");
+            "error: offset 15, in key 'k%0a' of database 3 at offset 11: unknown value type 99");
   EXPECT_EQ(survey(file_of("\0\1k\1v\xf1"s)),
             "error: offset 15, after key 'k' of database 0 at offset 9: unknown record type 241");
   EXPECT_EQ(survey("REDIS0009\1\1k\x81" + std::string(8, '\x7f')),
