@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/server/plain_request.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/txn/prefetch.h"
 #include "lib/io/loop.h"
@@ -31,6 +32,12 @@ bool read_one_key(const std::vector<Unit*>& units) {
 void Executor::submit(const Table& table, std::vector<Unit*> units, std::function<void()> done) {
   trim_to_group(units);
   const auto deadline = table.client().loop().now() + table.timeout();
+  if (const Key plain{&table.client(), units.size() == 1 ? plain_request_key(table, *units[0]) : ""};
+      !plain.second.empty() && !(may_write(*units[0]) && holders_.contains(plain)))
+    return send_plain_request(table, plain.second, *units[0], [this, table, plain, unit = units[0], deadline, done] {
+      if (unit->wrote && on_written) on_written(plain.second);
+      unit->finished ? done() : start(table, {unit}, deadline, done);
+    });
   if (read_one_key(units)) return batch_read({table, std::move(units), {}, deadline, std::move(done)});
   std::vector<Key> keys;
   for (const auto* unit : units)
