@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/server/access.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
-#include "lib/model/timeline.h"
 
 namespace cantle::respgate {
 
@@ -37,7 +37,6 @@ ClusterStore::~ClusterStore() {
 model::RedisFormat ClusterStore::format() const {
   return map_ ? model::redis_format(map_->options) : model::RedisFormat::plain;
 }
-bool ClusterStore::is_standby() const { return map_ && model::starts_closed(*map_); }
 const model::KeyMapping& ClusterStore::mapping() const {
   return map_ ? model::key_mapping(*map_) : model::identity_mapping();
 }
@@ -97,6 +96,12 @@ void ClusterStore::renew_deadline() {
   deadline_ = now() + table_.timeout();
   running_ = {};
   if (std::exchange(heavy_, false)) resources_.heavy.remove(this);
+}
+
+// The map does not show the fence of a demoted primary.
+bool ClusterStore::may_be_standby() {
+  const auto access = await<model::TableAccess>([this](const auto& done) { read_access(table_, done); });
+  return !access || access->closed.value_or(true);
 }
 
 void ClusterStore::release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) {

@@ -31,7 +31,6 @@ class ClusterStore final : public Store {
 
   const std::string& table() const override { return table_.name(); }
   model::RedisFormat format() const override;
-  bool is_standby() const override;
   const model::KeyMapping& mapping() const override;
   PageCache& page_cache() override { return resources_.page_cache; }
   size_t staging_bytes() const override { return resources_.staging_bytes; }
@@ -43,6 +42,7 @@ class ClusterStore final : public Store {
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
   base::Status write(std::vector<model::BatchOp> ops) override;
   void renew_deadline() override;
+  bool may_be_standby() override;
   void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) override;
   std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
   base::Result<base::Duration> pause(size_t memory_used) override;

@@ -40,6 +40,10 @@ class ReadSet {
   // Keeps the other keys the first time. That saves a read, so the loser of a conflict can commit next.
   void conflict(const std::string& key, model::TxnValue current);
   uint64_t conflicts() const { return contention_.conflicts; }
+  // Notes that this version of a head has a bad page. True if an earlier run noted the same.
+  bool confirm_damage(const std::string& key, const model::Version& version) {
+    return !suspects_.emplace(key, version).second;
+  }
 
  private:
   struct Read {
@@ -57,6 +61,7 @@ class ReadSet {
   size_t instants_ = 0, bytes_ = 0;
   client::Contention contention_;
   std::set<std::string> reserved_;  // and not yet released by a commit
+  std::set<std::pair<std::string, model::Version>> suspects_;
   bool ranges_reserved_ = false, may_reserve_ = true;
 };
 

@@ -28,7 +28,6 @@ class Store {
 
   virtual const std::string& table() const = 0;
   virtual model::RedisFormat format() const = 0;  // as of the last reply
-  virtual bool is_standby() const = 0;
   virtual const model::KeyMapping& mapping() const = 0;
   virtual PageCache& page_cache() = 0;
   virtual size_t staging_bytes() const = 0;  // a larger transaction writes its pages before its commit
@@ -42,6 +41,7 @@ class Store {
   virtual base::Status write(std::vector<model::BatchOp> ops) = 0;  // not atomic
   virtual void renew_deadline() = 0;
   // These ignore the deadline.
+  virtual bool may_be_standby() = 0;                                                                 // asks the servers
   virtual void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) = 0;  // does not wait
   virtual std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) = 0;
 

@@ -186,8 +186,10 @@ void Workspace::bad_page(TreeId tree) {
   const auto version = read(*key, false).version;
   const auto head = require(store.transact({get_op(store.table(), {*key, false})}, {})).values[0];
   if (!head.found || head.version != version) stop({});
-  if (store.is_standby())
-    stop({Stop::Cause::refused, {Code::unavailable, "the standby has not yet received all pages of this value"}});
+  if (store.may_be_standby())
+    stop({Stop::Cause::refused,
+          {Code::unavailable, "a page of this value is unavailable; a standby may not have it yet"}});
+  if (!reads.confirm_damage(*key, version)) stop({});  // the page may have been read before a promotion
   refuse("a page of key " + base::escape(split(*key, head.value).name.substr(0, model::kKeyMax)) +
          " is missing or damaged; restore the key from a backup, or delete it");
 }

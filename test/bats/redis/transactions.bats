@@ -23,6 +23,12 @@ replies() { printf '%s\n' "$@" | cli | grep -v QUEUED | paste -sd' '; }
   assert_output 'OK OK OK a OK 0 OK 1 OK OK 2'
 }
 
+@test "a single GET decodes escaped strings and refuses collections" {
+  run replies 'set a "\xff\xfeRESPl\x01x"' 'type a' 'rpush b x' 'get b'
+  assert_output --partial 'OK string 1 WRONGTYPE'
+  assert_equal "$(cli get a)" $'\xff\xfeRESPl\x01x'
+}
+
 @test "scans in MULTI see the block's writes" {
   run replies 'mset a 0 b 0' multi 'set c 0' dbsize flushdb 'set d 0' 'scan 0' randomkey exec 'keys *'
   assert_output 'OK OK OK 3 OK OK 0 d d d'

@@ -18,7 +18,7 @@ class MemoryStore final : public Store {
 
   const std::string& table() const override { return table_; }
   model::RedisFormat format() const override;
-  bool is_standby() const override { return standby; }
+  bool may_be_standby() override { return standby; }
   const model::KeyMapping& mapping() const override;
   PageCache& page_cache() override { return cache_ ? *cache_ : cache_.emplace(); }
   size_t staging_bytes() const override { return model::kTxnBytesMax; }

@@ -132,6 +132,18 @@ TEST_F(RespTransaction, AChangedPageMeansARerunAndAMissingOneMeansDamage) {
   EXPECT_EQ(pipeline({{"lindex", "list", "50"}}), "TRYAGAIN");
 }
 
+TEST_F(RespTransaction, APageThatArrivesJustBeforeAPromotionIsNotDamage) {
+  run(push_kilobytes(100));
+  store_.clear_cache();
+  const auto complete = store_.records;
+  erase_prefix(kPageKeyPrefix);
+  int head_reads = 0;
+  before(model::TxnOpKind::get, "list", 2, [&] {
+    if (++head_reads == 2) store_.records = complete;
+  });
+  EXPECT_EQ(show({"lindex", "list", "50"}), std::string(1000, 'x'));
+}
+
 TEST_F(RespTransaction, StagedPagesAreWrittenAgainAfterASweep) {
   before(model::TxnOpKind::put, "list", 1, [&] {
     EXPECT_EQ(erase_prefix(kOwnerKeyPrefix), 1U);
