@@ -91,3 +91,21 @@ kill_gateway() {
   wait "$CLIENTS"
   sed 's/^/# /' clients.log >&3
 }
+
+@test "after a switchover, a missing page is damage only on the new primary" {
+  wait_for 30 zkctl table create resp --replication quorum --keyspace hash --option redis_format=2
+  west partc mirror run mirror --from "$EAST" --once
+  start_gateway 0
+  start_gateway 1
+  start_gateway 2
+  URL=$(url 1) cli -e rpush list {1..9000}
+  partc delete resp "$(partc scan resp -o name | grep -m1 RESPp)"
+  # Open connections keep the gateways' sessions, and with them the partition maps from before the switchover.
+  background east.log redis-cli -u "$(url 0)" -r -1 -i 0.2 llen list
+  background west.log redis-cli -u "$(url 2)" -r -1 -i 0.2 llen list
+  partc mirror switchover mirror --timeout 120s
+  URL=$(url 0) run cli lrange list 0 -1
+  assert_output --regexp '^TRYAGAIN'
+  URL=$(url 2) run cli lrange list 0 -1
+  assert_output --partial 'missing or damaged'
+}
