@@ -66,6 +66,7 @@ void Conn::reset_unless_finished() {}
 // An rpc::Session buffers what arrives while it is paused.
 void Conn::pause() {}
 void Conn::resume() {}
+bool Conn::paused() const { return false; }
 
 struct Listener::Core {
   std::shared_ptr<sim::Acceptor> acceptor;

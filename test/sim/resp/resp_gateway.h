@@ -1,0 +1,101 @@
+// RespGateway: a simulated respgate process with the production server, and a way to send it commands.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cmd/respgate/server/server.h"
+#include "lib/base/check.h"
+#include "test/sim/io/socket.h"
+#include "test/sim/quorum/quorum_world.h"
+
+namespace cantle::sim {
+
+using RedisPipeline = std::vector<std::vector<std::string>>;
+using RedisReplies = std::optional<std::string>;  // as sent by the gateway; none if the connection was lost
+
+// The server end of a connection that carries one pipeline. It bypasses Network, which may duplicate messages.
+class RespSocket final : public Socket {
+ public:
+  RespSocket(io::Loop& loop, Network::Link& link, std::function<void(const RedisReplies&)> done)
+      : Socket(loop, context_of(loop), "redis/client", link, End::server), done_(std::move(done)) {}
+
+  void request(RedisPipeline pipeline) {
+    pipeline.push_back({"ECHO", "finished"});
+    std::string bytes;
+    for (const auto& command : pipeline) respgate::encode_reply(respgate::Reply::bulks(command), false, bytes);
+    receive(bytes);
+  }
+  void hang_up() { close({base::Code::cancelled, "closed by the client"}); }
+
+ private:
+  void flush() override {
+    replies_ += std::exchange(output(), {});
+    if (!replies_.ends_with("finished\r\n") || !process_.effect()) return;
+    hang_up();
+    done_(replies_);
+  }
+  void send(const wire::Frame&) override {}
+
+  std::string replies_;
+  std::function<void(const RedisReplies&)> done_;
+};
+
+class RespGateway {
+ public:
+  RespGateway(QuorumWorld& world, const std::string& name) : process(world.scheduler, name, "respgate"), world_(world) {
+    process.kill();
+  }
+  ~RespGateway() { process.kill(); }
+
+  void start(const respgate::Options& options) {
+    if (process.alive()) return;
+    node_.reset();
+    process.restart();
+    node_ = std::make_unique<Node>();
+    context_of(node_->loop) = {&process, &world_.network};
+    node_->session = world_.coord.open(process);
+    const gateway::Discovery discovery{.servers = &node_->servers.emplace(node_->loop, *node_->session, world_.layout)};
+    node_->direct.emplace(node_->loop, discovery, "");
+    CHECK(node_->server.emplace(node_->loop, discovery, options).connections().listen({}, nullptr));
+  }
+
+  // The client disconnects after `patience`.
+  void send(const RedisPipeline& pipeline, Duration patience, const std::function<void(const RedisReplies&)>& done) {
+    const auto once = [done, called = std::make_shared<bool>()](const RedisReplies& replies) {
+      if (!std::exchange(*called, true)) done(replies);
+    };
+    world_.scheduler.after(process.alive() ? patience : 1ms, [once] { once(std::nullopt); });
+    if (!process.alive()) return;
+    process.after(50us, [=, this] {
+      auto& link = world_.network.shared_link("redis/client", process.name());
+      const auto socket = std::make_shared<RespSocket>(node_->loop, link, once);
+      context_of(node_->loop).acceptor->accept(socket);
+      process.after(patience, [weak = std::weak_ptr(socket)] {
+        if (const auto open = weak.lock()) open->hang_up();
+      });
+      socket->request(pipeline);
+    });
+  }
+
+  client::Client& direct_client() { return node_->direct->client(); }
+
+  Process process;
+
+ private:
+  struct Node {
+    io::Loop loop;
+    std::unique_ptr<coord::Session> session;
+    std::optional<client::CoordServers> servers;
+    std::optional<gateway::Session> direct;
+    std::optional<respgate::Server> server;
+  };
+
+  QuorumWorld& world_;
+  std::unique_ptr<Node> node_;
+};
+
+}  // namespace cantle::sim

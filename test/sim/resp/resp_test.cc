@@ -1,0 +1,236 @@
+// Two production Redis gateways that are killed, paused and cut off, on a table under every fault of QuorumWorld.
+//
+// RespWorkload checks the replies. After the faults, every head must have its owner and pages, and the sweeper must
+// delete all other owners and pages.
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "lib/model/map/redis_format.h"
+#include "test/sim/quorum/quorum_observer.h"
+#include "test/sim/resp/resp_workload.h"
+
+namespace cantle::sim {
+namespace {
+
+class RespWorld {
+ public:
+  explicit RespWorld(uint64_t seed)
+      : random_((seed * 71) + 5),
+        upgrades_(random_.chance(0.2)),
+        world_(seed, draw_chaos()),
+        workload_(world_, random_, !upgrades_) {
+    options_.table = QuorumWorld::table_name(0);
+    options_.timeout = 1s;
+    options_.sweep_interval = random_.chance(0.5) ? 30ms : 300ms;
+    world_.engine.segment_bytes = 256 << 10;
+    world_.ledger.accept_any_records();
+    world_.network.faults().late_max = kLateMax;
+    for (const auto* name : {"g1", "g2"}) gateways_.emplace_back(world_, name);
+  }
+
+  Verdict run() {
+    set_format(upgrades_ ? model::kRedisUpgradingValue : model::kRedisPagedValue);
+    world_.set_up();
+    start_gateways();
+    for (size_t log = 0; log < workload_.logs(); ++log) complete([&] { return workload_.fill(log); });
+    complete(RespWorkload::fill_queue);
+    if (upgrades_) world_.scheduler.after(up_to(world_.chaos().lasts), [this] { set_format(model::kRedisPagedValue); });
+    for (size_t i = 0; i < kClients; ++i) plan_request();
+    plan_strike();
+    world_.run_faults();
+    for (auto& host : world_.hosts) host->clock->wall_offset_ms = 0;
+    world_.unsettled = [this, audited = false]() mutable {
+      if (!std::exchange(audited, true)) audit();
+      return "";
+    };
+    world_.finish();
+    return world_.verdict();
+  }
+
+  const RespWorkload::Counts& counts() const { return workload_.counts(); }
+  size_t pages() const { return pages_; }
+
+ private:
+  static constexpr size_t kClients = 6;
+  static constexpr Duration kLateMax = 500ms, kPatience = 1500ms, kSettleMax = 90s;
+
+  QuorumChaos draw_chaos() {
+    auto chaos = QuorumChaos::draw_everything(random_);
+    chaos.lasts = 4s;
+    // Without server faults, many more commands race with each other and with the sweeper.
+    if (random_.chance(0.4)) {
+      chaos = {};
+      chaos.splits = chaos.merges = true;
+      chaos.lossy = random_.chance(0.5);
+      chaos.points = {"any"};  // a hash table then starts with two buckets
+      chaos.lasts = 1500ms;
+    }
+    chaos.clients = 0;
+    chaos.partitions = 1;
+    chaos.last_table_hashed = true;
+    chaos.collects = true;  // the final comparison of replicas is limited to 1,000 rows
+    return chaos;
+  }
+
+  Duration up_to(Duration most) { return world_.scheduler.between(1ms, most); }
+  RespGateway& any_gateway() { return gateways_[random_.below(gateways_.size())]; }
+  void set_format(const char* value) {
+    CHECK(world_.commit(0, model::ops::SetOption{model::kRedisFormatOption, value}));
+  }
+
+  void start_gateways() {
+    for (auto& gateway : gateways_) {
+      options_.staging_bytes = std::array<size_t, 3>{0, 12000, model::kTxnBytesMax}[random_.below(3)];
+      gateway.process.arm_crash(0);
+      gateway.start(options_);
+    }
+  }
+
+  void plan_strike() {
+    world_.scheduler.after(up_to(600ms), [this] {
+      if (!world_.striking()) return;
+      start_gateways();
+      auto& victim = any_gateway().process;
+      auto& server = *world_.hosts[random_.below(world_.hosts.size())];
+      if (random_.chance(0.2)) victim.pause(up_to(700ms));
+      if (random_.chance(0.2)) victim.arm_crash(1 + random_.below(60));
+      if (world_.chaos().cut && random_.chance(0.1)) world_.network.cut(victim.host(), server.id.name);
+      if (random_.chance(0.1)) server.clock->wall_offset_ms = static_cast<int64_t>(random_.below(1000)) - 500;
+      plan_strike();
+    });
+  }
+
+  void plan_request() {
+    world_.scheduler.after(up_to(60ms), [this] {
+      if (!world_.striking()) return;
+      const auto request = workload_.draw();
+      const auto patience = random_.chance(0.05) ? up_to(10ms) : kPatience;
+      any_gateway().send(request.commands, patience, [this, request](const RedisReplies& replies) {
+        workload_.answered(request, replies);
+        plan_request();
+      });
+    });
+  }
+
+  // Repeats `attempt` until it reports no problem.
+  void settle(const std::function<std::string()>& attempt) {
+    for (const auto deadline = world_.scheduler.now() + kSettleMax; world_.violated().empty();) {
+      for (auto& host : world_.hosts) world_.start(*host);
+      const auto problem = attempt();
+      if (problem.empty()) return;
+      if (world_.scheduler.now() > deadline) return world_.violation(problem + world_.describe());
+      world_.scheduler.run_for(300ms);
+    }
+  }
+
+  void complete(const std::function<RespWorkload::Request()>& make) {
+    settle([&] {
+      const auto request = make();
+      const auto ok = std::make_shared<std::optional<bool>>();
+      any_gateway().send(request.commands, kPatience,
+                         [=, this](const RedisReplies& replies) { *ok = workload_.answered(request, replies); });
+      world_.wait([&] { return ok->has_value(); }, 2 * kPatience);
+      return ok->value_or(false) ? "" : "a command keeps failing without faults";
+    });
+  }
+
+  void audit() {
+    // New gateways have no cached pages. They sweep once they have seen a write.
+    for (auto& gateway : gateways_) gateway.process.kill();
+    world_.scheduler.run_for(kPatience + kLateMax);
+    options_.sweep_interval = 200ms;
+    start_gateways();
+    complete([] { return RespWorkload::Request{{{"SET", "audit", "1"}}}; });
+    settle([this] { return check_pages(); });
+    complete([this] { return workload_.read_logs(); });
+    complete(RespWorkload::read_queues);
+    if (world_.violated().empty()) workload_.verify();
+    for (auto& gateway : gateways_) gateway.process.kill();
+    settle([this] { return has_expiring_records() ? "a record does not expire" : ""; });
+  }
+
+  // Such a record would be deleted while QuorumWorld compares the replicas.
+  bool has_expiring_records() {
+    bool found = false;
+    for (const auto& partition : world_.map(0)->partitions) {
+      auto* leader = world_.leader(partition.id);
+      const auto examine = [&](std::string_view, const store::Found& row) {
+        found = row.expires_ms != 0;
+        return !found;
+      };
+      if (leader == nullptr || !leader->node->engine().scan(partition.id, {}, examine) || found) return true;
+    }
+    return false;
+  }
+
+  base::Result<test::RedisRecords> read_table() {
+    test::RedisRecords records;
+    model::ScanRequest scan;
+    scan.table = options_.table;
+    do {
+      const auto page = std::make_shared<std::optional<base::Result<model::ScanReply>>>();
+      gateways_[0].direct_client().scan(scan, 1s, [page](const auto& reply) { *page = reply; });
+      world_.wait([&] { return page->has_value(); }, 5s);
+      TRY_ASSIGN(const auto reply, page->value_or(base::fail(base::Code::unavailable, "no reply")));
+      for (const auto& record : reply.records) records[record.key] = record.value;
+      scan.cursor = reply.cursor;
+    } while (!scan.cursor.empty());
+    return records;
+  }
+
+  std::string check_pages() {
+    const auto records = read_table();
+    if (!records) return "cannot read the table: " + records.error().text;
+    std::set<std::string> used;
+    for (const auto& [key, value] : *records) {
+      if (!respgate::database_of(key)) continue;
+      auto tree = test::follow_redis_tree(*records, key);
+      if (!tree.intact) return "key " + base::escape(key) + " lacks a page or its owner";
+      used.merge(tree.keys);
+    }
+    for (const auto& [key, value] : *records)
+      if ((respgate::parse_page_key(key) || respgate::parse_owner_key(key)) && !used.contains(key))
+        return "record " + base::escape(key) + " has leaked";
+    pages_ = used.size();
+    return "";
+  }
+
+  base::SeededRandom random_;
+  const bool upgrades_;  // the table gets redis_format 2 only during the faults
+  QuorumWorld world_;
+  RespWorkload workload_;
+  respgate::Options options_;
+  std::deque<RespGateway> gateways_;
+  size_t pages_ = 0;
+};
+
+Verdict run_resp_world(uint64_t seed) { return RespWorld(seed).run(); }
+const Simulation resp_simulation("resp", run_resp_world);
+
+TEST(SimResp, commands_are_serializable_and_no_page_is_lost_or_leaked) { run_seeds("resp", 100, run_resp_world); }
+
+TEST(SimResp, the_workload_makes_progress_under_the_faults) {
+  RespWorkload::Counts sum;
+  size_t pages = 0;
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    RespWorld world(seed);
+    ASSERT_EQ(world.run().violation, "") << "seed " << seed;
+    sum.appends += world.counts().appends;
+    sum.reads += world.counts().reads;
+    sum.moves += world.counts().moves;
+    sum.unknown += world.counts().unknown;
+    pages += world.pages();
+  }
+  std::printf("resp: %zu appends, %zu reads, %zu moves, %zu unknown outcomes, %zu pages\n", sum.appends, sum.reads,
+              sum.moves, sum.unknown, pages);
+  // Under half of the usual counts, which vary with the servers' timing.
+  EXPECT_GT(sum.appends, 70U);
+  EXPECT_GT(sum.reads, 60U);
+  EXPECT_GT(sum.moves, 30U);
+  EXPECT_GT(sum.unknown, 20U);
+  EXPECT_GT(pages, 300U);
+}
+
+}  // namespace
+}  // namespace cantle::sim
