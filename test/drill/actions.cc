@@ -2,6 +2,7 @@
 // report. It returns false if it does not apply or was refused for a good reason.
 #include "test/drill/actions.h"
 
+#include <absl/strings/escaping.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 
@@ -62,7 +63,8 @@ client::MapPtr find_map(Drill& d, Site site, const std::string& table) {
 void create_table(Drill& d, Site site, const std::string& table) {
   auto line = "zkctl table create " + table + " --if-not-exists --replication quorum";
   if (d.random.chance(0.3)) line += " --replicas 1";
-  if (d.random.chance(0.3)) line += " --keyspace hash --buckets 2";
+  if (d.random.chance(0.3) || table == kRedisTable) line += " --keyspace hash --buckets 2";
+  if (table == kRedisTable) line += " --option redis_format=2";
   d.shell.perform({site, line});
 }
 
@@ -546,6 +548,13 @@ bool failover(Drill& d) {
   return true;
 }
 
+std::vector<WriteId> saved_writes(const Row& record) {
+  if (!record.has("key_b64") && !is_redis_record(record["key"])) return write_ids(record["value"]);
+  auto value = record.has("value") ? record["value"] : std::string();
+  require(!record.has("value_b64") || absl::Base64Unescape(record["value_b64"], &value), "invalid base64");
+  return redis_write_ids(value);
+}
+
 // The old primary is overwritten. Its writes that the failover did not carry over must be in the saved files.
 bool failback(Drill& d) {
   if (!d.failed_over()) return false;
@@ -556,7 +565,7 @@ bool failback(Drill& d) {
   for (const auto& file : std::filesystem::directory_iterator("store/mirror"))
     if (file.path().filename().string().starts_with("lost-"))
       for (const auto& record : parse_rows(file_text(file.path())))
-        for (const auto id : write_ids(record["value"])) saved.insert(id);
+        for (const auto id : saved_writes(record)) saved.insert(id);
   for (const auto& table : kTableNames) {
     if (!d.failed_over()) d.model.lose(old, table, began, [&](WriteId id) { return saved.contains(id); });
     if (output.status != 0 && output.says(table, "drop")) drop_table(d, old, table);

@@ -100,6 +100,11 @@ class RealWorld final : public World {
     return flags;
   }
 
+  std::string writer_token(Site site) override {
+    const auto text = file_text(path(site, "/mirror/token"));
+    return text.substr(0, text.find('\n'));
+  }
+
   std::shared_ptr<Program> start(const Command& command) override {
     for (const auto& [id, server] : servers_)
       if (server->exit_status()) throw Violation(id + " exited:\n" + server->printed(2));

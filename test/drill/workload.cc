@@ -10,7 +10,9 @@
 #include "lib/client/txn/reads.h"
 #include "lib/io/tls.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/messages/txn_messages.h"
+#include "lib/model/timeline.h"
 #include "test/drill/runner.h"
 
 namespace cantle::drill {
@@ -23,10 +25,6 @@ template <class T>
 T value_of(base::Result<T> result, const std::string& doing) {
   if (!result) throw Violation("cannot " + doing + ": " + to_string(result.error()));
   return std::move(*result);
-}
-
-Contents empty_contents(const model::Metadata& map) {
-  return {{}, map.options.contains(kAlteredOption) ? map.options.at(kAlteredOption) : ""};
 }
 
 }  // namespace
@@ -47,9 +45,22 @@ Workload::Workload(World& world, Site site, Model& model, uint64_t seed)
       random_(seed),
       flags_(world.client_flags(site)),
       tool_(flags_, world.loop()),
-      client_(*value_of(tool_.client(), "connect to " + kSiteNames[site])) {
+      client_(*value_of(tool_.client(), "connect to " + kSiteNames[site])),
+      redis_(world.loop(), {.servers = &client_.servers(), .cluster = tool_.cluster_uuid()}, world.writer_token(site)) {
   world.loop().set_tls_for(tool_.cluster_uuid().view(), value_of(io::Tls::load(flags_.tls), "load the TLS files"));
   for (int i = 0; i < kClientsPerSite; i++) run_client();
+  run_redis_client();
+}
+
+void Workload::run_redis_client() {
+  const Write write{site_, kRedisTable, kRedisList, tool_.loop().wall_ms()};
+  model_.add(write);
+  const auto last = model_.add(write);
+  in_flight_.insert(last);
+  redis_.append(last, kWriteTimeout + extra_time_, [this, last](const base::Result<bool>& committed) {
+    end_writes(last, committed);
+    client_.after(std::chrono::milliseconds(random_.below(800)), [this] { run_redis_client(); });
+  });
 }
 
 void Workload::run_client() {
@@ -137,25 +148,33 @@ std::vector<client::MapPtr> Workload::maps() {
                   "list the tables of " + kSiteNames[site_]);
 }
 
-void Workload::add_record(Contents& contents, std::string_view key, std::string_view value) const {
-  for (const auto id : write_ids(value)) {
-    if (model_.write(id).key != key || !contents.writes.insert(id).second)
-      throw Violation("record " + std::string(key) + " has a repeated or foreign write: " + std::string(value));
-  }
+Contents Workload::decode(const model::Metadata& map, const Records& records, bool may_be_torn) const {
+  if (map.name == kRedisTable && model::redis_format(map.options) != model::RedisFormat::paged)
+    throw Violation("a copy of " + map.name + " lacks its redis_format");
+  Contents contents{{}, map.options.contains(kAlteredOption) ? map.options.at(kAlteredOption) : ""};
+  const auto add = [&](const std::string& key, const std::vector<WriteId>& ids) {
+    for (const auto id : ids)
+      if (model_.write(id).key != key || !contents.writes.insert(id).second)
+        throw Violation("record " + key + " has the repeated or foreign write " + std::to_string(id));
+  };
+  for (const auto& [key, value] : records)
+    if (!is_redis_record(key)) add(key, write_ids(value));
+  add(kRedisList, read_redis_list(records, may_be_torn));
+  return contents;
 }
 
 Contents Workload::read(const model::Metadata& map) {
-  auto contents = empty_contents(map);
+  Records records;
   model::ScanRequest request;
   request.table = map.name;
   do {
     const auto begin = [&](const auto& done) { client_.scan(request, kReadTimeout, done); };
     const auto page = value_of(client::await<model::ScanReply>(tool_.loop(), 2 * kReadTimeout, begin),
                                "read " + map.name + " at " + kSiteNames[site_]);
-    for (const auto& record : page.records) add_record(contents, record.key, record.value);
+    for (const auto& record : page.records) records[record.key] = record.value;
     request.cursor = page.cursor;
   } while (!request.cursor.empty());
-  return contents;
+  return decode(map, records, model::starts_closed(map));
 }
 
 Tables Workload::read() {
@@ -172,12 +191,13 @@ Tables Workload::read_backup(const std::string& directory, WallMs at, const std:
   Tables tables;
   for (const auto& source : value_of(backup::open_sources(tool_, flags), "open " + directory)) {
     const auto& map = source.manifest.table;
-    auto& contents = tables[map.name] = empty_contents(map);
+    Records records;
     const auto add = [&](const backup::Record& record) {
-      add_record(contents, model::key_mapping(map).user_key(record.key), record.value.value());
+      records.emplace(model::key_mapping(map).user_key(record.key), record.value.value());
       return base::ok();
     };
     value_of(source.for_each(add), "read " + directory);
+    tables[map.name] = decode(map, records, !source.consistent());
   }
   return tables;
 }

@@ -49,6 +49,7 @@ class World {
   // Time passes, and the clients run, while the drill waits on this loop.
   virtual io::Loop& loop() = 0;
   virtual daemon::GlobalFlags client_flags(Site site) = 0;
+  virtual std::string writer_token(Site) { return {}; }
   virtual std::shared_ptr<Program> start(const Command& command) = 0;
 
   // IDs are unique across the sites. One that starts with 'm' is an mdserver's, and any other a partd's.

@@ -83,7 +83,7 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
     }
     partd::Config config;
     config.rack = id;
-    config.engine.emplace().segment_bytes = 64 << 10;
+    config.engine.emplace().segment_bytes = 512 << 10;  // holds a full batch of a restore
     config.engine->overlay_bytes = config.engine->reserve_bytes = 256 << 10;
     config.engine->retention_bytes = 64 << 20;
     const auto node = std::make_shared<PartdNode>(
