@@ -1,0 +1,139 @@
+#!/usr/bin/env bats
+# The option redis_format, the page sweeper, and large collections in backups and mirrors.
+load ../../lib/cluster
+load ../../lib/resp
+
+setup_file() {
+  export BATS_NO_PARALLELIZE_WITHIN_FILE=true
+  cluster_up --servers 1 --mdservers 1
+}
+teardown_file() { cluster_down; }
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() {
+  resp_down
+  if [ -d standby ]; then cantle-local --dir standby down; fi
+  cluster_diagnose
+}
+
+create() { zkctl table create "$1" --replication quorum --keyspace hash --buckets 2 --replicas 1 "${@:2}"; }
+serve() {
+  resp_down
+  METRICS=127.0.0.1:$(free_port)
+  resp_up --table "$1" --sweep-interval 200ms --metrics-listen "$METRICS" "${@:2}"
+  export URL=$RESP_URL
+}
+elements() { seq -f '%0500.0f' 400; }
+fill() { elements | xargs -s 500000 redis-cli -e -u "$URL" rpush "$1"; }
+intact() { cli lrange "$1" 0 -1 | cmp - <(elements); }
+# reserved TABLE LETTER: counts the owners (o) or pages (p).
+reserved() { partc scan "$1" --prefix $'\xff\xfeRESP'"$2" --json | wc -l; }
+has() { [ "$(reserved "$1" "$2")" = "$3" ]; }
+counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [1-9]"; }
+
+@test "a running gateway uses the new format after one command, which a reserved key prevents" {
+  create plain
+  serve plain
+  fill list
+  has plain p 0
+  run cli xadd stream 1-1 f v
+  assert_output --partial 'zkctl table set plain redis_format 2'
+  cli set $'\xff\xfeRESPx' v
+  run -4 zkctl table set plain redis_format 2
+  assert_output --partial 'has the prefix that redis_format 2 reserves'
+  assert_equal "$(cli getdel $'\xff\xfeRESPx')" v
+
+  zkctl table set plain redis_format 2
+  assert_equal "$(cli xadd stream 1-1 f v)" 1-1
+  cli rpush list last
+  cli rpop list
+  intact list
+  has plain o 1
+  assert_equal "$(cli dbsize)" 2
+  run -1 zkctl table set plain redis_format --default
+  assert_output --partial 'cannot be changed or unset'
+}
+
+@test "the sweeper frees deleted, overwritten and expired collections, and keeps renamed ones" {
+  create swept --option redis_format=2
+  serve swept
+  fill first
+  local pages
+  pages=$(reserved swept p)
+  for key in deleted overwritten expired; do fill "$key"; done
+  printf '%s\n' 'rename first kept' 'del deleted' 'set overwritten text' 'pexpire expired 1' | cli
+  wait_for 60 has swept p "$pages"
+  wait_for 60 has swept o 1
+  wait_for 60 counted swept_pages
+  wait_for 60 counted sweeps
+  serve swept
+  intact kept
+}
+
+# bats test_tags=full
+@test "deleting a large collection makes room in a table that has reached max_bytes" {
+  create limited --option redis_format=2
+  serve limited
+  fill list
+  zkctl table set limited max_bytes 100K
+  answers() { [[ $(cli set k v) == "$1"* ]]; }
+  wait_for 90 answers OOM
+  assert_equal "$(cli del list)" 1
+  wait_for 90 answers OK
+}
+
+# bats test_tags=full
+@test "a restore carries the format, and a prefix brings whole collections" {
+  create saved --option redis_format=2
+  serve saved
+  fill wanted
+  local pages
+  pages=$(reserved saved p)
+  fill other
+  partc backup saved backup
+  create unprepared
+  run ! partc restore backup --as unprepared
+  assert_output --partial 'zkctl table set unprepared redis_format 2'
+
+  partc restore backup --as part --prefix want
+  serve part
+  assert_equal "$(cli keys '*')" wanted
+  cli set k v
+  wait_for 60 has part p "$pages"
+  intact wanted
+}
+
+# bats test_tags=full
+@test "a mirror carries an upgrade to the standby" {
+  create mirrored
+  serve mirrored
+  cantle-local --dir standby up --servers 1 --mdservers 1
+  local standby
+  standby=$(eval "$(cantle-local --dir standby env)" && echo "$CANTLE_COORD")
+  mirror() { partc mirror run state mirrored --once --from "$CANTLE_COORD" --coord "$standby"; }
+  mirror
+  zkctl table set mirrored redis_format 2
+  fill list
+  mirror
+  serve mirrored --coord "$standby"
+  intact list
+  assert_equal "$(cli keys '*')" list
+}
+
+# bats test_tags=full
+@test "the sweeper frees garbage in a deep tree that writers keep changing" {
+  create busy --option redis_format=2
+  serve busy
+  seq -f 'zadd deep 0 %0600.0f' 300 | cli >/dev/null
+  # A page of this tree that no commit has linked, as a crashed writer leaves it.
+  partc scan busy --prefix $'\xff\xfeRESPp' --limit 1 --json | jq -er .key_b64 | base64 -d >page
+  local stray
+  stray=$({ head -c 15 page && printf 'unlinked\0\0'; } | base64)
+  spawn writer.log redis-cli -u "$URL" -r -1 zincrby deep 1 counter
+  wait_for 60 grep -qx 20 writer.log
+  jq -cn --arg key "$stray" '{key_b64: $key, value: "x"}' | partc load busy - --format jsonl
+  swept() { partc scan busy --json >records && ! grep -qF "$stray" records; }
+  wait_for 60 swept
+  kill "$SPAWN_PID"
+  serve busy
+  cli zrange deep 0 299 | cmp - <(seq -f '%0600.0f' 300)
+}
