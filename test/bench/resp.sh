@@ -52,7 +52,8 @@ redis_pids=()
 
 cantle-local --dir cluster up --mdservers 1 --tcp-only >up.log 2>&1
 eval "$(cantle-local --dir cluster env)"
-zkctl table create resp --keyspace hash --buckets "${BUCKETS:-1}" --replication quorum --replicas 3 >>up.log 2>&1
+zkctl table create resp --keyspace hash --buckets "${BUCKETS:-1}" --replication quorum --replicas 3 \
+  --option redis_format=2 >>up.log 2>&1
 cantle-local up --resp --respgate-arg --max-connections=$((idle + 100)) >>up.log 2>&1
 eval "$(cantle-local env)"
 measure respgate "$CANTLE_RESP"
