@@ -2,6 +2,7 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/data/value_items.h"
 #include "cmd/respgate/rdb/payload.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
@@ -142,7 +143,7 @@ Outcome restore_part(const Call& call) {
   const auto count = item_count(entry.value);
   entry.expiry = expiry;
   view.changed(key);
-  if (expiry.at_ms != 0 && expiry.at_ms <= view.now_ms) view.erase(key);
+  if (view.workspace.has_passed(key, expiry)) view.erase(key);
   return Reply::integer(count);
 }
 

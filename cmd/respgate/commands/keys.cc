@@ -147,10 +147,15 @@ Outcome expire(const Call& call) {
       __builtin_add_overflow(ms, relative ? call.view.now_ms : 0, &ms))
     return refuse("invalid expire time in '" + std::string(name) + "' command");
   auto* entry = call.view.entry(call.key());
-  if (entry == nullptr || !conditions.allow(entry->expiry.at_ms, ms)) return Reply::integer(0);
+  auto& workspace = call.view.workspace;
+  const auto comparable = [&](const Expiry& expiry) {
+    return conditions.gt || conditions.lt ? workspace.server_time(call.key(), expiry) : expiry.at_ms;
+  };
+  if (entry == nullptr || !conditions.allow(comparable(entry->expiry), comparable({ms, relative})))
+    return Reply::integer(0);
   entry->expiry = {ms, relative};
   call.view.changed(call.key());
-  if (ms <= call.view.now_ms) call.view.erase(call.key());
+  if (ms <= 0 || workspace.has_passed(call.key(), entry->expiry)) call.view.erase(call.key());
   return Reply::integer(1);
 }
 

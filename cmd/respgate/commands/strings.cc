@@ -1,5 +1,6 @@
 // Strings and counters.
 #include "cmd/respgate/commands/string_value.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
@@ -95,7 +96,7 @@ Outcome getex(const Call& call) {
   auto* entry = call.view.entry(call.key());
   if (entry == nullptr || options.ttl.empty()) return reply;
   TRY_ASSIGN(const auto expiry, options.time != nullptr ? expiry_arg(call, options.ttl, *options.time) : Expiry());
-  if (expiry.at_ms != 0 && expiry.at_ms <= call.view.now_ms) {
+  if (call.view.workspace.has_passed(call.key(), expiry)) {
     call.view.erase(call.key());
   } else if (expiry.at_ms != 0 || entry->expiry.at_ms != 0) {
     entry->expiry = expiry;

@@ -24,8 +24,8 @@ void View::changed(const std::string& key) { workspace.modify(db, key); }
 
 void View::put(const std::string& key, Value value, Expiry expiry) {
   charge(memory_of(value));
-  workspace.modify(db, key).entry =
-      expiry.at_ms != 0 && expiry.at_ms <= now_ms ? Entry() : Entry{std::move(value), expiry};
+  const bool expired = workspace.has_passed(key, expiry);
+  workspace.modify(db, key).entry = expired ? Entry() : Entry{std::move(value), expiry};
 }
 
 std::optional<Expiry> View::expiry_of(const std::string& key) {

@@ -5,6 +5,7 @@
 #include "cmd/respgate/server/access.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
+#include "lib/model/read_stamp.h"
 
 namespace cantle::respgate {
 
@@ -18,6 +19,7 @@ constexpr size_t kHeavyRunsMax = 4;
 // A commit gets at least this part of the timeout. With less, it would risk an unknown outcome.
 constexpr int kCommitMarginDivisor = 4;
 constexpr int kProbeDivisor = 4;
+constexpr std::chrono::seconds kClockSampleLife{10}, kClockTolerance{1};
 
 }  // namespace
 
@@ -92,8 +94,32 @@ base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {
   return await<model::WriteReply>(send).map([](const auto&) { return base::Nothing(); });
 }
 
+// The stamp of a scan carries the time by which the servers expire records.
+base::Result<int64_t> ClusterStore::clock_offset_ms(const std::string& key) {
+  auto& sample = resources_.clock;
+  if (const auto sent = now(); sample.server_ms == 0 || sent - sample.sent > kClockSampleLife) {
+    model::ScanCursor cursor;
+    cursor.bound = mapping().boundary(key);
+    model::ScanRequest request;
+    request.cursor = model::encode_cursor(cursor);
+    request.limit = 1;
+    request.keys_only = true;
+    request.with_stamp = true;
+    const auto page = scan(std::move(request));
+    if (!page) return page.error().code == Code::invalid ? base::Result<int64_t>(0) : base::fail(page.error());
+    sample = {sent, now(), model::decode_stamp(page->stamp.value_or("")).value_or(model::ReadStamp()).expired_by};
+  }
+  const auto offset = std::chrono::milliseconds(static_cast<int64_t>(sample.server_ms - wall_ms())) +
+                      std::chrono::floor<std::chrono::milliseconds>(now() - sample.received);
+  const auto tolerance =
+      std::chrono::ceil<std::chrono::milliseconds>(kClockTolerance + (sample.received - sample.sent));
+  return sample.server_ms != 0 && std::chrono::abs(offset) > tolerance ? offset.count() : 0;
+}
+
+void ClusterStore::extend_deadline() { deadline_ = now() + table_.timeout(); }
+
 void ClusterStore::renew_deadline() {
-  deadline_ = now() + table_.timeout();
+  extend_deadline();
   running_ = {};
   if (std::exchange(heavy_, false)) resources_.heavy.remove(this);
 }

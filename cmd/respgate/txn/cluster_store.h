@@ -22,6 +22,10 @@ struct TxnResources {
   PageCache page_cache = PageCache();
   size_t staging_bytes = model::kTxnBytesMax;
   std::list<const Store*> heavy{};
+  struct ClockSample {
+    base::Instant sent{}, received{};
+    base::WallMs server_ms = 0;  // 0: unknown
+  } clock{};
 };
 
 class ClusterStore final : public Store {
@@ -41,6 +45,8 @@ class ClusterStore final : public Store {
   base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) override;
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
   base::Status write(std::vector<model::BatchOp> ops) override;
+  base::Result<int64_t> clock_offset_ms(const std::string& key) override;
+  void extend_deadline() override;
   void renew_deadline() override;
   bool may_be_standby() override;
   void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) override;

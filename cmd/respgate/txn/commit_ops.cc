@@ -153,8 +153,11 @@ class CommitBuilder {
   }
 
   void flush_staged() {
-    if (!batch_.empty()) run_.require(store_.write(std::exchange(batch_, {})));
+    if (batch_.empty()) return;
+    run_.require(store_.write(std::exchange(batch_, {})));
     batch_bytes_ = 0;
+    // A large value can take longer than the timeout, but a transaction that keeps conflicting must end.
+    if (run_.reads.conflicts() <= client::kConflictsBeforeReserving) store_.extend_deadline();
   }
 
   // The sweeper deletes those that do not fit.

@@ -39,7 +39,10 @@ class Store {
   virtual base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) = 0;
   virtual base::Result<model::ScanReply> scan(model::ScanRequest request) = 0;
   virtual base::Status write(std::vector<model::BatchOp> ops) = 0;  // not atomic
-  virtual void renew_deadline() = 0;
+  // The servers' clock minus the gateway's, or 0 if that is small or unknown. May ask the partition of `key`.
+  virtual base::Result<int64_t> clock_offset_ms(const std::string& key) = 0;
+  virtual void extend_deadline() = 0;  // to one timeout from now
+  virtual void renew_deadline() = 0;   // likewise, for new work: the running time also starts again
   // These ignore the deadline.
   virtual bool may_be_standby() = 0;                                                                 // asks the servers
   virtual void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) = 0;  // does not wait

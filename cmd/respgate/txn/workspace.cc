@@ -129,6 +129,17 @@ const std::string* Workspace::head_of(TreeId tree) const {
   return found == heads_.end() ? nullptr : &found->second;
 }
 
+int64_t Workspace::server_time(const std::string& key, const Expiry& expiry) {
+  int64_t at = 0;
+  const int64_t offset = expiry.relative ? require(store.clock_offset_ms(key)) : 0;
+  return __builtin_add_overflow(expiry.at_ms, offset, &at) ? expiry.at_ms : at;
+}
+
+bool Workspace::has_passed(const std::string& key, const Expiry& expiry) {
+  if (expiry.at_ms == 0 || expiry.at_ms > now_ms) return false;
+  return expiry.relative || expiry.at_ms <= server_time(key, {now_ms, true});
+}
+
 // After an upgrade, any request makes the client fetch the new map.
 bool Workspace::is_upgraded() {
   if (format != RedisFormat::paged && reads.empty()) fetch({{internal_key(""), false}});

@@ -49,6 +49,10 @@ class Workspace final : public PageSource {
   bool unchanged_since(const std::string& key, const model::TxnValue& before);
   const std::string* head_of(TreeId tree) const;  // the key from which it was loaded, if any
 
+  // These use the servers' clock, so that a wrong clock on the gateway deletes nothing. `key` selects the server.
+  int64_t server_time(const std::string& key, const Expiry& expiry);
+  bool has_passed(const std::string& key, const Expiry& expiry);
+
   bool is_upgraded();  // asks a server before it answers false
   void check_format();
   void check_time();

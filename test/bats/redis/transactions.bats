@@ -2,6 +2,7 @@
 # Databases, scans and concurrent transactions in respgate.
 # bats file_tags=san
 load ../../lib/cluster
+load ../../lib/clock
 load ../../lib/resp
 
 setup_file() {
@@ -39,6 +40,16 @@ replies() { printf '%s\n' "$@" | cli | grep -v QUEUED | paste -sd' '; }
   resp_up --timeout 120s
   URL=$RESP_URL run replies 'copy big copy' 'rename copy moved' 'lpos moved absent' 'llen moved' dbsize
   assert_output '1 OK  300 2'
+}
+
+# bats test_tags=full
+@test "a gateway whose clock is ahead expires nothing early" {
+  need_faketime
+  local later=$((EPOCHSECONDS + 3600))
+  with_clock +2d resp_up --timeout 120s
+  URL=$RESP_URL run replies 'mset a 1 c 1 d 1' "expireat a $later" "set b 1 exat $later" "getex c exat $later" \
+    'exists a b c' 'expire a 60 gt' multi "expireat d $((later - 7200))" 'exists d' exec
+  assert_output 'OK 1 OK 1 3 0 OK 1 0'
 }
 
 # bats test_tags=full
