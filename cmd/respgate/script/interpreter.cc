@@ -47,7 +47,7 @@ class Interpreter {
 
   Outcome run_script(const Call& call, const Script& script) {
     TRY_ASSIGN(const auto input, script_input(call.args));
-    TRY(apply_flags(call, script.flags));
+    api_.read_only = call.command.has(Command::read) || (script.flags.value_or(0) & kScriptNoWrites) != 0;
     execute([&](lua_State* lua) {
       push_strings(lua, input.keys);
       lua_setglobal(lua, "KEYS");
@@ -82,7 +82,9 @@ class Interpreter {
   Outcome run_function(const Call& call, const ScriptFunction& function) {
     if (!parse_integer(call.args[2])) return refuse("Bad number of keys provided");
     TRY_ASSIGN(const auto input, script_input(call.args));
-    TRY(apply_flags(call, function.flags));
+    api_.read_only = (function.flags & kScriptNoWrites) != 0;
+    if (call.command.has(Command::read) && !api_.read_only)
+      return refuse("Can not execute a script with write flag using *_ro command.");
     execute([&](lua_State* lua) {
       lua_rawgeti(lua, LUA_REGISTRYINDEX, function.callback);
       push_strings(lua, input.keys);
@@ -100,13 +102,6 @@ class Interpreter {
       return false;
     }
     return !view_.stopped();
-  }
-
-  base::Status apply_flags(const Call& call, std::optional<unsigned> flags) {
-    const bool read_command = call.command.has(Command::read);
-    api_.read_only = flags ? (*flags & kScriptNoWrites) != 0 : read_command;
-    if (read_command && !api_.read_only) return refuse("Can not execute a script with write flag using *_ro command.");
-    return base::ok();
   }
 
   // Pushes the environment and the main function.

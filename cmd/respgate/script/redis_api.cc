@@ -213,16 +213,15 @@ Outcome RedisApi::set_repl() {
 
 Outcome RedisApi::log() {
   if (lua_gettop(lua_) < 2) return refuse("redis.log() requires two arguments or more.");
-  if (lua_isnumber(lua_, 1) == 0) return refuse("First argument must be a number (log level).");
-  const auto priority = lua_tointeger(lua_, 1);
-  if (priority < 0 || priority > 3) return refuse("Invalid debug level.");
+  if (lua_isstring(lua_, 1) == 0) return refuse("First argument must be a number (log level).");
+  const std::string priority(text_at(lua_, 1).substr(0, 8));
   std::string text;
   for (int i = 2; i <= lua_gettop(lua_) && text.size() < kScriptLogBytesMax; ++i) {
     if (lua_isstring(lua_, i) == 0) continue;
     if (!text.empty()) text += ' ';
     text += text_at(lua_, i).substr(0, kScriptLogBytesMax - text.size());
   }
-  base::log(base::Level::debug, "script_log", {{"priority", std::to_string(priority)}, {"text", text}});
+  base::log(base::Level::debug, "script_log", {{"priority", priority}, {"text", text}});
   return Reply::null();
 }
 

@@ -88,6 +88,12 @@ TEST_F(RespScripts, APlainTextSearchTakesLinearTime) {
   EXPECT_EQ(reply.number, 4'000'001);
 }
 
+TEST_F(RespScripts, ScriptsThatRelease050AcceptedStillRun) {
+  EXPECT_EQ(show({"eval_ro", "#!lua\nreturn 1", "0"}), "1");
+  EXPECT_PRED_FORMAT2(IsSubstring, "read-only scripts", show({"eval_ro", "#!lua\nredis.call('set', 'k', 1)", "0"}));
+  EXPECT_EQ(eval("redis.log(4, 'x') redis.log('notice', 'x') return 1"), "1");
+}
+
 TEST_F(RespScripts, GarbageDoesNotCountAsMemory) {
   EXPECT_EQ(eval("local s, t = ('x'):rep(1e6), {} for i = 1, 200 do t[i % 55 + 1] = s .. i end return #t"), "55");
   EXPECT_EQ(eval("local s = ('x'):rep(1e6) for i = 1, 150 do redis.call('echo', s) end return 1"), "1");
