@@ -183,5 +183,15 @@ TEST_F(RespData, ALongStringNeedsAnUpgradedTable) {
   EXPECT_TRUE(store_.records.empty());
 }
 
+TEST_F(RespData, APlainTableScansACollectionInOneCall) {
+  store_.is_upgraded = false;
+  fill(600);
+  for (const auto& args : {Args{"hscan", "h", "0", "novalues"}, {"sscan", "e", "0"}, {"zscan", "z", "0", "noscores"}}) {
+    const auto page = run(args).items;
+    EXPECT_EQ(page.at(0).text, "0") << args[0];
+    EXPECT_EQ(page.at(1).items.size(), 600U) << args[0];
+  }
+}
+
 }  // namespace
 }  // namespace cantle::respgate
