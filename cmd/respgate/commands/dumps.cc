@@ -147,6 +147,11 @@ Outcome restore_part(const Call& call) {
   return Reply::integer(count);
 }
 
+// Any partition can report the time, so the key is arbitrary.
+Outcome expiry_clock(const Call& call) {
+  return Reply::integer(call.view.workspace.server_time("clock", {call.view.now_ms, true}));
+}
+
 std::vector<size_t> restore_part_target(const Args& args) {
   return args.size() > 4 ? std::vector<size_t>{4} : std::vector<size_t>();
 }
@@ -157,6 +162,7 @@ Commands dump_commands() {
   return {
       {"dump", 2, kRead, kOneKey, dump_key},
       {"dumppart", -2, kRead, kOneKey, dump_part},
+      {"expiryclock", 1, kRead, kNoKeys, expiry_clock},
       {"restore", -4, kWrite | Command::metadata, kOneKey, restore_key},
       {"restore-asking", -4, kWrite | Command::metadata, kOneKey, restore_key},
       {"restorepart", -4, kWrite, {1, 1, 1, 0, restore_part_target}, restore_part},

@@ -82,23 +82,17 @@ class Importer {
 
   base::Status connect() {
     TRY_ASSIGN(gateway_, connect_gateway(global_, flags_));
-    TRY_ASSIGN(const auto time, gateway_->call({"time"}));
-    uint32_t micros = 0;
-    int64_t seconds = 0;
-    if (time.items.size() == 2) {
-      seconds = parse_integer(time.items[0].text).value_or(0);
-      micros = static_cast<uint32_t>(parse_integer(time.items[1].text).value_or(0));
-    }
-    if (seconds <= 0 || std::cmp_greater(seconds, model::kExpiresMaxMs / 1000))
-      return unexpected_reply(*gateway_, "TIME");
+    TRY_ASSIGN(const auto time, gateway_->call({"expiryclock"}));
+    if (time.number <= 0 || std::cmp_greater(time.number, model::kExpiresMaxMs))
+      return unexpected_reply(*gateway_, "EXPIRYCLOCK");
     connected_at_ = base::SystemClock().now();
-    gateway_ms_ = seconds * 1000 + micros / 1000;
+    server_ms_ = time.number;
     return base::ok();
   }
 
   bool has_expired(const rdb::Record& key, int64_t margin_ms = 0) const {
     return key.expiry_ms &&
-           *key.expiry_ms <= gateway_ms_ + base::to_ms(base::SystemClock().now() - connected_at_) + margin_ms;
+           *key.expiry_ms <= server_ms_ + base::to_ms(base::SystemClock().now() - connected_at_) + margin_ms;
   }
 
   // Visits the records that no earlier pass has excluded.
@@ -247,7 +241,7 @@ class Importer {
   std::unique_ptr<Spool> snapshot_;
   std::unique_ptr<RedisClient> gateway_;
   base::Instant connected_at_;
-  int64_t gateway_ms_ = 0;      // the gateway's time at connected_at_; this host's clock does not decide what expires
+  int64_t server_ms_ = 0;       // the servers' time at connected_at_; this host's clock does not decide what expires
   std::vector<bool> excluded_;  // by record index
   std::string step_;
   bool writing_ = false, has_checksum_ = false;

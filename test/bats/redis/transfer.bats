@@ -153,6 +153,18 @@ round_trip() {
 }
 
 # bats test_tags=full
+@test "a gateway whose clock is ahead imports every live key" {
+  need_faketime
+  redis_up old
+  printf '%s\n' 'debug set-active-expire 0' 'set gone 1 px 1' 'set live 1 ex 3600' save | old
+  with_clock +2d resp_up --timeout 120s
+  run -2 respgate import old.rdb --gateway "$RESP_URL" --compare-only
+  assert_line --regexp "'live'.* is missing"
+  imports '.expired == 1 and .verified == 1' old.rdb --gateway "$RESP_URL"
+  assert_equal "$(cli pexpiretime live)" "$(old pexpiretime live)"
+}
+
+# bats test_tags=full
 @test "large keys go in and out, also after an interrupted import" {
   redis_up old
   dataset large "$OLD" 3000 1600

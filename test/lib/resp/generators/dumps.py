@@ -25,7 +25,8 @@ WORDS = {
                 payload(b"\2\2\1a\1a"), payload(b"\0\1x")[:-1] + b"?", ""],
 }
 NORMALISE = {"dump": shape}
-ELSEWHERE = {"dumppart": "test/unit/respgate/rdb_test.cc", "restorepart": "test/unit/respgate/rdb_test.cc"}
+ELSEWHERE = {"dumppart": "test/unit/respgate/rdb_test.cc", "restorepart": "test/unit/respgate/rdb_test.cc",
+             "expiryclock": "test/bats/redis/transfer.bats"}
 
 
 def check(run):
