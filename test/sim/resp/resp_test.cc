@@ -9,6 +9,7 @@
 #include "lib/model/map/redis_format.h"
 #include "test/sim/quorum/quorum_observer.h"
 #include "test/sim/resp/resp_workload.h"
+#include "test/sim/rpc.h"
 
 namespace cantle::sim {
 namespace {
@@ -26,6 +27,12 @@ class RespWorld {
     world_.engine.segment_bytes = 256 << 10;
     world_.ledger.accept_any_records();
     world_.network.faults().late_max = kLateMax;
+    // A repeated write must say so in `age_ms`, which the network's duplicates would not. TCP makes none.
+    world_.network.never_double([](const std::any& request) {
+      const auto& method = std::any_cast<const Rpc&>(request).method;
+      return method == "txn" || method == "delete" || method == "touch" || method.starts_with("put") ||
+             method.starts_with("batch") || method.starts_with("cas");
+    });
     for (const auto* name : {"g1", "g2"}) gateways_.emplace_back(world_, name);
   }
 
