@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Collections that together are larger than the gateway's memory. ELEMENTS sets their size.
-# bats file_tags=full,early
+# It runs alone, because its largest commands must finish within the default timeout.
+# bats file_tags=full,timed
 load ../../lib/cluster
 load ../../lib/resp
 
