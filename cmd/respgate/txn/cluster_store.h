@@ -1,7 +1,7 @@
 // ClusterStore: a Store that sends requests to the cluster and suspends its fiber until they finish.
 //
-// Only a few long or large transactions run at once, in order of arrival. That bounds the gateway's memory and the
-// delay of short commands.
+// Only a few long or large transactions run at once, in order of arrival. That bounds their working memory and the
+// delay of short commands. Replies are not counted.
 #pragma once
 
 #include <list>
