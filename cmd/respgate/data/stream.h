@@ -27,7 +27,7 @@ struct StreamId {
   std::optional<StreamId> next() const;
   std::optional<StreamId> previous() const;
   std::string text() const;
-  auto operator<=>(const StreamId&) const = default;
+  auto operator<=>(const StreamId&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 class Stream : public Collection {

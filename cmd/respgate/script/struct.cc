@@ -118,7 +118,8 @@ int struct_pack(lua_State* lua) {
     luaL_addchar(&out, byte);
     ++offset;
   };
-  for (int argument = 1; const auto field = format.next();) {
+  int argument = 1;
+  while (const auto field = format.next()) {
     for (size_t gap = field->gap_at(offset); gap > 0; --gap) add(0);
     if (field->kind == characters || field->kind == terminated) {
       const auto text = check_text(lua, ++argument);
