@@ -171,10 +171,10 @@ class ElementSorter {
     if (options_.by) prefetch_batch(*options_.by, weighed_);
     for (; weighed_ < items_.size(); ++weighed_) {
       auto& item = items_[weighed_];
-      auto found = options_.by ? look_up(*options_.by, item.element) : Reply::null();
+      const auto found = options_.by ? look_up(*options_.by, item.element) : Reply::null();
       if (options_.alpha) {
         item.score = found.kind == Reply::Kind::null ? 0 : 1;
-        item.weight = std::move(found.text);
+        item.weight = found.text;
         budget_.hold(item.weight.size());
         continue;
       }
