@@ -2,6 +2,7 @@
 # Copying data between Redis and respgate: import, export and MIGRATE.
 # bats file_tags=san
 load ../../lib/cluster
+load ../../lib/clock
 load ../../lib/resp
 
 setup_file() { cluster_up --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s; }

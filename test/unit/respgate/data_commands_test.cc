@@ -100,7 +100,7 @@ TEST_F(RespData, AScriptCanMoveASetInScanPages) {
     store_.is_upgraded = upgraded;
     fill(1500);
     auto page = run({"eval", script, "0", "0"});
-    EXPECT_EQ(page.items.at(1).number, 100);
+    EXPECT_EQ(page.items.at(1).number, upgraded ? 100 : 1500);
     while (page.items.at(0).text != "0") page = run({"eval", script, "0", page.items[0].text});
     EXPECT_EQ(show({"scard", "moved"}), "1500");
   }
