@@ -84,6 +84,7 @@ TEST(SimPushRequests, concurrent_majority_gets_share_their_requests_to_a_peer) {
   constexpr size_t kGets = 20;
   Scenario s(6);
   s.fill(kGets);
+  s.world.wait([] { return false; }, 1s);  // the expected versions are read from p1, so let it catch up
   size_t batches = 0, singles = 0, right = 0;
   s.world.cluster().network.taps().sent = [&](const auto&, const auto&, const std::any& message) {
     const auto* rpc = std::any_cast<Rpc>(&message);
