@@ -29,6 +29,7 @@ Reply Reply::array(std::initializer_list<Reply> elements, Kind as) {
 bool Reply::add(Reply item) {
   item_bytes += item.bytes();
   if (oversized()) return false;
+  built_bytes += sizeof(Reply) + item.text.size();
   items.push_back(std::move(item));
   return true;
 }

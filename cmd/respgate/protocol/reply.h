@@ -37,6 +37,10 @@ struct Reply {
   std::vector<Reply> items{};
   size_t item_bytes = 0;
 
+  // The memory of the running transaction's replies. add() raises it, so no command has to. Workspace resets it, and
+  // ClusterStore preserves it while the fiber is suspended.
+  static inline thread_local size_t built_bytes = 0;
+
   static Reply null() { return {}; }
   static Reply null_array() { return {.kind = Kind::null_array}; }
   static Reply status(std::string line) { return {.kind = Kind::status, .text = std::move(line)}; }
