@@ -1,6 +1,7 @@
 #include "lib/model/series.h"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <utility>
 
@@ -63,7 +64,34 @@ auto place_of(std::vector<SeriesEntry>& entries, uint64_t number) {
 
 }  // namespace
 
+// The usual entry is the highest and newest, and expires no other. Adding it reads no stored entry.
 void SeriesWindow::add(const SeriesEntry& entry) {
+  if (entries_.empty())
+    oldest_ms_ = entry.time_ms;
+  else if (entry.number <= high_ || entry.time_ms < newest_ms_ || oldest_ms_ + kSeriesExpiryMs <= entry.time_ms)
+    return insert(entry);
+  if (entries_.size() == entries_.capacity() || entries_.size() == 2 * kSeriesWindow) {
+    trim();
+    entries_.reserve(std::bit_ceil(2 * entries_.size()));
+  }
+  entries_.push_back(entry);
+  high_ = entry.number;
+  newest_ms_ = entry.time_ms;
+}
+
+std::span<const SeriesEntry> SeriesWindow::view() const {
+  const auto below = [&](const SeriesEntry& e) { return below_window(e.number, high_); };
+  if (entries_.empty() || !below(entries_.front())) return entries_;
+  return {std::partition_point(entries_.cbegin(), entries_.cend(), below), entries_.cend()};
+}
+
+void SeriesWindow::trim() const {
+  if (const auto kept = view(); kept.size() < entries_.size())
+    entries_.erase(entries_.begin(), entries_.end() - std::ssize(kept));
+}
+
+void SeriesWindow::insert(const SeriesEntry& entry) {
+  trim();
   // Log time does not go back along a log, so what is expired beside any other is never needed again; and a number that
   // is used anew after that must not be taken for one below the old ones' window.
   const uint64_t newest = entries_.empty() ? entry.time_ms : std::max(entry.time_ms, newest_ms_);
@@ -80,6 +108,7 @@ void SeriesWindow::add(const SeriesEntry& entry) {
   oldest_ms_ = entries_.empty() ? entry.time_ms : std::min(oldest_ms_, entry.time_ms);
   newest_ms_ = newest;
   entries_.insert(at, entry);
+  high_ = entries_.back().number;
   const auto low = std::find_if(entries_.begin(), entries_.end(),
                                 [&](const SeriesEntry& e) { return !below_window(e.number, high()); });
   const bool newest_goes =
@@ -89,17 +118,23 @@ void SeriesWindow::add(const SeriesEntry& entry) {
 }
 
 void SeriesWindow::merge(const SeriesWindow& other) {
-  for (const auto& entry : other.entries_) add(entry);
+  if (&other == this) return;
+  const auto added = other.view();
+  entries_.reserve(std::min<size_t>(entries_.size() + added.size(), 2 * kSeriesWindow));
+  for (const auto& entry : added) add(entry);
 }
 
 void SeriesWindow::shift(uint64_t ms) {
+  trim();
   for (auto& e : entries_) e.time_ms += ms;
   look_at_times();
 }
 
 void SeriesWindow::expire(uint64_t now_ms) {
   if (entries_.empty() || oldest_ms_ + kSeriesExpiryMs > now_ms) return;
+  trim();
   std::erase_if(entries_, [&](const SeriesEntry& e) { return e.time_ms + kSeriesExpiryMs <= now_ms; });
+  if (!entries_.empty()) high_ = entries_.back().number;
   look_at_times();
 }
 
@@ -113,6 +148,7 @@ void SeriesWindow::look_at_times() {
 }
 
 const SeriesEntry* SeriesWindow::find(uint64_t number) const {
+  if (number > high_ || below_window(number, high_)) return nullptr;
   const auto at = std::lower_bound(entries_.begin(), entries_.end(), number,
                                    [](const SeriesEntry& e, uint64_t n) { return e.number < n; });
   return at != entries_.end() && at->number == number ? &*at : nullptr;

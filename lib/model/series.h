@@ -19,7 +19,9 @@
 // Units: time_ms is the partition's log time: the sum of the elapsed_ms of its log's blocks.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -84,15 +86,27 @@ class SeriesWindow {
   void shift(uint64_t ms);       // into the time of a log that is so far ahead of theirs
   void expire(uint64_t now_ms);  // forgets what was written kSeriesExpiryMs of log time ago
   const SeriesEntry* find(uint64_t number) const;
-  uint64_t high() const { return entries_.empty() ? 0 : entries_.back().number; }
+  uint64_t high() const { return entries_.empty() ? 0 : high_; }
   bool empty() const { return entries_.empty(); }
-  const std::vector<SeriesEntry>& entries() const { return entries_; }
-  friend bool operator==(const SeriesWindow& a, const SeriesWindow& b) { return a.entries_ == b.entries_; }
+  std::span<const SeriesEntry> view() const;
+  // The same entries. This compacts the storage, so use view() on a window that threads share.
+  const std::vector<SeriesEntry>& entries() const {
+    trim();
+    return entries_;
+  }
+  size_t stored() const { return entries_.size(); }  // for memory accounting; at most 2 * kSeriesWindow
+  friend bool operator==(const SeriesWindow& a, const SeriesWindow& b) {
+    return std::ranges::equal(a.view(), b.view());
+  }
 
  private:
+  void insert(const SeriesEntry& entry);
+  void trim() const;
   void look_at_times();
 
-  std::vector<SeriesEntry> entries_;
+  // May start with entries below the window, which trim() removes in bulk.
+  mutable std::vector<SeriesEntry> entries_;
+  uint64_t high_ = 0;
   // A window is put together for each write: most of that must not look at every entry.
   uint64_t newest_ms_ = 0;  // of the entries, if there are any
   uint64_t oldest_ms_ = 0;  // none of them is older

@@ -21,9 +21,9 @@ class SeriesTable {
  public:
   void add(const SeriesKey& key, const model::SeriesEntry& entry) {
     const auto [it, fresh] = rows_.try_emplace(key);
-    const size_t before = it->second.entries().size();
+    const size_t before = it->second.stored();
     it->second.add(entry);
-    bytes_ += (fresh ? kRowBytes : 0) + sizeof(entry) * it->second.entries().size() - sizeof(entry) * before;
+    bytes_ += (fresh ? kRowBytes : 0) + sizeof(entry) * it->second.stored() - sizeof(entry) * before;
   }
   const model::SeriesWindow* find(const SeriesKey& key) const {
     const auto it = rows_.find(key);
