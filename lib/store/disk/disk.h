@@ -49,6 +49,8 @@ class File {
   virtual void drop_cache() = 0;
   // Waits until the range is in the page cache, without copying it. Returns the descriptor for sendfile(2), or -1.
   virtual int prepare_send(uint64_t /*offset*/, size_t /*size*/) { return -1; }
+  // Waits until the device has accepted the range, which is not durable before sync(). An error is final, as there.
+  virtual base::Status write_back(uint64_t /*offset*/, size_t /*size*/) { return base::ok(); }
 };
 
 // A shared mapping of a whole file: several processes of one host see the same bytes.

@@ -96,6 +96,13 @@ class RealFile final : public File {
     if (::fdatasync(fd_.get()) != 0) return fail(errno_error("syncing " + path_, errno));
     return ok();
   }
+  base::Status write_back(uint64_t offset, size_t size) override {
+    constexpr unsigned kWriteAndWait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    if (::sync_file_range(fd_.get(), static_cast<off_t>(offset), static_cast<off_t>(size), kWriteAndWait) == 0)
+      return ok();
+    if (errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM) return ok();  // unavailable: sync() does the work
+    return fail(errno_error("writing " + path_, errno));
+  }
   base::Result<uint64_t> size() override {
     struct stat st {};
     if (::fstat(fd_.get(), &st) != 0) return fail(errno_error(path_, errno));

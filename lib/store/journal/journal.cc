@@ -13,13 +13,16 @@ namespace {
 using base::Code;
 using base::Status;
 
-constexpr uint64_t kZeroChunk = uint64_t{1} << 20;
+// The kernel sizes a cache folio by the write that creates it, and each later sync walks the whole folio.
+constexpr uint64_t kZeroChunk = uint64_t{64} << 10;
+constexpr uint64_t kZeroInFlight = uint64_t{512} << 10;  // bytes queued at the device ahead of a foreground sync
 constexpr uint64_t kZeroSync = uint64_t{8} << 20;  // synced that often, so that a foreground sync never waits for much
 constexpr size_t kCopyMax =
     size_t{8} << 10;                   // payloads up to here are copied beside their frames: fewer pieces to write
 constexpr size_t kGroupReserve = 256;  // blocks
 constexpr std::string_view kTemporary = "journal/next.tmp";
-constexpr char kPadding[kFrameAlign] = {};
+constexpr uint64_t kJournalPage = 4096;
+constexpr char kPadding[kJournalPage] = {};
 
 }  // namespace
 
@@ -31,6 +34,7 @@ base::Status zero(File& file, uint64_t from, uint64_t to) {
     TRY(file.write(at, std::string_view(zeros).substr(0, static_cast<size_t>(n))));
     at += n;
     unsynced += n;
+    if (unsynced % kZeroInFlight == 0) TRY(file.write_back(at - kZeroInFlight, kZeroInFlight));
     if (unsynced >= kZeroSync) {
       TRY(file.sync());
       unsynced = 0;
@@ -64,6 +68,7 @@ struct Journal::Group {
   std::vector<JournalBlock> blocks;
   std::shared_ptr<File> file;
   JournalPosition end;
+  size_t padding = 0;  // zeros after `end`: the kernel reads an uncached page from disk unless a write covers all of it
   Status result = base::ok();
 
   Status run();
@@ -77,6 +82,7 @@ Status Journal::Group::run() {
   std::string staging;
   staging.reserve(copied);  // views into it must stay
   std::vector<std::string_view> parts;
+  parts.reserve(2);
   size_t start = 0;
   for (const auto& b : blocks) {
     const size_t at = staging.size();
@@ -92,6 +98,7 @@ Status Journal::Group::run() {
     staging.append(kPadding, framed_size(b.payload.size()) - kFrameAndHeader - b.payload.size());
   }
   parts.emplace_back(staging.data() + start, staging.size() - start);
+  parts.emplace_back(kPadding, padding);
   CRASH_POINT("journal.before_write");
   TRY(file->write(blocks.front().frame.at.offset, parts));
   CRASH_POINT("journal.before_sync");
@@ -151,6 +158,8 @@ void Journal::pump() {
     bytes += size;
   }
   group->end = head_;
+  const uint64_t page_end = (head_.offset + kJournalPage - 1) / kJournalPage * kJournalPage;
+  group->padding = static_cast<size_t>(std::min(page_end, options_.segment_bytes) - head_.offset);
   if (queue_.empty()) urgent_ = false;
   groups_here_++;
   write(std::move(group));
