@@ -192,6 +192,12 @@ base::Result<BlockHeader> decode_header(std::string_view bytes) {
   return h;
 }
 
+base::Status check_header_fields(const BlockHeader& header) {
+  if (const auto kind = static_cast<uint8_t>(header.kind); !known(kind))
+    return base::fail(Code::malformed, "block header: unknown kind " + std::to_string(kind));
+  return check_limits(header);
+}
+
 base::Status check_payload(const BlockHeader& header, std::string_view payload) {
   if (payload.size() != header.length || base::crc32c(payload) != header.payload_crc)
     return base::fail(Code::corrupt, "block payload: wrong checksum");

@@ -43,6 +43,8 @@ model::BlockHeader of_mended(model::BlockHeader header);
 void encode_header(const model::BlockHeader& header, char* out);
 // malformed: too short, wrong magic, format, kind, checksum, or a field over its limit.
 base::Result<model::BlockHeader> decode_header(std::string_view bytes);
+// The checks of decode_header() on the kind and the limits, for a header in memory.
+base::Status check_header_fields(const model::BlockHeader& header);
 // corrupt: the payload is not the one the header was sealed with.
 base::Status check_payload(const model::BlockHeader& header, std::string_view payload);
 

@@ -20,6 +20,7 @@ base::Status Catalog::open_index(RecoveryReport& report) {
   if (!first) {
     index_.reset();
     live_.clear();
+    lookup_.clear();
     others_.clear();
     extents_.clear();
     quorum_logs_ = 0;
@@ -77,9 +78,14 @@ base::Status Catalog::create_meta(bool rebuilding) {
   return txn->commit();
 }
 
+void Catalog::add_log(const std::shared_ptr<Log>& log) {
+  lookup_[log->row().partition] = log.get();
+  live_[log->row().partition] = log;
+}
+
 Log* Catalog::find_log(const model::PartitionId& partition) const {
-  const auto it = live_.find(partition);
-  return it == live_.end() ? nullptr : it->second.get();
+  const auto it = lookup_.find(partition);
+  return it == lookup_.end() ? nullptr : it->second;
 }
 
 void Catalog::update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change) {
@@ -121,6 +127,7 @@ void Catalog::put_other(TenureRow row) {
     // The row lags behind the log, and ChangeLog reads the log of a partition that has ended.
     if (log->quorum() && row.quorum && !row.children.empty())
       row.quorum->epochs = log->quorum()->history().epochs().starts();
+    lookup_.erase(id.partition);
     live_.erase(id.partition);
   }
   others_[id] = std::move(row);

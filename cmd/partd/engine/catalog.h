@@ -1,6 +1,8 @@
 // Catalog: the open index and the in-memory copy of its replica and extent rows.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <functional>
 #include <map>
@@ -36,7 +38,7 @@ class Catalog {
   void reassign_pieces(const TenureId& from, const TenureRow& to);
   void count_quorum_logs();
   void job_applied(const ApplyJob& done);
-  void add_log(const std::shared_ptr<Log>& log) { live_[log->row().partition] = log; }
+  void add_log(const std::shared_ptr<Log>& log);
   void erase_other(const TenureId& id) { others_.erase(id); }
   bool mark_busy(const model::PartitionId& partition) { return busy_.insert(partition).second; }
   void raise_highest(const model::Version& version) { highest_ = std::max(highest_, version); }
@@ -59,10 +61,11 @@ class Catalog {
 
   std::shared_ptr<Index> index_;
   std::unordered_map<model::PartitionId, std::shared_ptr<Log>> live_;
-  std::map<TenureId, TenureRow> others_;          // aside, trash, ended
-  std::map<model::ExtentId, ExtentRow> extents_;  // as of the last apply
-  std::set<model::PartitionId> busy_;             // a create, retag, … of it is under way
-  size_t quorum_logs_ = 0;                        // of `live_`
+  absl::flat_hash_map<model::PartitionId, Log*> lookup_;  // of `live_`; not iterated, because its order varies by run
+  std::map<TenureId, TenureRow> others_;                  // aside, trash, ended
+  std::map<model::ExtentId, ExtentRow> extents_;          // as of the last apply
+  std::set<model::PartitionId> busy_;                     // a create, retag, … of it is under way
+  size_t quorum_logs_ = 0;                                // of `live_`
   model::Version highest_;
   JournalPosition index_applied_;  // as the index's meta row says
   bool had_series_ = false;        // when the index was opened

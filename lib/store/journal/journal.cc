@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
@@ -147,16 +148,18 @@ void Journal::pump() {
   const uint64_t first = head_.sequence;
   uint64_t bytes = 0;
   const uint64_t most = std::min(options_.group_bytes_max, kStreamGroup);
-  group->blocks.reserve(std::min(queue_.size(), kGroupReserve));
-  while (!queue_.empty()) {
-    const uint64_t size = framed_size(queue_.front().payload.size());
+  auto next = queue_.begin();
+  for (; next != queue_.end(); ++next) {
+    const uint64_t size = framed_size(next->payload.size());
     if (head_.offset + size > options_.segment_bytes || (bytes > 0 && bytes + size > most)) break;
-    auto& block = group->blocks.emplace_back(std::move(queue_.front()));
-    queue_.pop_front();
-    block.frame = {head_, first, block.header};
-    head_ = block.frame.end();
+    next->frame = {head_, first, next->header};
+    head_ = next->frame.end();
     bytes += size;
   }
+  std::vector<JournalBlock> rest(std::make_move_iterator(next), std::make_move_iterator(queue_.end()));
+  queue_.erase(next, queue_.end());
+  rest.reserve(std::min(2 * queue_.size(), kGroupReserve));
+  group->blocks = std::exchange(queue_, std::move(rest));
   group->end = head_;
   const uint64_t page_end = (head_.offset + kJournalPage - 1) / kJournalPage * kJournalPage;
   group->padding = static_cast<size_t>(std::min(page_end, options_.segment_bytes) - head_.offset);
@@ -199,7 +202,7 @@ void Journal::written(const std::shared_ptr<Group>& group) {
   writing_ = false;
   if (failed_) return;
   if (!group->result) return fail(group->result.error());
-  for (const auto& b : group->blocks) queued_bytes_ -= framed_size(b.payload.size());
+  queued_bytes_ -= group->end.offset - group->blocks.front().frame.at.offset;
   syncs_++;
   durable_ = group->end;
   pump();  // the next group is on its way while this one's news are told

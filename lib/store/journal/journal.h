@@ -59,6 +59,7 @@ struct JournalBlock {
   std::function<void(base::Status)> done;  // the owner's too: the journal does not call it
   Frame frame;                             // set when its place is decided
   Sync sync = Sync::now;
+  std::function<void(base::Result<model::LogPoint>)> taken{};  // replaces `done` for a block of a quorum log
 };
 
 struct JournalOptions {
@@ -121,7 +122,7 @@ class Journal {
   base::Lifetime lifetime_;
   std::shared_ptr<File> file_, ready_;
   JournalPosition head_, durable_;
-  std::deque<JournalBlock> queue_;
+  std::vector<JournalBlock> queue_;
   uint64_t queued_bytes_ = 0, syncs_ = 0;
   uint64_t groups_here_ = 0;  // in this segment
   SegmentFill fill_ = SegmentFill::zeros;

@@ -37,7 +37,7 @@ void Memtable::take_durable(const Frame& frame, std::string_view payload, Log* l
   if (h.kind != BlockKind::data || log == nullptr) return;
   log->block_durable(h);
   begin_pending(frame.at);
-  pending_.points[h.partition] = {point_of(h)};
+  points_.in(pending_.points, h.partition) = {point_of(h)};
   const PayloadPlace place{file, frame.at.offset + kFrameAndHeader, payload.data()};
   segments_.hold_file(frame.at.segment, file);
   put_records(*log, payload, &place);
@@ -46,7 +46,7 @@ void Memtable::take_durable(const Frame& frame, std::string_view payload, Log* l
 
 void Memtable::note_visible(const Log& log) {
   begin_pending(pending_.upto);
-  pending_.points[log.row().partition] = {log.quorum()->tail().visible(), log.quorum()->begins()};
+  points_.in(pending_.points, log.row().partition) = {log.quorum()->tail().visible(), log.quorum()->begins()};
 }
 
 void Memtable::begin_pending(const JournalPosition& from) {
@@ -112,6 +112,7 @@ void Memtable::begin_job(RunUse runs) {
   job_ = std::make_shared<ApplyJob>(
       catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
       ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs, env_.config.run_block_bytes});
+  points_.clear();
   pending_.upto = job_->pending().upto;
 }
 

@@ -11,6 +11,7 @@
 #include "cmd/partd/engine/index/apply.h"
 #include "cmd/partd/engine/index/record_cache.h"
 #include "cmd/partd/engine/log/segments.h"
+#include "cmd/partd/engine/state/map_lookup.h"
 #include "lib/store/index/tombstone_runs.h"
 
 namespace cantle::store {
@@ -86,7 +87,8 @@ class Memtable {
   Overlay overlay_;
   TombstoneRuns runs_;
   std::map<model::PartitionId, Deletes> deletes_;
-  Pending pending_;  // of the active half; sealed's goes with the job
+  Pending pending_;                                     // of the active half; sealed's goes with the job
+  MapLookup<model::PartitionId, AppliedPoint> points_;  // of `pending_`
   base::Instant active_since_{};
   std::shared_ptr<ApplyJob> job_;
 };

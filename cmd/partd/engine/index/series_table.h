@@ -11,7 +11,9 @@
 
 #include <cstdint>
 #include <map>
+#include <utility>
 
+#include "cmd/partd/engine/state/map_lookup.h"
 #include "lib/model/series.h"
 #include "lib/store/index/rows.h"
 
@@ -20,22 +22,28 @@ namespace cantle::store {
 class SeriesTable {
  public:
   void add(const SeriesKey& key, const model::SeriesEntry& entry) {
-    const auto [it, fresh] = rows_.try_emplace(key);
-    const size_t before = it->second.stored();
-    it->second.add(entry);
-    bytes_ += (fresh ? kRowBytes : 0) + sizeof(entry) * it->second.stored() - sizeof(entry) * before;
+    auto& window = lookup_.in(rows_, key);
+    stored_ -= window.stored();
+    window.add(entry);
+    stored_ += window.stored();
   }
   const model::SeriesWindow* find(const SeriesKey& key) const {
     const auto it = rows_.find(key);
     return it == rows_.end() ? nullptr : &it->second;
   }
   const std::map<SeriesKey, model::SeriesWindow>& rows() const { return rows_; }
-  uint64_t bytes() const { return bytes_; }
+  uint64_t bytes() const { return rows_.size() * kRowBytes + stored_ * sizeof(model::SeriesEntry); }
 
  private:
-  static constexpr uint64_t kRowBytes = 128;  // of a window without entries
+  struct Hash {
+    size_t operator()(const SeriesKey& key) const {
+      return absl::Hash<std::pair<size_t, uint64_t>>()({key.partition.hash(), key.client});
+    }
+  };
+  static constexpr uint64_t kRowBytes = 176;  // of a window without entries
   std::map<SeriesKey, model::SeriesWindow> rows_;
-  uint64_t bytes_ = 0;
+  MapLookup<SeriesKey, model::SeriesWindow, Hash> lookup_;
+  uint64_t stored_ = 0;  // entries
 };
 
 }  // namespace cantle::store

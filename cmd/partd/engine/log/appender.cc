@@ -70,7 +70,7 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
       model::kElapsedMaxMs, static_cast<uint64_t>(std::max<int64_t>(0, base::to_ms(now - queue_.last_block()))));
   wire::seal_block(h, payload);
   log->append(h);
-  block.context = catalog_.live().find(partition)->second;
+  block.context = log->shared_from_this();
   const auto lsn = h.last();
   if (done)
     block.done = [done = std::move(done), lsn](base::Status s) {
@@ -87,8 +87,7 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
 
 void Appender::on_durable(std::vector<JournalBlock> blocks, const std::shared_ptr<File>& file) {
   if (health_.failed()) return;
-  std::vector<Log*> quorums;  // kept by their blocks
-  bool pushed = false;        // quorum tables' blocks are nothing to replpush
+  bool pushed = false;  // quorum tables' blocks are nothing to replpush
   for (auto& b : blocks) {
     auto* log = static_cast<Log*>(b.context.get());
     if (log == nullptr || !log->quorum()) {
@@ -96,20 +95,24 @@ void Appender::on_durable(std::vector<JournalBlock> blocks, const std::shared_pt
       memtable_.take_durable(b.frame, b.payload, log, file);
       continue;
     }
-    quorums.push_back(log);
-    if (!tails_.quorum_durable(*log, b.frame, std::move(b.payload), file) && b.done)
-      b.done = [done = std::move(b.done)](const base::Status&) {
+    if (!tails_.quorum_durable(*log, b.frame, std::move(b.payload), file) && b.taken)
+      b.taken = [done = b.taken](const base::Result<model::LogPoint>&) {
         done(base::fail(Code::cancelled, "the block was truncated from the log"));
       };
   }
   queue_.count_durable(blocks.size());
   if (env_.live != nullptr) env_.live->set_durable(journal_.durable());
-  for (auto& b : blocks)
+  for (const auto& b : blocks) {
+    if (b.taken) b.taken(point_of(b.header));
     if (b.done) b.done(ok());
+  }
   if (pushed && env_.live != nullptr) env_.live->tell();
-  for (auto* log : quorums) log->quorum()->answer_duplicates();
+  for (const auto& b : blocks)
+    if (auto* log = static_cast<Log*>(b.context.get()); log != nullptr && log->quorum())
+      log->quorum()->answer_duplicates();
   applier_.maybe_seal();
   applier_.check_drains();
+  if (memtable_.overlay().active()->unsorted() < kSettleFrom) return;
   // After the next group is on its way.
   env_.executor.defer(env_.lifetime.guard([this] { memtable_.overlay().settle_many(); }));
 }

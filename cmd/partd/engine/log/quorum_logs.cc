@@ -17,12 +17,12 @@ using model::Lsn;
 
 namespace {
 
-// What a data block of a quorum table must hold.
-base::Status check_payload_of(const BlockHeader& h, std::string_view payload, const model::Interval& interval) {
+// Validates a block's payload and returns the number of LSNs that it uses.
+base::Result<uint32_t> count_valid_records(const BlockHeader& h, std::string_view payload,
+                                           const model::Interval& interval) {
   if (h.kind != BlockKind::data) {
-    if (h.records != 1) return base::fail(Code::malformed, "a block without records must use exactly one LSN");
     if (model::is_cut_mark(h.kind)) TRY(model::attempt_of_cut(payload));
-    return ok();
+    return 1U;
   }
   uint32_t records = 0;
   wire::RecordReader in(payload);
@@ -34,8 +34,8 @@ base::Status check_payload_of(const BlockHeader& h, std::string_view payload, co
     if (model::is_txn_record(r.op)) TRY(model::decode_txn_entry(r));
   }
   TRY(in.status());
-  if (records == 0 || records != h.records) return base::fail(Code::malformed, "block has the wrong record count");
-  return ok();
+  if (records == 0) return base::fail(Code::malformed, "a data block has no records");
+  return records;
 }
 
 }  // namespace
@@ -97,11 +97,7 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   h.region = log->row().region;
   h.epoch = spec.epoch;
   h.first = log->end().lsn.next();
-  h.records = 1;
-  if (spec.kind == BlockKind::data) {
-    TRY_ASSIGN(const auto info, wire::check_quorum_records(payload));
-    h.records = info.records;
-  }
+  TRY_ASSIGN(h.records, count_valid_records(h, payload, log->row().interval));
   h.prev_epoch = log->end().epoch;
   h.prev_lsn = log->end().lsn;
   h.prev_crc = log->end().crc;
@@ -110,9 +106,8 @@ base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition,
   if (q.last_append() != base::Instant{})
     h.elapsed_ms = std::min<uint64_t>(model::kElapsedMaxMs,
                                       static_cast<uint64_t>(std::max<int64_t>(0, base::to_ms(now - q.last_append()))));
-  TRY(check_payload_of(h, payload, log->row().interval));
   wire::seal_block(h, payload);
-  add_log_block(catalog_.live().find(partition)->second, h, std::move(payload), std::move(done));
+  add_log_block(*log, h, std::move(payload), std::move(done), Sync::now, now);
   return h;
 }
 
@@ -123,15 +118,15 @@ base::Status QuorumLogs::check_block(const Log& log, const BlockHeader& h, std::
   BlockHeader sealed = h;
   wire::seal_block(sealed, payload);
   if (sealed != h) return base::fail(Code::malformed, "block has a wrong checksum");
-  char bytes[wire::kBlockHeaderSize];
-  wire::encode_header(h, bytes);
-  TRY(wire::decode_header({bytes, sizeof bytes}));
+  TRY(wire::check_header_fields(h));
   if (h.epoch < h.prev_epoch || h.epoch.value == 0)
     return base::fail(Code::malformed, "block epoch is zero or older than the previous block's");
   if (h.elapsed_ms > model::kElapsedMaxMs)
     return base::fail(Code::malformed, "block has an elapsed time of more than one minute");
   if (h.commit >= h.first) return base::fail(Code::malformed, "block's commit LSN must be before its first LSN");
-  return check_payload_of(h, payload, log.row().interval);
+  TRY_ASSIGN(const uint32_t records, count_valid_records(h, payload, log.row().interval));
+  if (records != h.records) return base::fail(Code::malformed, "block has the wrong record count");
+  return ok();
 }
 
 base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, const BlockHeader& h, std::string payload,
@@ -151,7 +146,7 @@ base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, con
     TRY(admission_.check_backlog(payload.size()));
     TRY(admission_.admit_replicated(payload));
   }
-  add_log_block(catalog_.live().find(partition)->second, h, std::move(payload), std::move(done), sync);
+  add_log_block(*log, h, std::move(payload), std::move(done), sync, env_.clock.now());
   return log->end();
 }
 
@@ -170,24 +165,17 @@ base::Result<LogPoint> QuorumLogs::take_again(Log& log, const BlockHeader& h, En
   return point;
 }
 
-void QuorumLogs::add_log_block(const std::shared_ptr<Log>& log, const BlockHeader& h, std::string payload,
-                               Engine::Taken done, Sync sync) {
-  auto& q = *log->quorum();
-  q.append(h, payload, env_.clock.now());
-  JournalBlock block;
-  block.header = h;
-  block.context = log;
-  if (done)
-    block.done = [done = std::move(done), point = log->end()](base::Status s) {
-      if (s)
-        done(point);
-      else
-        done(base::fail(std::move(s).error()));
-    };
-  queue_.count_payload(payload.size(), q.last_append());
-  block.payload = std::move(payload);
-  block.sync = sync;
-  queue_.add(std::move(block));
+void QuorumLogs::add_log_block(Log& log, const BlockHeader& h, std::string&& payload, Engine::Taken&& done, Sync sync,
+                               base::Instant now) {
+  log.quorum()->append(h, payload, now);
+  queue_.count_payload(payload.size(), now);
+  queue_.add({.header = h,
+              .payload = std::move(payload),
+              .context = log.shared_from_this(),
+              .done = nullptr,
+              .frame = {},
+              .sync = sync,
+              .taken = std::move(done)});
 }
 
 base::Status QuorumLogs::commit_log(const model::PartitionId& partition, Lsn lsn) {
@@ -216,7 +204,7 @@ base::Status QuorumLogs::seal_log(const model::PartitionId& partition, model::Ep
   BlockHeader h;
   h.kind = BlockKind::seal;
   h.epoch = q.promise().promised();
-  queue_.add_quorum_local(catalog_.live().find(partition)->second, h, std::move(done));
+  queue_.add_quorum_local(log->shared_from_this(), h, std::move(done));
   return ok();
 }
 
@@ -236,7 +224,7 @@ base::Status QuorumLogs::truncate_log(const model::PartitionId& partition, const
   }
   TRY_ASSIGN(const auto known, log_reader_.find_point(*log, keep.lsn));
   if (known != keep) return base::fail(Code::not_found, "no log block ends at the requested position");
-  queue_.add_truncate(catalog_.live().find(partition)->second, keep, std::move(done));
+  queue_.add_truncate(log->shared_from_this(), keep, std::move(done));
   return ok();
 }
 
@@ -286,7 +274,7 @@ base::Status QuorumLogs::mend(const model::PartitionId& partition, const LogGap&
   }
   if (at != missing.upto) return base::fail(Code::diverged, "the repair blocks do not end at the end of the gap");
   if (!journal_.has_room(bytes)) return base::fail(Code::unavailable, "no room for another journal segment");
-  const auto& owner = catalog_.live().find(partition)->second;
+  const auto owner = log->shared_from_this();
   const Done told = [this, missing, partition, n = blocks.size(), done = std::move(done)](const base::Status& status) {
     if (status) {
       mended_blocks_ += n;

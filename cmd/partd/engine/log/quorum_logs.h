@@ -56,8 +56,8 @@ class QuorumLogs {
   base::Status can_add(const Log& log, model::BlockKind kind, uint64_t payload_bytes) const;
   base::Status check_block(const Log& log, const model::BlockHeader& h, std::string_view payload) const;
   base::Result<model::LogPoint> take_again(Log& log, const model::BlockHeader& h, Engine::Taken done);
-  void add_log_block(const std::shared_ptr<Log>& log, const model::BlockHeader& h, std::string payload,
-                     Engine::Taken done, Sync sync = Sync::now);
+  void add_log_block(Log& log, const model::BlockHeader& h, std::string&& payload, Engine::Taken&& done, Sync sync,
+                     base::Instant now);
 
   const Environment& env_;
   Catalog& catalog_;

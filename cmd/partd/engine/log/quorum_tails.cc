@@ -83,11 +83,11 @@ base::Status QuorumTails::put_tail(Log& log, const TailBlock& block, uint64_t ti
   }
   const std::string& payload = block.held ? block.payload : again;
   memtable_.publish(block.frame.header, payload);
-  if (block.mended) {
+  if (!block.mended) segments_.hold_file(block.frame.at.segment, block.file);
+  if (block.mended || payload.size() < env_.config.spill_value) {
     memtable_.put_records(log, payload, nullptr, time_ms);
     return ok();
   }
-  segments_.hold_file(block.frame.at.segment, block.file);
   const PayloadPlace place{block.file, block.frame.at.offset + kFrameAndHeader, payload.data()};
   memtable_.put_records(log, payload, &place, time_ms);
   return ok();

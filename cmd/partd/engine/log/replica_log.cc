@@ -17,7 +17,7 @@ Log::Log(TenureRow row, LogOrigin origin) : row_(std::move(row)), end_(row_.appl
 Log::Log(TenureRow row, const Log& parent) : Log(std::move(row), parent, parent) { durable_ = parent.durable_; }
 
 Log::Log(TenureRow row, const Log& low, const Log& high)
-    : row_(std::move(row)), end_(row_.applied), indexed_(false), ingested_(low.ingested_ || high.ingested_) {
+    : indexed_(false), ingested_(low.ingested_ || high.ingested_), row_(std::move(row)), end_(row_.applied) {
   CHECK(!low.open() && !high.open());
   if (!row_.quorum) return;
   CHECK(low.quorum_ && high.quorum_);

@@ -20,7 +20,7 @@ namespace cantle::store {
 constexpr size_t kTailBlocksMax = size_t{1} << 20;  // blocks per log that are not visible; take() refuses more
 constexpr uint64_t kLocalRoom = 512;  // journal bytes reserved for each quorum log's seals, markers and epoch starts
 
-class Log {
+class Log : public std::enable_shared_from_this<Log> {
  public:
   Log(TenureRow row, LogOrigin origin);
   Log(TenureRow row, const Log& parent);                // the child of a split
@@ -74,12 +74,13 @@ class Log {
  private:
   enum class Stage : uint8_t { open, installing, closed };
 
-  TenureRow row_;
+  // Every block reads these, so they share a cache line with the start of the row.
   std::unique_ptr<QuorumState> quorum_;
-  model::LogPoint end_, durable_;  // push logs only
   Stage stage_ = Stage::open;
   bool indexed_ = true;
   bool ingested_ = false;
+  TenureRow row_;
+  model::LogPoint end_, durable_;  // push logs only
 };
 
 // Positions before the index's own from which recovery must read for this replica.

@@ -21,18 +21,22 @@ void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::functi
 }
 
 void Segments::note_segment(const Frame& frame) {
-  auto& segment = segments_[frame.at.segment];
+  if (current_ == nullptr || current_->first != frame.at.segment) {
+    current_ = &*segments_.try_emplace(frame.at.segment).first;
+    current_last_.clear();
+  }
+  auto& segment = current_->second;
   if (frame.at.offset == 0) segment.known = true;  // we see all of it
   segment.newest_ms = std::max(segment.newest_ms, frame.header.leader_ms);
   if (is_log_block(frame.header.kind)) {
-    auto& last = segment.last[frame.header.partition];
+    auto& last = current_last_.in(segment.last, frame.header.partition);
     last = std::max(last, frame.header.last());
   }
 }
 
 void Segments::hold_file(uint64_t segment, const std::shared_ptr<File>& file) {
-  auto& files = segments_[segment].files;
-  if (files.empty() || files.back().lock() != file) files.push_back(file);
+  auto& files = (current_ != nullptr && current_->first == segment ? current_->second : segments_[segment]).files;
+  if (files.empty() || file.owner_before(files.back()) || files.back().owner_before(file)) files.push_back(file);
 }
 
 // Does somebody still need a block of that segment?
@@ -81,6 +85,7 @@ void Segments::learn(uint64_t number) {
     if (it == segments_.end()) return;
     info->files = std::move(it->second.files);
     it->second = *info;
+    current_ = nullptr;
     it->second.known = true;
   }));
 }

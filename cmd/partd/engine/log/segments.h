@@ -9,6 +9,7 @@
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
+#include "cmd/partd/engine/state/map_lookup.h"
 
 namespace cantle::store {
 
@@ -36,8 +37,14 @@ class Segments {
   bool needed(uint64_t, const SegmentInfo& info) const;
   void learn(uint64_t number);
   void add_segment(uint64_t segment) { segments_.try_emplace(segment); }
-  void erase_oldest() { segments_.erase(segments_.begin()); }
-  void erase_after(uint64_t segment) { segments_.erase(segments_.upper_bound(segment), segments_.end()); }
+  void erase_oldest() {
+    segments_.erase(segments_.begin());
+    current_ = nullptr;
+  }
+  void erase_after(uint64_t segment) {
+    segments_.erase(segments_.upper_bound(segment), segments_.end());
+    current_ = nullptr;
+  }
   void set_needed(const TenureId& id, model::Lsn from) { needed_from_[id] = from; }
   void forget_needed(const TenureId& id) { needed_from_.erase(id); }
 
@@ -49,6 +56,9 @@ class Segments {
   Catalog& catalog_;
 
   std::map<uint64_t, SegmentInfo> segments_;
+  // The segment of the last frame, or null.
+  std::pair<const uint64_t, SegmentInfo>* current_ = nullptr;
+  MapLookup<model::PartitionId, model::Lsn> current_last_;
   bool learning_ = false;
   std::map<TenureId, model::Lsn> needed_from_;
 };

@@ -12,12 +12,8 @@ using model::LogPoint;
 using model::Lsn;
 
 void LogTail::push(const Frame& frame, std::string payload, const std::shared_ptr<File>& file) {
-  auto& block = blocks_.emplace_back();
-  block.frame = frame;
-  block.file = file;
-  block.payload = std::move(payload);
-  block.held = true;
-  count(block);
+  blocks_.push_back({.frame = frame, .file = file, .payload = std::move(payload), .held = true});
+  count(blocks_.back());
 }
 
 void LogTail::evict_newest() {
@@ -76,10 +72,9 @@ bool LogTail::repair(const model::BlockHeader& h, std::string payload) {
 }
 
 void LogTail::push_damaged(const Frame& frame) {
-  auto& block = blocks_.emplace_back();
-  block.frame = frame;
-  block.damaged = hole_ = true;
-  count(block);
+  blocks_.push_back({.frame = frame, .file = nullptr, .payload = {}, .damaged = true});
+  hole_ = true;
+  count(blocks_.back());
 }
 
 void LogTail::skip_to(const LogPoint& visible, uint64_t log_time_ms) {

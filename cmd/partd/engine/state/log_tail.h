@@ -4,12 +4,12 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "cmd/partd/engine/state/fifo.h"
 #include "lib/model/messages/quorum_snapshot.h"
 #include "lib/store/journal/journal_format.h"
 
@@ -45,7 +45,7 @@ class LogTail {
   void note_missing_blocks() { hole_ = true; }
   void skip_to(const model::LogPoint& visible, uint64_t log_time_ms);
 
-  const std::deque<TailBlock>& blocks() const { return blocks_; }
+  const Fifo<TailBlock>& blocks() const { return blocks_; }
   const model::LogPoint& visible() const { return visible_; }  // in the memtable or the index
   uint64_t log_time_ms() const { return log_time_ms_; }        // at visible()
   uint64_t bytes() const { return bytes_; }                    // of all payloads
@@ -58,7 +58,7 @@ class LogTail {
   const TailBlock* repaired_at(model::Lsn first) const;
 
  private:
-  using Iterator = std::deque<TailBlock>::const_iterator;
+  using Iterator = Fifo<TailBlock>::const_iterator;
   Iterator starting_at(model::Lsn first) const;
   Iterator first_break() const;
   model::LogPoint end_before(const Iterator& block) const;
@@ -66,7 +66,7 @@ class LogTail {
   void uncount(TailBlock& block);
   void evict(TailBlock& block);
 
-  std::deque<TailBlock> blocks_;
+  Fifo<TailBlock> blocks_;
   model::LogPoint visible_;
   uint64_t log_time_ms_;
   uint64_t bytes_ = 0, held_bytes_ = 0;

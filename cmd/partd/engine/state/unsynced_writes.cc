@@ -16,7 +16,7 @@ void UnsyncedWrites::append(const LogPoint& end, uint32_t bytes) {
 
 void UnsyncedWrites::truncate(const LogPoint& keep) {
   drop_appends_after(keep.lsn);
-  truncations_.push_back(keep);
+  truncations_.push_back(LogPoint(keep));
 }
 
 bool UnsyncedWrites::append_durable(const LogPoint& end) {

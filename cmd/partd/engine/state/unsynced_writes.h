@@ -4,12 +4,12 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/engine/state/fifo.h"
 #include "lib/base/result.h"
 #include "lib/model/block.h"
 
@@ -42,8 +42,8 @@ class UnsyncedWrites {
     model::LogPoint end;
     uint32_t bytes = 0;
   };
-  std::deque<Append> appends_;
-  std::deque<model::LogPoint> truncations_;
+  Fifo<Append> appends_;
+  Fifo<model::LogPoint> truncations_;
   std::vector<std::pair<model::LogPoint, Waiter>> waiters_;
   uint64_t bytes_ = 0;
 };
