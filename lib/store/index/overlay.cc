@@ -3,11 +3,13 @@
 #include <sys/mman.h>
 
 #include <absl/container/btree_set.h>
+#include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
 #include <cstring>
 #include <new>
 #include <optional>
+#include <type_traits>
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
@@ -18,6 +20,7 @@ namespace {
 
 constexpr size_t kFirstSlab = size_t{16} << 10;  // each is twice the one before …
 constexpr size_t kSlab = size_t{1} << 20;        // … up to this
+constexpr size_t kSmallSlab = size_t{256} << 10;  // the limit for small records: populating a slab blocks the loop
 constexpr size_t kKeepUnsorted = 4096;           // room for that many is kept
 constexpr size_t kNodeBytes = 24;                // of a tree, an entry, about
 
@@ -48,6 +51,7 @@ struct Wanted {
 // An entry is looked at only where the prefixes are equal.
 struct Less {
   using is_transparent = void;
+  using absl_btree_prefer_linear_node_search = std::true_type;  // a node has few slots, and scanning them prefetches
   bool operator()(const Slot& a, const Slot& b) const {
     return a.prefix != b.prefix ? a.prefix < b.prefix : a.entry->key() < b.entry->key();
   }
@@ -77,13 +81,15 @@ struct Tree : absl::btree_set<Slot, Less> {
     if (key.starts_with(*common)) return number_of(key.substr(common->size()));
     return key < *common ? 0 : UINT64_MAX;
   }
-  // False: there is less that all begin with now, so that prefixes are others.
-  bool note(std::string_view key) {
+  // Shortens `common` to fit a new key, and returns the key's prefix.
+  uint64_t note(std::string_view key) {
     if (!common) common.emplace(key);
     const auto same = shared(*common, key);
-    if (same == common->size()) return true;
-    common->resize(same);
-    return false;
+    if (same != common->size()) {
+      common->resize(same);
+      for (const auto& slot : *this) slot.prefix = number_of(slot.entry->key().substr(same));
+    }
+    return number_of(key.substr(same));
   }
 };
 
@@ -96,7 +102,8 @@ Arena::~Arena() {
 void* Arena::take(size_t size) {
   size = (size + 7) / 8 * 8;
   if (slabs_.empty() || used_ + size > slabs_.back().size) {
-    const size_t slab = std::max(size, slabs_.empty() ? kFirstSlab : std::min(2 * slabs_.back().size, kSlab));
+    const size_t most = std::clamp(16 * size, kSmallSlab, kSlab);
+    const size_t slab = std::max(size, slabs_.empty() ? kFirstSlab : std::min(2 * slabs_.back().size, most));
     void* data = ::mmap(nullptr, slab, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
     CHECK(data != MAP_FAILED);
     slabs_.push_back({static_cast<char*>(data), slab});
@@ -111,25 +118,22 @@ void* Arena::take(size_t size) {
 struct Half::Trees {
   struct Put {
     model::ExtentId extent;
+    uint32_t common;  // the length of the tree's common part when the prefix was computed
+    Tree* tree;
     Slot slot;
   };
-  std::map<model::ExtentId, Tree> of;
+  absl::flat_hash_map<uint32_t, std::unique_ptr<Tree>> of;  // by extent
   std::vector<Put> unsorted;
 
-  // Prefixes for what is to be sorted in, and for what is there.
-  void prepare() {
-    const auto each = [&](const auto& fn) {
-      std::pair<const model::ExtentId, Tree>* at = nullptr;
-      for (auto& put : unsorted) {
-        if (at == nullptr || at->first != put.extent) at = &*of.try_emplace(put.extent).first;
-        fn(put, at->second);
-      }
-    };
-    each([](const Put& put, Tree& tree) {
-      if (tree.note(put.slot.entry->key())) return;
-      for (const auto& slot : tree) slot.prefix = tree.prefix_of(slot.entry->key());
-    });
-    each([](const Put& put, const Tree& tree) { put.slot.prefix = tree.prefix_of(put.slot.entry->key()); });
+  const Tree* find(model::ExtentId extent) const {
+    const auto it = of.find(extent.value);
+    return it == of.end() ? nullptr : it->second.get();
+  }
+  Tree& for_put(model::ExtentId extent) {
+    if (!unsorted.empty() && unsorted.back().extent == extent) return *unsorted.back().tree;
+    auto& tree = of[extent.value];
+    if (!tree) tree = std::make_unique<Tree>();
+    return *tree;
   }
 };
 
@@ -185,13 +189,16 @@ base::Result<std::string_view> Entry::value(std::string& buffer) const {
 }
 
 void Half::put(model::ExtentId extent, const model::RecordView& r, bool newest, const PayloadPlace* left) {
-  trees_->unsorted.push_back({extent, {0, make(r, newest, left)}});
+  Tree& tree = trees_->for_put(extent);
+  const Slot slot{tree.note(r.key), make(r, newest, left)};  // now, while the key is in the CPU cache
+  trees_->unsorted.push_back({extent, static_cast<uint32_t>(tree.common->size()), &tree, slot});
 }
 
 void Half::settle(const Half* older) {
   auto& puts = trees_->unsorted;
   if (puts.empty()) return;
-  trees_->prepare();
+  for (const auto& put : puts)
+    if (put.common != put.tree->common->size()) put.slot.prefix = put.tree->prefix_of(put.slot.entry->key());
   // Of one key the newest version first.
   std::sort(puts.begin(), puts.end(), [](const Trees::Put& a, const Trees::Put& b) {
     if (a.extent != b.extent) return a.extent < b.extent;
@@ -199,13 +206,12 @@ void Half::settle(const Half* older) {
     const int order = a.slot.entry->key().compare(b.slot.entry->key());
     return order != 0 ? order < 0 : a.slot.entry->version > b.slot.entry->version;
   });
-  Tree* tree = nullptr;
   const Trees::Put* last = nullptr;
   for (const auto& put : puts) {
     const auto& slot = put.slot;
     const bool same_extent = last != nullptr && last->extent == put.extent;
     if (same_extent && last->slot.prefix == slot.prefix && last->slot.entry->key() == slot.entry->key()) continue;
-    if (!same_extent) tree = &trees_->of[put.extent];
+    Tree* tree = put.tree;
     last = &put;
     if (older != nullptr && !slot.entry->newest) {
       const Entry* held = older->find(put.extent, slot.entry->key());
@@ -224,15 +230,17 @@ void Half::settle(const Half* older) {
 }
 
 const Entry* Half::find(model::ExtentId extent, std::string_view key) const {
-  const auto tree = trees_->of.find(extent);
-  if (tree == trees_->of.end()) return nullptr;
-  const auto it = tree->second.find(Wanted{tree->second.prefix_of(key), key});
-  return it == tree->second.end() ? nullptr : it->entry;
+  const Tree* tree = trees_->find(extent);
+  if (tree == nullptr) return nullptr;
+  const auto it = tree->find(Wanted{tree->prefix_of(key), key});
+  return it == tree->end() ? nullptr : it->entry;
 }
 
 std::vector<model::ExtentId> Half::extents() const {
   std::vector<model::ExtentId> out;
-  for (const auto& [extent, tree] : trees_->of) out.push_back(extent);
+  out.reserve(trees_->of.size());
+  for (const auto& [extent, tree] : trees_->of) out.push_back({extent});
+  std::sort(out.begin(), out.end());
   return out;
 }
 
@@ -243,10 +251,8 @@ struct Half::Walk::Impl {
 };
 
 Half::Walk::Walk(const Half& half, model::ExtentId extent) : impl_(std::make_unique<Impl>()) {
-  const auto it = half.trees_->of.find(extent);
-  if (it == half.trees_->of.end()) return;
-  impl_->tree = &it->second;
-  impl_->at = it->second.end();
+  impl_->tree = half.trees_->find(extent);
+  if (impl_->tree != nullptr) impl_->at = impl_->tree->end();
 }
 Half::Walk::~Walk() = default;
 Half::Walk::Walk(Walk&&) noexcept = default;

@@ -39,7 +39,7 @@ namespace cantle::store {
 
 class File;
 
-constexpr size_t kSettleFrom = 256;  // records; sorted in within some 0.2 ms
+constexpr size_t kSettleFrom = 1024;  // records; bounds the time that sorting blocks the loop
 
 // Where the payload of a durable block lies.
 struct PayloadPlace {
