@@ -18,6 +18,13 @@ void TimedExecutor::run(store::Lane lane, Fn task, Fn done) {
   inner_->run(lane, std::move(task), std::move(done));
 }
 
+// A loop timer wakes no other thread. The journal needs only one at a time.
+void TimedExecutor::after(base::Duration delay, Fn fn) {
+  if (delayed_) return inner_->after(delay, std::move(fn));
+  delayed_ = std::move(fn);
+  timer_.start(delay);
+}
+
 void TimedExecutor::measure() {
   collect();
   // Only the time matters. The journal reports a disk that is full or failing.

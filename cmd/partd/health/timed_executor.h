@@ -11,6 +11,7 @@
 #include "cmd/partd/health/logic/speed.h"
 #include "lib/base/lifetime.h"
 #include "lib/host/host.h"
+#include "lib/io/timer.h"
 
 namespace cantle::partd {
 
@@ -21,7 +22,7 @@ class TimedExecutor final : public store::Executor {
 
   void run(store::Lane lane, Fn task, Fn done) override;
   void defer(Fn fn) override { inner_->defer(std::move(fn)); }
-  void after(base::Duration delay, Fn fn) override { inner_->after(delay, std::move(fn)); }
+  void after(base::Duration delay, Fn fn) override;
   base::Histogram task_times(store::Lane lane) const override { return inner_->task_times(lane); }
   uint64_t running_task(store::Lane lane) const override { return inner_->running_task(lane); }
 
@@ -41,6 +42,8 @@ class TimedExecutor final : public store::Executor {
   proto::health::Speed& speed_;
   std::deque<std::shared_ptr<Sync>> syncs_;  // at most one of the journal and one test
   std::unique_ptr<store::Executor> inner_;
+  Fn delayed_;
+  io::Timer timer_{host_.loop(), [this] { std::exchange(delayed_, nullptr)(); }};
   base::Lifetime lifetime_;
 };
 
