@@ -65,7 +65,11 @@ class SimFile final : public store::File {
       return base::fail(Code::no_space, "simulated disk full");
     size_t allowed = total;
     const bool last = !process_.effect();
-    if (last) allowed = medium_.scheduler_.random().below(total + 1);
+    if (last) {
+      // Stopping in a journal group's padding would tear nothing.
+      const bool padded = parts.size() > 1 && parts.back().find_first_not_of('\0') == std::string_view::npos;
+      allowed = medium_.scheduler_.random().below(total - (padded ? parts.back().size() : 0) + 1);
+    }
     for (auto part : parts) {
       const size_t n = std::min(allowed, part.size());
       if (!put(offset, part.substr(0, n))) return base::fail(Code::no_space, "simulated disk full");
