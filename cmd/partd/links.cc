@@ -64,7 +64,7 @@ rpc::Peer* Links::route(const model::ServerId& to, std::string_view method, size
   if (found == nullptr) return nullptr;
   auto& link = *found;
   auto* small = link[LinkLane::small].peer.get();
-  const bool crowded = link[LinkLane::small].backlog.delay() > delays_.round_trip(to) + kSampleLinksEvery;
+  const bool crowded = link.streams.crowded();
   auto lane = stream.catch_up ? LinkLane::large : proto::lane_for(method, bytes, crowded);
   // Heartbeats fail along with the small lane: a leader that cannot replicate must not keep its lease.
   if (lane == LinkLane::control)
@@ -135,7 +135,13 @@ bool Links::sample(const model::ServerId& server, Link& link) {
     delays_.link_delayed(now, server, backlog.delay());
     backlogs_[server] = std::max(backlogs_[server], backlog.delay());
   }
+  link.streams.set_crowded(link[LinkLane::small].backlog.delay() > delays_.round_trip(server) + kSampleLinksEvery);
   return waiting;
+}
+
+const proto::StreamLanes* Links::stream_lanes(const model::ServerId& server) {
+  const auto* link = link_to(server);
+  return link == nullptr ? nullptr : &link->streams;
 }
 
 const rpc::Peer* Links::large_lane(const model::ServerId& server) const {

@@ -51,6 +51,8 @@ class Links {
               LinkStream stream);
   bool up(const model::ServerId& server) const;
   const rpc::Peer* large_lane(const model::ServerId& server) const;  // null before its first use
+  // Null while the server has no known address; otherwise valid for as long as this object.
+  const proto::StreamLanes* stream_lanes(const model::ServerId& server);
 
   proto::PeerDelays& delays() { return delays_; }
   // The servers for which replicated data is queued, and the age of the oldest.

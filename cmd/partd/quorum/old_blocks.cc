@@ -10,8 +10,12 @@ namespace cantle::partd::quorum {
 
 using base::Code;
 
+namespace {
+constexpr base::Duration kCatchUpRest = std::chrono::milliseconds(50);  // after the budget was used up
+}  // namespace
+
 void OldBlocks::send(const Replica& r, proto::quorum::SendOld e) {
-  own_.emplace_back(r.assignment, std::move(e));
+  own_.push_back({r.assignment, std::move(e)});
   dispatch();
 }
 
@@ -25,10 +29,11 @@ void OldBlocks::relay(const model::PipeRelay& message, const rpc::Responder& res
 
 // Relays go first because their leaders are waiting with a timeout.
 void OldBlocks::dispatch() {
+  const auto now = loop_.now();
   const bool undelivered = track_delivery();
   std::erase_if(relays_, [this](const Relay& waiting) { return begin(waiting); });
   for (auto it = own_.begin(); it != own_.end() && reading_ < kOldReadsMax;)
-    it = begin(it->first, it->second) ? own_.erase(it) : std::next(it);
+    it = now >= it->retry_at && begin(*it) ? own_.erase(it) : std::next(it);
   if ((undelivered || !own_.empty() || !relays_.empty()) && reading_ < kOldReadsMax) timer_.start(kOldLook);
 }
 
@@ -54,11 +59,18 @@ bool OldBlocks::can_read_for(const model::ServerId& to) const {
   return reading_ < kOldReadsMax && (target == targets_.end() || target->second.transfer.has_room());
 }
 
-bool OldBlocks::begin(const model::AssignmentId& id, const proto::quorum::SendOld& e) {
+bool OldBlocks::begin(Own& waiting) {
+  const auto& id = waiting.leader;
+  const auto& e = waiting.part;
   const auto* r = replicas_.find(id);
   if (r == nullptr || r->machine->election().leads() != e.epoch) return true;
   if (e.source ? asked_[e.source->server] >= kOldReadsMax : !can_read_for(e.to.server)) return false;
-  const auto grant = throttle_.take(r->table, rate_(*r, e.to.assignment), e.bytes, loop_.now());
+  // All tables share the budget for lagging voters.
+  const auto move_rate = rate_(*r, e.to.assignment);
+  const auto grant = move_rate != 0
+                         ? throttle_.take(r->table, move_rate, e.bytes, loop_.now())
+                         : throttle_.take({}, r->machine->catch_up_rate(loop_.now(), e.to), e.bytes, loop_.now());
+  if (!grant && move_rate == 0) waiting.retry_at = loop_.now() + kCatchUpRest;
   if (!grant) return false;
   const auto done = [this, id, e, granted = *grant](base::Result<model::PipeRelayReply> reply) {
     if (e.source) asked_[e.source->server]--;

@@ -1,7 +1,7 @@
 // OldBlocks: sends blocks from the journal to a lagging replica, as its leader or on the leader's behalf (pipe.relay).
 //
 // Few reads run at once, and each target has a transfer window, so that requests are served during a
-// catch-up of any size. The leader applies the table's move_rate to both kinds of transfer.
+// catch-up of any size. The leader applies the table's move_rate, or its CatchUpRate, to both kinds of transfer.
 // Without TLS, large payloads go from the journal to the socket without a copy, and only the receiver checks them.
 #pragma once
 
@@ -45,6 +45,11 @@ class OldBlocks {
   void relay(const model::PipeRelay& message, const rpc::Responder& responder);
 
  private:
+  struct Own {
+    model::AssignmentId leader;
+    proto::quorum::SendOld part;
+    base::Instant retry_at{};
+  };
   struct Relay {
     model::PipeRelay message;
     rpc::Responder responder;
@@ -60,7 +65,7 @@ class OldBlocks {
   void dispatch();
   bool track_delivery();  // true: some parts are still undelivered
   // False: it has to wait.
-  bool begin(const model::AssignmentId& id, const proto::quorum::SendOld& e);
+  bool begin(Own& waiting);
   bool begin(const Relay& waiting);
   bool can_read_for(const model::ServerId& to) const;
   void read(const model::AssignmentId& id, const model::PipeRelay& what, bool unchecked, Sent done);
@@ -72,7 +77,7 @@ class OldBlocks {
   DelayReports& reports_;
   proto::CopyThrottle& throttle_;
   Rate rate_;
-  std::deque<std::pair<model::AssignmentId, proto::quorum::SendOld>> own_;  // at most one for each lagging replica
+  std::deque<Own> own_;  // at most one for each lagging replica
   std::deque<Relay> relays_;
   std::map<model::ServerId, Target> targets_;
   size_t reading_ = 0;

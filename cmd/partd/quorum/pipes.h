@@ -1,4 +1,7 @@
 // Pipes: both ends of the replication streams (pipe.* messages) between a leader and its followers.
+//
+// Both ends of a pipe.open say whether they understand pipe.batch. A leader batches a block only if its whole route
+// does, so a follower forwards a block in the form in which it arrived.
 #pragma once
 
 #include <deque>
@@ -8,7 +11,9 @@
 #include "cmd/partd/quorum/delay_reports.h"
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/logic/block_assembler.h"
+#include "cmd/partd/quorum/pipe_outbox.h"
 #include "cmd/partd/quorum/transport.h"
+#include "lib/io/timer.h"
 
 namespace cantle::partd::quorum {
 
@@ -36,13 +41,24 @@ class Pipes {
     std::deque<std::pair<model::AssignmentId, proto::quorum::SendOpen>> waiting;
     size_t out = 0;
   };
+  struct Notice {
+    base::Instant due;
+    model::AssignmentId leader;
+    proto::quorum::SendCommit commit;
+  };
   template <class Message>
   void call_pipe(Replica& r, std::string_view method, const model::Hop& to, model::Epoch epoch, uint64_t generation,
                  const Message& message, const std::function<void()>& answered);
   void open_pipes(const model::ServerId& server);
+  bool batch_block(const Replica& r, const proto::quorum::SendBlock& e, const Built& block);
+  void send_notice(const Replica& r, const proto::quorum::SendCommit& e);
+  void send_due_notices();
+  void serve_batch(const rpc::Call& call);
+  void serve_commit(Replica& r, const model::PipeCommit& message);
+  void serve_ack(Replica& r, const model::PipeAck& message);
   void serve_block(const rpc::Call& call);
   void serve_part(const rpc::Call& call);
-  void deliver(Replica& r, Block block);
+  void deliver(Replica& r, Block&& block);
 
   io::Loop& loop_;
   ReplicaSet& replicas_;
@@ -53,6 +69,10 @@ class Pipes {
   std::unordered_map<proto::quorum::CallId, rpc::Responder> opens_;
   proto::quorum::CallId last_id_ = 0;
   proto::quorum::BlockAssembler assembler_;
+  bool serving_batch_ = false;
+  std::deque<Notice> notices_;  // of the commits of the last few milliseconds
+  io::Timer notice_timer_{loop_, [this] { send_due_notices(); }};
+  PipeOutbox outbox_{loop_, transport_.links(), [this] { send_due_notices(); }};
 };
 
 }  // namespace cantle::partd::quorum

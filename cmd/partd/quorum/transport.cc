@@ -21,11 +21,13 @@ model::Envelope Transport::envelope(const Replica& r, const model::AssignmentId&
 }
 
 Replica* Transport::admit(const model::Envelope& envelope, const rpc::Responder* responder) const {
+  // A replica runs only while its assignment is active, so the tables are needed only to explain a refusal.
+  auto* r = replicas_.find(envelope.to_assignment);
+  if (r != nullptr && r->partition == envelope.partition && r->table == envelope.table_uuid) return r;
+  if (responder == nullptr) return nullptr;
   const auto admitted = tables_.admit(envelope);
-  auto* r = admitted ? replicas_.find(envelope.partition) : nullptr;
-  if (r == nullptr && responder != nullptr)
-    responder->fail(admitted ? base::Error(Code::unavailable, "the replica has not started yet") : admitted.error());
-  return r;
+  responder->fail(admitted ? base::Error(Code::unavailable, "the replica has not started yet") : admitted.error());
+  return nullptr;
 }
 
 void Transport::send_block(const model::ServerId& to, const model::PipeBlock& message, const model::BlockHeader& header,

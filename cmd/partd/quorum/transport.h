@@ -10,6 +10,7 @@
 #include "cmd/partd/quorum/replica_set.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/pipe_batch.h"
 
 namespace cantle::partd::quorum {
 
@@ -20,13 +21,21 @@ class Transport {
       : links_(links), tables_(tables), replicas_(replicas), self_(std::move(self)), incarnation_(incarnation) {}
 
   model::Envelope envelope(const Replica& r, const model::AssignmentId& to) const;
+  wire::PipeHead head(const Replica& r, const model::AssignmentId& to, model::Epoch epoch, uint64_t generation,
+                      model::Lsn commit) const {
+    return {r.table, r.partition, r.assignment, to, incarnation_, epoch, generation, commit};
+  }
+  const model::ServerId& self() const { return self_; }
   // Returns the replica that a message is for. If there is none, answers with an error and returns null.
   Replica* admit(const model::Envelope& envelope, const rpc::Responder* responder) const;
 
   // A new epoch is a new stream, so that opening it, which the lease needs, does not wait for older blocks.
+  static LinkStream stream_of(const model::PartitionId& partition, model::Epoch epoch) {
+    return {(partition.hash() + 2 * epoch.value) | 1};
+  }
   template <class Message>
   static LinkStream stream_of(const Message& message) {
-    return {(message.envelope.partition.hash() + 2 * message.epoch.value) | 1};
+    return stream_of(message.envelope.partition, message.epoch);
   }
 
   // Calls done(base::Result<Reply>).

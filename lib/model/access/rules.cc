@@ -41,7 +41,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
                   "beacon", "health", "horizon.sync"});
   add({kServer}, {"pipe.open", "pipe.cut", "pipe.block", "pipe.commit", "pipe.ack", "quorum.beacon", "quorum.suspect",
                   "quorum.release", "quorum.outside", "quorum.snapshot", "quorum.blocks", "quorum.lend"});
-  add({kServer}, {"push.reads", "pipe.part", "pipe.relay", "quorum.retain", "link.delay"});
+  add({kServer}, {"push.reads", "pipe.batch", "pipe.part", "pipe.relay", "quorum.retain", "link.delay"});
   return rules;
 }
 

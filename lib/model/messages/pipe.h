@@ -13,6 +13,7 @@
 //   pipe.relay    asks a caught-up follower to send committed blocks to a lagging one, as the leader's pipe.block
 //   pipe.commit   the commit notice when no block follows; acknowledged by pipe.ack
 //   pipe.ack      a notification to the leader, whoever the block came from
+//   pipe.batch    blocks, commit notices and acknowledgements of any partitions (lib/wire/pipe_batch.h)
 #pragma once
 
 #include <cstdint>
@@ -45,7 +46,8 @@ struct PipeOpen {
   Epoch epoch;
   uint64_t generation = 0;
   Lsn commit;
-  CANTLE_FIELDS(envelope, epoch, generation, commit)
+  std::optional<bool> batches{};  // true: the sender understands pipe.batch
+  CANTLE_FIELDS(envelope, epoch, generation, commit, batches)
 };
 struct PipeOpenReply {
   Epoch refused;  // not 0: it promised this epoch; nothing else is said then
@@ -55,7 +57,8 @@ struct PipeOpenReply {
   std::vector<EpochStart> epochs;
   bool faulted = false;  // it wants an operator: it would have to cut what was committed
   std::optional<bool> parts{};  // true: it understands pipe.part
-  CANTLE_FIELDS(refused, incarnation, end, commit, epochs, faulted, parts)
+  std::optional<bool> batches{};  // true: it understands pipe.batch
+  CANTLE_FIELDS(refused, incarnation, end, commit, epochs, faulted, parts, batches)
 };
 
 struct PipeCut {

@@ -18,6 +18,8 @@ bool method_in(std::string_view method, std::initializer_list<std::string_view> 
   return std::ranges::find(names, method) != names.end();
 }
 
+bool is_large_message(size_t bytes, bool crowded) { return bytes >= (crowded ? kLargeIfCrowded : kLargeMessage); }
+
 bool copies_replica(std::string_view method) {
   return method_in(method, {"quorum.snapshot", "quorum.blocks", "quorum.lend", "pipe.relay", "repair.read"});
 }
@@ -25,6 +27,7 @@ bool copies_replica(std::string_view method) {
 }  // namespace
 
 LinkLane lane_for(std::string_view method, size_t bytes, bool crowded) {
+  if (method == "pipe.batch") return LinkLane::small;  // each entry was checked with stays_small()
   if (method_in(method, {"quorum.beacon", "quorum.suspect", "quorum.release", "beacon", "health", "link.delay"}))
     return LinkLane::control;
   if (method_in(method, {"get", "push.read", "push.reads"})) return LinkLane::read;
@@ -33,7 +36,7 @@ LinkLane lane_for(std::string_view method, size_t bytes, bool crowded) {
                 {"put", "delete", "batch", "cas", "append", "incr", "update", "touch"}))
     return LinkLane::forward;
   if (method == "mark.step") return LinkLane::small;  // a cancel must not overtake the step that begins the pause
-  return bytes >= (crowded ? kLargeIfCrowded : kLargeMessage) ? LinkLane::large : LinkLane::small;
+  return is_large_message(bytes, crowded) ? LinkLane::large : LinkLane::small;
 }
 
 bool is_transfer_method(std::string_view method) {
@@ -48,6 +51,10 @@ LinkLane StreamLanes::choose(base::Instant now, uint64_t stream, LinkLane wanted
   }
   if (wanted == LinkLane::large) last_large_[stream] = now;
   return last_large_.contains(stream) ? LinkLane::large : wanted;
+}
+
+bool StreamLanes::stays_small(uint64_t stream, size_t bytes) const {
+  return !is_large_message(bytes, crowded_) && !last_large_.contains(stream);
 }
 
 bool Backlog::sample(base::Instant now, uint64_t written, uint64_t delivered) {

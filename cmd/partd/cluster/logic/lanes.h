@@ -32,10 +32,15 @@ class StreamLanes {
  public:
   // `delay`: the large lane's.
   LinkLane choose(base::Instant now, uint64_t stream, LinkLane wanted, base::Duration delay);
+  // True if a replication message of this size takes the small lane. `stream` may be 0, for none.
+  bool stays_small(uint64_t stream, size_t bytes) const;
+  bool crowded() const { return crowded_; }
+  void set_crowded(bool on) { crowded_ = on; }
 
  private:
   std::map<uint64_t, base::Instant> last_large_;
   base::Instant sweep_at_{};
+  bool crowded_ = false;
 };
 
 // Measures the age of a connection's oldest undelivered output, from samples of its positions.

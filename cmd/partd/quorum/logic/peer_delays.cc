@@ -40,26 +40,30 @@ void PeerDelays::sync_delayed(base::Instant now, const model::ServerId& server, 
   peers_[server].sync.add(now, std::min(delay, base::kStallTimeout / 2));
 }
 
-base::Duration PeerDelays::round_trip(const model::ServerId& server) const {
-  return of(server).round_trip.value_or(base::Duration{});
-}
+base::Duration PeerDelays::round_trip(const model::ServerId& server) const { return of(server).known_round_trip(); }
 
 bool PeerDelays::responsive(base::Instant now, const model::ServerId& server) const {
-  const auto& peer = of(server);
-  return peer.heard && now - *peer.heard < kPeerSilentAfter + 2 * round_trip(server);
+  return of(server).responsive(now);
+}
+
+bool PeerDelays::Peer::responsive(base::Instant now) const {
+  return heard && now - *heard < kPeerSilentAfter + 2 * known_round_trip();
 }
 
 bool PeerDelays::congested(base::Instant now, const model::ServerId& to) const {
-  return of(to).link.at(now) > round_trip(to) / 2;
+  const auto& peer = of(to);
+  return peer.link.at(now) > peer.known_round_trip() / 2;
 }
 
 base::Duration PeerDelays::link_allowance(base::Instant now, const model::ServerId& to) const {
-  return responsive(now, to) ? 2 * (of(to).link.at(now) + round_trip(to)) : base::Duration{};
+  const auto& peer = of(to);
+  return peer.responsive(now) ? 2 * (peer.link.at(now) + peer.known_round_trip()) : base::Duration{};
 }
 
 // A block may wait for the sync in progress, and then for its own.
 base::Duration PeerDelays::sync_allowance(base::Instant now, const model::ServerId& server) const {
-  return responsive(now, server) ? 2 * of(server).sync.at(now) : base::Duration{};
+  const auto& peer = of(server);
+  return peer.responsive(now) ? 2 * peer.sync.at(now) : base::Duration{};
 }
 
 bool PeerDelays::precedes(base::Instant now, const model::ServerId& a, const model::ServerId& b) const {

@@ -44,6 +44,8 @@ class PeerDelays {
     std::optional<base::Instant> heard{};
     std::optional<base::Duration> round_trip{};
     Peak link{}, sync{};
+    base::Duration known_round_trip() const { return round_trip.value_or(base::Duration{}); }
+    bool responsive(base::Instant now) const;
   };
   const Peer& of(const model::ServerId& server) const;
 

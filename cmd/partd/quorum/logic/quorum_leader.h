@@ -48,6 +48,7 @@
 #include "lib/base/backoff.h"
 #include "cmd/partd/quorum/logic/peer_delays.h"
 #include "cmd/partd/quorum/logic/catch_up_pacer.h"
+#include "cmd/partd/quorum/logic/catch_up_rate.h"
 #include "lib/proto/quorum/quorum_log.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 
@@ -107,6 +108,7 @@ struct Gathered {
 struct KeptRoom {
   size_t most = kKeptTogether, least = kKeptForComing;
   size_t bytes = 0, leaders = 0;  // that keep something
+  CatchUpRate catch_up{};         // also shared by the leaders
   size_t share() const { return bytes <= most ? SIZE_MAX : std::max(least, most / std::max<size_t>(leaders, 1)); }
 };
 
@@ -191,6 +193,8 @@ class Leader {
   bool level(const model::Hop& replica) const;
   // The allowance for slow syncs and full links that even the fastest joined follower needs.
   base::Duration commit_allowance(base::Instant now) const;
+  // The server's limit, in bytes per second, that applies to old blocks for this replica. 0: none.
+  uint64_t catch_up_rate(base::Instant now, const model::Hop& replica) const;
   base::Instant next_tick() const;
 
   enum class PeerState : uint8_t { waiting, opening, finding, cutting, trailing, joined, outside, faulted };
@@ -210,18 +214,24 @@ class Leader {
     base::Instant sent;
   };
   struct Peer {
+    // What every block needs comes first, to share cache lines.
     model::Hop hop;
     PeerState state = PeerState::waiting;
+    bool noticed = false;  // of the last commit
+    bool takes_parts = false;                 // understands pipe.part
+    bool takes_batches = false;               // understands pipe.batch
     uint64_t generation = 0;
+    model::LogPoint matched;  // sent from behind here
+    model::LogPoint acked;    // durable there
+    model::Lsn commit;
+    base::Duration took = std::chrono::milliseconds(1);
+    base::Instant notice{};
+    std::deque<Flight> flight;
+    std::deque<model::Lsn> parts;  // where those of the journal end that are in flight
     base::Instant again{};  // to open it, or to read for it
     base::Instant paced_until{};
     base::Backoff backoff{kReopenFirst, kReopenMost};
     model::LogPoint end;      // as its open said
-    model::LogPoint matched;  // sent from behind here
-    model::LogPoint acked;    // durable there
-    model::Lsn commit;
-    std::deque<Flight> flight;
-    std::deque<model::Lsn> parts;  // where those of the journal end that are in flight
     bool reading = false;          // SendOld is not answered yet
     bool cut = false;              // was asked of it since it was opened
     // The follower that sends the old blocks now, and those that have failed since the peer last joined.
@@ -229,12 +239,8 @@ class Leader {
     std::vector<model::Hop> failed_sources;
     std::optional<model::PipeAck> early_ack;  // overtook the source's reply
     uint64_t part_records = 0;                // in the last part; 0: none was sent yet
-    bool takes_parts = false;                 // understands pipe.part
     bool relay_done = false;                  // the leader sends the rest
-    base::Duration took = std::chrono::milliseconds(1);
     base::Instant resent{};
-    base::Instant notice{};
-    bool noticed = false;  // of the last commit
     std::string why;
   };
   struct Kept {
@@ -282,6 +288,7 @@ class Leader {
   void commit(base::Instant now, Effects& out);
   void expire(base::Instant now, Effects& out);
   bool lacks_notice(const Peer& peer) const;
+  void plan_notices(base::Instant now, Effects& out);
   void notices(base::Instant now, Effects& out);
   void forget(Effects& out);
   void set_kept_bytes(size_t bytes);

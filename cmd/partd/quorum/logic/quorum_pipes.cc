@@ -24,15 +24,16 @@ bool lost(const base::Error& e) { return e.code == Code::not_found || e.code == 
 
 Leader::Peer* Leader::find(const model::Hop& hop) {
   for (auto& peer : peers_)
-    if (peer.hop == hop) return &peer;
+    if (peer.hop.assignment == hop.assignment && peer.hop.server == hop.server) return &peer;
   return nullptr;
 }
 
 bool Leader::reaches(const model::Voters& voters) const {
   return model::majority_of(voters, [&](const model::Voter& v) {
-    const auto* peer = find({v.server, v.assignment});
-    return v.assignment == self_.assignment ||
-           (peer != nullptr && (peer->state == PeerState::joined || peer->state == PeerState::trailing));
+    return v.assignment == self_.assignment || std::ranges::any_of(peers_, [&](const Peer& p) {
+             return p.hop.assignment == v.assignment &&
+                    (p.state == PeerState::joined || p.state == PeerState::trailing);
+           });
   });
 }
 
@@ -187,6 +188,7 @@ void Leader::opened(Instant now, const model::Hop& hop, uint64_t generation,
   peer->end = reply->end;
   peer->commit = reply->commit;
   peer->takes_parts = reply->parts.value_or(false);
+  peer->takes_batches = reply->batches.value_or(false);
   if (hop.assignment == by_snapshot_ && peer->end.lsn.value == 0 && log_.commit() > kShortLog) {
     peer->why = "it is a new replica";  // expected, so outside() logs no warning
     return outside(now, *peer, peer->why, out);
@@ -260,6 +262,11 @@ bool Leader::kept_from(const Lsn& first) const {
 bool Leader::is_spare_voter(const Peer& peer) const {
   if (next_voters_ || model::find_voter(voters_, peer.hop.assignment) == nullptr) return false;
   return model::majority_of(voters_, [&](const model::Voter& v) { return has_joined(v.server); });
+}
+
+uint64_t Leader::catch_up_rate(Instant now, const model::Hop& replica) const {
+  const auto* peer = find(replica);
+  return room_ != nullptr && peer != nullptr && is_spare_voter(*peer) ? room_->catch_up.limit(now) : 0;
 }
 
 // Nothing: the leader sends the next part. A relay is used only while at least one more part is committed.
@@ -386,18 +393,20 @@ void Leader::reorder(Instant now) {
 void Leader::send_new(Instant now, const Kept& block, Effects& out) {
   if (order_.empty()) return;
   reorder(now);
-  std::vector<model::Hop> route;
+  if (room_ != nullptr && serving_) room_->catch_up.wrote(now, block.bytes);
   for (const size_t at : order_) {
     auto& peer = peers_[at];
-    route.push_back(peer.hop);
     peer.flight.push_back({block.end, now});
     peer.matched = block.end;
+    if (!std::exchange(peer.noticed, true)) peer.notice = now + kNoticeAgain;  // the block carries the commit LSN
   }
   told_at_ = now;
   size_t urgent = this->urgent();
   if (pipeline_ == Pipeline::chain) {
-    const auto first = route.front();
-    route.erase(route.begin());
+    const auto& first = peers_[order_.front()].hop;
+    std::vector<model::Hop> route;
+    route.reserve(order_.size() - 1);
+    for (size_t i = 1; i < order_.size(); ++i) route.push_back(peers_[order_[i]].hop);
     // A follower assembles one block at a time, so parts must not reach it by two routes at once.
     const bool parts = !route.empty() && std::ranges::all_of(order_, [&](size_t at) {
       return peers_[at].takes_parts && peers_[at].acked.lsn >= reordered_after_;
@@ -406,13 +415,16 @@ void Leader::send_new(Instant now, const Kept& block, Effects& out) {
                                parts ? kPipePartBytes : 0});
     return;
   }
-  for (const auto& hop : route) {
+  for (const size_t at : order_) {
+    const auto& hop = peers_[at].hop;
     out.emplace_back(SendBlock{hop, {}, epoch_, generation_, log_.commit(), block.end.lsn, urgent > 0 ? 1U : 0U});
     if (urgent > 0) --urgent;
   }
 }
 
+// No deadline is shorter than kHopDeadline, so the exact one is computed only for a block that has waited that long.
 Duration Leader::deadline_of(const Peer& peer) const {
+  if (!peer.flight.empty() && now_ < peer.flight.front().sent + kHopDeadline) return kHopDeadline;
   Duration allowance{};
   if (delays_ != nullptr && delays_->responsive(now_, peer.hop.server)) {
     allowance = delays_->link_allowance(now_, peer.hop.server) + delays_->sync_allowance(now_, peer.hop.server);
@@ -473,6 +485,7 @@ void Leader::acked(Instant now, const model::PipeAck& ack, Effects& out) {
   if (it != peer->flight.end()) {
     const auto took = now - it->sent;
     peer->took = (peer->took * 7 + took) / 8;
+    if (room_ != nullptr && !order_.empty() && peer == &peers_[order_.front()]) room_->catch_up.replicated(now, took);
     peer->acked = ack.durable;
     peer->flight.erase(peer->flight.begin(), it + 1);
     while (!peer->parts.empty() && peer->parts.front() <= ack.durable.lsn) peer->parts.pop_front();
@@ -529,6 +542,17 @@ bool Leader::lacks_notice(const Peer& peer) const {
   return open && peer.commit < log_.commit() && peer.matched.lsn >= log_.commit();
 }
 
+// Called when the commit LSN has advanced. The server delays the notices of all its partitions with one timer, which
+// saves a tick for each commit. An open batch will usually carry the commit LSN instead.
+void Leader::plan_notices(Instant now, Effects& out) {
+  for (auto& peer : peers_) {
+    peer.noticed = peer.takes_batches && peer.state == PeerState::joined && !batch_ && lacks_notice(peer);
+    peer.notice = now + (peer.noticed ? kNoticeAgain : kNoticeAfter);
+    if (peer.noticed)
+      out.emplace_back(SendCommit{peer.hop, epoch_, generation_, log_.commit(), peer.acked, true, log_.end().lsn});
+  }
+}
+
 // The next block's acknowledgement confirms it: where there are thousands of partitions each of them has a block now
 // and then, and answers to notices would be a quarter of all messages.
 void Leader::notices(Instant now, Effects& out) {
@@ -542,6 +566,7 @@ void Leader::notices(Instant now, Effects& out) {
 }
 
 void Leader::forget(Effects& out) {
+  if (kept_.empty() || kept_.front().end.lsn > log_.durable().lsn) return;
   Lsn through;
   const auto any = [&](auto... states) {
     return std::any_of(peers_.begin(), peers_.end(), [&](const Peer& p) { return ((p.state == states) || ...); });

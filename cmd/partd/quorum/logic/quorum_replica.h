@@ -194,6 +194,9 @@ class QuorumReplica {
   base::Status may_read_session(base::Instant now, model::Lsn shown, model::Lsn seen) const;
   // How much longer than usual a commit of this leader may take, because of slow disks or full links.
   base::Duration commit_allowance(base::Instant now) const;
+  uint64_t catch_up_rate(base::Instant now, const model::Hop& replica) const {
+    return leader_ ? leader_->catch_up_rate(now, replica) : 0;
+  }
   base::Instant next_tick() const;
   const quorum::Log& log() const { return log_; }
   const Election& election() const { return election_; }

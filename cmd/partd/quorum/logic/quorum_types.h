@@ -123,6 +123,8 @@ struct SendCommit {
   model::Lsn commit;
   model::LogPoint agreed;
   bool quiet = false;
+  // If set, this is the end of the log. Send the notice after kNoticeAfter, unless a new block has replaced it by then.
+  std::optional<model::Lsn> if_idle_at{};
 };
 // Blocks from the journal, from the one that begins at `from` on, at most so many bytes of them (one always);
 // answered with old_sent().

@@ -1,0 +1,45 @@
+#include "cmd/partd/quorum/logic/catch_up_rate.h"
+
+#include <algorithm>
+
+namespace cantle::proto::quorum {
+
+namespace {
+constexpr uint64_t kCatchUpRateMin = uint64_t{16} << 20, kCatchUpRateMax = uint64_t{512} << 20;
+constexpr uint64_t kCatchUpPerByteWritten = 4;
+constexpr base::Duration kCatchUpWindow = std::chrono::milliseconds(100);
+constexpr base::Duration kCatchUpEndsAfter = std::chrono::seconds(1);
+}  // namespace
+
+CatchUpRate::CatchUpRate() : rate_(kCatchUpRateMin) {}
+
+void CatchUpRate::wrote(base::Instant now, size_t bytes) {
+  writing_until_ = now + kCatchUpWindow;
+  written_ += bytes;
+  if (now < window_start_ + kCatchUpWindow) return;
+  write_rate_ = written_ * 1000 / static_cast<uint64_t>(base::to_ms(now - window_start_));
+  if (now >= catching_up_until_)
+    rate_ = kCatchUpRateMin;
+  else
+    rate_ = std::clamp(slow_ > fast_ ? rate_ * 2 / 3 : rate_ * 5 / 4, kCatchUpRateMin, kCatchUpRateMax);
+  window_start_ = now;
+  written_ = slow_ = fast_ = 0;
+}
+
+void CatchUpRate::replicated(base::Instant now, base::Duration latency) {
+  if (usual_latency_ == base::Duration{}) usual_latency_ = latency;
+  if (now < catching_up_until_) {
+    ++(latency > usual_latency_ * 7 / 5 ? slow_ : fast_);
+    return;
+  }
+  // Steps of the same size in both directions converge on the median.
+  const auto step = usual_latency_ / 128;
+  usual_latency_ += latency > usual_latency_ ? step : -step;
+}
+
+uint64_t CatchUpRate::limit(base::Instant now) {
+  catching_up_until_ = now + kCatchUpEndsAfter;
+  return now < writing_until_ ? rate_ + kCatchUpPerByteWritten * write_rate_ : 0;
+}
+
+}  // namespace cantle::proto::quorum

@@ -1,0 +1,30 @@
+// CatchUpRate: how many bytes per second all leaders of a server may send to lagging voters while it takes writes.
+//
+// It learns the median replication latency while no voter is catching up. During a catch-up, the rate falls if most
+// blocks take clearly longer than that, and rises otherwise. A minimum and a multiple of the write rate are always
+// allowed, so that every catch-up ends.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "lib/base/time.h"
+
+namespace cantle::proto::quorum {
+
+class CatchUpRate {
+ public:
+  CatchUpRate();
+  void wrote(base::Instant now, size_t bytes);
+  void replicated(base::Instant now, base::Duration latency);
+  // 0: no limit. Each call also records that a catch-up is in progress.
+  uint64_t limit(base::Instant now);
+
+ private:
+  base::Instant writing_until_{}, catching_up_until_{}, window_start_{};
+  base::Duration usual_latency_{};
+  uint64_t rate_, write_rate_ = 0;
+  uint64_t written_ = 0, slow_ = 0, fast_ = 0;  // in this window
+};
+
+}  // namespace cantle::proto::quorum
