@@ -197,6 +197,32 @@ void add_plainly(std::map<uint64_t, SeriesEntry>& all, const SeriesEntry& e) {
   std::erase_if(all, [&](const auto& x) { return below_window(x.first, all.rbegin()->first); });
 }
 
+// Avoids entries(), which would trim the window at every step.
+TEST(Series, entries_below_the_window_are_invisible_before_they_are_removed) {
+  for (uint64_t seed = 1; seed <= 20; seed++) {
+    base::SeededRandom random(seed);
+    SeriesWindow window;
+    std::map<uint64_t, SeriesEntry> expected;
+    uint64_t number = 100, now = 0;
+    for (uint64_t lsn = 1; lsn <= 600; lsn++) {
+      number += 1 + (random.chance(0.01) ? random.below(80) : 0);
+      now += random.chance(0.01) ? kSeriesExpiryMs / 2 : random.below(3);
+      const auto added = entry(number - (random.chance(0.01) ? random.below(80) : 0), lsn, now);
+      window.add(added);
+      add_plainly(expected, added);
+      ASSERT_TRUE(std::ranges::equal(window.view(), expected, [](const auto& a, const auto& b) { return a == b.second; }))
+          << seed;
+      ASSERT_LE(window.stored(), 2 * kSeriesWindow);
+      const uint64_t probe = number - random.below(100);
+      ASSERT_EQ(window.find(probe) != nullptr, expected.contains(probe)) << seed;
+    }
+    SeriesWindow merged;
+    merged.merge(window);
+    EXPECT_EQ(merged, window);
+    EXPECT_EQ(window.entries().size(), expected.size());
+  }
+}
+
 TEST(Series, what_is_not_looked_at_for_each_entry_makes_no_difference) {
   for (uint64_t seed = 1; seed <= 300; seed++) {
     base::SeededRandom random(seed);
