@@ -7,19 +7,6 @@ set -euo pipefail
 . "$(dirname "$0")/lib.bash"
 records=${RECORDS:-10000000}
 pid_of_p1() { cluster status | awk '$1 == "p1" { print $3 }'; }
-# count SERVER NAME
-count() { "$here/../lib/rpc.py" "$work/cluster/run/$1.sock" status | jq ".counts[] | select(.name == \"$2\") | .value"; }
-# settle TABLE SERVER...: flushes the memtables and waits for the merges.
-settle() {
-  partc verify "$1" --timeout 30m >/dev/null
-  local server deadline=$((SECONDS + 3600))
-  for server in "${@:2}"; do
-    until [ "$(count "$server" index_merge_bytes)" = 0 ]; do
-      ((SECONDS < deadline)) || { echo "$server is still merging after an hour" >&2 && exit 1; }
-      sleep 1
-    done
-  done
-}
 # The device's own count. A process's count includes whole large folios of the page cache for each small write.
 device_kib() {
   sync -f "$work"

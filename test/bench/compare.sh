@@ -1,33 +1,67 @@
 #!/bin/bash
-# Compares the put and get throughput of several builds in one run.
+# Compares the throughput and costs of several builds in one run. See "Comparing releases" in README.md.
 #
-#   [ROUNDS=3] [DURATION=3s] test/bench/compare.sh BASELINE_BIN_DIR BIN_DIR...
+#   [ROUNDS=5] [DURATION=5s] [TESTS='quorum push quorum:16 quorum:256 resp:1 resp:16 cold'] \
+#     test/bench/compare.sh BASELINE_BIN_DIR BIN_DIR...
 #
-# Each round starts a fresh three-server cluster per build. The baseline's partc drives all of them. Prints the median
-# requests per second and the ratio to the baseline.
+# A number is the count of buckets; without one, the table has one range. The baseline's partc drives all builds.
 set -euo pipefail
-partc=$(realpath "${1:?usage: compare.sh BASELINE_BIN_DIR BIN_DIR...}")/partc
-work=$(mktemp -d)
-cluster() { "$bin/cantle-local" --dir "$work/cluster" "$@"; }
-trap 'cluster down --purge >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
+CANTLE_BIN=${1:?usage: compare.sh BASELINE_BIN_DIR BIN_DIR...}
+# shellcheck source=test/bench/rounds.bash
+source "$(dirname "$0")/rounds.bash"
+client=$(command -v partc)
+cold_records=${RECORDS:-5000000}
 
-for _ in $(seq "${ROUNDS:-3}"); do
-  for bin in "$@"; do
-    cluster up --servers 3 >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
-    eval "$(cluster env)"
-    for kind in quorum push; do
-      "$bin/zkctl" table create "$kind" --replication "$kind" >/dev/null
-      "$partc" put "$kind" ready 1 >/dev/null
-      for workload in put get; do
-        "$partc" bench "$workload" "$kind" --connections 16 --in-flight 16 --duration "${DURATION:-3s}" --json |
-          jq -c --arg bin "$bin" --arg test "$kind $workload" '{$bin, $test, rate: .operations_per_second}' >>"$work/rates"
-      done
+load() { "$client" bench "$@" --duration "${DURATION:-5s}" --json | jq -c '[.operations, .operations_per_second]'; }
+
+compare_table() {
+  local flags=() workload
+  if [[ $1 == *:* ]]; then flags=(--keyspace hash --buckets "${1#*:}"); fi
+  up --servers 3
+  REPLICATION=${1%:*} fill t 100000 "${flags[@]}" >/dev/null
+  for workload in put get; do measure "$1 $workload" load $workload t --connections 16 --in-flight 16; done
+  down
+}
+
+compare_resp() {
+  up_resp "${1#*:}"
+  measure_redis "$CANTLE_RESP" "${REQUESTS:-30000}" "$1 "
+  down
+}
+
+# All builds read the same files, which the baseline writes. partd drops its index from the page cache when it starts.
+compare_cold() {
+  if [ -d "$work/cold" ]; then
+    mv "$work/cold" "$work/cluster"
+  else
+    up --servers 1 --partd-arg --cache-mib=16
+    fill cold "$cold_records" --replicas 1 --keyspace hash >/dev/null
+    fill hot 1000 --replicas 1 >/dev/null
+    settle cold p1
+    cluster down >/dev/null 2>&1
+  fi
+  cluster up >"$work/log" 2>&1 || { cat "$work/log" >&2 && exit 1; }
+  eval "$(cluster env)"
+  zkctl wait table:cold:settled table:hot:settled >/dev/null
+  DURATION=1s measure 'cached get, alone' load get hot --records 1000
+  (servers=() && measure 'cached get, beside cold' load get hot --records 1000) & # its costs count as the cold gets'
+  measure 'cold get' load get cold --records "$cold_records" --connections 16 --in-flight 4
+  wait $!
+  cluster down >/dev/null 2>&1
+  mv "$work/cluster" "$work/cold"
+}
+
+path=$PATH
+for test in ${TESTS:-quorum push quorum:16 quorum:256 resp:1 resp:16 cold}; do
+  for _ in $(seq "${ROUNDS:-5}"); do
+    for system; do
+      PATH=$(realpath "$system"):$path
+      case $test in
+        cold) compare_cold ;;
+        resp:*) compare_resp "$test" ;;
+        *) compare_table "$test" ;;
+      esac
     done
-    cluster down --purge >/dev/null
   done
 done
-
-jq -rs --arg baseline "$1" '
-  def median: map(.rate) | sort | .[length / 2 | floor];
-  group_by(.test)[] | (map(select(.bin == $baseline)) | median) as $base | group_by(.bin)[] |
-  "\(.[0].test)\t\(median | round)/s\t\(median / $base * 100 | round / 100) x\t\(.[0].bin)"' "$work/rates"
+print_medians "$1"

@@ -20,13 +20,26 @@ up() {
 }
 down() { cluster down --purge >/dev/null 2>&1; }
 rate_since() { awk -v n="$1" -v began="$2" -v now="$EPOCHREALTIME" 'BEGIN { printf "%d", n / (now - began) }'; }
-# [VALUE_BYTES=100] fill TABLE RECORDS [FLAGS OF TABLE CREATE]: prints the rate.
+# [VALUE_BYTES=100] [REPLICATION=quorum] fill TABLE RECORDS [FLAGS OF TABLE CREATE]: prints the rate.
 fill() {
-  zkctl table create "$1" --replication quorum "${@:3}" >/dev/null
+  zkctl table create "$1" --replication "${REPLICATION:-quorum}" "${@:3}" >/dev/null
   local began=$EPOCHREALTIME
   seq -f "k%015.0f"$'\t'"$(printf "%0${VALUE_BYTES:-100}d" 0)" 0 $(($2 - 1)) |
     partc load "$1" - --format tsv --timeout 60s >/dev/null
   rate_since "$2" "$began"
+}
+# count SERVER NAME
+count() { "$here/../lib/rpc.py" "$work/cluster/run/$1.sock" status | jq ".counts[] | select(.name == \"$2\") | .value"; }
+# settle TABLE SERVER...: flushes the memtables and waits for the merges.
+settle() {
+  partc verify "$1" --timeout 30m >/dev/null
+  local server deadline=$((SECONDS + 3600))
+  for server in "${@:2}"; do
+    until [ "$(count "$server" index_merge_bytes)" = 0 ]; do
+      ((SECONDS < deadline)) || { echo "$server is still merging after an hour" >&2 && exit 1; }
+      sleep 1
+    done
+  done
 }
 # Of five rounds.
 median() { sort -n "$1" | sed -n 3p; }

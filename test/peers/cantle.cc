@@ -173,10 +173,10 @@ MakeProtocol cantle_protocol(std::string table, Read read, size_t value_size) {
   return [table = std::move(table), read, value_size] { return std::make_unique<Cantle>(table, read, value_size); };
 }
 
-std::string cantle_probe(const std::string& table) {
+std::string cantle_probe(const std::string& table, uint64_t key) {
   model::GetRequest request;
   request.table = table;
-  append_key(request.key, 0);
+  append_key(request.key, key);
   request.level = model::Level::linearizable;
   request.hop = false;
   std::string frame;

@@ -23,6 +23,7 @@ constexpr double kSilence = 10;  // seconds without any answer: it hangs
 
 struct Connection {
   int fd = -1;
+  const Shard* shard = nullptr;
   std::unique_ptr<Protocol> protocol;
   std::string out;
   bool waits_to_write = false;
@@ -74,10 +75,12 @@ class Load {
     c.fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in to{};
     to.sin_family = AF_INET;
-    to.sin_port = htons(plan_.port);
+    if (!plan_.shards.empty()) c.shard = &plan_.shards[i % plan_.shards.size()];
+    const uint16_t port = c.shard ? c.shard->port : plan_.port;
+    to.sin_port = htons(port);
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     if (::connect(c.fd, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0)
-      return fail("connect to port " + std::to_string(plan_.port) + ": " + std::strerror(errno));
+      return fail("connect to port " + std::to_string(port) + ": " + std::strerror(errno));
     const int on = 1;
     ::setsockopt(c.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     epoll_event e{};
@@ -89,7 +92,9 @@ class Load {
 
   void ask(Connection& c, uint32_t tag) {
     if (plan_.count != 0 && next_ >= plan_.count) return;
-    const uint64_t key = plan_.count != 0 ? next_++ : random_.below(kKeys);
+    const uint64_t key = plan_.count != 0 ? next_++
+                         : c.shard        ? c.shard->keys[random_.below(c.shard->keys.size())]
+                                          : random_.below(kKeys);
     c.begun[tag] = bench::now_s();
     c.steps[tag] = plan_.next ? plan_.next() : Step{plan_.op, key};
     send_step(c, tag);

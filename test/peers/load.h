@@ -52,6 +52,12 @@ class Protocol {
 };
 using MakeProtocol = std::function<std::unique_ptr<Protocol>()>;
 
+// A server, and the keys to ask it for.
+struct Shard {
+  uint16_t port = 0;
+  std::vector<uint64_t> keys;
+};
+
 struct Plan {
   uint16_t port = 0;  // on 127.0.0.1
   MakeProtocol protocol;
@@ -65,6 +71,7 @@ struct Plan {
   double each_second = 0;       // of all connections together; 0: as fast as it goes
   std::function<Step()> next;   // if set, chooses each operation and key
   std::function<void(const Step&)> finished;
+  std::vector<Shard> shards;  // if set, replaces `port`: connections are spread evenly over them
 };
 struct Outcome {
   double per_second = 0;

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -44,6 +45,7 @@ struct Figure {
   std::string what;
   std::function<Plan()> plan;
   Samples rate, p50, p99;
+  std::array<Samples, 3> costs{};  // Cantle::costs(), per operation
 };
 
 class Peers {
@@ -54,8 +56,11 @@ class Peers {
     if (wanted("etcd")) etcd_.emplace(options.dir);
     if (!wanted("cantle")) return;
     cantle_.emplace(options.dir);
-    cantle_->create("t", 3);
-    if (wanted("k=1")) cantle_->create("alone", 1);
+    tables_["b16"] = cantle_->create_hashed("b16", 3, 16);
+    if (wanted("b=256")) tables_["b256"] = cantle_->create_hashed("b256", 3, 256);
+    if (wanted("b=1")) tables_["b1"] = cantle_->create_hashed("b1", 3, 1);
+    if (wanted("k=1")) tables_["alone"] = cantle_->create_hashed("alone", 1, 16);
+    if (catches_up("cantle")) cantle_->create("t", 3);
     if (catches_up("cantle"))
       catch_up_.emplace(options.catch_up, options.dir, &*cantle_, catches_up("redis") ? &*redis_ : nullptr);
   }
@@ -79,6 +84,20 @@ class Peers {
     p.in_flight = in_flight;
     p.seconds = options_.seconds;
     return p;
+  }
+  // Session reads go to a follower, and all other requests to the leader.
+  Plan routed(const std::string& table, Op op, int connections, int in_flight, Read read = Read::linearizable) const {
+    const auto& leaders = tables_.at(table);
+    Plan p = plan(leaders[0].port, cantle_protocol(table, read), op, connections, in_flight);
+    p.shards = leaders;
+    for (size_t i = 0; read == Read::session && i < leaders.size(); i++)
+      p.shards[i].port = leaders[(i + 1) % leaders.size()].port;
+    return p;
+  }
+  void add_tables(const std::string& name, Op op, int connections, int depth) {
+    add("cantle " + name, [=, this] { return routed("b16", op, connections, depth); });
+    add("cantle b=256 " + name, [=, this] { return routed("b256", op, connections, depth); });
+    add("cantle b=1 " + name, [=, this] { return routed("b1", op, connections, depth); });
   }
   bool catches_up(const std::string& store) const {
     return options_.catch_up.missed_mib > 0 && (store + " catch-up").find(options_.only) != std::string::npos;
@@ -104,36 +123,28 @@ class Peers {
           [=, this] { return plan(redis_->primary(), redis_protocol(Wait::each), Op::get, 64, depth); });
       if (depth == 1)
         add("etcd " + name, [=, this] { return plan(etcd_->leader(), etcd_protocol(), Op::get, 64, depth); });
-      add("cantle " + name,
-          [=, this] { return plan(cantle_->leader("t").port, cantle_protocol("t"), Op::get, 64, depth); });
-      add("cantle session " + name, [=, this] {
-        return plan(cantle_->follower("t").port, cantle_protocol("t", Read::session), Op::get, 64, depth);
-      });
+      add_tables(name, Op::get, 64, depth);
+      add("cantle session " + name, [=, this] { return routed("b16", Op::get, 64, depth, Read::session); });
     }
     // Last, when what the others wrote has long been taken into whatever it is kept in.
     puts("put 1x1", 1, 1);
   }
   void puts(const std::string& name, int connections, int depth) {
-    add("cantle " + name,
-        [=, this] { return plan(cantle_->leader("t").port, cantle_protocol("t"), Op::put, connections, depth); });
+    add_tables(name, Op::put, connections, depth);
     add("etcd " + name, [=, this] { return plan(etcd_->leader(), etcd_protocol(), Op::put, connections, depth); });
     add("redis " + name,
         [=, this] { return plan(redis_->primary(), redis_protocol(Wait::burst), Op::put, connections, depth); });
     if (depth > 1)
       add("redis " + name + " WAIT each",
           [=, this] { return plan(redis_->primary(), redis_protocol(Wait::each), Op::put, connections, depth); });
-    if (connections > 1)
-      add("cantle k=1 " + name, [=, this] {
-        return plan(cantle_->leader("alone").port, cantle_protocol("alone"), Op::put, connections, depth);
-      });
+    if (connections > 1) add("cantle k=1 " + name, [=, this] { return routed("alone", Op::put, connections, depth); });
   }
 
   // Every key once, in each store.
   void fill() {
     std::vector<std::pair<std::string, Plan>> all;
-    if (cantle_) all.emplace_back("cantle", plan(cantle_->leader("t").port, cantle_protocol("t"), Op::put, 64, 16));
-    if (wanted("k=1"))
-      all.emplace_back("cantle k=1", plan(cantle_->leader("alone").port, cantle_protocol("alone"), Op::put, 64, 16));
+    for (const auto& table : tables_) all.emplace_back(table.first, routed(table.first, Op::put, 64, 16));
+    if (catch_up_) all.emplace_back("t", plan(cantle_->leader("t").port, cantle_protocol("t"), Op::put, 64, 16));
     if (redis_) all.emplace_back("redis", plan(redis_->primary(), redis_protocol(Wait::burst), Op::put, 64, 16));
     if (etcd_) all.emplace_back("etcd", plan(etcd_->leader(), etcd_protocol(), Op::put, 64, 16));
     for (auto& [name, p] : all) {
@@ -146,7 +157,12 @@ class Peers {
     Plan p = figure.plan();
     if (p.port == 0) give_up(figure.what + ": nobody leads");
     p.seed = static_cast<uint64_t>(round) + 1;
+    const auto costs = [&] { return p.shards.empty() ? std::array<double, 3>{} : cantle_->costs(); };
+    const auto before = costs();
     const auto outcome = must(p, figure.what);
+    const auto after = costs();
+    for (size_t i = 0; i < after.size(); i++)
+      figure.costs[i].add((after[i] - before[i]) / static_cast<double>(outcome.operations));
     figure.rate.add(outcome.per_second);
     figure.p50.add(outcome.latency_us.median());
     figure.p99.add(outcome.latency_us.quantile(0.99));
@@ -168,9 +184,14 @@ class Peers {
   }
 
   void print() {
-    std::printf("%-32s %12s %10s %10s\n", "medians of rounds", "1/s", "p50 us", "p99 us");
-    for (const auto& [name, f] : figures_)
-      std::printf("%-32s %12.0f %10.0f %10.0f\n", name.c_str(), f.rate.median(), f.p50.median(), f.p99.median());
+    std::printf("%-32s %12s %10s %10s %12s %12s %12s\n", "medians of rounds", "1/s", "p50 us", "p99 us", "CPU us",
+                "allocations", "messages");
+    for (const auto& [name, f] : figures_) {
+      std::printf("%-32s %12.0f %10.0f %10.0f", name.c_str(), f.rate.median(), f.p50.median(), f.p99.median());
+      for (const auto& cost : f.costs)
+        cost.median() > 0 ? std::printf(" %12.2f", cost.median()) : std::printf(" %12s", "-");
+      std::printf("\n");
+    }
     std::printf("\n");
     rate("cantle put 64x1", "etcd put 64x1", 4);
     rate("cantle put 64x1", "redis put 64x1", 2);
@@ -183,10 +204,12 @@ class Peers {
     rate("cantle get 64x1", "etcd get 64x1", 8);
     for (const char* who : {"cantle ", "cantle session "}) {
       rate(std::string(who) + "get 64x1", "redis get 64x1", 0.9);
-      rate(std::string(who) + "get 64x16", "redis get 64x16", 0.6);
+      rate(std::string(who) + "get 64x16", "redis get 64x16", 1);
     }
     rate("cantle put 64x1", "cantle k=1 put 64x1", 0.45);
     rate("cantle put 64x16", "cantle k=1 put 64x16", 0.45);
+    rate("cantle b=256 put 64x16", "cantle b=1 put 64x16", 0.8);
+    rate("cantle b=256 get 64x16", "cantle b=1 get 64x16", 0.8);
     if (catch_up_) catch_up_->report(report_);
   }
 
@@ -194,6 +217,7 @@ class Peers {
   std::optional<Redis> redis_;
   std::optional<Etcd> etcd_;
   std::optional<Cantle> cantle_;
+  std::map<std::string, std::vector<Shard>> tables_;
   std::optional<CatchUp> catch_up_;
   std::vector<std::pair<std::string, Figure>> figures_;
   bench::Bench report_{0, ""};

@@ -25,7 +25,7 @@ MakeProtocol etcd_stock_protocol();
 constexpr const char* kStock = "1000000000";
 inline std::string stock_key(uint64_t item) { return "stock/" + std::to_string(item); }
 // The same request without a hop: ok only from the leader.
-std::string cantle_probe(const std::string& table);
+std::string cantle_probe(const std::string& table, uint64_t key = 0);
 // What the leader at that port says of another server's replica of a table of one partition: trailing, joined, …;
 // empty: nothing.
 std::string cantle_follower(uint16_t leader, const std::string& table, const std::string& server);

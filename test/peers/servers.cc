@@ -15,7 +15,9 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <map>
 
+#include "lib/model/key_mapping.h"
 #include "test/peers/protocols.h"
 
 namespace cantle::peers {
@@ -50,7 +52,7 @@ std::string url(uint16_t port) { return "http://127.0.0.1:" + std::to_string(por
 
 std::string redis_program() {
   if (const char* chosen = std::getenv("REDIS_SERVER")) return chosen;
-  for (const std::string name : {"redis-server", "valkey-server", "redict-server", "keydb-server"})
+  for (const std::string name : {"valkey-server", "redis-server", "redict-server", "keydb-server"})
     if (bench::run("command -v " + name).status == 0) return name;
   give_up("no Redis-compatible server on PATH; install one or set REDIS_SERVER");
 }
@@ -123,6 +125,7 @@ Child::Child(const std::vector<std::string>& command, const std::string& log) : 
   std::vector<char*> words;
   for (const auto& word : command) words.push_back(const_cast<char*>(word.c_str()));
   words.push_back(nullptr);
+  ::unsetenv("LD_PRELOAD");  // only cantle's allocations are counted
   ::execvp(words[0], words.data());
   std::fprintf(stderr, "%s is not there: make bench-peers installs it\n", words[0]);
   ::_exit(127);
@@ -279,10 +282,40 @@ void Cantle::create(const std::string& table, int replicas) {
   });
 }
 
+std::vector<Shard> Cantle::create_hashed(const std::string& table, int replicas, uint32_t buckets) {
+  cluster_.tool("zkctl table create " + table + " --keyspace hash --replication quorum --replicas " +
+                std::to_string(replicas) + " --buckets " + std::to_string(buckets));
+  cluster_.tool("zkctl wait table:" + table + ":settled");
+  model::Metadata map;
+  map.keyspace = model::Keyspace::hash;
+  std::vector<uint16_t> leaders(buckets);
+  std::map<uint16_t, std::vector<uint64_t>> keys;
+  for (uint64_t key = 0; key < kKeys; key++) {
+    std::string name;
+    append_key(name, key);
+    uint64_t hash = 0;
+    for (const char byte : model::key_mapping(map).boundary(name)) hash = hash << 8 | static_cast<uint8_t>(byte);
+    auto& port = leaders[hash * buckets >> 32];
+    if (port == 0) wait_until("a leader of " + table, kStart, [&] { return (port = leader(table, key).port) != 0; });
+    keys[port].push_back(key);
+  }
+  std::vector<Shard> shards;
+  for (auto& [port, own] : keys) shards.push_back({port, std::move(own)});
+  return shards;
+}
+
+std::array<double, 3> Cantle::costs() const {
+  std::array<double, 3> costs{};
+  const auto text = bench::must("test/bench/costs.py " + cluster_.data_dir(""));
+  if (std::sscanf(text.c_str(), "[%lf, %lf, %lf]", &costs[0], &costs[1], &costs[2]) != 3) give_up("costs.py: " + text);
+  return costs;
+}
+
 // The one that answers by itself.
-Cantle::Server Cantle::leader(const std::string& table) const {
+Cantle::Server Cantle::leader(const std::string& table, uint64_t key) const {
   for (const auto& s : servers_) {
-    const auto answer = exchange(s.port, cantle_probe(table), 1, [](std::string_view in) { return in.size() > 8; });
+    const auto answer =
+        exchange(s.port, cantle_probe(table, key), 1, [](std::string_view in) { return in.size() > 8; });
     const bool answers = answer.find("NOT_FOUND") != std::string::npos || answer.find("value") != std::string::npos;
     if (answers) return s;
   }

@@ -6,6 +6,7 @@
 
 #include <sys/types.h>
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -75,11 +76,15 @@ class Cantle {
  public:
   explicit Cantle(const std::string& dir, const std::string& up_flags = "");
   void create(const std::string& table, int replicas);
+  // Creates a hash table. Returns each leader with its keys.
+  std::vector<Shard> create_hashed(const std::string& table, int replicas, uint32_t buckets);
+  // CPU microseconds, allocations and messages of all daemons so far; see test/bench/costs.py.
+  std::array<double, 3> costs() const;
   struct Server {
     std::string name;  // p1 …
     uint16_t port = 0;
   };
-  Server leader(const std::string& table) const;
+  Server leader(const std::string& table, uint64_t key = 0) const;
   Server follower(const std::string& table) const;
   const bench::LocalCluster& cluster() const { return cluster_; }
 

@@ -97,6 +97,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"coord_watches", session_.watch_count()},
               {"connections", server_.connections()},
               {"requests", rpc.requests},
+              {"notifications", rpc.notifications},
               {"roles_checksum", config_.own.guard ? config_.own.guard->checksum_number() : 0},
               {"malformed", rpc.malformed},
               {"unknown_methods", rpc.unknown_methods},
