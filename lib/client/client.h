@@ -24,6 +24,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "lib/base/lifetime.h"
@@ -214,8 +215,8 @@ class Client {
   ClientCounts counts_;
   std::optional<model::Version> newest_;  // that it wrote or read: the next write comes after it
   std::map<std::string, Table> tables_;
-  std::map<model::PartitionId, model::ServerId> leaders_;  // of quorum tables, as somebody said last
-  std::map<model::PartitionId, uint64_t> seen_;            // likewise: the highest LSN that it was told
+  std::unordered_map<model::PartitionId, model::ServerId> leaders_;  // of quorum tables, as somebody said last
+  std::unordered_map<model::PartitionId, uint64_t> seen_;            // likewise: the highest LSN that it was told
   std::unique_ptr<Connections> connections_;
   base::Lifetime lifetime_;
 };

@@ -84,6 +84,7 @@ class BatchFlow final : public WriteFlow {
       give_up({Code::corrupt, "the map has no partition for the key"});
       return nullptr;
     }
+    if (ops_.size() == 1) return partition;
     const auto& mapping = model::key_mapping(map);
     for (const auto& op : ops_) {
       if (partition->interval.contains(mapping.routing_key(op.key))) continue;

@@ -108,6 +108,14 @@ void Flow::wait_for_turn(const model::Partition& partition) {
 void Flow::route(const model::Partition& partition) {
   gap_ = of_quorum_ && purpose_ == Purpose::read ? client_.tables_[table_].gaps.find(partition_) : 0;
   of_leader_ = of_quorum_ && needs_leader();
+  // A first attempt at a known leader needs no ranking.
+  if (of_leader_ && tried_.empty() && snapshot_server_.name.empty()) {
+    const auto leader = client_.leaders_.find(partition_);
+    const auto serves = [&](const auto& a) { return purpose_ == Purpose::write || model::answers_reads(a.state); };
+    const auto* replica = leader == client_.leaders_.end() ? nullptr : model::find_assignment(partition, leader->second);
+    if (replica && serves(*replica))
+      return send(replica->server, map_, std::ranges::count_if(partition.assignments, serves) - 1);
+  }
   const auto ranked = rank_servers(partition);
   if (!ranked) return;
   const auto& order = *ranked;
