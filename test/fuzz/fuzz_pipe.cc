@@ -19,6 +19,7 @@
 #include "lib/store/index/rows.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/pipe_batch.h"
 #include "lib/wire/pipe_block.h"
 
 namespace {
@@ -105,12 +106,46 @@ void repaired_block(std::string_view bytes) {
   (void)block(wire::encode(copy));
 }
 
+void batch(std::string_view params) {
+  wire::PipeBatchReader reader(params);
+  wire::PipeBatchEntry entry;
+  for (auto kind = reader.next(entry); kind != wire::PipeEntry::none; kind = reader.next(entry)) {
+    if (kind != wire::PipeEntry::block) continue;
+    CHECK(inside(entry.payload, params) && entry.payload.size() == entry.header.length);
+    CHECK(entry.block.route.size() <= model::kRouteMax && model::is_log_block(entry.header.kind));
+  }
+}
+
+// Uses the input as the entries of a batch, and as the payload of a valid block entry, which may be too short.
+void batch_entries(std::string_view bytes) {
+  const auto read = [](std::string_view entries) {
+    std::string params;
+    wire::Writer w(params);
+    w.map(1);
+    w.str("entries");
+    w.bin(entries);
+    batch(params);
+  };
+  read(bytes);
+  const std::string payload(16, '.');
+  model::BlockHeader header;
+  header.first = {1};
+  header.records = 1;
+  wire::seal_block(header, payload);
+  wire::PipeBatchWriter writer;
+  writer.add_block({}, {"p1"}, {}, 1, header, payload);
+  const auto valid = writer.params();
+  read(std::string(valid.substr(valid.size() - writer.size(), writer.size() - payload.size())).append(bytes));
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   messages(bytes);
   lists(bytes);
+  batch(bytes);
+  batch_entries(bytes);
   if (!block(bytes)) repaired_block(bytes);
   return 0;
 }

@@ -1,8 +1,9 @@
-// Catch-up from followers, its fallback to the leader, and large blocks on the chain.
+// Catch-up from followers, its fallback to the leader, and large blocks and batches on the chain.
 #include <map>
 #include <tuple>
 
 #include "lib/model/messages/pipe.h"
+#include "lib/wire/pipe_batch.h"
 #include "test/sim/quorum/quorum_scenario.h"
 #include "test/sim/rpc.h"
 
@@ -17,7 +18,18 @@ class QuorumCatchUp : public QuorumScenario {
     std::tie(away, other) = followers();
     ASSERT_TRUE(world.wait([&] { return shows_all(*away) && shows_all(*other); }, 5s));
     world.network.taps().delivered = [this](const std::string& from, const std::string& to, const std::any& message) {
-      if (const auto* rpc = std::any_cast<Rpc>(&message)) ++delivered[{from, to, rpc->method}];
+      const auto* rpc = std::any_cast<Rpc>(&message);
+      if (rpc == nullptr) return;
+      ++delivered[{from, to, rpc->method}];
+      if (rpc->method != "pipe.batch") return;
+      // Each entry also counts as the message that it replaces.
+      wire::PipeBatchReader reader(rpc->params);
+      wire::PipeBatchEntry entry;
+      for (auto kind = reader.next(entry); kind != wire::PipeEntry::none; kind = reader.next(entry)) {
+        if (kind == wire::PipeEntry::block) ++delivered[{from, to, "pipe.block"}];
+        if (kind == wire::PipeEntry::commit) ++delivered[{from, to, "pipe.commit"}];
+      }
+      EXPECT_FALSE(reader.malformed());
     };
   }
   void TearDown() override {
@@ -105,6 +117,29 @@ TEST_F(QuorumCatchUp, the_chain_forwards_a_large_block_before_its_end_arrives) {
   world.network.hold([](const std::any&, bool) { return false; });
   ASSERT_TRUE(world.wait([&] { return told_yes(answer) && shows_all(*away) && shows_all(*other); }, 5s));
   EXPECT_EQ(count(leader, away, "pipe.block") + count(leader, other, "pipe.block"), 0U);
+}
+
+using QuorumBatches = QuorumCatchUp;
+
+TEST_F(QuorumBatches, batches_alone_replicate_a_write_and_make_it_visible_on_the_followers) {
+  world.scheduler.run_for(3s);
+  delivered.clear();
+  world.network.hold([](const std::any& message, bool) {
+    const auto* rpc = std::any_cast<Rpc>(&message);
+    return rpc != nullptr && rpc->method.starts_with("pipe.") && rpc->method != "pipe.batch";
+  });
+  EXPECT_TRUE(sent(*leader, put("k9", "v")));
+  EXPECT_TRUE(world.wait([&] { return shows_all(*away) && shows_all(*other); }, 30ms));
+  world.scheduler.run_for(500ms);
+  EXPECT_EQ(count(leader, away, "pipe.commit"), 1U);
+  EXPECT_EQ(count(leader, other, "pipe.commit"), 1U);
+  world.network.hold([](const std::any&, bool) { return false; });
+}
+
+TEST_F(QuorumBatches, the_next_block_replaces_a_commit_notice) {
+  for (int i = 0; i < 40; ++i) ASSERT_TRUE(sent(*leader, put("k9", std::to_string(i))));
+  EXPECT_TRUE(world.wait([&] { return shows_all(*away) && shows_all(*other); }, 30ms));
+  EXPECT_LT(count(leader, away, "pipe.commit"), 20U);
 }
 
 class QuorumCatchUpBySnapshot : public QuorumCatchUp {

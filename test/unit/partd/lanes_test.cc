@@ -28,6 +28,18 @@ TEST(LinkLanes, a_stream_follows_its_large_messages_until_they_have_arrived) {
   EXPECT_EQ(streams.choose(base::Instant{9s}, 1, LinkLane::small, 5s), LinkLane::small);
 }
 
+TEST(LinkLanes, only_messages_for_the_small_lane_are_batched) {
+  StreamLanes streams;
+  streams.choose(base::Instant{1s}, 1, LinkLane::large, {});
+  EXPECT_FALSE(streams.stays_small(1, 100));
+  EXPECT_TRUE(streams.stays_small(3, 4000));
+  EXPECT_FALSE(streams.stays_small(3, 40000));
+  streams.set_crowded(true);
+  EXPECT_FALSE(streams.stays_small(3, 4000));
+  EXPECT_TRUE(streams.stays_small(3, 100));
+  EXPECT_EQ(lane_for("pipe.batch", 16000, true), LinkLane::small);
+}
+
 TEST(LinkLanes, a_backlog_has_the_age_of_its_oldest_output_and_stalls_without_delivery) {
   Backlog backlog;
   backlog.sample(base::Instant{1s}, 100000, 0);

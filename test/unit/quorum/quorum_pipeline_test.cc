@@ -493,6 +493,16 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
   EXPECT_EQ(next_part(), kOldBytes);
 }
 
+TEST(Leader, the_servers_catch_up_rate_does_not_apply_to_a_voter_that_the_majority_needs) {
+  KeptRoom room;
+  ChainRig r(2, Pipeline::star, &room);
+  r.leader->link_lost(r.now, r.hops[1].server, r.out);
+  r.write();
+  EXPECT_NE(r.leader->catch_up_rate(r.now, r.hops[1]), 0U);
+  r.leader->link_lost(r.now, r.hops[0].server, r.out);
+  EXPECT_EQ(r.leader->catch_up_rate(r.now, r.hops[1]), 0U);
+}
+
 TEST(CatchUpPacer, allows_a_multiple_of_the_bytes_written_and_anything_when_idle) {
   CatchUpPacer pacer;
   const base::Instant now{1s};

@@ -1,0 +1,59 @@
+#include "cmd/partd/quorum/logic/catch_up_rate.h"
+
+#include <gtest/gtest.h>
+
+#include "lib/base/random.h"
+
+namespace cantle::proto::quorum {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A server that writes one block per millisecond. Its latency doubles while the catch-up exceeds `spare_mib` per
+// second.
+struct CatchUpRateRig {
+  explicit CatchUpRateRig(uint64_t seed) : random(seed) {
+    for (int i = 0; i < 2000; ++i) write(1);
+  }
+  void write(int slowdown) {
+    now = now + 1ms;
+    rate.wrote(now, block_bytes);
+    rate.replicated(now, std::chrono::microseconds(800 + random.below(400)) * slowdown);
+  }
+  uint64_t settled_mib(uint64_t spare_mib) {
+    for (int i = 0; i < 5000; ++i) write((rate.limit(now) >> 20) > spare_mib ? 2 : 1);
+    return rate.limit(now) >> 20;
+  }
+
+  base::SeededRandom random;
+  base::Instant now{100s};
+  size_t block_bytes = 100;
+  CatchUpRate rate;
+};
+
+TEST(CatchUpRate, follows_the_rate_that_writes_tolerate) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    CatchUpRateRig rig(seed);
+    for (const uint64_t spare : {60U, 300U, 100U}) {
+      const auto settled = rig.settled_mib(spare);
+      EXPECT_GE(settled, spare / 2) << "seed " << seed;
+      EXPECT_LE(settled, spare * 3 / 2) << "seed " << seed;
+    }
+  }
+}
+
+TEST(CatchUpRate, gains_on_the_writes_however_slow_they_are) {
+  CatchUpRateRig rig(1);
+  EXPECT_GE(rig.settled_mib(0), 16U);
+  rig.block_bytes = size_t{1} << 20;
+  EXPECT_GE(rig.settled_mib(0), 4000U);
+}
+
+TEST(CatchUpRate, sets_no_limit_without_writes) {
+  CatchUpRateRig rig(1);
+  EXPECT_NE(rig.rate.limit(rig.now), 0U);
+  EXPECT_EQ(rig.rate.limit(rig.now + 100ms), 0U);
+}
+
+}  // namespace
+}  // namespace cantle::proto::quorum
