@@ -8,6 +8,7 @@
 #include <cstdio>
 
 #include "cmd/partc/bulk/input_feed.h"
+#include "cmd/partc/bulk/sweep_pause.h"
 #include "cmd/partc/duplicates.h"
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/stream.h"
@@ -124,10 +125,11 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
     tool.report(base::Code::invalid, "line " + std::to_string(r.line) + " rejected: " + r.why);
   };
   client::Loader loader(*c, options, std::move(hooks));
+  SweepPause sweep_pause(*c, options, loader);
   const auto add = [&](client::InputFeed::Portion&& portion) {
     parsed += portion.entries.size();
     for (const auto& entry : portion.entries) duplicates.add(entry);
-    loader.add(std::move(portion));
+    sweep_pause.add(std::move(portion));
   };
   TRY_ASSIGN(feed, client::InputFeed::open(loop, flags.file, format, input_options, add));
   // Ctrl-C: what is under way is waited for, so that the figures are true.
@@ -142,6 +144,7 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
       progress.show(progress_line(loader.figures(), *c, feed->size(), parsed, now));
   }
   progress.end();
+  if (*result) result = sweep_pause.confirm();
 
   const auto& f = loader.figures();
   if (loader.hopeless())

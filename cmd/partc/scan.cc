@@ -21,6 +21,7 @@
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/client_request.h"
 
@@ -196,6 +197,17 @@ base::Status check_stanza(const model::ScanRecord& record) {
                                              "could not be loaded; use --format jsonl");
 }
 
+// A large Redis value spans records, which must all be from one instant.
+ScanFlags dump_selection(const ScanFlags& flags, const model::Metadata& map) {
+  auto selection = flags;
+  if (model::redis_format(map.options) != model::RedisFormat::paged) return selection;
+  if (flags.limit == 0 && (flags.prefix + flags.begin + flags.end + flags.after + flags.direct).empty())
+    selection.consistent = true;
+  else
+    warn("warning: a partial dump lacks the elements of large Redis values; dump the whole table, or use DUMP");
+  return selection;
+}
+
 void print_count(Tool& tool, const char* name, uint64_t count) {
   if (tool.flags().format == daemon::Format::table) return daemon::print_line(std::to_string(count));
   daemon::print_object(tool.flags().format, {{name, count}});
@@ -294,7 +306,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     return !out.gone();
   };
   if (format == client::Format::csv) TRY(out.write(client::csv_dump_header(columns.dimensions != 0)));
-  TRY(walk(tool, flags, each));
+  TRY(walk(tool, dump_selection(flags, *map), each));
   TRY(out.flush());
   progress.end();
   const bool keeps_expiry = format == client::Format::jsonl || format == client::Format::csv;

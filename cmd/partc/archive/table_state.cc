@@ -11,7 +11,7 @@ namespace cantle::backup {
 // Any page may belong to a selected Redis key. respgate's sweeper deletes the others.
 static bool selects_key(const TableState& state, std::string_view key) {
   return key.starts_with(state.prefix) ||
-         ((key.starts_with(model::kRedisPagePrefix) || key.starts_with(model::kRedisOwnerPrefix)) &&
+         (model::is_redis_tree_key(key) &&
           model::redis_format(state.manifest.table.options) == model::RedisFormat::paged);
 }
 

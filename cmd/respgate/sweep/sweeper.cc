@@ -107,7 +107,8 @@ class Sweeper::Pass {
     running_.erase(tree);
     if (!status) {
       if (status_ || status.error().code == base::Code::corrupt) status_ = status;
-      if (status.error().code == base::Code::denied || status.error().detail == model::kStandbyDetail) {
+      if (status.error().code == base::Code::denied || status.error().code == base::Code::cancelled ||
+          status.error().detail == model::kStandbyDetail) {
         waiting_.clear();
         scan_.cursor.clear();
       }
@@ -154,6 +155,8 @@ void Sweeper::end_pass(const base::Status& status) {
   timer_.start(pass_->rest());
   pass_.reset();
   if (status || status.error().detail == model::kStandbyDetail) return;
+  if (status.error().code == base::Code::cancelled)
+    return base::log(base::Level::info, "sweep-paused", {{"table", options_.table}, {"reason", status.error().text}});
   if (status.error().code == base::Code::denied) token_.reset();
   counts_.errors++;
   base::log(base::Level::warn, "sweep-failed", {{"table", options_.table}, {"error", status.error().text}});

@@ -5,7 +5,9 @@
 #include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/data/value.h"
 #include "lib/base/bytes.h"
+#include "lib/client/txn/logic/read_stamp.h"
 #include "lib/io/loop.h"
+#include "lib/model/map/redis_format.h"
 
 namespace cantle::respgate {
 
@@ -23,7 +25,9 @@ TreeSweep::TreeSweep(const Target& target, TreeId tree, PageMarks listed, client
 
 void TreeSweep::read_owner() {
   fenced_ = false;
-  send({operation(model::TxnOpKind::get, owner_key(tree_))}, [this](model::TxnReply& reply) {
+  const auto loading = operation(model::TxnOpKind::get, std::string(model::kRedisLoadingKey));
+  send({operation(model::TxnOpKind::get, owner_key(tree_)), loading}, [this](model::TxnReply& reply) {
+    if (reply.values.back().found) return finish(base::fail(base::Code::cancelled, "a dump is being loaded"));
     owner_ = std::move(reply.values.front());
     owner_.found ? read_head() : delete_pages(marks_.unmarked().begin());
   });
@@ -111,10 +115,11 @@ void TreeSweep::fence() {
 }
 
 void TreeSweep::delete_owner(bool head_found) {
-  std::vector ops{check_owner(), operation(model::TxnOpKind::del, owner_key(tree_))};
+  auto ops = delete_checks();
+  ops.push_back(operation(model::TxnOpKind::del, owner_key(tree_)));
   // An expired head could reappear under a leader with a slower clock.
   if (!head_found) {
-    ops.emplace_back(operation(model::TxnOpKind::check, owner_.value)).expect.emplace().absent = true;
+    ops.push_back(check_absent(owner_.value));
     ops.push_back(operation(model::TxnOpKind::del, owner_.value));
   }
   send(std::move(ops), [this](model::TxnReply& reply) {
@@ -125,10 +130,10 @@ void TreeSweep::delete_owner(bool head_found) {
 }
 
 void TreeSweep::delete_pages(PageMarks::Records::const_iterator from) {
-  std::vector ops{check_owner()};
-  for (; from != marks_.unmarked().end() && ops.size() <= kSweepDeletesMax; ++from)
+  auto ops = delete_checks();
+  size_t count = 0;
+  for (; from != marks_.unmarked().end() && count < kSweepDeletesMax; ++from, ++count)
     ops.push_back(operation(model::TxnOpKind::del, page_key({tree_, from->first, from->second})));
-  const size_t count = ops.size() - 1;
   if (count == 0) return finish(base::ok());
   send(std::move(ops), [this, from, count](model::TxnReply& reply) {
     if (!reply.committed) return read_owner();
@@ -148,12 +153,13 @@ model::TxnOp TreeSweep::operation(model::TxnOpKind kind, std::string key) const 
   return {.op = kind, .table = target_.table, .key = std::move(key)};
 }
 
-model::TxnOp TreeSweep::check_owner() const {
-  auto check = operation(model::TxnOpKind::check, owner_key(tree_));
-  auto& expect = check.expect.emplace();
-  expect.absent = !owner_.found;
-  if (owner_.found) expect.version = owner_.version;
-  return check;
+model::TxnOp TreeSweep::check_absent(const std::string& key) const {
+  return client::check_of_read(target_.table, key, {});
+}
+
+std::vector<model::TxnOp> TreeSweep::delete_checks() const {
+  return {client::check_of_read(target_.table, owner_key(tree_), owner_),
+          check_absent(std::string(model::kRedisLoadingKey))};
 }
 
 void TreeSweep::send(std::vector<model::TxnOp> ops, const std::function<void(model::TxnReply&)>& next,

@@ -6,6 +6,9 @@
 //     staged one of the listed pages, and fails on a table that a restore or mirror is filling.
 //   * Every delete checks that the owner still has that version, or is still absent.
 //
+// A load writes pages, owner and head in any order. So the owner is read, and records are deleted, only while no load
+// is in progress. A load that starts and ends in between has rewritten the owner.
+//
 // It writes nothing to a tree without garbage.
 #pragma once
 
@@ -30,6 +33,7 @@ class TreeSweep {
   };
 
   // `done` is called from the loop, and may destroy the object. conflict: writers kept the tree busy.
+  // cancelled: a load is in progress.
   TreeSweep(const Target& target, TreeId tree, PageMarks listed, client::Done<base::Nothing> done);
 
  private:
@@ -45,7 +49,8 @@ class TreeSweep {
   void finish(const base::Status& status);
 
   model::TxnOp operation(model::TxnOpKind kind, std::string key) const;
-  model::TxnOp check_owner() const;
+  model::TxnOp check_absent(const std::string& key) const;
+  std::vector<model::TxnOp> delete_checks() const;
   void send(std::vector<model::TxnOp> ops, const std::function<void(model::TxnReply&)>& next,
             std::optional<model::Reservation> reservation = {});
 

@@ -8,6 +8,7 @@
 #include "lib/client/marker.h"
 #include "lib/client/rebalancer.h"
 #include "lib/model/fence.h"
+#include "lib/model/map/redis_format.h"
 
 namespace cantle::client {
 
@@ -113,8 +114,11 @@ base::Status TableFill::inspect() {
   for (size_t i = 0; i < stages.size(); i++) {
     tables_[i].stage = stages[i];
     tables_[i].resumed = stages[i] == fill::Stage::filling;
-    // A writer without the operator role can still fill an existing table.
-    if (stages[i] != fill::Stage::unmarked && !as_operator) return as_operator;
+    // A writer without the operator role can still fill an existing table, but cannot close it. In an open Redis table,
+    // the sweeper would delete pages that arrive before their head.
+    if (!as_operator && (stages[i] != fill::Stage::unmarked ||
+                         model::redis_format(tables_[i].map->options) == model::RedisFormat::paged))
+      return as_operator;
   }
   TRY_ASSIGN(const auto mark, Marker(client_).take({}, timeout_));
   started_ms_ = mark.time_ms;

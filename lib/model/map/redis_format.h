@@ -36,5 +36,11 @@ inline std::string redis_upgrade_command(std::string_view table) {
 constexpr std::string_view kRedisReservedPrefix = "\xFF\xFERESP";
 constexpr std::string_view kRedisOwnerPrefix = "\xFF\xFERESPo";
 constexpr std::string_view kRedisPagePrefix = "\xFF\xFERESPp";
+// Nothing is swept while this record exists.
+constexpr std::string_view kRedisLoadingKey = "\xFF\xFERESPnloading";
+
+inline bool is_redis_tree_key(std::string_view key) {
+  return key.starts_with(kRedisPagePrefix) || key.starts_with(kRedisOwnerPrefix);
+}
 
 }  // namespace cantle::model
