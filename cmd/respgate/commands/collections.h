@@ -62,12 +62,12 @@ template <class T, Lookup<T> kLookup>
 Outcome look_up_members(const Call& call) {
   TRY_ASSIGN(const auto* collection, call.view.open<T>(call.key()));
   const auto members = std::span(call.args).subspan(2);
-  collection->prefetch(members);
   Budget budget(call.view);
   auto out = array_for(members.size());
-  for (const auto& member : members) {
+  for (size_t i = 0; i < members.size(); ++i) {
     budget.step();
-    if (!out.add(kLookup(*collection, member))) break;
+    collection->prefetch(batch_at(members, i));
+    if (!out.add(kLookup(*collection, members[i]))) break;
   }
   return out;
 }
@@ -76,15 +76,15 @@ template <class T>
 Outcome remove_members(const Call& call) {
   TRY_ASSIGN(auto* collection, call.view.open<T>(call.key()));
   const auto members = std::span(call.args).subspan(2);
-  if constexpr (std::is_same_v<T, SortedSet>)
-    collection->prefetch_changes(members);
-  else
-    collection->prefetch(members);
   Budget budget(call.view);
   size_t removed = 0;
-  for (const auto& member : members) {
+  for (size_t i = 0; i < members.size(); ++i) {
     budget.step();
-    removed += collection->erase(member) ? 1 : 0;
+    if constexpr (std::is_same_v<T, SortedSet>)
+      collection->prefetch_changes(batch_at(members, i));
+    else
+      collection->prefetch(batch_at(members, i));
+    removed += collection->erase(members[i]) ? 1 : 0;
   }
   return changed_count(call, removed);
 }

@@ -110,8 +110,10 @@ base::Status append_part(View& view, Value& value, std::string_view part) {
     items.push_back(item);
     return base::ok();
   }));
-  prefetch_items(value, items);
-  for (const auto& item : items) TRY(append_item(view, value, item));
+  for (size_t i = 0; i < items.size(); ++i) {
+    prefetch_items(value, batch_at(items, i));
+    TRY(append_item(view, value, items[i]));
+  }
   if (!is_present(value)) return base::fail(base::Code::invalid, "the value is empty");
   return base::ok();
 }

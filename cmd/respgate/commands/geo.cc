@@ -80,11 +80,11 @@ Outcome geodist(const Call& call) {
 Outcome geopos(const Call& call) {
   TRY_ASSIGN(const auto* places, call.view.open<SortedSet>(call.key()));
   const auto members = std::span(call.args).subspan(2);
-  places->prefetch(members);
   auto out = Reply::array();
-  for (const auto& member : members) {
+  for (size_t i = 0; i < members.size(); ++i) {
     call.view.check_time();
-    const auto point = geo_position(*places, member);
+    places->prefetch(batch_at(members, i));
+    const auto point = geo_position(*places, members[i]);
     if (call.command.name == "geopos")
       out.add(point ? geo_point_reply(*point) : Reply::null_array());
     else

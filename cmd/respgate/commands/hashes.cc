@@ -16,11 +16,12 @@ Outcome hset(const Call& call) {
   if (call.args.size() % 2 != 0) return arity_error(call.command.name);
   TRY_ASSIGN(auto* hash, call.view.open<Hash>(call.key()));
   const size_t before = hash->size();
-  hash->prefetch(std::span(call.args).subspan(2), 2);
+  const auto pairs = std::span(call.args).subspan(2);
   Budget budget(call.view);
-  for (size_t i = 2; i < call.args.size(); i += 2) {
+  for (size_t i = 0; i < pairs.size(); i += 2) {
     budget.step();
-    hash->set(call.args[i], call.args[i + 1]);
+    hash->prefetch(batch_at(pairs, i), 2);
+    hash->set(pairs[i], pairs[i + 1]);
   }
   call.view.changed(call.key());
   return call.command.name == "hmset" ? Reply::ok() : Reply::integer(hash->size() - before);

@@ -9,11 +9,11 @@ Outcome sadd(const Call& call) {
   TRY_ASSIGN(auto* members, call.view.open<Set>(call.key()));
   const size_t before = members->size();
   const auto added = std::span(call.args).subspan(2);
-  members->prefetch(added);
   Budget budget(call.view);
-  for (const auto& member : added) {
+  for (size_t i = 0; i < added.size(); ++i) {
     budget.step();
-    members->insert(member);
+    members->prefetch(batch_at(added, i));
+    members->insert(added[i]);
   }
   return changed_count(call, members->size() - before);
 }

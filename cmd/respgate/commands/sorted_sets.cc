@@ -44,12 +44,12 @@ base::Result<AddOptions> add_options(const Call& call) {
 Outcome zadd(const Call& call) {
   TRY_ASSIGN(const auto options, add_options(call));
   TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.key()));
-  members->prefetch_changes(options.members, options.incr ? std::span<const double>() : options.scores);
   Budget budget(call.view);
   size_t added = 0, updated = 0;
   Reply last_score;
   for (size_t i = 0; i < options.scores.size(); ++i) {
     budget.step();
+    if (!options.incr) members->prefetch_changes(batch_at(options.members, i), batch_at(options.scores, i));
     const auto& member = options.members[i];
     double score = options.scores[i];
     const auto old = members->score(member);

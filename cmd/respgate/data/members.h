@@ -2,6 +2,7 @@
 // cursor. For a uniform random pick, use at() with a random rank.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <span>
 #include <string>
@@ -14,6 +15,14 @@ namespace cantle::respgate {
 
 // Inserting members in this order touches the fewest pages.
 uint32_t member_hash(std::string_view member);
+
+// Members to prefetch at a time. The pages of more could leave the cache before they are used.
+constexpr size_t kPrefetchBatch = 4096;
+// The batch that starts at `index`, or nothing if none does.
+template <class Range>
+auto batch_at(const Range& all, size_t index) {
+  return std::span(all).subspan(index, index % kPrefetchBatch == 0 ? std::min(kPrefetchBatch, all.size() - index) : 0);
+}
 
 class Members : public Collection {
  public:

@@ -107,7 +107,7 @@ uint64_t SortedSet::scan(uint64_t cursor, uint64_t count, ScoreVisitor fn) const
 }
 
 void SortedSet::prefetch_changes(std::span<const std::string> members, std::span<const double> scores) const {
-  if (!has_stored_pages()) return;
+  if (members.empty() || !has_stored_pages()) return;
   prefetch(members);
   std::vector<std::string> keys;
   for (size_t i = 0; i < members.size(); ++i) {
