@@ -20,6 +20,7 @@ Outcome dump_key(const Call& call) {
   size_t bytes = 0;
   const bool complete = visit_items(call.view, entry->value, cursor, [&](const rdb::Item& item) {
     bytes += rdb::bytes_of(item);
+    Reply::built_bytes += rdb::bytes_of(item);
     return bytes <= kDumpBytesMax && encoder.add(item);
   });
   if (!complete) return refuse("the value exceeds the 60 MiB limit of DUMP; use respgate export");
@@ -91,6 +92,7 @@ Outcome dump_part(const Call& call) {
   const bool complete = visit_items(call.view, entry->value, cursor, [&](const rdb::Item& item) {
     const auto size = part.size() + rdb::bytes_of(item);
     if (first ? size > kFirstPartBytes : size > kLaterPartBytes && !part.empty()) return false;
+    Reply::built_bytes += size - part.size();
     rdb::put_item(part, item);
     return true;
   });

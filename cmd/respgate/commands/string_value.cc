@@ -31,6 +31,7 @@ std::string StringValue::read_padded(uint64_t offset, uint64_t length) const {
 
 Reply StringValue::reply(Slice range) const {
   if (range.size() > kReplyBytesMax) return {.kind = Reply::Kind::bulk, .item_bytes = range.size()};
+  Reply::built_bytes += range.size();
   return Reply::bulk(read(range.begin, range.size()));
 }
 

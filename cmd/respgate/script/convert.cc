@@ -134,6 +134,7 @@ void pop_reply(lua_State* lua, bool resp3, Reply& out) {
   ReplyReader reader(lua, resp3);
   reader.pop(out, 0);
   out.item_bytes = reader.bytes() - sizeof(Reply) - out.text.size();
+  Reply::built_bytes += reader.bytes();
 }
 
 }  // namespace cantle::respgate

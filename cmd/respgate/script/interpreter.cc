@@ -44,6 +44,7 @@ class Interpreter {
         state_(view.script.cache != nullptr ? view.script.cache->memory_in_use : own_memory_, view.script_instructions,
                [this] { return may_continue(); }),
         api_(state_.get(), view) {}
+  ~Interpreter() { view_.workspace.script_bytes = 0; }
 
   Outcome run_script(const Call& call, const Script& script) {
     TRY_ASSIGN(const auto input, script_input(call.args));
@@ -96,6 +97,7 @@ class Interpreter {
 
  private:
   bool may_continue() {
+    view_.workspace.script_bytes = state_.memory();
     try {
       view_.check_time();
     } catch (const RunStopped&) {

@@ -28,6 +28,7 @@ class LuaState {
   lua_State* get() const { return lua_; }
   // Runs `body` on an empty stack, under the limits. False: it raised the error that is now on top of the stack.
   bool protect(const std::function<void(lua_State*)>& body);
+  size_t memory() const { return memory_ + buffer_; }
   Stop stopped() const { return stopped_; }
 
   // For library functions. These two raise an error if the script must stop.

@@ -131,6 +131,7 @@ void RedisApi::push_table(Use use) {
 }
 
 int RedisApi::dispatch(Method method, Returns returns) {
+  const size_t reply_bytes = Reply::built_bytes;
   store_reply(method);
   lua_settop(lua_, 0);
   LuaState::of(lua_).check();
@@ -140,6 +141,7 @@ int RedisApi::dispatch(Method method, Returns returns) {
   else if (raises || returns != Returns::nothing)
     push_reply(lua_, reply_, resp3_);
   reply_ = {};
+  Reply::built_bytes = reply_bytes;
   return raises ? lua_error(lua_) : lua_gettop(lua_);
 }
 
@@ -168,6 +170,7 @@ Outcome RedisApi::command() {
     if (read_only) return refuse("Write commands are not allowed from read-only scripts.");
     view_.charge(size_of(args));
   }
+  Reply::built_bytes += size_of(args);  // they are freed with the reply
   return run_handler({*found, args, view_, resp3_});
 }
 

@@ -1,5 +1,7 @@
 #include "cmd/respgate/tree/page_cache.h"
 
+#include <algorithm>
+
 namespace cantle::respgate {
 
 namespace {
@@ -21,13 +23,19 @@ PagePtr PageCache::find(TreeId tree, const PageRef& ref) {
 
 void PageCache::insert(TreeId tree, const PageRef& ref, PagePtr page) {
   retire(ref.id);
-  if (cached_bytes(*page) <= capacity_ / 4)
-    current_.add({tree, ref.id, ref.tag, std::move(page)}, capacity_ - capacity_ / kRetiredShare);
+  if (cached_bytes(*page) <= capacity_ / 4) current_.add({tree, ref.id, ref.tag, std::move(page)}, current_limit());
 }
 
 void PageCache::retire(PageId id) {
   if (auto old = current_.take(id)) retired_.add(std::move(*old), capacity_ / kRetiredShare);
 }
+
+void PageCache::lend(size_t lent) {
+  lent_ = std::min(lent, capacity_ / 2);
+  while (current_.bytes > current_limit()) current_.take(current_.entries.front().id);
+}
+
+size_t PageCache::current_limit() const { return capacity_ - capacity_ / kRetiredShare - lent_; }
 
 PagePtr PageCache::Queue::find(const Cached& wanted) {
   const auto found = index.find(wanted.*key);

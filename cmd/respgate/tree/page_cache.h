@@ -23,6 +23,8 @@ class PageCache {
   void insert(TreeId tree, const PageRef& ref, PagePtr page);
   // Marks the page as superseded, because it is being freed.
   void retire(PageId id);
+  // Leaves this much of the capacity, but at most half, unused until the next call.
+  void lend(size_t lent);
   size_t bytes() const { return current_.bytes + retired_.bytes; }
   size_t capacity() const { return capacity_; }
 
@@ -44,7 +46,9 @@ class PageCache {
     std::optional<Cached> take(uint64_t indexed);
   };
 
-  size_t capacity_;
+  size_t current_limit() const;
+
+  size_t capacity_, lent_ = 0;
   Queue current_{&Cached::id}, retired_{&Cached::tag};
 };
 

@@ -100,7 +100,8 @@ class Tree::Editor {
     if (!node) {
       const auto ref = parent.page.child(index);
       const auto page = tree_.source_->load_page(tree_.id_, ref);
-      tree_.source_->page_used(page->memory());
+      // The first insert adds a quarter, and the allocator rounds sizes up.
+      tree_.source_->page_used(sizeof(TreeNode) + page->memory() * 5 / 4);
       node = std::make_unique<TreeNode>(TreeNode::of(*page));
       if (!tree_.shared_) node->origin = ref;
     }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
@@ -14,7 +15,7 @@ using base::Code;
 namespace {
 
 constexpr std::chrono::milliseconds kTimeSlice{2}, kHeavyTime{50}, kHeavyPoll{10};
-constexpr size_t kHeavyMemory = size_t{8} << 20;
+constexpr size_t kMemoryPollsMax = 256;  // per kHeavyPoll, of all transactions
 constexpr size_t kHeavyRunsMax = 4;
 // A commit gets at least this part of the timeout. With less, it would risk an unknown outcome.
 constexpr int kCommitMarginDivisor = 4;
@@ -50,7 +51,9 @@ base::Instant ClusterStore::now() { return loop_.now(); }
 template <class T, class Start>
 base::Result<T> ClusterStore::await(const Start& start) {
   running_ += now() - resumed_;
+  const size_t reply_bytes = Reply::built_bytes;
   auto result = fiber_.await<T>(start);
+  Reply::built_bytes = reply_bytes;
   resumed_ = loop_.refresh_now();
   if (!fiber_.cancelled())
     if (auto map = table_.client().map_in_hand(table())) map_ = std::move(map);
@@ -159,27 +162,49 @@ std::vector<base::Status> ClusterStore::probe(const std::vector<std::vector<std:
   return finished ? probes->results : std::vector<base::Status>();
 }
 
-base::Result<base::Duration> ClusterStore::pause(size_t memory_used) {
+base::Result<base::Duration> ClusterStore::pause() {
   if (loop_.refresh_now() - resumed_ > kTimeSlice) {
     // Testing before this slice is counted keeps one descheduling from making a short command heavy.
     if (!heavy_ && running_ > kHeavyTime) TRY(wait_for_heavy_slot());
     const auto next_turn = [this](const auto& done) { loop_.next_turn([done] { done(base::ok()); }); };
     TRY(await<base::Nothing>(next_turn));
   }
-  if (!heavy_ && memory_used > kHeavyMemory) TRY(wait_for_heavy_slot());
   return running_;
+}
+
+bool ClusterStore::use_memory(size_t bytes) {
+  if (memory_.resize(std::max(bytes, reserved_bytes_))) {
+    page_cache().lend(resources_.memory.used() / 2);
+    return true;
+  }
+  reserved_bytes_ = 2 * bytes;                                      // keeps the number of reruns logarithmic
+  if (std::exchange(heavy_, false)) resources_.heavy.remove(this);  // the holder of the memory may need the slot
+  return false;
+}
+
+base::Status ClusterStore::wait_for_memory() {
+  while (!memory_.resize(reserved_bytes_)) {
+    if (now() >= deadline_)
+      return base::fail(Code::overloaded,
+                        "other commands used the gateway's memory until the timeout; retry later, or add a gateway");
+    TRY(sleep_for(kHeavyPoll * static_cast<int>(1 + resources_.memory.queued() / kMemoryPollsMax)));
+  }
+  return base::ok();
+}
+
+base::Status ClusterStore::sleep_for(base::Duration time) {
+  return await<base::Nothing>([&](const auto& done) { table_.client().after(time, [done] { done(base::ok()); }); });
 }
 
 base::Status ClusterStore::wait_for_heavy_slot() {
   auto& queue = resources_.heavy;
   queue.push_back(this);
   heavy_ = true;
-  const auto sleep = [this](const auto& done) { table_.client().after(kHeavyPoll, [done] { done(base::ok()); }); };
   while (queue.size() > kHeavyRunsMax &&
          std::count(queue.begin(), std::next(queue.begin(), kHeavyRunsMax), this) == 0) {
     if (now() >= deadline_)
       return base::fail(Code::overloaded, "other long commands kept the gateway busy until the timeout");
-    TRY(await<base::Nothing>(sleep));
+    TRY(sleep_for(kHeavyPoll));
   }
   return base::ok();
 }

@@ -1,7 +1,6 @@
 // ClusterStore: a Store that sends requests to the cluster and suspends its fiber until they finish.
 //
-// Only a few long or large transactions run at once, in order of arrival. That bounds their working memory and the
-// delay of short commands. Replies are not counted.
+// Only a few long transactions run at once, in order of arrival. That bounds the delay of short commands.
 #pragma once
 
 #include <list>
@@ -9,6 +8,7 @@
 #include "cmd/respgate/server/table.h"
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/fibers.h"
+#include "cmd/respgate/txn/logic/memory_budget.h"
 #include "cmd/respgate/txn/store.h"
 
 namespace cantle::client {
@@ -22,6 +22,7 @@ struct TxnResources {
   PageCache page_cache = PageCache();
   size_t staging_bytes = model::kTxnBytesMax;
   std::list<const Store*> heavy{};
+  MemoryBudget memory = MemoryBudget();
   struct ClockSample {
     base::Instant sent{}, received{};
     base::WallMs server_ms = 0;  // 0: unknown
@@ -51,13 +52,16 @@ class ClusterStore final : public Store {
   bool may_be_standby() override;
   void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) override;
   std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
-  base::Result<base::Duration> pause(size_t memory_used) override;
+  base::Result<base::Duration> pause() override;
+  bool use_memory(size_t bytes) override;
+  base::Status wait_for_memory() override;
 
  private:
   template <class T, class Start>
   base::Result<T> await(const Start& start);
   base::Result<base::Duration> time_left();
   base::Status wait_for_heavy_slot();
+  base::Status sleep_for(base::Duration time);
 
   const Table& table_;
   Fiber& fiber_;
@@ -66,6 +70,8 @@ class ClusterStore final : public Store {
   client::MapPtr map_;
   base::Instant deadline_, resumed_;
   base::Duration running_{0};  // until resumed_
+  MemoryBudget::Share memory_{resources_.memory};
+  size_t reserved_bytes_ = 0;  // for the runs after a refusal
   bool heavy_ = false, sent_ = false;
   std::unique_ptr<client::ReadAhead> pages_;
 };

@@ -49,7 +49,10 @@ class Store {
   virtual std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) = 0;
 
   // Lets other transactions run if this one has used its time slice. Returns its total running time.
-  virtual base::Result<base::Duration> pause(size_t memory_used) = 0;
+  virtual base::Result<base::Duration> pause() = 0;
+  // Reports the run's memory. False: the gateway has too little, so the run must end and free it.
+  virtual bool use_memory(size_t bytes) = 0;
+  virtual base::Status wait_for_memory() = 0;  // before each run; it waits only after such a refusal
 };
 
 }  // namespace cantle::respgate

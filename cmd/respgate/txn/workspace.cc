@@ -1,5 +1,6 @@
 #include "cmd/respgate/txn/workspace.h"
 
+#include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/txn/errors.h"
 #include "lib/base/bytes.h"
 #include "lib/client/txn/logic/read_stamp.h"
@@ -26,8 +27,11 @@ Workspace::Workspace(Store& table, ReadSet& read_set, bool may_divide_reads)
       store(table),
       reads(read_set),
       format(table.format()),
-      now_ms(static_cast<int64_t>(table.wall_ms())),
-      may_divide_reads_(may_divide_reads) {}
+      may_divide_reads_(may_divide_reads) {
+  if (const auto ready = store.wait_for_memory(); !ready) set_stop({Stop::Cause::request, ready.error()});
+  now_ms = static_cast<int64_t>(store.wall_ms());
+  Reply::built_bytes = 0;
+}
 
 std::string Workspace::locate(uint8_t db, const std::string& name) {
   auto key = locate_key(format, db, name);
@@ -152,7 +156,9 @@ void Workspace::check_format() {
 
 void Workspace::check_time() {
   throw_if_stopped();
-  const auto running = require(store.pause(memory()));
+  // Each value is held both as read and as decoded.
+  if (!store.use_memory(memory() + reads.bytes() + script_bytes + Reply::built_bytes)) stop({});
+  const auto running = require(store.pause());
   if (!started_) started_ = running;
   if (running - *started_ > kRunTimeMax) refuse("the transaction ran for more than 10 seconds");
 }

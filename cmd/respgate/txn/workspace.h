@@ -17,7 +17,7 @@ std::string locate_key(model::RedisFormat format, uint8_t db, const std::string&
 
 struct Stop {
   enum class Cause : uint8_t {
-    stale,    // something that the run read has changed
+    stale,    // something that the run read has changed, or it must wait for memory
     refused,  // a limit or damage, which counts only if the reads were consistent
     request,  // a request failed
   };
@@ -34,7 +34,7 @@ class Workspace final : public PageSource {
     TreeId tree = 0;     // as stored
   };
 
-  // `may_divide_reads`: read in several requests if one would be too large.
+  // `may_divide_reads`: read in several requests if one would be too large. May suspend.
   Workspace(Store& table, ReadSet& read_set, bool may_divide_reads);
 
   std::string locate(uint8_t db, const std::string& name);
@@ -77,12 +77,13 @@ class Workspace final : public PageSource {
   Store& store;
   ReadSet& reads;
   const model::RedisFormat format;
-  const int64_t now_ms;
+  int64_t now_ms = 0;
   std::map<std::string, Slot> slots;
   std::map<std::string, std::string> records;  // writes of internal records; an empty value deletes
   std::vector<model::TxnOp> watch_checks;      // of watched keys that are absent
   uint64_t write_uses = 0;                     // grows with each write, and each read of one
   size_t scanned = 0;                          // records
+  size_t script_bytes = 0;                     // of the Lua heap
   bool deleted_directly = false;               // outside the commit, by a flush
 
  private:

@@ -33,7 +33,9 @@ class MemoryStore final : public Store {
   void renew_deadline() override {}
   void release(Ops, const model::Reservation&) override {}
   std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
-  base::Result<base::Duration> pause(size_t) override { return base::Duration(0); }
+  base::Result<base::Duration> pause() override { return base::Duration(0); }
+  bool use_memory(size_t bytes) override { return !on_memory || on_memory(bytes); }
+  base::Status wait_for_memory() override { return base::ok(); }
 
   Snapshot records;
   bool is_upgraded = true, standby = false;
@@ -44,6 +46,7 @@ class MemoryStore final : public Store {
   Ops last_commit;
   // Called before each transaction, except those that it runs itself. Its error fails the request.
   std::function<base::Status(const Ops&)> before_request;
+  std::function<bool(size_t)> on_memory;
 
  private:
   model::TxnValue state_of(const std::string& key) const;
