@@ -163,7 +163,12 @@ Outcome ttl(const Call& call) {
   const auto name = call.command.name;
   const auto expiry = call.view.expiry_of(call.key());
   if (!expiry || expiry->at_ms == 0) return Reply::integer(expiry ? -1 : -2);
-  const auto ms = std::max<int64_t>(expiry->at_ms - (name.ends_with("ttl") ? call.view.now_ms : 0), 0);
+  // A TTL that this run has set is still on the gateway's clock. Every other expiry time is on the servers'.
+  const bool remaining = name.ends_with("ttl");
+  const auto offset = remaining != expiry->relative ? call.view.workspace.clock_offset_ms(call.key()) : 0;
+  int64_t ms = 0;
+  if (__builtin_sub_overflow(expiry->at_ms, remaining ? call.view.now_ms + offset : -offset, &ms)) ms = INT64_MAX;
+  ms = std::max<int64_t>(ms, 0);
   return Reply::integer(name.starts_with('p') ? ms : (ms / 1000) + int{ms % 1000 >= 500});
 }
 

@@ -3,6 +3,7 @@
 
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
@@ -87,11 +88,14 @@ Outcome memory_command(const Call& call) {
   return dispatch_subcommand(kRows, call.args, call);
 }
 
+int64_t reported_time_ms(const Call& call) { return call.view.now_ms + call.view.workspace.clock_offset_ms(); }
+
 Outcome current_time(const Call& call) {
-  return Reply::bulks(Args{std::to_string(call.view.now_ms / 1000), std::to_string(call.view.now_ms % 1000 * 1000)});
+  const auto ms = reported_time_ms(call);
+  return Reply::bulks(Args{std::to_string(ms / 1000), std::to_string(ms % 1000 * 1000)});
 }
 
-Outcome last_save(const Call& call) { return Reply::integer(call.view.now_ms / 1000); }
+Outcome last_save(const Call& call) { return Reply::integer(reported_time_ms(call) / 1000); }
 
 // Clients recognise a standalone server by this error.
 Outcome cluster_disabled(const Call&) { return refuse("This instance has cluster support disabled"); }

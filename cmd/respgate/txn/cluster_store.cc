@@ -4,9 +4,12 @@
 
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
+#include "lib/base/log.h"
+#include "lib/client/marker.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
 #include "lib/model/read_stamp.h"
+#include "lib/wire/codec.h"
 
 namespace cantle::respgate {
 
@@ -19,7 +22,7 @@ constexpr size_t kMemoryPollsMax = 256;  // per kHeavyPoll, of all transactions
 constexpr size_t kHeavyRunsMax = 4;
 // A commit gets at least this part of the timeout. With less, it would risk an unknown outcome.
 constexpr int kCommitMarginDivisor = 4;
-constexpr int kProbeDivisor = 4;
+constexpr int kProbeDivisor = 4, kOptionalClockDivisor = 10;
 constexpr std::chrono::seconds kClockSampleLife{10}, kClockTolerance{1};
 
 }  // namespace
@@ -97,26 +100,67 @@ base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {
   return await<model::WriteReply>(send).map([](const auto&) { return base::Nothing(); });
 }
 
-// The stamp of a scan carries the time by which the servers expire records.
-base::Result<int64_t> ClusterStore::clock_offset_ms(const std::string& key) {
-  auto& sample = resources_.clock;
-  if (const auto sent = now(); sample.server_ms == 0 || sent - sample.sent > kClockSampleLife) {
-    model::ScanCursor cursor;
-    cursor.bound = mapping().boundary(key);
-    model::ScanRequest request;
-    request.cursor = model::encode_cursor(cursor);
-    request.limit = 1;
-    request.keys_only = true;
-    request.with_stamp = true;
-    const auto page = scan(std::move(request));
-    if (!page) return page.error().code == Code::invalid ? base::Result<int64_t>(0) : base::fail(page.error());
-    sample = {sent, now(), model::decode_stamp(page->stamp.value_or("")).value_or(model::ReadStamp()).expired_by};
+// The stamp of a scan carries the time by which the leader expires records. Below cluster format 6 there is none, but a
+// mark of no tables has the cluster's time.
+base::Result<base::WallMs> ClusterStore::read_server_time(const std::string& key) {
+  model::ScanCursor cursor;
+  cursor.bound = mapping().boundary(key);
+  model::ScanRequest request;
+  request.cursor = model::encode_cursor(cursor);
+  request.limit = 1;
+  request.keys_only = true;
+  request.with_stamp = true;
+  const auto page = scan(std::move(request));
+  if (!page && page.error().code != Code::invalid) return base::fail(page.error());
+  const auto stamp = model::decode_stamp(page ? page->stamp.value_or("") : "");
+  if (stamp && stamp->expired_by != 0) return stamp->expired_by;
+  while (true) {
+    TRY_ASSIGN(const auto left, time_left());
+    TRY_ASSIGN(const auto server, client::any_server(table_.client()));
+    const auto mark = await<model::Mark>([&](const auto& done) {
+      table_.client().call(server, "mark", wire::encode(model::MarkRequest{}),
+                           std::min(left, table_.timeout() / kProbeDivisor),
+                           [done](const base::Result<std::string_view>& bytes) {
+                             done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
+                           });
+    });
+    if (mark) return mark->time_ms;
+    if (!is_try_again(mark.error())) return base::fail(mark.error());
+    TRY(sleep_for(kHeavyPoll));
   }
+}
+
+base::Status ClusterStore::sample_clock(const std::string& key, bool required) {
+  const auto sent = now(), deadline = deadline_;
+  const bool known = resources_.clock.server_ms != 0;
+  if (known && sent - resources_.clock.sent <= kClockSampleLife) return base::ok();
+  if (!required && sent < resources_.clock_retry_at) return base::ok();
+  if (known) resources_.clock_retry_at = sent + kClockSampleLife;
+  if (!required) deadline_ = std::min(deadline, sent + table_.timeout() / kOptionalClockDivisor);
+  const auto server_ms = read_server_time(key);
+  deadline_ = deadline;
+  if (server_ms)
+    resources_.clock = {sent, now(), *server_ms};
+  else if (required || fiber_.cancelled())
+    return base::fail(server_ms.error());
+  else if (server_ms.error().code != Code::denied)
+    resources_.clock_retry_at = now() + kClockSampleLife;
+  return base::ok();
+}
+
+base::Result<int64_t> ClusterStore::clock_offset_ms(const std::string& key, bool required) {
+  TRY(sample_clock(key, required));
+  const auto& sample = resources_.clock;
   const auto offset = std::chrono::milliseconds(static_cast<int64_t>(sample.server_ms - wall_ms())) +
                       std::chrono::floor<std::chrono::milliseconds>(now() - sample.received);
   const auto tolerance =
       std::chrono::ceil<std::chrono::milliseconds>(kClockTolerance + (sample.received - sample.sent));
-  return sample.server_ms != 0 && std::chrono::abs(offset) > tolerance ? offset.count() : 0;
+  const bool wrong = sample.server_ms != 0 && std::chrono::abs(offset) > tolerance;
+  if (!std::exchange(resources_.clock_wrong, wrong) && wrong)
+    base::log(base::Level::warn, "clock-skew",
+              {{"ahead_ms", std::to_string(-offset.count())},
+               {"text", "the gateway's clock differs from the servers'; check NTP"}});
+  return wrong ? offset.count() : 0;
 }
 
 void ClusterStore::extend_deadline() { deadline_ = now() + table_.timeout(); }

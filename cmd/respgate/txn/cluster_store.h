@@ -27,6 +27,8 @@ struct TxnResources {
     base::Instant sent{}, received{};
     base::WallMs server_ms = 0;  // 0: unknown
   } clock{};
+  base::Instant clock_retry_at{};  // for callers that can do without a new sample
+  bool clock_wrong = false;
 };
 
 class ClusterStore final : public Store {
@@ -46,7 +48,7 @@ class ClusterStore final : public Store {
   base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) override;
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
   base::Status write(std::vector<model::BatchOp> ops) override;
-  base::Result<int64_t> clock_offset_ms(const std::string& key) override;
+  base::Result<int64_t> clock_offset_ms(const std::string& key, bool required) override;
   void extend_deadline() override;
   void renew_deadline() override;
   bool may_be_standby() override;
@@ -60,6 +62,8 @@ class ClusterStore final : public Store {
   template <class T, class Start>
   base::Result<T> await(const Start& start);
   base::Result<base::Duration> time_left();
+  base::Result<base::WallMs> read_server_time(const std::string& key);
+  base::Status sample_clock(const std::string& key, bool required);
   base::Status wait_for_heavy_slot();
   base::Status sleep_for(base::Duration time);
 

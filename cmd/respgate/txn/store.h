@@ -39,8 +39,9 @@ class Store {
   virtual base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) = 0;
   virtual base::Result<model::ScanReply> scan(model::ScanRequest request) = 0;
   virtual base::Status write(std::vector<model::BatchOp> ops) = 0;  // not atomic
-  // The servers' clock minus the gateway's, or 0 if that is small or unknown. May ask the partition of `key`.
-  virtual base::Result<int64_t> clock_offset_ms(const std::string& key) = 0;
+  // The servers' clock minus the gateway's, or 0 if that is small. May ask the partition of `key`. Unless the answer is
+  // `required`, it waits only briefly, and then returns the last known offset.
+  virtual base::Result<int64_t> clock_offset_ms(const std::string& key, bool required) = 0;
   virtual void extend_deadline() = 0;  // to one timeout from now
   virtual void renew_deadline() = 0;   // likewise, for new work: the running time also starts again
   // These ignore the deadline.

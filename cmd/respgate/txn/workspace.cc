@@ -135,13 +135,18 @@ const std::string* Workspace::head_of(TreeId tree) const {
 
 int64_t Workspace::server_time(const std::string& key, const Expiry& expiry) {
   int64_t at = 0;
-  const int64_t offset = expiry.relative ? require(store.clock_offset_ms(key)) : 0;
+  const int64_t offset = expiry.relative ? require(store.clock_offset_ms(key, true)) : 0;
   return __builtin_add_overflow(expiry.at_ms, offset, &at) ? expiry.at_ms : at;
 }
 
 bool Workspace::has_passed(const std::string& key, const Expiry& expiry) {
   if (expiry.at_ms == 0 || expiry.at_ms > now_ms) return false;
   return expiry.relative || expiry.at_ms <= server_time(key, {now_ms, true});
+}
+
+int64_t Workspace::clock_offset_ms(const std::string& key) {
+  if (!clock_offset_ms_) clock_offset_ms_ = require(store.clock_offset_ms(key, false));
+  return *clock_offset_ms_;
 }
 
 // After an upgrade, any request makes the client fetch the new map.

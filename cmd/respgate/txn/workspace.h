@@ -52,6 +52,8 @@ class Workspace final : public PageSource {
   // These use the servers' clock, so that a wrong clock on the gateway deletes nothing. `key` selects the server.
   int64_t server_time(const std::string& key, const Expiry& expiry);
   bool has_passed(const std::string& key, const Expiry& expiry);
+  // The servers' clock minus now_ms, for replies. It is constant in a run, and an estimate if they do not answer.
+  int64_t clock_offset_ms(const std::string& key = "clock");
 
   bool is_upgraded();  // asks a server before it answers false
   void check_format();
@@ -94,6 +96,7 @@ class Workspace final : public PageSource {
   std::map<TreeId, std::string> heads_;
   size_t charged_ = 0;
   std::optional<base::Duration> started_;  // the transaction's running time before this run
+  std::optional<int64_t> clock_offset_ms_;
   std::optional<Stop> stop_;
 };
 

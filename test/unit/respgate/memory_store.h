@@ -28,7 +28,7 @@ class MemoryStore final : public Store {
   base::Result<model::TxnReply> transact(Ops ops, const Reserve& reservation) override;
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
   base::Status write(std::vector<model::BatchOp> batch) override;
-  base::Result<int64_t> clock_offset_ms(const std::string&) override { return -clock_error_ms; }
+  base::Result<int64_t> clock_offset_ms(const std::string&, bool) override { return -clock_error_ms; }
   void extend_deadline() override {}
   void renew_deadline() override {}
   void release(Ops, const model::Reservation&) override {}
