@@ -1,6 +1,7 @@
 #include "cmd/partd/admission/table_limits.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -17,6 +18,22 @@ constexpr base::Duration kSizePollTimeout = std::chrono::seconds(2);
 
 std::string raise_limit(const std::string& table, const std::string& setting) {
   return "raise the limit with zkctl table set " + table + " " + setting;
+}
+
+// Whether a transaction writes fewer bytes to the table than it replaces. Only a check of a value proves its size.
+bool shrinks_table(const std::vector<model::TxnOp>& ops, const std::string& table) {
+  std::map<std::string_view, size_t> checked;
+  for (const auto& op : ops)
+    if (op.table == table && op.op == model::TxnOpKind::check && op.expect && op.expect->value)
+      checked[op.key] = op.key.size() + op.expect->value->size();
+  size_t added = 0, freed = 0;
+  for (const auto& op : ops) {
+    if (op.table != table || !model::is_write(op.op)) continue;
+    if (op.op == model::TxnOpKind::incr || op.op == model::TxnOpKind::append) return false;
+    if (op.op == model::TxnOpKind::put) added += op.key.size() + op.value.size();
+    freed += std::exchange(checked[op.key], 0);
+  }
+  return added == 0 || added < freed;
 }
 
 }  // namespace
@@ -74,10 +91,8 @@ base::Status TableLimits::admit_txn(std::string_view params) {
   if (!request) return base::ok();
   std::set<Limited*> named;
   for (const auto& op : request->ops)
-    if (const auto found = limited_.find(op.table); found != limited_.end()) {
-      TRY(check(*found->second, model::is_write(op.op) && op.op != model::TxnOpKind::del));
-      named.insert(found->second.get());
-    }
+    if (const auto found = limited_.find(op.table); found != limited_.end() && named.insert(found->second.get()).second)
+      TRY(check(*found->second, found->second->full() && !shrinks_table(request->ops, op.table)));
   for (auto* table : named) charge(*table);
   return base::ok();
 }

@@ -1,9 +1,11 @@
 #include "cmd/respgate/txn/read_set.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "cmd/respgate/data/keys.h"
 #include "lib/client/txn/logic/read_stamp.h"
+#include "lib/model/messages/limit_messages.h"
 
 namespace cantle::respgate {
 
@@ -81,7 +83,39 @@ void ReadSet::add_checks(std::vector<model::TxnOp>& ops) const {
   ops.insert(ops.end(), ranges_.begin(), ranges_.end());
 }
 
+// A full table accepts a transaction whose checks prove that it frees space, such as a pop. The first refusal therefore
+// counts as a conflict, and later runs add those checks.
 base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops) {
+  if (!table_full_) {
+    auto reply = send_commit(std::move(ops));
+    if (reply || keys_.empty() || !model::is_table_full(reply.error())) return reply;
+    table_full_ = reply.error();
+    return model::TxnReply{};
+  }
+  const size_t given = ops.size();
+  if (const auto added = add_value_checks(ops); !added)
+    return base::fail(added.error().code == base::Code::too_large ? *table_full_ : added.error());
+  auto reply = send_commit(std::move(ops));
+  if (reply && reply->failed >= given) return model::TxnReply{};
+  return reply;
+}
+
+base::Status ReadSet::add_value_checks(std::vector<model::TxnOp>& ops) {
+  if (std::ranges::count(ops, model::TxnOpKind::put, &model::TxnOp::op) == 0) return base::ok();
+  std::vector<model::TxnOp> gets;
+  for (const auto& op : ops)
+    if (model::is_write(op.op)) gets.push_back(get_op(store_.table(), {op.key}));
+  TRY_ASSIGN(auto old, store_.transact(gets, {}));
+  for (size_t i = 0; i < gets.size(); ++i) {
+    if (!old.values[i].found) continue;
+    auto& check = ops.emplace_back(std::move(gets[i]));
+    check.op = model::TxnOpKind::check;
+    check.expect.emplace().value = std::move(old.values[i].value);
+  }
+  return model::check_txn(ops);
+}
+
+base::Result<model::TxnReply> ReadSet::send_commit(std::vector<model::TxnOp> ops) {
   if (!reservation()) return store_.transact(std::move(ops), {});
   auto unnamed = reserved_;
   for (const auto& op : ops) unnamed.erase(op.key);

@@ -51,6 +51,8 @@ class ReadSet {
     bool whole = false, used = false;
   };
 
+  base::Result<model::TxnReply> send_commit(std::vector<model::TxnOp> ops);
+  base::Status add_value_checks(std::vector<model::TxnOp>& ops);
   Store::Reserve reservation();
   bool lacks_writer_role(const base::Error& error);
 
@@ -62,6 +64,7 @@ class ReadSet {
   client::Contention contention_;
   std::set<std::string> reserved_;  // and not yet released by a commit
   std::set<std::pair<std::string, model::Version>> suspects_;
+  std::optional<base::Error> table_full_;  // from an earlier commit
   bool ranges_reserved_ = false, may_reserve_ = true;
 };
 
