@@ -42,12 +42,17 @@ void Members::prefetch(std::span<const std::string> members, size_t stride) cons
 bool Members::open_flat(std::span<const PageItem> items, PageSource& source) {
   std::vector<std::pair<uint32_t, const PageItem*>> order;
   order.reserve(items.size());
-  for (const auto& item : items) order.emplace_back(member_hash(item.key), &item);
+  size_t bytes = 0;
+  for (const auto& item : items) {
+    order.emplace_back(member_hash(item.key), &item);
+    bytes += kMemberHashBytes + sized_bytes(item.key) + sized_bytes(item.value);
+  }
   std::sort(order.begin(), order.end(), [](const auto& a, const auto& b) {
     if (a.first != b.first) return a.first < b.first;
     return std::tie(a.second->key, a.second) < std::tie(b.second->key, b.second);
   });
   Page leaf;
+  leaf.reserve(items.size() + 1, bytes);
   std::string key;
   for (size_t i = 0; i < order.size(); ++i) {
     const auto [hash, item] = order[i];

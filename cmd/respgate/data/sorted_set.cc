@@ -175,6 +175,7 @@ bool SortedSet::open_flat(std::span<const PageItem> items, PageSource& source) {
   }
   std::sort(order.begin(), order.end());
   Page leaf;
+  leaf.reserve(members.size() + 1, members.bytes().size());
   std::string key;
   for (const auto& [found, member] : order) {
     key.clear();

@@ -51,6 +51,7 @@ bool visit_flat(const Value& value, Visitor<std::string_view> fn) {
 // Returns no items if the body is malformed.
 std::vector<PageItem> split_flat(std::string_view body, bool pairs) {
   std::vector<PageItem> items;
+  items.reserve(std::min<size_t>(body.size() / 2, 64));
   while (!body.empty()) {
     const auto key = take_sized(body);
     const auto stored = pairs ? take_sized(body) : std::string_view();
@@ -181,16 +182,16 @@ std::string encode_value(const Value& value) {
   if (text != nullptr && !is_tagged(*text)) return *text;
   auto record = std::string(kValueTag) + kFlatLetters[value.index()];
   if (text != nullptr) return record + *text;
-  std::string body;
   visit_flat(value, [&](std::string_view element) {
-    put_sized(body, element);
+    put_sized(record, element);
     return true;
   });
-  if (std::holds_alternative<List>(value)) return record + body;
+  if (const auto* members = value_as<const Members>(value); members == nullptr || members->size() == 1) return record;
+  const auto body = record.substr(kValueHeader);
   const bool pairs = has_flat_pairs(value);
   auto items = split_flat(body, pairs);
   std::sort(items.begin(), items.end(), [](const PageItem& a, const PageItem& b) { return a.key < b.key; });
-  record.reserve(record.size() + body.size());
+  record.resize(kValueHeader);
   for (const auto& item : items) {
     put_sized(record, item.key);
     if (pairs) put_sized(record, item.value);

@@ -178,6 +178,11 @@ Page Page::split(size_t index) {
   return right;
 }
 
+void Page::reserve(size_t items, size_t length) {
+  ends_.reserve(items);
+  bytes_.reserve(length);
+}
+
 void Page::shrink() {
   bytes_.shrink_to_fit();
   ends_.shrink_to_fit();

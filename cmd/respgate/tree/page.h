@@ -66,6 +66,7 @@ class Page {
   void append(const Page& other, size_t begin = 0);
   // Moves the items from `index` on to a new page.
   Page split(size_t index);
+  void reserve(size_t items, size_t length);
   void shrink();  // releases spare memory
 
  private:

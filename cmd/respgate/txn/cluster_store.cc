@@ -25,6 +25,13 @@ constexpr int kCommitMarginDivisor = 4;
 constexpr int kProbeDivisor = 4, kOptionalClockDivisor = 10;
 constexpr std::chrono::seconds kClockSampleLife{10}, kClockTolerance{1};
 
+// Whether the operations are a write and a check of one key, which a compare-and-swap does at a lower cost.
+bool is_single_swap(const std::vector<model::TxnOp>& ops) {
+  if (ops.size() != 2 || ops[1].op != model::TxnOpKind::check || ops[0].key != ops[1].key) return false;
+  return ops[0].op == model::TxnOpKind::del ||
+         (ops[0].op == model::TxnOpKind::put && (!ops[0].expires_ms || ops[0].keep_ttl));
+}
+
 }  // namespace
 
 ClusterStore::ClusterStore(const Table& served, Fiber& fiber, TxnResources& resources, base::Instant deadline)
@@ -74,9 +81,21 @@ base::Result<base::Duration> ClusterStore::time_left() {
 base::Result<model::TxnReply> ClusterStore::transact(std::vector<model::TxnOp> ops, const Reserve& reservation) {
   TRY_ASSIGN(auto timeout, time_left());
   if (ops[0].op != model::TxnOpKind::get) timeout = std::max(timeout, table_.timeout() / kCommitMarginDivisor);
+  if (!reservation && is_single_swap(ops)) return compare_and_swap(ops[0], ops[1], timeout);
   return await<model::TxnReply>([&](auto done) {
     table_.transact(std::move(ops), {.timeout = timeout, .reservation = reservation}, std::move(done));
   });
+}
+
+base::Result<model::TxnReply> ClusterStore::compare_and_swap(model::TxnOp& change, model::TxnOp& check,
+                                                             base::Duration timeout) {
+  const auto reply = await<model::WriteReply>([&](auto done) {
+    table_.client().cas(table(), std::move(change.key), std::move(check.expect).value_or(model::Expect()),
+                        change.op == model::TxnOpKind::put ? std::optional(std::move(change.value)) : std::nullopt,
+                        {.timeout = timeout, .ttl_ms = change.ttl_ms, .keep_ttl = change.keep_ttl}, std::move(done));
+  });
+  if (!reply && reply.error().code != Code::condition_failed) return base::fail(reply.error());
+  return model::TxnReply{.committed = reply.has_value()};
 }
 
 base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {

@@ -62,6 +62,7 @@ class ClusterStore final : public Store {
   template <class T, class Start>
   base::Result<T> await(const Start& start);
   base::Result<base::Duration> time_left();
+  base::Result<model::TxnReply> compare_and_swap(model::TxnOp& change, model::TxnOp& check, base::Duration timeout);
   base::Result<base::WallMs> read_server_time(const std::string& key);
   base::Status sample_clock(const std::string& key, bool required);
   base::Status wait_for_heavy_slot();

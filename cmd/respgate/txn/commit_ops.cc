@@ -41,6 +41,7 @@ class CommitBuilder {
     staged_ = run_.format == model::RedisFormat::paged && must_stage();
     // A Redis key comes first, so that its partition, which normally has its pages too, coordinates the commit.
     std::vector<model::TxnOp> ops;
+    ops.reserve(run_.slots.size() + rest_.size());
     for (auto& [key, slot] : run_.slots)
       if (slot.written) ops.push_back(write_of(key, slot));
     flush_staged();
@@ -95,6 +96,7 @@ class CommitBuilder {
     if (at != 0 && (!slot.entry.expiry.relative || op.ttl_ms > model::kTtlMaxMs)) {
       op.ttl_ms.reset();
       op.expires_ms = at;
+      op.keep_ttl = at == slot.expires_ms;  // the same result, in a form that a compare-and-swap can express
     }
     return op;
   }

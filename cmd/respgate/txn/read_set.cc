@@ -25,22 +25,32 @@ bool ReadSet::lacks_writer_role(const base::Error& error) {
   return error.code == base::Code::denied && contention_.reserves() && std::exchange(may_reserve_, false);
 }
 
-base::Result<bool> ReadSet::fetch(const std::vector<KeyRead>& keys) {
-  auto wanted = std::exchange(expected_, {});
-  for (const auto& [key, whole] : keys)
-    if (const auto known = keys_.find(key); known == keys_.end() || (whole && !known->second.whole))
-      wanted[key] |= whole;
-  if (wanted.empty()) return true;
+base::Result<bool> ReadSet::fetch(std::span<const KeyRead> keys) {
+  const auto lacks = [this](const KeyRead& read) {
+    const auto known = keys_.find(read.key);
+    return known == keys_.end() || (read.whole && !known->second.whole);
+  };
+  if (keys.size() == 1 && expected_.empty() && lacks(keys[0])) return fetch_distinct(keys);
+  for (const auto& read : keys)
+    if (lacks(read)) expected_[read.key] |= read.whole;
+  if (expected_.empty()) return true;
+  std::vector<KeyRead> wanted;
+  wanted.reserve(expected_.size());
+  for (const auto& [key, whole] : std::exchange(expected_, {})) wanted.push_back({key, whole});
+  return fetch_distinct(wanted);
+}
+
+base::Result<bool> ReadSet::fetch_distinct(std::span<const KeyRead> wanted) {
   const auto send = [&] {
     std::vector<model::TxnOp> gets;
     gets.reserve(wanted.size());
-    for (const auto& [key, whole] : wanted) gets.push_back(get_op(store_.table(), {key, whole}));
+    for (const auto& read : wanted) gets.push_back(get_op(store_.table(), read));
     return store_.transact(std::move(gets), reservation());
   };
   auto reply = send();
   if (!reply && lacks_writer_role(reply.error())) reply = send();
   if (reservation())
-    for (const auto& entry : wanted) reserved_.insert(entry.first);
+    for (const auto& entry : wanted) reserved_.insert(entry.key);
   if (!reply) return base::fail(reply.error());
 
   ++instants_;

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <set>
+#include <span>
 
 #include "cmd/respgate/txn/store.h"
 #include "lib/client/txn/logic/contention.h"
@@ -20,7 +21,7 @@ class ReadSet {
   explicit ReadSet(Store& store) : store_(store) {}
 
   // Reads the keys that it lacks. False: a key whose first bytes were used has changed.
-  base::Result<bool> fetch(const std::vector<KeyRead>& keys);
+  base::Result<bool> fetch(std::span<const KeyRead> keys);
   const model::TxnValue* use(const std::string& key, bool whole);  // null unless fetched
   base::Result<model::ScanReply> scan(model::ScanRequest request);
 
@@ -51,6 +52,7 @@ class ReadSet {
     bool whole = false, used = false;
   };
 
+  base::Result<bool> fetch_distinct(std::span<const KeyRead> wanted);
   base::Result<model::TxnReply> send_commit(std::vector<model::TxnOp> ops);
   base::Status add_value_checks(std::vector<model::TxnOp>& ops);
   Store::Reserve reservation();

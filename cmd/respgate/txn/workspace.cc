@@ -1,5 +1,7 @@
 #include "cmd/respgate/txn/workspace.h"
 
+#include <array>
+
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/txn/errors.h"
 #include "lib/base/bytes.h"
@@ -46,7 +48,7 @@ void Workspace::prefetch(std::vector<KeyRead> keys) {
   fetch(keys);
 }
 
-void Workspace::fetch(const std::vector<KeyRead>& keys) {
+void Workspace::fetch(std::span<const KeyRead> keys) {
   throw_if_stopped();
   auto repeatable = reads.fetch(keys);
   if (!repeatable && repeatable.error().code == Code::too_large && may_divide_reads_ &&
@@ -71,7 +73,7 @@ const model::TxnValue& Workspace::read(const std::string& key, bool whole) {
   throw_if_stopped();
   if (key.empty()) return absent;
   if (const auto* state = reads.use(key, whole)) return *state;
-  fetch({{key, whole}});
+  fetch(std::array{KeyRead{key, whole}});
   return *reads.use(key, whole);
 }
 
@@ -97,6 +99,7 @@ Workspace::Slot& Workspace::load(const std::string& key) {
   if (!state.found) return slot;
   slot.entry = {decode_value(split(key, state.value).value, *this),
                 {static_cast<int64_t>(state.expires_ms.value_or(0))}};
+  slot.expires_ms = state.expires_ms.value_or(0);
   slot.tree = tree_of(slot.entry.value);
   // A head that was copied with another tool would share mutable pages.
   if (slot.tree != 0 && !heads_.emplace(slot.tree, key).second)
@@ -151,7 +154,7 @@ int64_t Workspace::clock_offset_ms(const std::string& key) {
 
 // After an upgrade, any request makes the client fetch the new map.
 bool Workspace::is_upgraded() {
-  if (format != RedisFormat::paged && reads.empty()) fetch({{internal_key(""), false}});
+  if (format != RedisFormat::paged && reads.empty()) fetch(std::array{KeyRead{internal_key(""), false}});
   return format == RedisFormat::paged;
 }
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/tree/page_source.h"
@@ -30,8 +31,9 @@ class Workspace final : public PageSource {
   struct Slot {
     Entry entry{};
     bool written = false;
-    std::string name{};  // if written
-    TreeId tree = 0;     // as stored
+    std::string name{};       // if written
+    TreeId tree = 0;          // as stored
+    uint64_t expires_ms = 0;  // likewise, if it was loaded
   };
 
   // `may_divide_reads`: read in several requests if one would be too large. May suspend.
@@ -90,7 +92,7 @@ class Workspace final : public PageSource {
 
  private:
   void throw_if_stopped() const;
-  void fetch(const std::vector<KeyRead>& keys);
+  void fetch(std::span<const KeyRead> keys);
 
   const bool may_divide_reads_;
   std::map<TreeId, std::string> heads_;
