@@ -17,7 +17,7 @@ namespace cantle::respgate {
 uint32_t member_hash(std::string_view member);
 
 // Members to prefetch at a time. The pages of more could leave the cache before they are used.
-constexpr size_t kPrefetchBatch = 4096;
+constexpr size_t kPrefetchBatch = 2048;
 // The batch that starts at `index`, or nothing if none does.
 template <class Range>
 auto batch_at(const Range& all, size_t index) {

@@ -31,7 +31,7 @@ void PageCache::retire(PageId id) {
 }
 
 void PageCache::lend(size_t lent) {
-  lent_ = std::min(lent, capacity_ / 2);
+  lent_ = std::min(lent, capacity_ / 4 * 3);
   while (current_.bytes > current_limit()) current_.take(current_.entries.front().id);
 }
 

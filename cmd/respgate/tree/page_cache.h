@@ -23,7 +23,7 @@ class PageCache {
   void insert(TreeId tree, const PageRef& ref, PagePtr page);
   // Marks the page as superseded, because it is being freed.
   void retire(PageId id);
-  // Leaves this much of the capacity, but at most half, unused until the next call.
+  // Leaves this much of the capacity, but at most three quarters, unused until the next call.
   void lend(size_t lent);
   size_t bytes() const { return current_.bytes + retired_.bytes; }
   size_t capacity() const { return capacity_; }

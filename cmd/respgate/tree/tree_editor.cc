@@ -100,8 +100,7 @@ class Tree::Editor {
     if (!node) {
       const auto ref = parent.page.child(index);
       const auto page = tree_.source_->load_page(tree_.id_, ref);
-      // The first insert adds a quarter, and the allocator rounds sizes up.
-      tree_.source_->page_used(sizeof(TreeNode) + page->memory() * 5 / 4);
+      tree_.source_->page_used(page->memory());
       node = std::make_unique<TreeNode>(TreeNode::of(*page));
       if (!tree_.shared_) node->origin = ref;
     }
