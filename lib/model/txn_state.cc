@@ -1,5 +1,6 @@
 #include "lib/model/txn_state.h"
 
+#include <array>
 #include <cstring>
 
 #include "lib/base/bytes.h"
@@ -8,17 +9,42 @@ namespace cantle::model {
 
 namespace {
 
-void put_entry_text(std::string& out, std::string_view text) {
-  base::put_u32_be(out, static_cast<uint32_t>(text.size()));
-  out += text;
-}
+constexpr size_t kEntryIdBytes = 1 + 16;
 
-void put_entry_key(std::string& out, const TxnKey& key) {
-  put_entry_text(out, key.table);
-  out += key.table_uuid.view();
-  put_entry_text(out, key.key);
-  out += key.version.view();
-}
+size_t entry_key_bytes(const TxnKey& key) { return 4 + key.table.size() + 16 + 4 + key.key.size() + 20; }
+
+// Fills a record whose value has exactly `bytes` after the entry's ID.
+class EntryWriter {
+ public:
+  EntryWriter(Record& record, const TxnEntryId& id, size_t bytes) {
+    record.value.resize(kEntryIdBytes + bytes);
+    at_ = record.value.data();
+    number(static_cast<uint8_t>(id.kind));
+    raw(id.attempt.view());
+  }
+
+  template <class Int>
+  void number(Int value) {
+    std::array<char, sizeof value> big_endian{};
+    for (size_t i = 0; i < sizeof value; i++) big_endian[i] = static_cast<char>(value >> (8 * (sizeof value - 1 - i)));
+    raw({big_endian.data(), big_endian.size()});
+  }
+  void text(std::string_view value) {
+    number(static_cast<uint32_t>(value.size()));
+    raw(value);
+  }
+  void key(const TxnKey& value) {
+    text(value.table);
+    raw(value.table_uuid.view());
+    text(value.key);
+    raw(value.version.view());
+  }
+
+ private:
+  void raw(std::string_view bytes) { at_ += bytes.copy(at_, bytes.size()); }
+
+  char* at_ = nullptr;
+};
 
 // Returns zeros and empty strings after the first read past the end.
 class EntryReader {
@@ -34,11 +60,16 @@ class EntryReader {
     return out;
   }
   uint64_t number() { return base::get_u64_be(bytes<8>().data()); }
-  std::string text() { return std::string(take(base::get_u32_be(bytes<4>().data()))); }
-  TxnKey key() {
-    TxnKey out{text(), {bytes<16>()}, text(), {bytes<20>()}};
-    good_ = good_ && !out.key.empty() && out.key.size() <= kRoutingKeyMax;
-    return out;
+  std::string_view text() { return take(base::get_u32_be(bytes<4>().data())); }
+  TxnEntryId id() { return {static_cast<TxnEntryKind>(bytes<1>()[0]), {bytes<16>()}}; }
+  // Skips the key if `out` is null.
+  void key(TxnKey* out) {
+    const auto table = text();
+    const auto uuid = bytes<16>();
+    const auto routing_key = text();
+    const auto version = bytes<20>();
+    good_ = good_ && !routing_key.empty() && routing_key.size() <= kRoutingKeyMax;
+    if (out != nullptr) *out = {std::string(table), {uuid}, std::string(routing_key), {version}};
   }
 
  private:
@@ -54,55 +85,72 @@ class EntryReader {
   bool good_ = true;
 };
 
+bool read_pending_write(EntryReader& in, TxnEntry* out) {
+  const auto op = static_cast<Op>(in.bytes<1>()[0]);
+  const auto expires_ms = in.number();
+  const auto value = in.text();
+  if (out != nullptr) {
+    out->op = op;
+    out->expires_ms = expires_ms;
+    out->value = value;
+  }
+  return changes_record(op) && value.size() <= (op == Op::put ? kValueMax : 0);
+}
+
+// Reads the fields after the ID into `out`, or only checks them if it is null.
+base::Status read_txn_entry(const RecordView& record, TxnEntry* out) {
+  EntryReader in(record.value);
+  const auto kind = in.id().kind;
+  bool valid = kind >= TxnEntryKind::shared_lock && kind <= TxnEntryKind::decision;
+  if (record.op == Op::txn_put && kind == TxnEntryKind::decision) {
+    while (in.more()) in.key(out != nullptr ? &out->locks.emplace_back() : nullptr);
+  } else if (record.op == Op::txn_put) {
+    const auto started_ms = in.number();
+    if (out != nullptr) out->started_ms = started_ms;
+    in.key(out != nullptr ? &out->home : nullptr);
+    if (kind == TxnEntryKind::write_lock) valid = read_pending_write(in, out);
+  }
+  if (valid && in.good() && !in.more()) return base::ok();
+  return base::fail(base::Code::malformed, "record is not a valid transaction lock or decision");
+}
+
 }  // namespace
 
 Record txn_del_record(std::string_view key, TxnEntryKind kind, const AttemptId& attempt) {
-  Record record;
-  record.op = Op::txn_del;
-  record.key = key;
-  record.value += static_cast<char>(kind);
-  record.value += attempt.view();
+  Record record{Op::txn_del, std::string(key), {}, {}};
+  const EntryWriter only_id(record, {kind, attempt}, 0);
   return record;
 }
 
 Record txn_put_record(std::string_view key, const TxnEntry& entry) {
-  auto record = txn_del_record(key, entry.kind, entry.attempt);
-  record.op = Op::txn_put;
-  auto& out = record.value;
+  Record record{Op::txn_put, std::string(key), {}, {}};
+  const TxnEntryId id{entry.kind, entry.attempt};
   if (entry.kind == TxnEntryKind::decision) {
-    for (const auto& lock : entry.locks) put_entry_key(out, lock);
+    size_t bytes = 0;
+    for (const auto& lock : entry.locks) bytes += entry_key_bytes(lock);
+    EntryWriter decision(record, id, bytes);
+    for (const auto& lock : entry.locks) decision.key(lock);
     return record;
   }
-  base::put_u64_be(out, entry.started_ms);
-  put_entry_key(out, entry.home);
-  if (entry.kind == TxnEntryKind::shared_lock) return record;
-  out += static_cast<char>(entry.op);
-  base::put_u64_be(out, entry.expires_ms);
-  put_entry_text(out, entry.value);
+  const bool writes = entry.kind != TxnEntryKind::shared_lock;
+  EntryWriter out(record, id, 8 + entry_key_bytes(entry.home) + (writes ? 1 + 8 + 4 + entry.value.size() : 0));
+  out.number<uint64_t>(entry.started_ms);
+  out.key(entry.home);
+  if (!writes) return record;
+  out.number(static_cast<uint8_t>(entry.op));
+  out.number<uint64_t>(entry.expires_ms);
+  out.text(entry.value);
   return record;
 }
 
+TxnEntryId txn_entry_id(const RecordView& record) { return EntryReader(record.value).id(); }
+
+base::Status check_txn_entry(const RecordView& record) { return read_txn_entry(record, nullptr); }
+
 base::Result<TxnEntry> decode_txn_entry(const RecordView& record) {
-  EntryReader in(record.value);
-  TxnEntry entry;
-  entry.kind = static_cast<TxnEntryKind>(in.bytes<1>()[0]);
-  entry.attempt = {in.bytes<16>()};
-  entry.version = record.version;
-  bool valid = entry.kind >= TxnEntryKind::shared_lock && entry.kind <= TxnEntryKind::decision;
-  if (record.op == Op::txn_put && entry.kind == TxnEntryKind::decision) {
-    while (in.more()) entry.locks.push_back(in.key());
-  } else if (record.op == Op::txn_put) {
-    entry.started_ms = in.number();
-    entry.home = in.key();
-    if (entry.kind == TxnEntryKind::write_lock) {
-      entry.op = static_cast<Op>(in.bytes<1>()[0]);
-      entry.expires_ms = in.number();
-      entry.value = in.text();
-      valid = changes_record(entry.op) && entry.value.size() <= (entry.op == Op::put ? kValueMax : 0);
-    }
-  }
-  if (!valid || !in.good() || in.more())
-    return base::fail(base::Code::malformed, "record is not a valid transaction lock or decision");
+  const auto id = txn_entry_id(record);
+  TxnEntry entry{id.kind, id.attempt, record.version};
+  TRY(read_txn_entry(record, &entry));
   return entry;
 }
 

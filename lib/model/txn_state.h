@@ -21,6 +21,7 @@ constexpr size_t kTxnEntryMax = kBlockMax;
 constexpr size_t value_max(Op op) { return op == Op::txn_put ? kTxnEntryMax : kValueMax; }
 
 struct TxnKey {
+  static constexpr bool kOmitDefaults = true;
   std::string table{};
   TableUuid table_uuid{};
   std::string key{};  // a routing key
@@ -52,5 +53,13 @@ Record txn_put_record(std::string_view key, const TxnEntry& entry);
 Record txn_del_record(std::string_view key, TxnEntryKind kind, const AttemptId& attempt);
 // From a txn_del record, only `kind` and `attempt`. malformed: the value is no entry.
 base::Result<TxnEntry> decode_txn_entry(const RecordView& record);
+// Fails if decode_txn_entry() would, but allocates nothing.
+base::Status check_txn_entry(const RecordView& record);
+
+struct TxnEntryId {
+  TxnEntryKind kind = TxnEntryKind::shared_lock;
+  AttemptId attempt{};
+};
+TxnEntryId txn_entry_id(const RecordView& record);  // of a valid record
 
 }  // namespace cantle::model

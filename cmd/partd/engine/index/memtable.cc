@@ -81,7 +81,7 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
         runs_.put(part->extent, r.key);
       }
     }
-    if (log.quorum() && model::is_txn_record(r.op)) note_txn(part->extent, r);
+    if (log.quorum() && model::is_txn_record(r.op)) catalog_.txn_entries().apply_logged(part->extent, r);
     if (log.quorum() && r.op == model::Op::fence) log.quorum()->raise_fence(model::fence_of(r.value));
     if (log.quorum() && r.client != 0) note_series(log, r, time_ms);
   }
@@ -93,20 +93,8 @@ void Memtable::note_series(const Log& log, const model::RecordView& record, uint
   pending_.series.add(series_key(log.row(), record.client), {record.series, *outcome, time_ms});
 }
 
-// Most entries are removed again before the next flush, and then never reach the index.
-void Memtable::note_txn(model::ExtentId extent, const model::RecordView& record) {
-  const auto [attempt, existed] = catalog_.txn_entries().apply(extent, record);
-  const auto [it, first] = pending_.txn_rows.try_emplace(txn_row_key(extent, record.key, attempt));
-  auto& change = it->second;
-  if (first) change = {extent, std::string(record.key), {}, !existed};
-  change.record.clear();
-  if (record.op == model::Op::txn_put)
-    wire::append_record(change.record, {record.op, record.key, record.value, record.version});
-  else if (change.is_new)
-    pending_.txn_rows.erase(it);
-}
-
 void Memtable::begin_job(RunUse runs) {
+  pending_.txn_rows = catalog_.txn_entries().take_row_changes();
   if (pending_.from.sequence == 0) pending_.from = pending_.upto;
   auto half = overlay_.seal();
   job_ = std::make_shared<ApplyJob>(

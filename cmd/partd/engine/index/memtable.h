@@ -76,7 +76,6 @@ class Memtable {
  private:
   void begin_pending(const JournalPosition& from);  // once for each half
   void note_series(const Log& log, const model::RecordView& record, uint64_t time_ms);
-  void note_txn(model::ExtentId extent, const model::RecordView& record);
 
   const Environment& env_;
   Catalog& catalog_;

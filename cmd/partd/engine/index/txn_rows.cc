@@ -37,7 +37,7 @@ base::Status each_txn_row(Source& source, std::string_view after, const EachTxnR
       const auto bytes = at->value.substr(std::min<size_t>(4, at->value.size()));
       model::RecordView record;
       if (bytes.empty() || base::get_u32_be(at->value.data()) != txn_row_checksum(at->key, bytes) ||
-          !wire::RecordReader(bytes).next(record) || !model::decode_txn_entry(record))
+          !wire::RecordReader(bytes).next(record) || !model::check_txn_entry(record))
         return base::fail(base::Code::corrupt, "index: transaction row: wrong checksum");
       if (!each(at->key, {base::get_u32_be(at->key.data() + kTxnRowPrefix.size())}, record)) break;
     }

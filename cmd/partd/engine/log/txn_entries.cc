@@ -5,6 +5,7 @@
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/index/txn_rows.h"
 #include "lib/base/check.h"
+#include "lib/wire/block.h"
 
 namespace cantle::store {
 
@@ -32,7 +33,7 @@ std::span<const model::TxnEntry> TxnEntries::locks(const model::PartitionId& par
   if (of == nullptr) return {};
   const auto it = of->locks.find(key);
   if (it == of->locks.end()) return {};
-  return it->second;
+  return it->second.held;
 }
 
 const model::TxnEntry* TxnEntries::decision(const model::PartitionId& partition, std::string_view key,
@@ -40,7 +41,7 @@ const model::TxnEntry* TxnEntries::decision(const model::PartitionId& partition,
   const auto* of = find(partition, key);
   if (of == nullptr) return nullptr;
   const auto it = of->decisions.find({std::string(key), attempt});
-  return it == of->decisions.end() ? nullptr : &it->second;
+  return it == of->decisions.end() ? nullptr : &it->second.entry;
 }
 
 void TxnEntries::each_part(const model::PartitionId& partition,
@@ -55,7 +56,7 @@ void TxnEntries::each_lock(const model::PartitionId& partition, const model::Int
   each_part(partition, [&](const OfExtent& of, const model::Interval& held) {
     const auto range = held.intersect(keys);
     for (auto it = of.locks.lower_bound(range.begin); it != of.locks.end() && range.contains(it->first); ++it)
-      for (const auto& lock : it->second) each(it->first, lock);
+      for (const auto& lock : it->second.held) each(it->first, lock);
   });
 }
 
@@ -63,12 +64,13 @@ void TxnEntries::each_decision(const model::PartitionId& partition, const Each& 
   each_part(partition, [&](const OfExtent& of, const model::Interval& held) {
     for (auto it = of.decisions.lower_bound({held.begin, {}});
          it != of.decisions.end() && held.contains(it->first.first); ++it)
-      each(it->first.first, it->second);
+      each(it->first.first, it->second.entry);
   });
 }
 
 base::Status TxnEntries::load(Source& index) {
   extents_.clear();
+  stale_rows_.clear();
   bytes_ = 0;
   return each_txn_row(index, "", [this](std::string_view, model::ExtentId extent, const model::RecordView& record) {
     apply(extent, record);
@@ -76,54 +78,91 @@ base::Status TxnEntries::load(Source& index) {
   });
 }
 
-bool TxnEntries::remove(model::ExtentId extent, const std::string& key, model::TxnEntryKind kind,
-                        const model::AttemptId& attempt) {
-  const auto found = extents_.find(extent);
-  if (found == extents_.end()) return false;
-  auto& of = found->second;
-  if (kind == model::TxnEntryKind::decision) {
-    const auto it = of.decisions.find({key, attempt});
-    if (it == of.decisions.end()) return false;
-    bytes_ -= txn_entry_bytes(key, it->second);
-    of.decisions.erase(it);
-  } else {
-    const auto it = of.locks.find(key);
-    if (it == of.locks.end()) return false;
-    const auto lock = std::ranges::find(it->second, attempt, &model::TxnEntry::attempt);
-    if (lock == it->second.end()) return false;
-    bytes_ -= txn_entry_bytes(key, *lock);
-    it->second.erase(lock);
-    if (it->second.empty()) of.locks.erase(it);
+TxnEntries::Previous TxnEntries::change_lock(OfExtent& of, const model::RecordView& record,
+                                             const model::AttemptId& attempt, bool indexed) {
+  auto it = of.locks.lower_bound(record.key);
+  if (it == of.locks.end() || it->first != record.key) it = of.locks.emplace_hint(it, record.key, OfKey{});
+  auto& key = it->second;
+  auto previous = Previous::none;
+  if (const auto old = std::ranges::find(key.held, attempt, &model::TxnEntry::attempt); old != key.held.end()) {
+    previous = old - key.held.begin() < key.indexed ? Previous::indexed : Previous::logged;
+    if (previous == Previous::indexed) key.indexed--;
+    bytes_ -= txn_entry_bytes(record.key, *old);
+    key.held.erase(old);
   }
+  if (record.op == model::Op::txn_put) {
+    auto entry = model::decode_txn_entry(record);
+    CHECK(entry);
+    bytes_ += txn_entry_bytes(record.key, *entry);
+    key.held.insert(indexed ? key.held.begin() + key.indexed++ : key.held.end(), std::move(*entry));
+  }
+  if (key.held.empty()) of.locks.erase(it);
+  return previous;
+}
+
+TxnEntries::Previous TxnEntries::change_decision(OfExtent& of, const model::RecordView& record,
+                                                 const model::AttemptId& attempt, bool indexed) {
+  std::pair id{std::string(record.key), attempt};
+  auto previous = Previous::none;
+  if (const auto old = of.decisions.extract(id)) {
+    previous = old.mapped().indexed ? Previous::indexed : Previous::logged;
+    bytes_ -= txn_entry_bytes(record.key, old.mapped().entry);
+  }
+  if (record.op == model::Op::txn_put) {
+    auto entry = model::decode_txn_entry(record);
+    CHECK(entry);
+    bytes_ += txn_entry_bytes(record.key, *entry);
+    of.decisions.emplace(std::move(id), Decision{std::move(*entry), indexed});
+  }
+  return previous;
+}
+
+TxnEntries::Previous TxnEntries::change(model::ExtentId extent, const model::RecordView& record, bool indexed) {
+  const auto id = model::txn_entry_id(record);
+  const auto found = extents_.try_emplace(extent).first;
+  auto& of = found->second;
+  const auto previous = id.kind == model::TxnEntryKind::decision ? change_decision(of, record, id.attempt, indexed)
+                                                                 : change_lock(of, record, id.attempt, indexed);
   if (of.locks.empty() && of.decisions.empty()) extents_.erase(found);
-  return true;
+  return previous;
 }
 
 std::pair<model::AttemptId, bool> TxnEntries::apply(model::ExtentId extent, const model::RecordView& record) {
-  auto entry = model::decode_txn_entry(record);
-  CHECK(entry);
-  std::string key(record.key);
-  const auto attempt = entry->attempt;
-  const bool existed = remove(extent, key, entry->kind, attempt);
-  if (record.op == model::Op::txn_del) return {attempt, existed};
-  bytes_ += txn_entry_bytes(key, *entry);
-  auto& of = extents_[extent];
-  if (entry->kind == model::TxnEntryKind::decision)
-    of.decisions[{std::move(key), attempt}] = std::move(*entry);
-  else
-    of.locks[std::move(key)].push_back(std::move(*entry));
-  return {attempt, existed};
+  return {model::txn_entry_id(record).attempt, change(extent, record, true) != Previous::none};
+}
+
+void TxnEntries::apply_logged(model::ExtentId extent, const model::RecordView& record) {
+  if (change(extent, record, false) == Previous::indexed)
+    stale_rows_.push_back(txn_row_key(extent, record.key, model::txn_entry_id(record).attempt));
+}
+
+TxnRowChanges TxnEntries::take_row_changes() {
+  TxnRowChanges changes;
+  for (auto& row_key : std::exchange(stale_rows_, {})) changes.try_emplace(std::move(row_key));
+  const auto write = [&](model::ExtentId extent, const std::string& key, const model::TxnEntry& entry) {
+    auto& row = changes[txn_row_key(extent, key, entry.attempt)] = {extent, key};
+    wire::append_record(row.record, {model::Op::txn_put, key, model::txn_put_record(key, entry).value, entry.version});
+  };
+  for (auto& [extent, of] : extents_) {
+    for (auto& [key, of_key] : of.locks)
+      for (; of_key.indexed < std::ssize(of_key.held); of_key.indexed++)
+        write(extent, key, of_key.held.begin()[of_key.indexed]);
+    for (auto& [id, decided] : of.decisions)
+      if (!std::exchange(decided.indexed, true)) write(extent, id.first, decided.entry);
+  }
+  return changes;
 }
 
 void TxnEntries::free(model::ExtentId extent, const model::Interval& keys) {
   const auto found = extents_.find(extent);
   if (found == extents_.end()) return;
-  const auto all = found->second;
-  for (const auto& [key, locks] : all.locks)
-    for (const auto& lock : locks)
-      if (keys.contains(key)) remove(extent, key, lock.kind, lock.attempt);
-  for (const auto& [id, decision] : all.decisions)
-    if (keys.contains(id.first)) remove(extent, id.first, decision.kind, id.second);
+  std::vector<model::Record> removals;
+  for (const auto& [key, of_key] : found->second.locks)
+    for (const auto& lock : of_key.held)
+      if (keys.contains(key)) removals.push_back(model::txn_del_record(key, lock.kind, lock.attempt));
+  for (const auto& [id, decided] : found->second.decisions)
+    if (keys.contains(id.first)) removals.push_back(model::txn_del_record(id.first, decided.entry.kind, id.second));
+  for (const auto& removal : removals) apply(extent, wire::view_of(removal));
 }
 
 }  // namespace cantle::store

@@ -19,6 +19,7 @@ namespace cantle::store {
 
 class Catalog;
 class Source;
+struct TxnRowChange;
 
 class TxnEntries {
  public:
@@ -35,23 +36,40 @@ class TxnEntries {
 
   // For the engine.
   base::Status load(Source& index);
-  // Applies a valid txn_put or txn_del record. Returns its attempt, and whether the entry existed.
+  // Applies a valid txn_put or txn_del record that the index already reflects. Returns its attempt, and whether the
+  // entry existed.
   std::pair<model::AttemptId, bool> apply(model::ExtentId extent, const model::RecordView& record);
+  // The same for a record that is only in the log.
+  void apply_logged(model::ExtentId extent, const model::RecordView& record);
+  // The net effect on the index of apply_logged() since the last call. Most entries are gone again by then.
+  std::map<std::string, TxnRowChange> take_row_changes();
   void free(model::ExtentId extent, const model::Interval& keys);
 
  private:
-  struct OfExtent {
-    std::map<std::string, std::vector<model::TxnEntry>, std::less<>> locks;
-    std::map<std::pair<std::string, model::AttemptId>, model::TxnEntry> decisions;
+  struct OfKey {
+    std::vector<model::TxnEntry> held;
+    std::ptrdiff_t indexed = 0;  // this many, at the front, have a row
   };
+  struct Decision {
+    model::TxnEntry entry;
+    bool indexed = false;
+  };
+  struct OfExtent {
+    std::map<std::string, OfKey, std::less<>> locks;
+    std::map<std::pair<std::string, model::AttemptId>, Decision> decisions;
+  };
+  enum class Previous : uint8_t { none, logged, indexed };
   const OfExtent* find(const model::PartitionId& partition, std::string_view key) const;
   void each_part(const model::PartitionId& partition,
                  const std::function<void(const OfExtent&, const model::Interval&)>& each) const;
-  bool remove(model::ExtentId extent, const std::string& key, model::TxnEntryKind kind,
-              const model::AttemptId& attempt);
+  Previous change(model::ExtentId extent, const model::RecordView& record, bool indexed);
+  Previous change_lock(OfExtent& of, const model::RecordView& record, const model::AttemptId& attempt, bool indexed);
+  Previous change_decision(OfExtent& of, const model::RecordView& record, const model::AttemptId& attempt,
+                           bool indexed);
 
   const Catalog& catalog_;
   std::map<model::ExtentId, OfExtent> extents_;  // none is empty
+  std::vector<std::string> stale_rows_;          // of indexed entries that the log has removed or replaced
   uint64_t bytes_ = 0;
 };
 

@@ -1,56 +1,82 @@
 #include "cmd/partd/quorum/logic/quorum_locks.h"
 
 #include <algorithm>
+#include <bit>
+#include <utility>
 
 #include "lib/base/check.h"
 
 namespace cantle::proto::quorum {
 
-void UncommittedTxns::add(const model::RecordView& record) {
-  auto entry = model::decode_txn_entry(record);
-  CHECK(entry);
-  changes_.push_back(
-      {model::quorum_lsn(record.version), std::string(record.key), record.op == model::Op::txn_del, std::move(*entry)});
-  if (const auto& change = changes_.back(); change.entry.kind != model::TxnEntryKind::decision)
-    locks_[change.key].push_back(&change);
+const model::TxnEntry& UncommittedTxns::Change::lock() const {
+  if (!decoded) {
+    auto entry =
+        model::decode_txn_entry({model::Op::txn_put, key(), std::string_view(bytes).substr(key_size), version});
+    CHECK(entry);
+    decoded = std::make_shared<const model::TxnEntry>(std::move(*entry));
+  }
+  return *decoded;
 }
 
-void UncommittedTxns::unlink(const Change& change) {
-  const auto it = locks_.find(change.key);
-  if (it == locks_.end()) return;
-  std::erase(it->second, &change);
-  if (it->second.empty()) locks_.erase(it);
+void UncommittedTxns::add(const model::RecordView& record) {
+  auto& added = changes_.emplace_back(Change{record.version, model::txn_entry_id(record),
+                                             std::hash<std::string_view>()(record.key), record.key.size()});
+  added.removes = record.op == model::Op::txn_del;
+  const bool sets_lock = !added.removes && added.id.kind != model::TxnEntryKind::decision;
+  added.bytes.reserve(record.key.size() + (sets_lock ? record.value.size() : 0));
+  added.bytes += record.key;
+  if (sets_lock) added.bytes += record.value;
+  size_t unlinked = changes_.size() - 1;
+  if (changes_.size() > newest_.size()) {
+    newest_.assign(std::bit_ceil(2 * changes_.size()), 0);
+    unlinked = 0;
+  }
+  for (; unlinked < changes_.size(); unlinked++) {
+    auto& change = changes_[unlinked];
+    change.older = std::exchange(newest_[bucket(change.hash)], front_ + unlinked);
+  }
 }
 
 void UncommittedTxns::cut(model::Lsn first) {
-  for (; !changes_.empty() && changes_.back().lsn >= first; changes_.pop_back()) unlink(changes_.back());
+  for (; !changes_.empty() && model::quorum_lsn(changes_.back().version) >= first; changes_.pop_back())
+    newest_[bucket(changes_.back().hash)] = changes_.back().older;
 }
 
 void UncommittedTxns::committed(model::Lsn lsn) {
-  for (; !changes_.empty() && changes_.front().lsn <= lsn; changes_.pop_front()) unlink(changes_.front());
+  constexpr size_t kIdleBucketsMax = 1024;
+  for (; !changes_.empty() && model::quorum_lsn(changes_.front().version) <= lsn; changes_.pop_front()) front_++;
+  if (newest_.size() > kIdleBucketsMax && changes_.empty()) newest_ = std::vector<uint64_t>();
 }
 
 KeyLocks UncommittedTxns::overlay(std::string_view key, std::span<const model::TxnEntry> committed) const {
   KeyLocks out;
   for (const auto& lock : committed) out.held.push_back(&lock);
-  const auto it = locks_.find(key);
-  if (it == locks_.end()) return out;
-  for (const auto* change : it->second) {
-    std::erase_if(out.held, [&](const model::TxnEntry* lock) { return lock->attempt == change->entry.attempt; });
-    if (!change->removes) out.held.push_back(&change->entry);
-    out.after = change->lsn;
+  if (changes_.empty()) return out;
+  const auto hash = std::hash<std::string_view>()(key);
+  std::vector<const Change*> found;  // newest first
+  for (auto number = newest_[bucket(hash)]; number >= front_;) {
+    const auto& change = changes_[number - front_];
+    if (change.hash == hash && change.id.kind != model::TxnEntryKind::decision && change.key() == key)
+      found.push_back(&change);
+    number = change.older;
+  }
+  for (; !found.empty(); found.pop_back()) {
+    const auto& change = *found.back();
+    std::erase_if(out.held, [&](const model::TxnEntry* lock) { return lock->attempt == change.id.attempt; });
+    if (!change.removes) out.held.push_back(&change.lock());
+    out.after = model::quorum_lsn(change.version);
   }
   return out;
 }
 
 bool UncommittedTxns::has_decision(const model::AttemptId& attempt) const {
   return std::ranges::any_of(changes_, [&](const Change& c) {
-    return !c.removes && c.entry.kind == model::TxnEntryKind::decision && c.entry.attempt == attempt;
+    return !c.removes && c.id.kind == model::TxnEntryKind::decision && c.id.attempt == attempt;
   });
 }
 
 bool UncommittedTxns::has_write_lock() const {
-  return std::ranges::any_of(changes_, [](const Change& c) { return c.entry.kind == model::TxnEntryKind::write_lock; });
+  return std::ranges::any_of(changes_, [](const Change& c) { return c.id.kind == model::TxnEntryKind::write_lock; });
 }
 
 }  // namespace cantle::proto::quorum

@@ -3,7 +3,7 @@
 #pragma once
 
 #include <deque>
-#include <map>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,16 +31,25 @@ class UncommittedTxns {
   bool has_write_lock() const;
 
  private:
+  // Changes are numbered from 1 and chained by the hash of their keys. A chain ends at a number below `front_`, so a
+  // commit need not unlink anything.
   struct Change {
-    model::Lsn lsn;
-    std::string key;
+    model::Version version;
+    model::TxnEntryId id;
+    size_t hash = 0, key_size = 0;
+    uint64_t older = 0;
+    std::string bytes{};  // the key and, unless this is a removal or a decision, the record's value
     bool removes = false;
-    model::TxnEntry entry;
-  };
-  void unlink(const Change& change);
+    mutable std::shared_ptr<const model::TxnEntry> decoded{};  // on demand
 
-  std::deque<Change> changes_;  // by LSN
-  std::map<std::string, std::vector<const Change*>, std::less<>> locks_;
+    std::string_view key() const { return {bytes.data(), key_size}; }
+    const model::TxnEntry& lock() const;
+  };
+  size_t bucket(size_t hash) const { return hash & (newest_.size() - 1); }
+
+  std::deque<Change> changes_;    // by LSN
+  uint64_t front_ = 1;            // the number of the first
+  std::vector<uint64_t> newest_;  // by bucket; the size is a power of two
 };
 
 }  // namespace cantle::proto::quorum
