@@ -105,6 +105,8 @@ struct TxnOptions {
   // By table: the number of coordinates that the caller encoded in its keys. invalid: the table has another number.
   std::map<std::string, size_t> dimensions{};
   std::optional<model::Reservation> reservation{};  // see lib/client/txn/logic/contention.h
+  bool fail_fast = false;  // do not wait for an unavailable partition, unless the writes may have been applied
+  bool partial = false;    // see model::TxnRequest
 };
 struct Removed {
   bool existed = false;

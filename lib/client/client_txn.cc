@@ -28,12 +28,19 @@ class TxnFlow final : public NumberedFlow {
     request_.hop = false;
     request_.reservation = options.reservation;
     for (const auto& op : request_.ops) {
-      const auto [table, added] = dimensions_.try_emplace(op.table);
-      if (const auto given = options.dimensions.find(op.table); added && given != options.dimensions.end())
-        table->second = given->second;
+      if (begins_table(op)) {
+        const auto [table, added] = dimensions_.try_emplace(op.table);
+        if (const auto given = options.dimensions.find(op.table); added && given != options.dimensions.end())
+          table->second = given->second;
+      }
       writes_ = writes_ || model::is_write(op.op);
       gets_ += op.op == model::TxnOpKind::get;
       increments_ += op.op == model::TxnOpKind::incr;
+    }
+    if (options.partial) request_.partial = true;
+    if (options.fail_fast) {
+      request_.fail_fast = true;
+      attempts_.fail_fast(writes_);
     }
     attempts_.repeatable();
     // An attempt that times out wastes its work, and the next one waits for its locks.
@@ -42,6 +49,9 @@ class TxnFlow final : public NumberedFlow {
 
  private:
   static constexpr base::Duration kTimePerOperation = std::chrono::microseconds(750);
+
+  // False if the previous operation has the same table.
+  bool begins_table(const model::TxnOp& op) const { return &op == request_.ops.data() || op.table != (&op - 1)->table; }
 
   const model::Partition* locate(const model::Metadata& map) override {
     for (auto& [table, dimensions] : dimensions_) {
@@ -58,8 +68,13 @@ class TxnFlow final : public NumberedFlow {
         return nullptr;
       }
     }
-    for (auto& op : request_.ops) op.table_uuid = client_.map_in_hand(op.table)->table;
-    const auto* partition = map.find(model::txn_routing_key(map, model::txn_home(request_.ops)));
+    // One wrong UUID fails the whole request, so it need not be repeated.
+    const auto& home = model::txn_home(request_.ops);
+    for (auto& op : request_.ops) {
+      op.table_uuid.reset();
+      if (&op == &home || begins_table(op)) op.table_uuid = client_.map_in_hand(op.table)->table;
+    }
+    const auto* partition = map.find(model::txn_routing_key(map, home));
     if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
     return partition;
   }
@@ -149,10 +164,19 @@ class TxnFlow final : public NumberedFlow {
   }
 
   void open_session_gaps() {
+    auto* table = &client_.tables_[request_.ops.front().table];
+    std::vector<const model::Partition*> opened;  // in `table`, sorted
     for (const auto& op : request_.ops) {
-      auto& table = client_.tables_[op.table];
-      if (const auto* partition = table.map->find(model::txn_routing_key(*table.map, op)))
-        table.gaps.open(partition->id);
+      if (dimensions_.size() > 1 && begins_table(op)) {
+        table = &client_.tables_[op.table];
+        opened.clear();
+      }
+      if (opened.size() == table->map->partitions.size()) continue;
+      const auto* partition = table->map->find(model::txn_routing_key(*table->map, op));
+      const auto at = std::ranges::lower_bound(opened, partition);
+      if (partition == nullptr || (at != opened.end() && *at == partition)) continue;
+      opened.insert(at, partition);
+      table->gaps.open(partition->id);
     }
   }
 

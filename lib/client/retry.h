@@ -55,6 +55,11 @@ class Attempts {
 
   // To repeat it is the same request from now on: it reads, or is sent with a number.
   void repeatable() { repeatable_ = true; }
+  // Do not wait for a partition that is unavailable or read-only, except to learn the outcome of a write.
+  void fail_fast(bool writes) {
+    fail_fast_ = true;
+    needs_outcome_ = writes;
+  }
 
   base::Instant deadline() const { return deadline_; }
   uint32_t failures() const { return failures_; }
@@ -73,6 +78,7 @@ class Attempts {
   base::Instant deadline_;
   uint32_t failures_ = 0, waits_ = 0, named_ = 0;
   bool maybe_happened_ = false, repeatable_ = false;
+  bool fail_fast_ = false, needs_outcome_ = true;
   std::optional<model::Version> version_;
   base::Error last_;
 };

@@ -66,6 +66,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       // connections, files
       rpc::Hello, rpc::HelloReply, store::Position,
       // transactions
-      TxnRequest, TxnReply, TxnPartRequest, TxnPartReply, TxnDrainRequest, TxnDrainReply>(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
+      TxnRequest, TxnReply, TxnPartRequest, TxnPartReply, TxnDrainRequest, TxnDrainReply, TxnBatchReply>(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
   return 0;
 }

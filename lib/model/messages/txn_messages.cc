@@ -19,9 +19,11 @@ constexpr size_t kTxnKeyOverhead = 128;
 using TxnKeys = std::set<std::pair<std::string_view, std::string_view>>;
 
 // A range is represented by its stamp.
+std::string_view counted_key(const TxnOp& op) { return is_range_check(op) ? *op.stamp : op.key; }
+
 TxnKeys distinct_txn_keys(const std::vector<TxnOp>& ops) {
   TxnKeys keys;
-  for (const auto& op : ops) keys.emplace(op.table, is_range_check(op) ? *op.stamp : op.key);
+  for (const auto& op : ops) keys.emplace(op.table, counted_key(op));
   return keys;
 }
 
@@ -93,17 +95,21 @@ base::Status check_txn(const std::vector<TxnOp>& ops) {
     stamps = stamps || op.with_stamp == true;
     gets += op.op == TxnOpKind::get;
   }
-  const auto keys = distinct_txn_keys(ops);
+  // The worst division among partitions counts, so that a split cannot break a working application.
+  const auto& home = txn_home(ops);
+  const auto lock_bytes = [&](std::string_view table, std::string_view key) {
+    return kTxnKeyOverhead + key.size() + std::max({key.size(), table.size(), home.table.size() + home.key.size()});
+  };
+  // Finding repeated keys is slow, and matters only near a limit.
+  size_t with_repeats = log_bytes;
+  for (const auto& op : ops) with_repeats += lock_bytes(op.table, counted_key(op));
+  const auto keys = ops.size() > kTxnKeysMax || with_repeats > kBatchBytesMax ? distinct_txn_keys(ops) : TxnKeys();
   if (keys.size() > kTxnKeysMax) return over(keys.size(), "keys", kTxnKeysMax);
   if (bytes > kTxnBytesMax) return over(bytes, "bytes of keys and values", kTxnBytesMax);
   if (gets > kTxnKeysMax) return over(gets, "gets", kTxnKeysMax);
   if (writes && stamps)
     return base::fail(Code::invalid, "a transaction with writes returns no stamps; read in a separate transaction");
-  // The worst division among partitions counts, so that a split cannot break a working application.
-  const auto& home = txn_home(ops);
-  for (const auto& [table, key] : keys)
-    log_bytes +=
-        kTxnKeyOverhead + key.size() + std::max({key.size(), table.size(), home.table.size() + home.key.size()});
+  for (const auto& [table, key] : keys) log_bytes += lock_bytes(table, key);
   if (log_bytes > kBatchBytesMax) return over(log_bytes, "bytes of locks and values", kBatchBytesMax);
   return base::ok();
 }

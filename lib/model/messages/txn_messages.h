@@ -36,6 +36,7 @@ constexpr bool is_check(TxnOpKind kind) { return !is_write(kind) && kind != TxnO
 
 struct TxnOp {
   static constexpr size_t kListMax = kTxnOpsMax;
+  static constexpr bool kOmitDefaults = true;
   TxnOpKind op = TxnOpKind::get;
   std::string table{}, key{};      // a user key
   std::string value{};             // put, append
@@ -54,6 +55,10 @@ struct TxnOp {
                 with_stamp)
 };
 inline bool is_range_check(const TxnOp& op) { return op.op == TxnOpKind::unchanged && op.key.empty(); }
+// A write that does not depend on the key's record.
+inline bool is_blind_write(const TxnOp& op) {
+  return op.op == TxnOpKind::del || (op.op == TxnOpKind::put && !op.keep_ttl);
+}
 
 struct TxnRequest {
   std::vector<TxnOp> ops;
@@ -62,7 +67,10 @@ struct TxnRequest {
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};  // as in PutRequest; ignored without writes
   std::optional<Reservation> reservation{};  // with hold_ms, only in a transaction without writes
-  CANTLE_FIELDS(ops, txnseq, hop, deadline_ms, client, series, series_low, age_ms, reservation)
+  // An older server ignores these two.
+  std::optional<bool> fail_fast{};  // return UNAVAILABLE and NO_QUORUM instead of retrying
+  std::optional<bool> partial{};    // gets only: skip the keys that are being written instead of waiting or retrying
+  CANTLE_FIELDS(ops, txnseq, hop, deadline_ms, client, series, series_low, age_ms, reservation, fail_fast, partial)
 };
 
 // The state of a key.
@@ -73,7 +81,8 @@ struct TxnValue {
   std::optional<uint64_t> expires_ms{};  // Unix time; absent: never
   std::optional<uint64_t> length{};      // with `head`, if found. An older server omits it and returns the whole value
   std::optional<std::string> stamp{};    // with_stamp, from kTxnExtendedFormat on
-  CANTLE_FIELDS(found, value, version, expires_ms, length, stamp)
+  std::optional<bool> skipped{};         // true: a partial read has no result for the key
+  CANTLE_FIELDS(found, value, version, expires_ms, length, stamp, skipped)
   friend bool operator==(const TxnValue&, const TxnValue&) = default;
 };
 

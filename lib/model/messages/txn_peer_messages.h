@@ -14,8 +14,28 @@
 
 namespace cantle::model {
 
+// The state of a partition in which a read was evaluated.
+struct TxnPosition {
+  PartitionId partition{};
+  Epoch epoch{};
+  Lsn lsn{};
+  uint64_t expires_ms = 0;  // when the first of the records read expires; 0: never
+  CANTLE_FIELDS(partition, epoch, lsn, expires_ms)
+};
+
+// The fields of a TxnPartRequest that differ between the partitions of a batch.
+struct TxnPart {
+  static constexpr size_t kListMax = 1024;
+  static constexpr bool kOmitDefaults = true;
+  std::vector<TxnOp> ops{};
+  std::vector<TxnKey> locks{};
+  std::optional<TxnPosition> since{};
+  CANTLE_FIELDS(ops, locks, since)
+};
+
 // Addresses the leader of one partition, which must hold all the keys.
 struct TxnPartRequest {
+  static constexpr bool kOmitDefaults = true;
   std::string table{};
   TableUuid table_uuid{};
   TxnSeq txnseq{};
@@ -35,8 +55,14 @@ struct TxnPartRequest {
   std::optional<Reservation> reservation{};  // txn.prepare and txn.read; its start time is `started_ms` above
   std::optional<bool> release{};             // txn.read: only end the reservation
   std::optional<uint64_t> read_bytes{};      // of the values that other partitions have returned
+  bool partial = false;                      // txn.read: skip the keys that have a write lock
+  std::optional<TxnPosition> since{};        // txn.read: only report whether the partition is still in this state
+  // The rest needs kTxnExtendedFormat. cmd/partd/txn/logic/evaluate.h explains queueing.
+  bool queues = false;                          // txn.prepare: also wait for older transactions
+  bool yield = false;                           // txn.status and txn.read: only make the attempt stop queueing
+  std::optional<std::vector<TxnPart>> parts{};  // makes this a batch, which is answered with a TxnBatchReply
   CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,
-                locks, commit, reservation, release, read_bytes)
+                locks, commit, reservation, release, read_bytes, partial, since, queues, yield, parts)
 };
 
 // Locates an operation whose key is already a routing key.
@@ -45,11 +71,24 @@ inline std::string_view routed_key(const TxnOp& op) {
 }
 
 struct TxnPartReply {
-  TxnReply result{};              // `failed` indexes the request's `ops`
-  std::vector<TxnKey> locks{};    // txn.prepare: those taken. txn.status: those that the decision lists
-  std::vector<Version> stamps{};  // txn.read: one for each operation; it changes whenever the key does
-  bool pending = false;           // txn.status: ask again later
-  CANTLE_FIELDS(result, locks, stamps, pending)
+  TxnReply result{};                      // `failed` indexes the request's `ops`
+  std::vector<TxnKey> locks{};            // txn.prepare: those taken. txn.status: those that the decision lists
+  std::vector<Version> stamps{};          // txn.read: one for each operation; it changes whenever the key does
+  bool pending = false;                   // txn.status: ask again later
+  std::optional<TxnPosition> position{};  // txn.read, if the partition is idle; with `since`, if it has not changed
+  CANTLE_FIELDS(result, locks, stamps, pending, position)
+};
+
+// With neither field, the part has taken no lock and must be sent again by itself.
+struct TxnPartOutcome {
+  static constexpr size_t kListMax = TxnPart::kListMax;
+  std::optional<TxnPartReply> reply{};  // its locks do not name the table
+  std::optional<std::string> error{};   // encoded as in a response frame
+  CANTLE_FIELDS(reply, error)
+};
+struct TxnBatchReply {
+  std::vector<TxnPartOutcome> parts{};
+  CANTLE_FIELDS(parts)
 };
 
 inline base::Error txn_reply_too_large() {
