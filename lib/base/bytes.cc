@@ -78,10 +78,12 @@ Result<std::string> unescape(std::string_view text) {
 }
 
 void put_u32_be(std::string& out, uint32_t v) {
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(v >> shift);
+  v = __builtin_bswap32(v);
+  out.append(reinterpret_cast<const char*>(&v), sizeof v);
 }
 void put_u64_be(std::string& out, uint64_t v) {
-  for (int shift = 56; shift >= 0; shift -= 8) out += static_cast<char>(v >> shift);
+  v = __builtin_bswap64(v);
+  out.append(reinterpret_cast<const char*>(&v), sizeof v);
 }
 uint32_t get_u32_be(const void* p) {
   uint32_t v = 0;

@@ -100,7 +100,8 @@ struct Nothing {
 using Status = Result<Nothing>;
 
 inline Status ok() { return Nothing{}; }
-tl::unexpected<Error> fail(Code code, std::string text);
+// Cold: the compiler moves the code that builds an error away from the successful path.
+[[gnu::cold]] tl::unexpected<Error> fail(Code code, std::string text);
 tl::unexpected<Error> fail(Error error);
 // io_error (no_space for ENOSPC and EDQUOT) with strerror(err) appended: "what: No such file".
 Error errno_error(std::string_view what, int err);
@@ -111,11 +112,12 @@ Error errno_error(std::string_view what, int err);
 #define CANTLE_CONCAT(a, b) CANTLE_CONCAT_(a, b)
 #define TRY(expr)                                                                   \
   do {                                                                              \
-    if (auto try_status_ = (expr); !try_status_)                                    \
+    if (auto try_status_ = (expr); !try_status_) [[unlikely]]                       \
       return tl::unexpected<::cantle::base::Error>(std::move(try_status_).error()); \
   } while (0)
-#define TRY_ASSIGN_(tmp, lhs, expr)                                               \
-  auto tmp = (expr);                                                              \
-  if (!tmp) return tl::unexpected<::cantle::base::Error>(std::move(tmp).error()); \
+#define TRY_ASSIGN_(tmp, lhs, expr)                                       \
+  auto tmp = (expr);                                                      \
+  if (!tmp) [[unlikely]]                                                  \
+    return tl::unexpected<::cantle::base::Error>(std::move(tmp).error()); \
   lhs = std::move(*tmp)
 #define TRY_ASSIGN(lhs, expr) TRY_ASSIGN_(CANTLE_CONCAT(try_value_, __LINE__), lhs, expr)

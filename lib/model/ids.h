@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/base/compare.h"
 #include "lib/base/random.h"
 #include "lib/base/result.h"
 
@@ -54,12 +55,7 @@ struct Id128 {
 
  private:
   // Eight bytes from there on, the first of them the highest.
-  uint64_t word(size_t at) const {
-    uint64_t raw;
-    std::memcpy(&raw, bytes.data() + at, sizeof raw);
-    if constexpr (std::endian::native == std::endian::little) raw = __builtin_bswap64(raw);
-    return raw;
-  }
+  uint64_t word(size_t at) const { return base::load_be<uint64_t>(bytes.data() + at); }
 };
 
 std::string hex_of_id(std::string_view bytes);
@@ -105,7 +101,11 @@ using ServerNumber = Number<struct ServerNumberTag, uint32_t>;  // sequence numb
 // Name of a server, from --id: [a-z0-9][a-z0-9_.-]{0,62}.
 struct ServerId {
   std::string name;
-  auto operator<=>(const ServerId&) const = default;
+  // One copy of each: they are used in hundreds of containers.
+  [[gnu::noinline]] bool operator==(const ServerId& other) const { return base::equal_bytes(name, other.name); }
+  [[gnu::noinline]] std::strong_ordering operator<=>(const ServerId& other) const {
+    return base::compare_bytes(name, other.name) <=> 0;
+  }
 };
 inline const std::string& to_string(const ServerId& id) { return id.name; }
 base::Status validate_server_id(std::string_view name);
@@ -118,4 +118,12 @@ base::Status validate_table_name(std::string_view name);
 template <class Tag>
 struct std::hash<cantle::model::Id128<Tag>> {
   size_t operator()(const cantle::model::Id128<Tag>& id) const noexcept { return id.hash(); }
+};
+template <>
+struct std::hash<cantle::model::ServerId> {
+  size_t operator()(const cantle::model::ServerId& id) const noexcept {
+    size_t sum = 0;
+    for (const char c : id.name) sum = sum * 131 + static_cast<uint8_t>(c);
+    return sum;
+  }
 };

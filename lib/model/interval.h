@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/base/compare.h"
 #include "lib/model/fields.h"
 
 namespace cantle::model {
@@ -15,7 +16,9 @@ struct Interval {
 
   auto operator<=>(const Interval&) const = default;
   CANTLE_FIELDS(begin, end)
-  bool contains(std::string_view key) const { return key >= begin && (end.empty() || key < end); }
+  bool contains(std::string_view key) const {
+    return base::compare_bytes(key, begin) >= 0 && (end.empty() || base::compare_bytes(key, end) < 0);
+  }
   bool empty() const { return !end.empty() && begin >= end; }
   bool contains(const Interval& other) const {
     return other.begin >= begin && (end.empty() || (!other.end.empty() && other.end <= end));

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "lib/base/bytes.h"
+#include "lib/base/compare.h"
 #include "lib/model/map/buckets.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
@@ -36,7 +37,11 @@ class HashMapping final : public KeyMapping {
   explicit HashMapping(Function hash) : hash_(hash) {}
 
   bool is_identity() const override { return false; }
-  std::string routing_key(std::string_view key) const override { return boundary(key).append(key); }
+  std::string routing_key(std::string_view key) const override {
+    auto out = boundary(key);
+    out.append(key);
+    return out;
+  }
   std::string_view user_key(std::string_view routing_key) const override {
     return routing_key.substr(std::min(routing_key.size(), kKeyHashBytes));
   }
@@ -74,8 +79,10 @@ const KeyMapping& key_mapping(const Metadata& map) {
   static const SpaceMapping space;
   if (dimensions(map.keyspace) != 0) return space;
   static const HashMapping murmur3(murmur3_of), xxhash(xxhash_of);
-  const auto name = map.options.find(std::string(kHashOption));
-  return name != map.options.end() && name->second == "xxhash" ? xxhash : murmur3;
+  // This runs for every request. A table has few options, and find() would need a copy of the name.
+  for (const auto& [name, value] : map.options)
+    if (base::equal_bytes(name, kHashOption)) return base::equal_bytes(value, "xxhash") ? xxhash : murmur3;
+  return murmur3;
 }
 
 const Partition* find_by_key(const Metadata& map, std::string_view key) {

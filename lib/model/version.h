@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/base/compare.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
@@ -23,7 +24,13 @@ namespace cantle::model {
 struct Version {
   std::array<uint8_t, 20> bytes{};
 
-  auto operator<=>(const Version&) const = default;
+  bool operator==(const Version&) const = default;
+  std::strong_ordering operator<=>(const Version& other) const {
+    const auto order = [&](size_t at) {
+      return base::load_be<uint64_t>(bytes.data() + at) <=> base::load_be<uint64_t>(other.bytes.data() + at);
+    };
+    return order(0) != 0 ? order(0) : order(8) != 0 ? order(8) : order(12);
+  }
   bool none() const { return *this == Version{}; }
   std::string_view view() const { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
 

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "lib/base/check.h"
+#include "lib/base/compare.h"
 
 namespace cantle::model {
 namespace {
@@ -108,12 +109,12 @@ const Partition& Partitions::operator[](size_t i) const {
 }
 
 Partitions::const_iterator Partitions::at_or_before(std::string_view key) const {
+  const auto before = [](std::string_view k, const Ptr& p) { return base::compare_bytes(k, p->interval.begin) < 0; };
   auto chunk = std::upper_bound(chunks_.begin(), chunks_.end(), key,
-                                [](std::string_view k, const ChunkPtr& c) { return k < c->front()->interval.begin; });
+                                [&](std::string_view k, const ChunkPtr& c) { return before(k, c->front()); });
   if (chunk == chunks_.begin()) return end();
   --chunk;
-  auto it = std::upper_bound((*chunk)->begin(), (*chunk)->end(), key,
-                             [](std::string_view k, const Ptr& p) { return k < p->interval.begin; });
+  auto it = std::upper_bound((*chunk)->begin(), (*chunk)->end(), key, before);
   return {&chunks_, static_cast<size_t>(chunk - chunks_.begin()), static_cast<size_t>(it - (*chunk)->begin()) - 1};
 }
 
