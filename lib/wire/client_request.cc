@@ -1,7 +1,9 @@
 #include "lib/wire/client_request.h"
 
-#include <unordered_set>
+#include <algorithm>
+#include <cstring>
 
+#include "lib/base/compare.h"
 #include "lib/base/printable.h"
 #include "lib/model/expiry.h"
 #include "lib/wire/block.h"
@@ -17,7 +19,20 @@ namespace {
 constexpr uint32_t kFieldsMax = 64;
 constexpr size_t kRecordExtra = 64;  // what a record has besides key and value, encoded
 
-base::Error wrong(std::string_view field) {
+// Comparing it with a literal compiles to a few integer comparisons.
+struct FieldName : std::string_view {
+  template <size_t N>
+  [[gnu::always_inline]] bool operator==(const char (&literal)[N]) const {
+    return size() == N - 1 && std::memcmp(data(), literal, N - 1) == 0;
+  }
+  // The factor gives each known name its own bit. A collision only costs a search for a duplicate.
+  uint64_t bit() const {
+    if (empty()) return 1;
+    return uint64_t{1} << ((size() + static_cast<uint8_t>(front()) + size_t{12} * static_cast<uint8_t>(back())) & 63);
+  }
+};
+
+[[gnu::cold]] base::Error wrong(std::string_view field) {
   return {Code::malformed, "field '" + std::string(field.substr(0, 64)) + "' has the wrong type"};
 }
 
@@ -44,11 +59,11 @@ base::Status fields(std::string_view params, Each each) {
   if (!in.map(&n) || n > kFieldsMax)
     return base::fail(Code::malformed,
                       "the parameters must be one map of at most " + std::to_string(kFieldsMax) + " fields");
-  uint64_t seen = 0;  // a bit a name; the names there are have bits of their own
+  uint64_t seen = 0;
   for (uint32_t i = 0; i < n; i++) {
-    std::string_view name;
+    FieldName name;
     if (!in.text(&name)) return base::fail(Code::malformed, "field names must be strings");
-    const auto bit = uint64_t{1} << ((name.size() + (name.empty() ? 0 : static_cast<uint8_t>(name.front()))) & 63);
+    const auto bit = name.bit();
     if ((seen & bit) != 0 && among_first(params, i, name))
       return base::fail(Code::malformed, "field '" + std::string(name.substr(0, 64)) + "' appears twice");
     seen |= bit;
@@ -65,7 +80,7 @@ bool number(Reader& in, uint32_t* out) {
 }
 
 // True when the field was one of these; `ok` says whether it had the right type.
-bool common(RequestCommon& c, std::string_view name, Reader& in, bool* ok) {
+bool common(RequestCommon& c, FieldName name, Reader& in, bool* ok) {
   switch (name.size()) {
     case 5:
       if (name == "table") return *ok = in.text(&c.table), true;
@@ -93,7 +108,7 @@ base::Status check_common(const RequestCommon& c) {
 }
 
 // The same for the fields that say which of its client's writes it is.
-bool series(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+bool series(WriteRequest& r, FieldName name, Reader& in, bool* ok) {
   uint64_t* to = name == "client"       ? &r.client
                  : name == "series"     ? &r.series
                  : name == "series_low" ? &r.series_low
@@ -104,14 +119,14 @@ bool series(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
   return true;
 }
 
-bool ttl_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+bool ttl_field(WriteRequest& r, FieldName name, Reader& in, bool* ok) {
   if (name != "ttl_ms") return false;
   *ok = in.nil() || in.uint(&r.ttl_ms.emplace());
   return true;
 }
 
 template <class Request>
-bool table_uuid_field(Request& r, std::string_view name, Reader& in, bool* ok) {
+bool table_uuid_field(Request& r, FieldName name, Reader& in, bool* ok) {
   if (name != "table_uuid") return false;
   if (in.nil()) return true;
   std::string_view raw;
@@ -121,14 +136,14 @@ bool table_uuid_field(Request& r, std::string_view name, Reader& in, bool* ok) {
 }
 
 // The fields that every write method has.
-bool write_field(WriteRequest& r, std::string_view name, Reader& in, bool* ok) {
+bool write_field(WriteRequest& r, FieldName name, Reader& in, bool* ok) {
   return common(r, name, in, ok) || series(r, name, in, ok) || ttl_field(r, name, in, ok) ||
          table_uuid_field(r, name, in, ok);
 }
 
 // Skips a field that the method does not have. If it asks for a condition or keep_ttl, ignoring it would apply a
 // different write from the one that was meant.
-bool skip_unknown(std::string_view name, Reader& in, base::Status& status) {
+bool skip_unknown(FieldName name, Reader& in, base::Status& status) {
   if (in.nil()) return true;
   if (status && (name == "version" || name == "expect"))
     status = base::fail(Code::invalid, "field '" + std::string(name) +
@@ -179,6 +194,7 @@ base::Status finish(WriteRequest& r, base::Status& status) {
   TRY(check_series(r.client, r.series, r.series_low));
   if (r.ttl_ms.value_or(0) > model::kTtlMaxMs)
     return base::fail(Code::invalid, "ttl_ms must be at most " + std::to_string(model::kTtlMaxMs) + " (3650 days)");
+  r.keys.reserve(r.ops.size());
   for (const auto& op : r.ops) {
     TRY(check_op(op));
     r.keys.push_back(op.key);
@@ -197,7 +213,7 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
   WriteOp one{op, {}, {}};
   std::string_view unknown;
   base::Status status = base::ok();
-  TRY(fields(params, [&](std::string_view name, Reader& in) {
+  TRY(fields(params, [&](FieldName name, Reader& in) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
     if (name == "value" && op == model::Op::put) return in.text(&one.value);
@@ -219,7 +235,7 @@ bool decode_expect(ExpectView& expect, Reader& in, base::Status& status) {
   uint32_t seen = 0;  // a bit a name
   const auto first = [&seen](uint32_t bit) { return (seen & bit) == 0 && (seen |= bit) != 0; };
   for (uint32_t i = 0; i < n; i++) {
-    std::string_view name;
+    FieldName name;
     bool ok = false;
     if (!in.text(&name)) return false;
     if (name == "version")
@@ -254,7 +270,7 @@ bool optional_expect(ExpectView& expect, Reader& in, base::Status& status) {
   return true;
 }
 
-bool value_or_op(WriteOp& op, std::string_view name, Reader& in, bool* ok) {
+bool value_or_op(WriteOp& op, FieldName name, Reader& in, bool* ok) {
   if (name == "value") return *ok = in.text(&op.value), true;
   if (name != "op") return false;
   uint32_t v = 0;
@@ -263,7 +279,7 @@ bool value_or_op(WriteOp& op, std::string_view name, Reader& in, bool* ok) {
   return true;
 }
 
-bool update_field(WriteRequest& r, WriteOp& op, std::string_view name, Reader& in, base::Status& status, bool* ok) {
+bool update_field(WriteRequest& r, WriteOp& op, FieldName name, Reader& in, base::Status& status, bool* ok) {
   if (name == "expect") return *ok = optional_expect(r.expect, in, status), true;
   if (name == "keep_ttl") return *ok = in.boolean(&r.keep_ttl), true;
   return value_or_op(op, name, in, ok);
@@ -280,7 +296,7 @@ base::Result<WriteRequest> decode_judged(std::string_view params, WriteKind kind
   WriteOp one;
   std::string_view unknown;
   base::Status status = base::ok();
-  TRY(fields(params, [&](std::string_view name, Reader& in) {
+  TRY(fields(params, [&](FieldName name, Reader& in) {
     bool ok = true;
     if (name == "key") return in.text(&one.key);
     if (write_field(r, name, in, &ok) || own(r, one, name, in, status, &ok)) return ok;
@@ -297,7 +313,7 @@ bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown, base::Status&
   uint32_t n = 0;
   if (!in.map(&n) || n > kFieldsMax) return false;
   for (uint32_t i = 0; i < n; i++) {
-    std::string_view name;
+    FieldName name;
     if (!in.text(&name)) return false;
     uint32_t v = 0;
     bool ok = true;
@@ -327,6 +343,7 @@ bool decode_ops(WriteRequest& r, Reader& in, base::Status& status) {
                                              std::to_string(model::kBatchRecordsMax));
     return true;
   }
+  r.ops.reserve(n);
   for (uint32_t i = 0; i < n; i++) {
     WriteOp op;
     std::string_view unknown;
@@ -349,7 +366,7 @@ base::Status check_key(std::string_view key) {
 
 base::Result<GetView> decode_get(std::string_view params) {
   GetView r;
-  TRY(fields(params, [&](std::string_view name, Reader& in) {
+  TRY(fields(params, [&](FieldName name, Reader& in) {
     bool ok = true;
     if (name == "key") return in.text(&r.key);
     if (common(r, name, in, &ok)) return ok;
@@ -371,7 +388,7 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
   r.params = params;
   base::Status status = base::ok();
   bool too_many = false;
-  auto walked = fields(params, [&](std::string_view name, Reader& in) {
+  auto walked = fields(params, [&](FieldName name, Reader& in) {
     bool ok = true;
     if (name == "ops") {
       ok = decode_ops(r, in, status);
@@ -388,14 +405,15 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
   TRY(walked);
   if (r.ops.empty()) return base::fail(Code::invalid, "the batch is empty");
   TRY(finish(r, status));
-  std::unordered_set<std::string_view> seen;
-  for (const auto& key : r.keys)
-    if (!seen.insert(key).second) return base::fail(Code::invalid, "the batch contains the same key twice");
+  auto sorted = r.keys;
+  std::sort(sorted.begin(), sorted.end(), base::BytesLess());
+  if (std::adjacent_find(sorted.begin(), sorted.end()) != sorted.end())
+    return base::fail(Code::invalid, "the batch contains the same key twice");
   return r;
 }
 
 base::Result<WriteRequest> decode_cas(std::string_view params) {
-  const auto own = [](WriteRequest& r, WriteOp& op, std::string_view name, Reader& in, base::Status& status, bool* ok) {
+  const auto own = [](WriteRequest& r, WriteOp& op, FieldName name, Reader& in, base::Status& status, bool* ok) {
     if (name == "expect") return *ok = decode_expect(r.expect, in, status), true;
     return value_or_op(op, name, in, ok);
   };
@@ -429,7 +447,7 @@ base::Status check_table(const model::TableUuid& requested, const model::Metadat
 
 base::Status check_table_field(std::string_view params, const model::Metadata& map) {
   GetView r;
-  TRY(fields(params, [&](std::string_view name, Reader& in) {
+  TRY(fields(params, [&](FieldName name, Reader& in) {
     bool ok = true;
     return table_uuid_field(r, name, in, &ok) ? ok : in.skip();
   }));
@@ -438,14 +456,14 @@ base::Status check_table_field(std::string_view params, const model::Metadata& m
 
 base::Result<WriteRequest> decode_append(std::string_view params) {
   return decode_judged(params, WriteKind::append,
-                       [](WriteRequest&, WriteOp& op, std::string_view name, Reader& in, base::Status&, bool* ok) {
+                       [](WriteRequest&, WriteOp& op, FieldName name, Reader& in, base::Status&, bool* ok) {
                          return name == "value" ? (*ok = in.text(&op.value), true) : false;
                        });
 }
 
 base::Result<WriteRequest> decode_incr(std::string_view params) {
   return decode_judged(params, WriteKind::incr,
-                       [](WriteRequest& r, WriteOp&, std::string_view name, Reader& in, base::Status&, bool* ok) {
+                       [](WriteRequest& r, WriteOp&, FieldName name, Reader& in, base::Status&, bool* ok) {
                          return name == "by" ? (*ok = in.sint(&r.by), true) : false;
                        });
 }
@@ -490,14 +508,15 @@ void map_keys(const model::KeyMapping& mapping, WriteRequest& request) {
 
 void map_keys(const model::KeyMapping& mapping, GetView& request) {
   if (mapping.is_identity() || request.routing_keys) return;
-  request.routing_keys = std::make_shared<std::vector<std::string>>(1, mapping.routing_key(request.key));
-  request.key = request.routing_keys->front();
+  auto keys = std::make_shared<std::vector<std::string>>();
+  request.key = keys->emplace_back(mapping.routing_key(request.key));
+  request.routing_keys = std::move(keys);
 }
 
 std::string pass_on(std::string_view params, model::TxnSeq txnseq) {
   std::string out, kept;
   Reader in(params);
-  Writer keep(kept);
+  BufferedWriter keep(kept);
   uint32_t n = 0, fields = 0;
   if (!in.map(&n)) n = 0;
   for (uint32_t i = 0; i < n; i++) {
@@ -508,13 +527,15 @@ std::string pass_on(std::string_view params, model::TxnSeq txnseq) {
     keep.raw(value);
     fields++;
   }
-  Writer w(out);
+  keep.flush();
+  BufferedWriter w(out);
   w.map(fields + 2);
   w.str("hop");
   w.boolean(false);
   w.str("txnseq");
   w.uint(txnseq.value);
   w.raw(kept);
+  w.flush();
   return out;
 }
 

@@ -2,10 +2,43 @@
 
 #include <atomic>
 
+#include "lib/base/compare.h"
+
 namespace cantle::wire {
 namespace {
 
 std::atomic<uint64_t> g_unknown_fields{0};
+
+// Returns members.size if there is no such member. Fields usually arrive in order, so the search starts at `expected`.
+size_t find_member(const codec::Members& members, std::string_view key, size_t expected) {
+  for (size_t n = 0, i = expected; n < members.size; ++n, ++i) {
+    if (i == members.size) i = 0;
+    if (base::equal_bytes(key, {members.list[i].name, members.list[i].name_size})) return i;
+  }
+  return members.size;
+}
+
+// One pass over the map. A repeated field counts as unknown. A failure may leave no error in `d`.
+bool read_in_input_order(codec::Decoder& d, const codec::Members& members) {
+  uint32_t count = 0;
+  if (!d.in.map(&count) || count > kFieldsMax) return false;
+  uint64_t seen = 0, unknown = 0;
+  for (size_t expected = 0; count > 0; --count) {
+    std::string_view key;
+    if (!d.in.text(&key)) return false;
+    const size_t i = find_member(members, key, expected);
+    if (i == members.size || (seen >> i & 1) != 0) {
+      if (!d.in.skip()) return false;
+      ++unknown;
+      continue;
+    }
+    if (!members.list[i].get(d, members.list[i].value)) return false;
+    seen |= uint64_t{1} << i;
+    expected = i + 1;
+  }
+  if (unknown > 0) codec::count_unknown(unknown);
+  return true;
+}
 
 }  // namespace
 
@@ -43,6 +76,26 @@ bool Decoder::too_long(uint32_t count, size_t limit) {
 
 base::Error Decoder::error() const {
   return {base::Code::malformed, path_.empty() ? text_ : "field " + path_ + ": " + text_};
+}
+
+// For get_field().
+static bool get(Decoder& d, const Members::Member& member) { return member.get(d, member.value); }
+
+// Not inlined into get(), which is flattened.
+[[gnu::noinline]] bool Decoder::read_struct(const Members& members) {
+  if (!diagnosing_) [[likely]] {
+    const Reader start = in;
+    if (read_in_input_order(*this, members)) [[likely]]
+      return true;
+    *this = Decoder(start.rest());
+    diagnosing_ = true;
+  }
+  // The error names the first bad member in the order of declaration.
+  FieldFinder finder;
+  if (!finder.open(*this)) return false;
+  for (size_t i = 0; i < members.size; ++i)
+    if (!get_field(*this, finder, members.list[i].name, members.list[i])) return false;
+  return finder.finish(*this);
 }
 
 bool FieldFinder::open(Decoder& d) {
@@ -120,7 +173,8 @@ bool get(codec::Decoder& d, std::string_view& v) { return d.in.text(&v) || d.wro
 bool get(codec::Decoder& d, std::string& v) {
   std::string_view view;
   if (!get(d, view)) return false;
-  v.assign(view);
+  v.clear();
+  if (!view.empty()) v.append(view);
   return true;
 }
 
@@ -141,9 +195,12 @@ bool get(codec::Decoder& d, base::Nothing&) {
 bool get_bytes(codec::Decoder& d, uint8_t* to, size_t size) {
   std::string_view view;
   if (!get(d, view)) return false;
-  if (view.size() != size)
+  if (view.size() != size) [[unlikely]]
     return d.bad("expected " + std::to_string(size) + " bytes, not " + std::to_string(view.size()));
-  std::memcpy(to, view.data(), size);
+  if (size == 16)  // an ID: a constant size needs no call
+    std::memcpy(to, view.data(), 16);
+  else
+    std::memcpy(to, view.data(), size);
   return true;
 }
 

@@ -17,6 +17,9 @@
 //
 // Invariants
 //   * Unknown fields are passed over and counted (unknown_fields()); missing ones keep their default.
+//   * A struct with `static constexpr bool kOmitDefaults = true` is encoded without the fields that have their
+//     default values. Those values are then part of the protocol and must never change.
+//   * A custom each_field() for decoding must pass objects that outlive it: they are filled after it returns.
 //   * str and bin are taken for one another. A wrong type, a number out of range, an id of a wrong length,
 //     trailing bytes, more than kFieldsMax fields: malformed, with the path of the field in the text.
 //   * A list of a type that has a kListMax is no longer than that: malformed, before any of it is kept.
@@ -38,6 +41,7 @@
 #include <vector>
 
 #include "lib/base/bytes.h"
+#include "lib/base/check.h"
 #include "lib/base/result.h"
 #include "lib/model/ids.h"
 #include "lib/model/version.h"
@@ -83,7 +87,44 @@ inline constexpr bool is_optional = false;
 template <class T>
 inline constexpr bool is_optional<std::optional<T>> = true;
 
+template <class T>
+concept OmitsDefaults = T::kOmitDefaults;
+
+template <class T>
+const T& defaults_of() {
+  static const T defaults{};
+  return defaults;
+}
+
+template <class T, class Field>
+bool has_default(const T& owner, const Field& field) {
+  const auto offset = reinterpret_cast<uintptr_t>(&field) - reinterpret_cast<uintptr_t>(&owner);
+  if (offset >= sizeof(T)) return false;  // not a member
+  const auto& standard = *reinterpret_cast<const Field*>(reinterpret_cast<const char*>(&defaults_of<T>()) + offset);
+  if constexpr (requires { field.begin(); })
+    return field.begin() == field.end() && standard.begin() == standard.end();
+  else if constexpr (std::equality_comparable<Field>)
+    return field == standard;
+  else
+    return false;
+}
+
 void count_unknown(uint64_t fields);
+
+class Decoder;
+
+// The members of one struct, without their types, so that all structs share one decoding loop.
+struct Members {
+  static constexpr size_t kMax = 64;
+  struct Member {
+    const char* name;
+    size_t name_size;
+    void* value;
+    bool (*get)(Decoder&, void*);
+  };
+  size_t size = 0;
+  Member list[kMax];
+};
 
 // Reads values and remembers the first thing that was wrong.
 class Decoder {
@@ -99,9 +140,11 @@ class Decoder {
   bool out_of_range(uint64_t number);
   bool too_long(uint32_t count, size_t limit);
   base::Error error() const;
+  bool read_struct(const Members& members);
 
  private:
   std::string path_, text_;
+  bool diagnosing_ = false;  // decoding has failed, and is being repeated to choose the error
 };
 
 // The fields of one map, in whatever order they come: those that come in the order asked are not stored.
@@ -198,13 +241,18 @@ void put(Writer& w, const T& v) {
   v.each_field([&](const char*, const auto& field) {
     if constexpr (codec::is_optional<std::remove_cvref_t<decltype(field)>>)
       count += field.has_value() ? 1 : 0;
+    else if constexpr (codec::OmitsDefaults<T>)
+      count += codec::has_default(v, field) ? 0 : 1;
     else
       ++count;
   });
   w.map(count);
-  v.each_field([&](const char* name, const auto& field) {
-    if constexpr (codec::is_optional<std::remove_cvref_t<decltype(field)>>)
+  v.each_field([&](std::string_view name, const auto& field) {
+    if constexpr (codec::is_optional<std::remove_cvref_t<decltype(field)>>) {
       if (!field) return;
+    } else if constexpr (codec::OmitsDefaults<T>) {
+      if (codec::has_default(v, field)) return;
+    }
     w.str(name);
     put(w, field);
   });
@@ -271,7 +319,7 @@ bool get(codec::Decoder& d, std::vector<T>& v);
 template <class K, class T>
 bool get(codec::Decoder& d, std::map<K, T>& v);
 template <codec::Fields T>
-bool get(codec::Decoder& d, T& v);
+[[gnu::flatten]] bool get(codec::Decoder& d, T& v);
 
 template <class T>
 bool get(codec::Decoder& d, std::optional<T>& v) {
@@ -290,9 +338,13 @@ bool get(codec::Decoder& d, std::vector<T>& v) {
   v.clear();
   v.reserve(count < kReserveMax ? count : kReserveMax);
   for (uint32_t i = 0; i < count; ++i) {
-    T item{};
-    if (!get(d, item)) return d.inside('[', i, ']');
-    v.push_back(std::move(item));
+    if constexpr (codec::Fields<T>) {
+      if (!get(d, v.emplace_back())) return d.inside('[', i, ']');
+    } else {
+      T item{};
+      if (!get(d, item)) return d.inside('[', i, ']');
+      v.push_back(std::move(item));
+    }
   }
   return true;
 }
@@ -309,30 +361,35 @@ bool get(codec::Decoder& d, std::map<K, T>& v) {
   }
   return true;
 }
-// Compiled once per field type, not once per field.
 template <class T>
-[[gnu::noinline]] bool get_field(codec::Decoder& d, codec::FieldFinder& finder, std::string_view name, T& field) {
+bool get_field(codec::Decoder& d, codec::FieldFinder& finder, std::string_view name, T& field) {
   Reader after({});
   if (!finder.find(d, name, &after)) return !finder.broken();
   if (!get(d, field)) return d.inside(name);
   finder.close_value(d, after);
   return true;
 }
+template <class T>
+bool get_member(codec::Decoder& d, void* member) {
+  return get(d, *static_cast<T*>(member));
+}
 template <codec::Fields T>
 bool get(codec::Decoder& d, T& v) {
-  codec::FieldFinder finder;
-  if (!finder.open(d)) return false;
-  bool good = true;
-  v.each_field([&](const char* name, auto& field) { good = good && get_field(d, finder, name, field); });
-  return good && finder.finish(d);
+  codec::Members members;
+  v.each_field([&]<class Field>(const char* name, Field& field) {
+    CHECK(members.size < codec::Members::kMax);
+    members.list[members.size++] = {name, std::strlen(name), &field, get_member<Field>};
+  });
+  return d.read_struct(members);
 }
 
 // --- the doors ----------------------------------------------------------------------------------
 
 template <class T>
 void encode_to(std::string& out, const T& value) {
-  Writer w(out);
-  put(w, value);
+  BufferedWriter w(out);
+  put(static_cast<Writer&>(w), value);
+  w.flush();
 }
 template <class T>
 std::string encode(const T& value) {

@@ -6,6 +6,7 @@
 #include "lib/base/utf8.h"
 #include "lib/model/fields.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/fast_head.h"
 
 namespace cantle::wire {
 namespace {
@@ -25,6 +26,16 @@ struct WireError {
 
 // What a peer may react to; the rest is between this process and its operator.
 base::Code code_on_wire(base::Code code) { return code >= base::Code::io_error ? base::Code::faulted : code; }
+
+WireError error_on_wire(const base::Error& error) {
+  WireError wire;
+  wire.code.value = base::code_name(code_on_wire(error.code));
+  wire.text.value = base::make_utf8(error.text);  // str: strict clients refuse other bytes
+  if (error.txnseq != 0) wire.txnseq = error.txnseq;
+  if (error.retry_after_ms != 0) wire.retry_after_ms = error.retry_after_ms;
+  if (!error.detail.empty()) wire.detail = error.detail;
+  return wire;
+}
 
 }  // namespace
 
@@ -85,7 +96,7 @@ Scan FrameScanner::scan(std::string_view buffer, Frame* out) {
   };
   while (owed > 0) {
     if (at >= buffer.size()) return stop(Scan::incomplete);
-    const auto head = parse_head(buffer.data() + at, buffer.size() - at);
+    const auto head = fast_head(buffer.data() + at, buffer.size() - at);
     if (head.kind == Kind::bad) return malformed("not MessagePack");
     if (head.bytes == 0) return stop(Scan::incomplete);
     if (depth <= 1) {
@@ -103,6 +114,13 @@ Scan FrameScanner::scan(std::string_view buffer, Frame* out) {
       owed += values;
     } else if (head.kind >= Kind::str) {  // str, bin, ext: at most 2^32 bytes, so this cannot overflow
       at += head.value;
+    }
+    if (depth > 1 && at < buffer.size()) {
+      const char* next = buffer.data() + at;
+      const auto skipped = skip_scalars(next, buffer.data() + buffer.size(), left_[depth]);
+      at = static_cast<size_t>(next - buffer.data());
+      owed -= skipped;
+      left_[depth] -= skipped;
     }
     // Each value that is owed has at least one byte.
     if (at + owed > kFrameMax) return malformed("frame exceeds the size limit");
@@ -138,7 +156,7 @@ Scan FrameScanner::finish(std::string_view buffer, Frame* out) const {
 }
 
 void append_request(std::string& out, uint32_t msgid, std::string_view method, std::string_view params) {
-  Writer w(out);
+  BufferedWriter w(out);
   w.array(kRequestElements);
   w.uint(static_cast<uint8_t>(Frame::Type::request));
   w.uint(msgid);
@@ -148,10 +166,11 @@ void append_request(std::string& out, uint32_t msgid, std::string_view method, s
     w.map(0);
   else
     w.raw(params);
+  w.flush();
 }
 
 void append_notification(std::string& out, std::string_view method, std::string_view params) {
-  Writer w(out);
+  BufferedWriter w(out);
   w.array(kNotificationElements);
   w.uint(static_cast<uint8_t>(Frame::Type::notification));
   w.str(method);
@@ -160,10 +179,11 @@ void append_notification(std::string& out, std::string_view method, std::string_
     w.map(0);
   else
     w.raw(params);
+  w.flush();
 }
 
 void append_result(std::string& out, uint32_t msgid, std::string_view result) {
-  Writer w(out);
+  BufferedWriter w(out);
   w.array(kRequestElements);
   w.uint(static_cast<uint8_t>(Frame::Type::response));
   w.uint(msgid);
@@ -172,26 +192,20 @@ void append_result(std::string& out, uint32_t msgid, std::string_view result) {
     w.map(0);
   else
     w.raw(result);
+  w.flush();
 }
 
 void append_error(std::string& out, uint32_t msgid, const base::Error& error) {
-  Writer w(out);
+  BufferedWriter w(out);
   w.array(kRequestElements);
   w.uint(static_cast<uint8_t>(Frame::Type::response));
   w.uint(msgid);
-  w.raw(encode_error(error));
+  put(w, error_on_wire(error));
   w.nil();
+  w.flush();
 }
 
-std::string encode_error(const base::Error& error) {
-  WireError wire;
-  wire.code.value = base::code_name(code_on_wire(error.code));
-  wire.text.value = base::make_utf8(error.text);  // str: strict clients refuse other bytes
-  if (error.txnseq != 0) wire.txnseq = error.txnseq;
-  if (error.retry_after_ms != 0) wire.retry_after_ms = error.retry_after_ms;
-  if (!error.detail.empty()) wire.detail = error.detail;
-  return encode(wire);
-}
+std::string encode_error(const base::Error& error) { return encode(error_on_wire(error)); }
 
 base::Error decode_error(std::string_view encoded) {
   std::string_view text;

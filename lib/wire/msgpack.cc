@@ -7,19 +7,41 @@
 #include <msgpack/pack.hpp>
 #include <msgpack/unpack.hpp>
 
-#include "lib/base/bytes.h"
+#include "lib/wire/fast_head.h"
 
 namespace cantle::wire {
 namespace {
 
-// A msgpack-c packer that appends to a string.
-struct Packer : msgpack::packer<Packer> {
-  explicit Packer(std::string& to) : packer(this), out(to) {}
+// Reserved when the output grows, because a few small fields usually follow.
+constexpr size_t kSpareOutput = 64;
+
+// A msgpack-c stream over memory that has room for one head.
+struct HeadOutput {
   void write(const char* bytes, size_t size) {
-    for (size_t i = 0; i < size; ++i) out.push_back(bytes[i]);  // heads only: at most 9 bytes
+    std::memcpy(at, bytes, size);
+    at += size;
   }
-  std::string& out;
+  char* at;
 };
+using Packer = msgpack::packer<HeadOutput>;
+
+// Copies field names, IDs and short keys without a call.
+[[gnu::always_inline]] inline void copy_payload(char* to, std::string_view from) {
+  const size_t size = from.size();
+  const auto copy_ends = [&](size_t width) {
+    std::memcpy(to, from.data(), width);
+    std::memcpy(to + size - width, from.data() + size - width, width);
+  };
+  if (size < 8) {
+    if (size >= 4) return copy_ends(4);
+    if (size >= 2) return copy_ends(2);
+    if (size == 1) *to = from[0];
+    return;
+  }
+  if (size <= 16) return copy_ends(8);
+  if (size <= 32) return copy_ends(16);
+  std::memcpy(to, from.data(), size);
+}
 
 // Records the first value and stops the parser.
 struct HeadVisitor : msgpack::null_visitor {
@@ -70,7 +92,7 @@ std::string_view kind_name(Kind kind) {
   return kNames[static_cast<size_t>(kind)];
 }
 
-[[gnu::flatten]] Head parse_head(const char* p, size_t left) {
+[[gnu::flatten, gnu::noinline]] Head parse_head(const char* p, size_t left) {
   if (left == 0) return {};
   HeadVisitor visitor;
   size_t offset = 0;
@@ -82,43 +104,86 @@ std::string_view kind_name(Kind kind) {
 
 Head parse_tagged_head(uint8_t, const char* p, size_t left) { return parse_head(p, left); }
 
-void Writer::nil() { Packer(out_).pack_nil(); }
-void Writer::boolean(bool v) { v ? Packer(out_).pack_true() : Packer(out_).pack_false(); }
-void Writer::uint(uint64_t v) { Packer(out_).pack_uint64(v); }
-void Writer::sint(int64_t v) { Packer(out_).pack_int64(v); }
-void Writer::bin_head(size_t n) { Packer(out_).pack_bin(static_cast<uint32_t>(n)); }
-void Writer::array(size_t n) { Packer(out_).pack_array(static_cast<uint32_t>(n)); }
-void Writer::map(size_t n) { Packer(out_).pack_map(static_cast<uint32_t>(n)); }
+template <class PackHead>
+[[gnu::flatten]] void Writer::write(PackHead pack_head, std::string_view payload) {
+  const bool fits = sizeof head_ + payload.size() <= static_cast<size_t>(end_ - at_);
+  HeadOutput head{fits ? at_ : head_};
+  pack_head(Packer(head));
+  if (!fits) return append(static_cast<size_t>(head.at - head_), payload);
+  at_ = head.at + payload.size();
+  copy_payload(head.at, payload);
+}
+
+[[gnu::noinline]] void Writer::append(size_t head_size, std::string_view payload) {
+  const size_t size = out_.size() + static_cast<size_t>(at_ - begin_) + head_size + payload.size();
+  if (size > out_.capacity()) out_.reserve(size + kSpareOutput);
+  flush();
+  if (head_size == 1) out_.push_back(head_[0]);
+  if (head_size > 1) out_.append(head_, head_size);
+  if (!payload.empty()) out_.append(payload);
+}
+
+void Writer::flush() {
+  if (at_ != begin_) out_.append(begin_, static_cast<size_t>(at_ - begin_));
+  at_ = begin_;
+}
+
+void Writer::nil() {
+  write([](Packer&& p) { p.pack_nil(); });
+}
+void Writer::boolean(bool v) {
+  write([v](Packer&& p) { v ? p.pack_true() : p.pack_false(); });
+}
+void Writer::uint(uint64_t v) {
+  write([v](Packer&& p) { p.pack_uint64(v); });
+}
+void Writer::sint(int64_t v) {
+  write([v](Packer&& p) { p.pack_int64(v); });
+}
+void Writer::bin_head(size_t n) {
+  write([n](Packer&& p) { p.pack_bin(static_cast<uint32_t>(n)); });
+}
+void Writer::array(size_t n) {
+  write([n](Packer&& p) { p.pack_array(static_cast<uint32_t>(n)); });
+}
+void Writer::map(size_t n) {
+  write([n](Packer&& p) { p.pack_map(static_cast<uint32_t>(n)); });
+}
+void Writer::str(std::string_view v) {
+  write([v](Packer&& p) { p.pack_str(static_cast<uint32_t>(v.size())); }, v);
+}
+void Writer::bin(std::string_view v) {
+  write([v](Packer&& p) { p.pack_bin(static_cast<uint32_t>(v.size())); }, v);
+}
+
+void Writer::raw(std::string_view encoded) {
+  if (begin_ == nullptr)
+    out_.append(encoded);
+  else
+    write([](Packer&&) {}, encoded);
+}
 
 // pack_double() in msgpack-c 4.1 writes whole numbers as integers, which would change the type that clients see.
 void Writer::real(double v) {
-  out_ += '\xcb';
-  base::put_u64_be(out_, std::bit_cast<uint64_t>(v));
-}
-
-void Writer::str(std::string_view v) {
-  Packer(out_).pack_str(static_cast<uint32_t>(v.size()));
-  out_.append(v);
-}
-
-void Writer::bin(std::string_view v) {
-  bin_head(v.size());
-  out_.append(v);
+  char bytes[9] = {'\xcb'};
+  const auto bits = base::load_be<uint64_t>(&v);
+  std::memcpy(bytes + 1, &bits, sizeof bits);
+  raw({bytes, sizeof bytes});
 }
 
 Kind Reader::peek() const {
-  const auto head = parse_head(at_, static_cast<size_t>(end_ - at_));
+  const auto head = fast_head(at_, static_cast<size_t>(end_ - at_));
   return head.bytes == 0 ? Kind::bad : head.kind;
 }
 
 bool Reader::nil() {
-  if (peek() != Kind::nil) return false;
+  if (at_ == end_ || *at_ != '\xc0') return false;
   ++at_;
   return true;
 }
 
 bool Reader::boolean(bool* out) {
-  const auto head = parse_head(at_, static_cast<size_t>(end_ - at_));
+  const auto head = fast_head(at_, static_cast<size_t>(end_ - at_));
   if (head.bytes == 0 || head.kind != Kind::boolean) return false;
   *out = head.value != 0;
   at_ += head.bytes;
@@ -126,7 +191,7 @@ bool Reader::boolean(bool* out) {
 }
 
 bool Reader::uint(uint64_t* out) {
-  const auto head = parse_head(at_, static_cast<size_t>(end_ - at_));
+  const auto head = fast_head(at_, static_cast<size_t>(end_ - at_));
   if (head.bytes == 0 || head.kind != Kind::uint) return false;
   *out = head.value;
   at_ += head.bytes;
@@ -134,7 +199,7 @@ bool Reader::uint(uint64_t* out) {
 }
 
 bool Reader::sint(int64_t* out) {
-  const auto head = parse_head(at_, static_cast<size_t>(end_ - at_));
+  const auto head = fast_head(at_, static_cast<size_t>(end_ - at_));
   if (head.bytes == 0) return false;
   if (head.kind != Kind::sint && (head.kind != Kind::uint || head.value > INT64_MAX)) return false;
   *out = static_cast<int64_t>(head.value);
@@ -159,7 +224,7 @@ bool Reader::real(double* out) {
 
 bool Reader::text(std::string_view* out) {
   const auto left = static_cast<size_t>(end_ - at_);
-  const auto head = parse_head(at_, left);
+  const auto head = fast_head(at_, left);
   if (head.bytes == 0 || (head.kind != Kind::str && head.kind != Kind::bin)) return false;
   if (head.value > left - head.bytes) return false;
   *out = {at_ + head.bytes, static_cast<size_t>(head.value)};
@@ -169,7 +234,7 @@ bool Reader::text(std::string_view* out) {
 
 bool Reader::array(uint32_t* count) {
   const auto left = static_cast<size_t>(end_ - at_);
-  const auto head = parse_head(at_, left);
+  const auto head = fast_head(at_, left);
   if (head.bytes == 0 || head.kind != Kind::array) return false;
   if (head.value > left - head.bytes || head.value > kElementsMax) return false;
   *count = static_cast<uint32_t>(head.value);
@@ -179,7 +244,7 @@ bool Reader::array(uint32_t* count) {
 
 bool Reader::map(uint32_t* count) {
   const auto left = static_cast<size_t>(end_ - at_);
-  const auto head = parse_head(at_, left);
+  const auto head = fast_head(at_, left);
   if (head.bytes == 0 || head.kind != Kind::map) return false;
   if (head.value * 2 > left - head.bytes || head.value > kElementsMax) return false;
   *count = static_cast<uint32_t>(head.value);
@@ -193,6 +258,7 @@ bool Reader::skip(std::string_view* passed) {
   int depth = 0;
   owed[0] = 1;
   for (;;) {
+    owed[depth] -= skip_scalars(at, end_, owed[depth]);
     while (owed[depth] == 0) {
       if (depth == 0) {
         if (passed) *passed = {at_, static_cast<size_t>(at - at_)};
@@ -203,7 +269,7 @@ bool Reader::skip(std::string_view* passed) {
     }
     --owed[depth];
     const auto left = static_cast<size_t>(end_ - at);
-    const auto head = parse_head(at, left);
+    const auto head = fast_head(at, left);
     if (head.bytes == 0 || head.kind == Kind::bad) return false;
     at += head.bytes;
     const uint64_t room = left - head.bytes;

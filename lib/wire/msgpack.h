@@ -8,7 +8,8 @@
 //   uint32_t n = 0;
 //   if (!r.map(&n)) ...           // false: another type, or cut short; the position does not move
 //
-// msgpack-c encodes and decodes the values. This wrapper adds our limits and keeps its templates out of other files.
+// msgpack-c encodes the values, and decodes those that fast_head.h does not. This wrapper adds our limits and keeps
+// its templates out of other files.
 //
 // Invariants
 //   * The Writer writes the shortest form. The Reader takes every form, str for bin and bin for str.
@@ -53,10 +54,35 @@ class Writer {
   void bin_head(size_t n);
   void array(size_t n);
   void map(size_t n);
-  void raw(std::string_view encoded) { out_.append(encoded); }
+  void raw(std::string_view encoded);
+
+ protected:
+  void set_buffer(char* buffer, size_t size) {
+    begin_ = at_ = buffer;
+    end_ = buffer + size;
+  }
+  void flush();
 
  private:
+  template <class PackHead>
+  void write(PackHead pack_head, std::string_view payload = {});
+  void append(size_t head_size, std::string_view payload);
+
   std::string& out_;
+  char *begin_ = nullptr, *at_ = nullptr, *end_ = nullptr;
+  char head_[9] = {};  // of a value that bypasses the buffer
+};
+
+// A faster Writer for several values in a row. The string is incomplete, and must not be changed, until flush().
+class BufferedWriter : public Writer {
+ public:
+  explicit BufferedWriter(std::string& out) : Writer(out) { set_buffer(buffer_, sizeof buffer_); }
+  BufferedWriter(const BufferedWriter&) = delete;
+  BufferedWriter& operator=(const BufferedWriter&) = delete;
+  using Writer::flush;
+
+ private:
+  char buffer_[1024];
 };
 
 class Reader {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "lib/base/compare.h"
 #include "lib/model/messages/client_messages.h"
 #include "lib/wire/msgpack.h"
 
@@ -14,7 +15,7 @@ bool seek_field(Reader& in, std::string_view wanted) {
   uint32_t fields = 0;
   if (!in.map(&fields)) return false;
   for (std::string_view name; fields > 0 && in.text(&name); fields--) {
-    if (name == wanted) return true;
+    if (base::equal_bytes(name, wanted)) return true;
     if (!in.skip()) break;
   }
   return false;
