@@ -26,6 +26,7 @@ namespace {
 
 // Deferred functions may defer others; after so many rounds the sockets get their turn first.
 constexpr int kDeferRounds = 16;
+constexpr size_t kSpareFunctionsMax = 4096;  // a queue that grew beyond this is freed after use
 
 using Functions = std::vector<std::function<void()>>;
 
@@ -73,6 +74,7 @@ struct Loop::Impl {
   std::mutex mutex;  // guards posted
   Functions posted;
   Functions deferred, next;
+  Functions spare;  // empty; its memory goes to the next queue that is taken
   std::vector<Flushable*> unflushed;
   char read_buffer[kReadBuffer];
   std::vector<char> decrypt_buffer;
@@ -85,6 +87,8 @@ struct Loop::Impl {
   std::function<void(base::Duration)> on_gap;
 
   void turn(uv_run_mode mode);
+  Functions take(Functions& queue) { return std::exchange(queue, std::move(spare)); }
+  void run_batch(Functions batch);
   void run_posted();
   void run_deferred();
   void flush_outputs();
@@ -97,21 +101,21 @@ struct Loop::Impl {
   }
 };
 
-void Loop::Impl::run_posted() {
-  Functions batch;
-  {
-    const std::lock_guard lock(mutex);
-    batch.swap(posted);
-  }
+void Loop::Impl::run_batch(Functions batch) {
   for (auto& fn : batch) fn();
+  batch.clear();
+  if (batch.capacity() <= kSpareFunctionsMax) spare = std::move(batch);
+}
+
+void Loop::Impl::run_posted() {
+  std::unique_lock lock(mutex);
+  auto batch = take(posted);
+  lock.unlock();
+  run_batch(std::move(batch));
 }
 
 void Loop::Impl::run_deferred() {
-  for (int round = 0; round < kDeferRounds && !deferred.empty(); ++round) {
-    Functions batch;
-    batch.swap(deferred);
-    for (auto& fn : batch) fn();
-  }
+  for (int round = 0; round < kDeferRounds && !deferred.empty(); ++round) run_batch(take(deferred));
 }
 
 void Loop::Impl::flush_outputs() {
@@ -137,9 +141,7 @@ void Loop::Impl::settle() {
 }
 
 void Loop::Impl::run_next() {
-  Functions batch;
-  batch.swap(next);
-  for (auto& fn : batch) fn();
+  if (!next.empty()) run_batch(take(next));
 }
 
 void Loop::Impl::note_gap() {

@@ -368,8 +368,8 @@ void Peer::Core::dispatch(const wire::Frame& frame) {
     stream += out.size() - before;
     return conn->wrote();
   }
-  const auto result = frame.error.empty() ? base::Result<std::string_view>(frame.result)
-                                          : base::Result<std::string_view>(base::fail(wire::decode_error(frame.error)));
+  auto result = frame.error.empty() ? base::Result<std::string_view>(frame.result)
+                                    : base::Result<std::string_view>(base::fail(wire::decode_error(frame.error)));
   if (state == State::greeting && frame.msgid == hello_msgid) return greeted(result);
   auto found = waiting.find(frame.msgid);
   if (found == waiting.end()) return;  // it came after its deadline
@@ -380,7 +380,7 @@ void Peer::Core::dispatch(const wire::Frame& frame) {
     if (replies.size() > kRepliesKept) replies.erase(replies.begin());
   }
   waiting.erase(found);
-  done(result);
+  done(std::move(result));
 }
 
 void Peer::Core::lost(const base::Error& why) {

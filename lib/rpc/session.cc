@@ -1,5 +1,6 @@
 #include "lib/rpc/session.h"
 
+#include "lib/base/compare.h"
 #include "lib/base/log.h"
 #include "lib/io/tls.h"
 #include "lib/rpc/hello.h"
@@ -15,6 +16,14 @@ constexpr size_t kGatheredMax = size_t{16} << 10;
 // Once a loop iteration has served this many calls, each client gets only a few, so that heartbeats stay on time.
 constexpr size_t kLongTurnCalls = 8192, kCallsPerLongTurn = 16;
 constexpr base::Duration kIdentifyWithin = std::chrono::seconds(3);
+
+// A connection usually repeats its last method. Handlers are never removed, so `last` stays valid.
+template <class Map>
+auto* find_handler(const Map& handlers, std::string_view method, const typename Map::value_type*& last) {
+  if (last != nullptr && base::equal_bytes(last->first, method)) return last;
+  const auto found = handlers.find(method);
+  return last = found == handlers.end() ? nullptr : &*found;
+}
 
 }  // namespace
 
@@ -164,6 +173,7 @@ size_t Session::consume(std::string_view bytes) {
       hold();
       break;
     }
+    if (taken == bytes.size()) break;
     const auto outcome = scanner_.scan(bytes.substr(taken), &frame);
     if (outcome == wire::Scan::incomplete) break;
     if (outcome == wire::Scan::malformed) {
@@ -238,8 +248,8 @@ void Session::dispatch(const wire::Frame& frame) {
     case wire::Frame::Type::notification: break;
   }
   ++core->counters.notifications;
-  const auto found = core->notify_handlers.find(frame.method);
-  if (found == core->notify_handlers.end() || !frame.params_ok) return;
+  const auto* found = find_handler(core->notify_handlers, frame.method, last_notify_handler_);
+  if (found == nullptr || !frame.params_ok) return;
   const Call call{frame.method, frame.params, caller};
   if (authorize(call, true)) found->second(call);
 }
@@ -285,8 +295,8 @@ void Session::request(const wire::Frame& frame) {
   responder.pending_->arrived = read_at_;
   responder.pending_->bytes_in = frame.size;
   const Call call{frame.method, frame.params, caller, read_at_};
-  const auto found = core->handlers.find(frame.method);
-  const bool registered = found != core->handlers.end();
+  const auto* found = find_handler(core->handlers, frame.method, last_handler_);
+  const bool registered = found != nullptr;
   if (registered) responder.pending_->method = found->first;
   if (const auto allowed = authorize(call, registered); !allowed) return responder.fail(allowed.error());
   if (slot_ == Slot::unidentified)

@@ -95,6 +95,8 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   base::Instant accepted_at_{};
   Login login_;
   bool logged_in_ = false, token_only_ = false;
+  const std::pair<const std::string, Server::Handler>* last_handler_ = nullptr;
+  const std::pair<const std::string, Server::NotifyHandler>* last_notify_handler_ = nullptr;
   wire::FrameScanner scanner_;
   std::string pending_;
   uint64_t bytes_swept_ = 0;  // in and out at the last sweep: without change the buffers are given back
