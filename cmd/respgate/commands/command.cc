@@ -8,8 +8,8 @@
 
 namespace cantle::respgate {
 
-std::vector<size_t> Command::key_positions(const Args& args) const {
-  std::vector<size_t> positions;
+Command::Positions Command::key_positions(const Args& args) const {
+  Positions positions;
   const auto last = keys.last < 0 ? std::ssize(args) + keys.last : keys.last;
   for (int i = keys.first; i > 0 && i <= last; i += keys.step) positions.push_back(i);
   const auto count = keys.count_at > 0 ? parse_integer(args[keys.count_at]).value_or(0) : 0;

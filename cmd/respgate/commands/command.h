@@ -3,6 +3,8 @@
 // Each family of commands defines its rows next to its handlers.
 #pragma once
 
+#include <absl/container/inlined_vector.h>
+
 #include <functional>
 #include <memory>
 #include <span>
@@ -64,7 +66,8 @@ struct Command {
   Keys keys{};
   std::variant<std::monostate, DataHandler, LocalHandler, AsyncHandler> handler{};
 
-  std::vector<size_t> key_positions(const Args& args) const;
+  using Positions = absl::InlinedVector<size_t, 4>;
+  Positions key_positions(const Args& args) const;
   bool has(Flag flag) const { return (flags & flag) != 0; }
   bool uses_data() const { return (flags & (read | write | script)) != 0 || name == "watch"; }
   bool accepts(size_t count) const {

@@ -136,8 +136,9 @@ base::Result<bool> Parser::read_argument() {
     length_ = *length;
   }
   if (input_.size() - position_ < *length_ + 2) return false;
-  if (input_.compare(position_ + *length_, 2, "\r\n") != 0) return protocol_error("expected CRLF after a bulk string");
-  args_.emplace_back(input_, position_, *length_);
+  if (input_[position_ + *length_] != '\r' || input_[position_ + *length_ + 1] != '\n')
+    return protocol_error("expected CRLF after a bulk string");
+  args_.emplace_back(input_.data() + position_, *length_);
   args_bytes_ += kArgumentOverhead + *length_;
   position_ += *length_ + 2;
   length_.reset();

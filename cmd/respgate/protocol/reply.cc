@@ -1,5 +1,7 @@
 #include "cmd/respgate/protocol/reply.h"
 
+#include <array>
+#include <charconv>
 #include <string_view>
 
 namespace cantle::respgate {
@@ -13,8 +15,17 @@ void put_line(std::string& out, char type, std::string_view text) {
   out += "\r\n";
 }
 
+template <class T>
+void put_number_line(std::string& out, char type, T number) {
+  std::array<char, 24> line{type};
+  char* end = std::to_chars(line.data() + 1, line.data() + line.size() - 2, number).ptr;
+  *end++ = '\r';
+  *end++ = '\n';
+  out.append(line.data(), static_cast<size_t>(end - line.data()));
+}
+
 void put_sized(std::string& out, char type, std::string_view text) {
-  put_line(out, type, std::to_string(text.size()));
+  put_number_line(out, type, text.size());
   out.append(text).append("\r\n");
 }
 
@@ -47,17 +58,17 @@ void encode_reply(const Reply& reply, bool resp3, std::string& out) {
     case null_array: out += resp3 ? "_\r\n" : "*-1\r\n"; return;
     case status: return put_line(out, '+', text);
     case error: return put_line(out, '-', text);
-    case integer: return put_line(out, ':', std::to_string(reply.number));
+    case integer: return put_number_line(out, ':', reply.number);
     case boolean:
       return put_line(out, resp3 ? '#' : ':', (resp3 ? std::string_view("ft") : "01").substr(reply.number, 1));
     case bulk: return put_sized(out, '$', text);
     case real: return resp3 ? put_line(out, ',', text) : put_sized(out, '$', text);
     case big_number: return resp3 ? put_line(out, '(', text) : put_sized(out, '$', text);
     case verbatim: return resp3 ? put_sized(out, '=', text) : put_sized(out, '$', text.substr(4));
-    case array: put_line(out, '*', std::to_string(reply.items.size())); break;
-    case set: put_line(out, resp3 ? '~' : '*', std::to_string(reply.items.size())); break;
-    case map: put_line(out, resp3 ? '%' : '*', std::to_string(reply.items.size() / (resp3 ? 2 : 1))); break;
-    case push: put_line(out, resp3 ? '>' : '*', std::to_string(reply.items.size())); break;
+    case array: put_number_line(out, '*', reply.items.size()); break;
+    case set: put_number_line(out, resp3 ? '~' : '*', reply.items.size()); break;
+    case map: put_number_line(out, resp3 ? '%' : '*', reply.items.size() / (resp3 ? 2 : 1)); break;
+    case push: put_number_line(out, resp3 ? '>' : '*', reply.items.size()); break;
     case sequence: break;
   }
   for (const auto& item : reply.items) encode_reply(item, resp3, out);

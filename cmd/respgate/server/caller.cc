@@ -82,7 +82,7 @@ base::Status start_exec(Caller& caller, Unit& unit) {
   return base::ok();
 }
 
-base::Status fill_unit(Caller& caller, Step step, Unit& unit) {
+base::Status fill_unit(Caller& caller, Step&& step, Unit& unit) {
   const auto* command = step.command;
   if (command->name == "exec") return start_exec(caller, unit);
   if (command->name == "watch") return refuse("WATCH inside MULTI is not allowed");

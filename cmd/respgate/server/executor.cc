@@ -31,94 +31,153 @@ bool read_one_key(const std::vector<Unit*>& units) {
 
 void Executor::submit(const Table& table, std::vector<Unit*> units, std::function<void()> done) {
   trim_to_group(units);
-  const auto deadline = table.client().loop().now() + table.timeout();
-  if (const Key plain{&table.client(), units.size() == 1 ? plain_request_key(table, *units[0]) : ""};
-      !plain.second.empty() && !(may_write(*units[0]) && holders_.contains(plain)))
-    return send_plain_request(table, plain.second, *units[0], [this, table, plain, unit = units[0], deadline, done] {
-      if (unit->wrote && on_written) on_written(plain.second);
-      unit->finished ? done() : start(table, {unit}, deadline, done);
-    });
-  if (read_one_key(units)) return batch_read({table, std::move(units), {}, deadline, std::move(done)});
-  std::vector<Key> keys;
-  for (const auto* unit : units)
+  UnitJob job{table, std::move(units), table.client().loop().now() + table.timeout(), std::move(done)};
+  if (job.units.size() == 1) {
+    if (auto request = unqueued_request(table, *job.units[0])) return send_plain(std::move(job), std::move(*request));
+  } else if (auto requests = mergeable_requests(job); !requests.empty()) {
+    return groups_.submit(std::move(job), std::move(requests));
+  }
+  if (read_one_key(job.units)) return batch_read(std::move(job));
+  queue_or_start(std::move(job));
+}
+
+Executor::Key Executor::key_of(const Table& table, std::string_view key) {
+  return {&table.client(), std::hash<std::string_view>()(key)};
+}
+
+// A plain request that would not abort a transaction in progress.
+std::optional<PlainRequest> Executor::unqueued_request(const Table& table, const Unit& unit) const {
+  auto request = plain_request(table, unit);
+  if (request && request->value != nullptr && !holders_.empty() && holders_.contains(key_of(table, request->key)))
+    request.reset();
+  return request;
+}
+
+// Empty unless all units are plain reads, or all are plain writes.
+std::vector<PlainRequest> Executor::mergeable_requests(const UnitJob& job) const {
+  std::vector<PlainRequest> requests;
+  const bool writes = may_write(*job.units[0]);
+  if (!writes && job.units[0]->expects_large_reply) return {};
+  for (const auto* unit : job.units) {
+    auto request = unqueued_request(job.table, *unit);
+    if (!request || (request->value != nullptr) != writes) return {};
+    if (requests.empty()) requests.reserve(job.units.size());
+    requests.push_back(std::move(*request));
+  }
+  return requests;
+}
+
+void Executor::send_plain(UnitJob job, PlainRequest request) {
+  const auto sent = std::make_shared<UnitJob>(std::move(job));
+  const auto& table = sent->table;
+  if (request.value != nullptr) {
+    auto written = [this, sent, key = request.key](const base::Result<model::WriteReply>& reply) {
+      auto& unit = *sent->units[0];
+      reply ? finish_plain_set(unit) : fail_unit(unit, resp_error(reply.error(), true).text);
+      if (reply && on_written) on_written(key);
+      sent->done();
+    };
+    return table.client().put(table.name(), std::move(request.key), *request.value,
+                              {.timeout = table.timeout(), .ttl_ms = request.ttl_ms}, std::move(written));
+  }
+  table.client().get(table.name(), std::move(request.key), {model::Level::linearizable, table.timeout()},
+                     [this, sent](base::Result<model::GetReply> reply) {
+                       auto& unit = *sent->units[0];
+                       if (!reply && reply.error().code != base::Code::not_found)
+                         fail_unit(unit, resp_error(reply.error(), false).text);
+                       else if (!finish_plain_get(unit, reply.has_value(), reply ? std::move(reply->value) : ""))
+                         return start(*sent);
+                       sent->done();
+                     });
+}
+
+void Executor::batch_read(UnitJob job) {
+  if (reads_.empty()) job.table.client().loop().defer(lifetime_.guard([this] { start_reads(); }));
+  const auto [open, is_new] = open_reads_.try_emplace(key_of(job.table, job.units[0]->steps[0].args[1]));
+  if (is_new || reads_[open->second].job.units.size() + job.units.size() > kUnitsPerTransaction) {
+    open->second = reads_.size();
+    return reads_.push_back({std::move(job)});
+  }
+  auto& batch = reads_[open->second];
+  batch.job.units.insert(batch.job.units.end(), job.units.begin(), job.units.end());
+  batch.others_done.push_back(std::move(job.done));
+}
+
+void Executor::start_reads() {
+  open_reads_.clear();
+  for (auto& batch : std::exchange(reads_, {})) {
+    if (!batch.others_done.empty())
+      batch.job.done = [first = batch.job.done, others = std::move(batch.others_done)] {
+        first();
+        for (const auto& done : others) done();
+      };
+    start(std::move(batch.job));
+  }
+}
+
+void Executor::queue_or_start(UnitJob job) {
+  decltype(Writer::keys) keys;
+  for (const auto* unit : job.units)
     if (may_write(*unit))
-      for (auto& key : declared_keys(*unit, true)) keys.emplace_back(&table.client(), std::move(key));
-  const auto held = std::ranges::find_if(keys, [this](const Key& key) { return holders_.contains(key); });
+      for (const auto& key : declared_keys(*unit, true)) keys.push_back(key_of(job.table, key));
+  const auto* const held = std::ranges::find_if(keys, [this](const Key& key) { return holders_.contains(key); });
   const bool wait = held != keys.end();
   // A blind write cannot be aborted, so nothing needs to wait for it.
-  if (!wait && (keys.empty() || std::ranges::all_of(units, only_overwrites)))
-    return start(table, units, deadline, done);
+  if (!wait && (keys.empty() || std::ranges::all_of(job.units, only_overwrites))) return start(std::move(job));
   const auto queue = wait ? holders_[*held] : std::make_shared<Queue>();
-  queue->waiting.push_back({table, std::move(units), std::move(keys), deadline, std::move(done)});
+  queue->waiting.push_back({std::move(job), std::move(keys)});
   if (!wait) run_next(queue);
 }
 
-void Executor::batch_read(Job job) {
-  if (reads_.empty())
-    job.table.client().loop().defer(lifetime_.guard([this] {
-      open_reads_.clear();
-      for (const auto& batch : std::exchange(reads_, {}))
-        start(batch->jobs[0].table, batch->units, batch->jobs[0].deadline, [batch] {
-          for (const auto& finished : batch->jobs) finished.done();
-        });
-    }));
-  auto& batch = open_reads_[{&job.table.client(), job.units[0]->steps[0].args[1]}];
-  if (!batch || batch->units.size() + job.units.size() > kUnitsPerTransaction)
-    batch = reads_.emplace_back(std::make_shared<ReadBatch>());
-  batch->units.insert(batch->units.end(), job.units.begin(), job.units.end());
-  batch->jobs.push_back(std::move(job));
-}
-
 void Executor::run_next(const std::shared_ptr<Queue>& queue) {
-  for (const auto& job : std::exchange(queue->running, {}))
-    for (const auto& key : job.keys)
+  for (const auto& writer : std::exchange(queue->running, {}))
+    for (const auto& key : writer.keys)
       if (const auto held = holders_.find(key); held != holders_.end() && held->second == queue) holders_.erase(held);
   auto& waiting = queue->waiting;
   if (waiting.empty()) return;
 
-  const auto table = waiting.front().table;
+  const auto& oldest = waiting.front().job;
+  const auto& table = oldest.table;
   auto& loop = table.client().loop();
   // The previous transaction may have used up the time because of an unrelated key.
   const auto grace = table.timeout() / kQueueGraceDivisor;
-  const auto deadline = std::clamp(loop.now() + grace, waiting.front().deadline, waiting.front().deadline + grace);
+  const auto deadline = std::clamp(loop.now() + grace, oldest.deadline, oldest.deadline + grace);
   // The oldest job's deadline applies, so another joins only if it loses little time.
   std::vector<Unit*> units;
   do {
-    const auto& job = queue->running.emplace_back(std::move(waiting.front()));
-    waiting.pop_front();
+    queue->running.splice(queue->running.end(), waiting, waiting.begin());
+    const auto& [job, keys] = queue->running.back();
     units.insert(units.end(), job.units.begin(), job.units.end());
-    for (const auto& key : job.keys) holders_.emplace(key, queue);
-  } while (!waiting.empty() && units.size() + waiting.front().units.size() <= kUnitsPerTransaction &&
-           waiting.front().deadline - deadline < table.timeout() / kDeadlineLossDivisor);
-  start(table, units, deadline, [this, queue, &loop] {
-    for (auto& job : queue->running) std::exchange(job.done, nullptr)();
+    for (const auto& key : keys) holders_.try_emplace(key, queue);
+  } while (!waiting.empty() && units.size() + waiting.front().job.units.size() <= kUnitsPerTransaction &&
+           waiting.front().job.deadline - deadline < table.timeout() / kDeadlineLossDivisor);
+  auto done = [this, queue = queue, &loop] {
+    for (auto& writer : queue->running) std::exchange(writer.job.done, nullptr)();
+    if (queue->waiting.empty()) return run_next(queue);
     loop.defer(lifetime_.guard([this, queue] { run_next(queue); }));
-  });
+  };
+  start({table, std::move(units), deadline, std::move(done)});
 }
 
-void Executor::start(const Table& table, const std::vector<Unit*>& units, base::Instant deadline,
-                     const std::function<void()>& done) {
+void Executor::start(UnitJob job) {
   struct Run {
-    Table served;
-    std::vector<Unit*> group;
-    base::Instant end;
-    std::function<void()> finished;
+    UnitJob work;
     std::vector<std::string> written{};
   };
-  const auto run = std::make_shared<Run>(Run{table, units, deadline, done});
+  const auto run = std::make_shared<Run>(Run{std::move(job)});
   const auto started = fibers_.start(
       [this, &state = *run](Fiber& fiber) {
-        ClusterStore store(state.served, fiber, resources, state.end);
-        state.written = run_transaction(store, std::move(state.group));
+        ClusterStore store(state.work.table, fiber, resources, state.work.deadline);
+        state.written = run_transaction(store, std::move(state.work.units));
       },
       [this, run] {
         // First, so that blocked clients are served before the writer's next command.
         if (on_written) std::ranges::for_each(run->written, std::ref(on_written));
-        run->finished();
+        run->work.done();
       });
   if (started) return;
-  for (auto* unit : units) fail_unit(*unit, resp_error(started.error(), false).text);
-  done();
+  for (auto* unit : run->work.units) fail_unit(*unit, resp_error(started.error(), false).text);
+  run->work.done();
 }
 
 }  // namespace cantle::respgate

@@ -5,11 +5,16 @@
 // keep every order correct. A job never waits for a second transaction's keys.
 //
 // Readers never wait for a transaction. Those of one key that arrive in the same loop iteration share one.
+//
+// Plain requests bypass all this: a single one is sent directly, and a pipeline of them goes to GroupCommit.
 #pragma once
 
-#include <deque>
-#include <map>
+#include <absl/container/flat_hash_map.h>
+#include <absl/container/inlined_vector.h>
 
+#include <list>
+
+#include "cmd/respgate/server/group_commit.h"
 #include "cmd/respgate/server/table.h"
 #include "cmd/respgate/server/unit.h"
 #include "cmd/respgate/txn/cluster_store.h"
@@ -29,32 +34,34 @@ class Executor {
   TxnResources resources;
 
  private:
-  // Jobs with different tokens cannot share a transaction.
-  using Key = std::pair<const client::Client*, std::string>;
-  struct Job {
-    Table table;
-    std::vector<Unit*> units;
-    std::vector<Key> keys;  // named by commands that may write
-    base::Instant deadline;
-    std::function<void()> done;
+  // The hash of a key. Jobs with different tokens cannot share a transaction.
+  using Key = std::pair<const client::Client*, size_t>;
+  struct Writer {
+    UnitJob job;
+    absl::InlinedVector<Key, 2> keys{};  // named by commands that may write
   };
   struct Queue {
-    std::vector<Job> running;
-    std::deque<Job> waiting;
+    std::list<Writer> running, waiting;
   };
   struct ReadBatch {
-    std::vector<Job> jobs;
-    std::vector<Unit*> units;
+    UnitJob job;
+    std::vector<std::function<void()>> others_done{};
   };
 
-  void batch_read(Job job);
+  static Key key_of(const Table& table, std::string_view key);
+  std::optional<PlainRequest> unqueued_request(const Table& table, const Unit& unit) const;
+  std::vector<PlainRequest> mergeable_requests(const UnitJob& job) const;
+  void send_plain(UnitJob job, PlainRequest request);
+  void batch_read(UnitJob job);
+  void start_reads();
+  void queue_or_start(UnitJob job);
   void run_next(const std::shared_ptr<Queue>& queue);
-  void start(const Table& table, const std::vector<Unit*>& units, base::Instant deadline,
-             const std::function<void()>& done);
+  void start(UnitJob job);
 
-  std::map<Key, std::shared_ptr<Queue>> holders_;  // the keys of running jobs
-  std::vector<std::shared_ptr<ReadBatch>> reads_;  // not yet started
-  std::map<Key, std::shared_ptr<ReadBatch>> open_reads_;
+  absl::flat_hash_map<Key, std::shared_ptr<Queue>> holders_;  // the keys of running jobs
+  std::vector<ReadBatch> reads_;                              // not yet started
+  absl::flat_hash_map<Key, size_t> open_reads_;               // indexes in reads_
+  GroupCommit groups_{[this](UnitJob job) { queue_or_start(std::move(job)); }, on_written};
   Fibers fibers_ = Fibers();
   base::Lifetime lifetime_;
 };

@@ -10,6 +10,10 @@ namespace cantle::respgate {
 
 namespace {
 
+constexpr size_t kPipelineReserve = 16;
+// Values above this mean size could push a merged read over its limit.
+constexpr size_t kLargeReplyBytes = model::kTxnReadBytesMax / kGroupOpsMax;
+
 // A web page can send an HTTP request whose body would be read as inline commands.
 bool is_http(const Args& args) { return is_word(args[0], "post") || is_word(args[0], "host:"); }
 
@@ -56,7 +60,7 @@ bool Pipeline::read_request() {
 
 void Pipeline::end_with(const std::string& error) {
   if (batch_.empty()) batch_start_ = caller_.gateway.loop.now();
-  batch_.push_back({{.reply = Reply::error(error), .finished = true}});
+  batch_.emplace_back(Unit{.reply = Reply::error(error), .finished = true}, false);
   caller_.quit = true;
 }
 
@@ -64,7 +68,8 @@ void Pipeline::fill_batch() {
   if (!prerequisite_met_) batch_start_ = caller_.gateway.loop.now();
   bool after_blocking = false;
   while (batch_.size() < kUnitsPerTransaction && batch_bytes_ < kBatchBytes && read_request()) {
-    const auto* command = find_command(request_.front());
+    if (command_ == nullptr || !is_word(request_.front(), command_->name)) command_ = find_command(request_.front());
+    const auto* command = command_;
     if (after_blocking && !is_plain_data_command(command)) return;
     const bool admitted = caller_.table || (command != nullptr && command->has(Command::no_auth));
     const auto prerequisite = prerequisite_met_ ? nullptr : prerequisite_of(caller_, command, request_);
@@ -90,10 +95,11 @@ Args Pipeline::take_request() {
   return std::exchange(request_, {});
 }
 
-void Pipeline::add_unit(Unit unit) {
+void Pipeline::add_unit(Unit&& unit) {
+  if (batch_.empty() && parser_.buffered() > 0) batch_.reserve(kPipelineReserve);
   batch_bytes_ += unit.reply.bytes();
   for (const auto& step : unit.steps) batch_bytes_ += size_of(step.args);
-  batch_.push_back({std::move(unit), caller_.muted || caller_.replies_to_skip > 0});
+  batch_.emplace_back(std::move(unit), caller_.muted || caller_.replies_to_skip > 0);
   if (caller_.replies_to_skip > 0) --caller_.replies_to_skip;
 }
 
@@ -125,8 +131,10 @@ void Pipeline::run_async(const Command& command) {
 
 void Pipeline::submit(size_t count) {
   std::vector<Unit*> units;
+  units.reserve(std::min(count, batch_.size()));
   for (auto& request : batch_) {
     if (units.size() == count || (request.unit.finished && request.unit.wait)) break;
+    request.unit.expects_large_reply = large_replies_;
     if (!request.unit.finished) units.push_back(&request.unit);
   }
   if (units.empty() || !caller_.table) return batch_ran();
@@ -143,6 +151,7 @@ void Pipeline::batch_ran() {
 
 void Pipeline::send_replies() {
   caller_.active = caller_.gateway.loop.now();
+  size_t keys_read = 0, bytes_read = 0;
   auto next = batch_.begin();
   for (; next != batch_.end() && next->unit.finished && !next->unit.abandoned; ++next) {
     auto& unit = next->unit;
@@ -150,7 +159,10 @@ void Pipeline::send_replies() {
     conclude_select(caller_, unit);
     caller_.gateway.record(caller_, unit, caller_.active - batch_start_);
     if (!next->silent) caller_.link.send(unit.reply, unit.resp3);
+    keys_read += unit.hits + unit.misses;
+    if (unit.hits > 0) bytes_read += unit.reply.text.size();
   }
+  if (keys_read > 0) large_replies_ = bytes_read > keys_read * kLargeReplyBytes;
   if (next == batch_.end()) {
     batch_ = std::vector<Request>();  // an idle connection keeps no memory
     batch_bytes_ = 0;

@@ -36,13 +36,14 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
 
  private:
   struct Request {
+    Request(Unit&& admitted, bool muted) : unit(std::move(admitted)), silent(muted) {}
     Unit unit;
     bool silent = false;
   };
 
   bool read_request();
   void fill_batch();
-  void add_unit(Unit unit);
+  void add_unit(Unit&& unit);
   Args take_request();
   CallerPtr start_async();
   void log_in_without_token(const Command* command);
@@ -62,6 +63,8 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   size_t window_ = kUnitsPerTransaction;  // units to submit at once; shrinks while they do not fit
   size_t batch_bytes_ = 0;
   base::Instant batch_start_;
+  const Command* command_ = nullptr;  // of the last request
+  bool large_replies_ = false;        // in the last batch that read keys
   bool busy_ = false;
   bool prerequisite_met_ = false;  // of request_
   bool draining_ = false, input_ended_ = false, closed_ = false;

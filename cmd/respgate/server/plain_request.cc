@@ -1,41 +1,57 @@
 #include "cmd/respgate/server/plain_request.h"
 
+#include "cmd/respgate/commands/arguments.h"
+#include "lib/model/expiry.h"
+
 namespace cantle::respgate {
 
-std::string plain_request_key(const Table& table, const Unit& unit) {
-  if (unit.exec || unit.abandoned || unit.steps[0].ready) return {};
-  const auto& step = unit.steps[0];
-  const auto& args = step.args;
-  const bool plain_set =
-      step.command->name == "set" && args.size() == 3 && args[2].size() <= model::kValueMax && !is_tagged(args[2]);
-  if (!plain_set && step.command->name != "get") return {};
-  auto key = stored_key(step.db, args[1]);
-  if (key.starts_with(kReservedPrefix) && (is_digest_key(key) || !table.upgraded())) key.clear();
-  return key;
+namespace {
+
+bool parse_plain_ttl(const std::string& arg, uint64_t unit_ms, PlainRequest& request) {
+  const auto count = parse_integer(arg).value_or(0);
+  request.ttl_ms = static_cast<uint64_t>(count) * unit_ms;
+  return count > 0 && static_cast<uint64_t>(count) <= model::kTtlMaxMs / unit_ms;
 }
 
-void send_plain_request(const Table& table, std::string key, Unit& unit, const std::function<void()>& done) {
+bool parse_plain_set(std::string_view name, const Args& args, PlainRequest& request) {
+  if (name == "setex" || name == "psetex") {
+    request.value = &args[3];
+    return parse_plain_ttl(args[2], name == "setex" ? 1000 : 1, request);
+  }
+  if (name != "set") return false;
+  request.value = &args[2];
+  if (args.size() != 5) return args.size() == 3;
+  const bool seconds = is_word(args[3], "ex");
+  return (seconds || is_word(args[3], "px")) && parse_plain_ttl(args[4], seconds ? 1000 : 1, request);
+}
+
+}  // namespace
+
+std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) {
+  if (unit.exec || unit.abandoned || unit.steps[0].ready) return std::nullopt;
   const auto& step = unit.steps[0];
-  if (step.command->has(Command::write))
-    return table.client().put(table.name(), std::move(key), step.args[2], {.timeout = table.timeout(), .ttl_ms = 0},
-                              [&unit, done](const base::Result<model::WriteReply>& reply) {
-                                unit.reply = Reply::ok();
-                                unit.finished = unit.wrote = reply.has_value();
-                                if (!reply) fail_unit(unit, resp_error(reply.error(), true).text);
-                                done();
-                              });
-  table.client().get(table.name(), std::move(key), {model::Level::linearizable, table.timeout()},
-                     [&unit, done](base::Result<model::GetReply> reply) {
-                       if (!reply && reply.error().code != base::Code::not_found) {
-                         fail_unit(unit, resp_error(reply.error(), false).text);
-                       } else if (!reply || !is_tagged(reply->value)) {
-                         unit.reply = reply ? Reply::bulk(std::move(reply->value)) : Reply::null();
-                         unit.hits = reply.has_value();
-                         unit.misses = !reply;
-                         unit.finished = true;
-                       }
-                       done();
-                     });
+  PlainRequest request;
+  if (step.command->name != "get" && (!parse_plain_set(step.command->name, step.args, request) ||
+                                      request.value->size() > model::kValueMax || is_tagged(*request.value)))
+    return std::nullopt;
+  request.key = stored_key(step.db, step.args[1]);
+  if (request.key.starts_with(kReservedPrefix) && (is_digest_key(request.key) || !table.upgraded()))
+    return std::nullopt;
+  return request;
+}
+
+void finish_plain_set(Unit& unit) {
+  unit.reply = Reply::ok();
+  unit.finished = unit.wrote = true;
+}
+
+bool finish_plain_get(Unit& unit, bool found, std::string record) {
+  if (is_tagged(record)) return false;
+  unit.reply = found ? Reply::bulk(std::move(record)) : Reply::null();
+  unit.hits = found;
+  unit.misses = !found;
+  unit.finished = true;
+  return true;
 }
 
 }  // namespace cantle::respgate

@@ -1,4 +1,5 @@
-// A single GET, or SET without options, is one request to the cluster. Sending it directly saves the cost of a fiber.
+// A plain request is a GET, or a SET whose only option is a TTL. It is one operation on one record, so it needs no
+// fiber or workspace.
 #pragma once
 
 #include "cmd/respgate/server/table.h"
@@ -6,9 +7,17 @@
 
 namespace cantle::respgate {
 
-// The stored key if the unit is such a command, or else "".
-std::string plain_request_key(const Table& table, const Unit& unit);
-// Leaves a GET unfinished if its record must be decoded, which takes a transaction.
-void send_plain_request(const Table& table, std::string key, Unit& unit, const std::function<void()>& done);
+struct PlainRequest {
+  std::string key{};                   // as stored
+  const std::string* value = nullptr;  // in the unit's arguments; null for a GET
+  uint64_t ttl_ms = 0;
+};
+
+// Nothing for any other unit, and for one with invalid arguments.
+std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit);
+
+void finish_plain_set(Unit& unit);
+// False: the record must be decoded, which takes a transaction.
+bool finish_plain_get(Unit& unit, bool found, std::string record);
 
 }  // namespace cantle::respgate

@@ -77,9 +77,9 @@ void Table::transact(std::vector<model::TxnOp> ops, const client::TxnOptions& op
                           done(reply.map([](const auto&) { return model::TxnReply{.committed = true}; }));
                         });
   const auto gets = std::ranges::count(ops, model::TxnOpKind::get, &model::TxnOp::op);
-  const bool only_gets = gets == std::ssize(ops);
-  client().txn(std::move(ops), options, [gets, only_gets, done](base::Result<model::TxnReply> reply) {
-    if (reply && only_gets && std::ssize(reply->values) != gets) reply = base::fail(Code::malformed, "incomplete read");
+  if (gets != std::ssize(ops)) return client().txn(std::move(ops), options, std::move(done));
+  client().txn(std::move(ops), options, [gets, done](base::Result<model::TxnReply> reply) {
+    if (reply && std::ssize(reply->values) != gets) reply = base::fail(Code::malformed, "incomplete read");
     done(std::move(reply));
   });
 }

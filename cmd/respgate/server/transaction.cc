@@ -11,7 +11,6 @@ namespace cantle::respgate {
 namespace {
 
 // A group takes no further unit once it has reached one of these.
-constexpr size_t kGroupReplyBytes = size_t{4} << 20;
 constexpr size_t kGroupMemory = size_t{16} << 20;
 constexpr std::chrono::milliseconds kGroupTime{500};
 

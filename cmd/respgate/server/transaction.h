@@ -14,6 +14,8 @@
 
 namespace cantle::respgate {
 
+constexpr size_t kGroupReplyBytes = size_t{4} << 20;  // a group takes no further unit once it has this much
+
 // Keeps the leading units that can share a transaction.
 void trim_to_group(std::vector<Unit*>& units);
 // Finishes at least one unit of such a group. Returns the stored keys of the Redis keys that it wrote.

@@ -27,6 +27,7 @@ struct Unit {
   uint64_t client = 0;  // once a unit has a `wait`, its client's later units are left unfinished
   const Subscriptions* subscriptions = nullptr;
   bool abandoned = false;  // may be set at any time: the unit has no effect unless its commit was already sent
+  bool expects_large_reply = false;
 
   std::optional<Wait> wait{};  // only of a command outside MULTI and scripts
   Args undo{};                 // likewise
