@@ -1,13 +1,15 @@
 // Two production Redis gateways that are killed, paused and cut off, on a table under every fault of QuorumWorld.
 //
 // RespWorkload checks the replies. After the faults, every head must have its owner and pages, and the sweeper must
-// delete all other owners and pages.
+// delete all other owners and pages. RespPipelines is a second workload for the same world.
 #include <gtest/gtest.h>
 
 #include <deque>
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/model/map/redis_format.h"
 #include "test/sim/quorum/quorum_observer.h"
+#include "test/sim/resp/resp_pipelines.h"
 #include "test/sim/resp/resp_workload.h"
 #include "test/sim/rpc.h"
 
@@ -30,8 +32,8 @@ class RespWorld {
     // A repeated write must say so in `age_ms`, which the network's duplicates would not. TCP makes none.
     world_.network.never_double([](const std::any& request) {
       const auto& method = std::any_cast<const Rpc&>(request).method;
-      return method == "txn" || method == "delete" || method == "touch" || method.starts_with("put") ||
-             method.starts_with("batch") || method.starts_with("cas");
+      return method == "txn" || method == "delete" || method == "touch" || method == "update" ||
+             method.starts_with("put") || method.starts_with("batch") || method.starts_with("cas");
     });
     for (const auto* name : {"g1", "g2"}) gateways_.emplace_back(world_, name);
   }
@@ -55,6 +57,26 @@ class RespWorld {
     return world_.verdict();
   }
 
+  Verdict run_pipelines() {
+    if (!upgrades_) set_format(model::kRedisPagedValue);
+    options_.sweep_interval = {};
+    world_.set_up();
+    start_gateways();
+    pipelines_.start();
+    plan_strike();
+    world_.run_faults();
+    for (auto& host : world_.hosts) host->clock->wall_offset_ms = 0;
+    world_.unsettled = [this, stopped = false]() mutable {
+      for (auto& gateway : gateways_) gateway.process.kill();
+      if (!std::exchange(stopped, true)) world_.scheduler.run_for(kPatience + kLateMax);
+      return has_locks() ? "a lock remains" : "";
+    };
+    world_.finish();
+    if (world_.violated().empty()) pipelines_.verify();
+    return world_.verdict();
+  }
+
+  const RespPipelines& pipelines() const { return pipelines_; }
   const RespWorkload::Counts& counts() const { return workload_.counts(); }
   size_t pages() const { return pages_; }
 
@@ -157,6 +179,12 @@ class RespWorld {
     settle([this] { return has_expiring_records() ? "a record does not expire" : ""; });
   }
 
+  bool has_locks() const {
+    return std::ranges::any_of(world_.hosts, [](const auto& host) {
+      return host->process.alive() && host->node && host->node->engine().txn_entries().bytes() > 0;
+    });
+  }
+
   // Such a record would be deleted while QuorumWorld compares the replicas.
   bool has_expiring_records() {
     bool found = false;
@@ -209,6 +237,7 @@ class RespWorld {
   RespWorkload workload_;
   respgate::Options options_;
   std::deque<RespGateway> gateways_;
+  RespPipelines pipelines_{world_, random_, gateways_, kPatience};
   size_t pages_ = 0;
 };
 
@@ -237,6 +266,59 @@ TEST(SimResp, the_workload_makes_progress_under_the_faults) {
   EXPECT_GT(sum.moves, 30U);
   EXPECT_GT(sum.unknown, 20U);
   EXPECT_GT(pages, 300U);
+}
+
+Verdict run_resp_pipelines(uint64_t seed) { return RespWorld(seed).run_pipelines(); }
+const Simulation resp_pipelines_simulation("resp_pipelines", run_resp_pipelines);
+
+TEST(SimResp, pipelines_take_effect_in_order) { run_seeds("resp_pipelines", 100, run_resp_pipelines); }
+
+TEST(SimResp, pipelines_make_progress_under_the_faults) {
+  size_t reads = 0, writes = 0;
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    RespWorld world(seed);
+    ASSERT_EQ(world.run_pipelines().violation, "") << "seed " << seed;
+    reads += world.pipelines().reads();
+    writes += world.pipelines().writes();
+  }
+  std::printf("resp_pipelines: %zu reads, %zu writes\n", reads, writes);
+  EXPECT_GT(reads, 100U);
+  EXPECT_GT(writes, 50U);
+}
+
+TEST(SimResp, concurrent_pipelines_share_transactions) {
+  size_t transactions = 0, answered = 0;
+  QuorumChaos calm;
+  calm.clients = 0;
+  calm.points = {"any"};
+  calm.last_table_hashed = true;
+  QuorumWorld world(1, calm);
+  world.ledger.accept_any_records();
+  RespGateway gateway(world, "g1");
+  world.set_up();
+  gateway.start({.table = QuorumWorld::table_name(0)});
+  world.network.hold([&](const std::any& request, bool is_answer) {
+    const auto* call = std::any_cast<Rpc>(&request);
+    transactions += call != nullptr && !is_answer && call->method == "txn";
+    return false;
+  });
+  constexpr size_t kConnections = 32;
+  const auto count_transactions = [&](bool writes) {
+    transactions = answered = 0;
+    for (size_t i = 0; i < kConnections; ++i) {
+      const auto a = "a" + std::to_string(i), b = "b" + std::to_string(i);
+      const RedisPipeline sets{{"SET", a, "1"}, {"SET", b, "2"}}, gets{{"GET", a}, {"GET", b}};
+      gateway.send(writes ? sets : gets, 20s, [&answered, writes](const RedisReplies& replies) {
+        answered += replies && replies->starts_with(writes ? "+OK\r\n+OK\r\n" : "$1\r\n1\r\n$1\r\n2\r\n");
+      });
+    }
+    EXPECT_TRUE(world.wait([&] { return answered == kConnections; }, 20s));
+    world.scheduler.run_for(1s);
+    return transactions;
+  };
+  EXPECT_GT(count_transactions(true), 0U);  // finds the leaders
+  EXPECT_LT(count_transactions(true), kConnections / 4);
+  EXPECT_LT(count_transactions(false), kConnections / 4);
 }
 
 }  // namespace
