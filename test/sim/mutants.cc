@@ -43,6 +43,8 @@ constexpr Mutant kMutants[] = {
     {"staging_without_owner_check", "resp", "a writer commits staged pages that the sweeper has deleted"},
     {"rename_keeps_owner", "resp", "the owner record still names the old key after RENAME"},
     {"redis_commit_without_checks", "resp", "a Redis command commits although its keys have changed"},
+    {"pipeline_writes_unordered", "resp_pipelines", "pipelined SETs go to their partitions independently"},
+    {"pipeline_reads_unordered", "resp_pipelines", "a GET runs again without the later GETs of its pipeline"},
     {"txn_commit_in_any_epoch", "SimTxnRules.an_attempt_does_not_commit_after_another_leader_reported_it_aborted",
      "an attempt commits after its leader was deposed and elected again"},
     {"txn_abort_after_append", "SimTxnRules.locks_stay_while_the_decision_is_in_the_uncommitted_log",
