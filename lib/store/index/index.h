@@ -77,6 +77,9 @@ class Cursor {
   virtual void limit_checks(std::string_view /*begin*/, std::string_view /*end*/) {}
   // Deletes the current row, even if a search for its key would miss it. The cursor must not be used afterwards.
   virtual base::Status erase() { return base::fail(base::Code::invalid, "this cursor cannot delete rows"); }
+  // Replaces the value of the current row without a search. The cursor stays usable. False if it did nothing, because
+  // the row has another key or the cursor cannot write.
+  virtual base::Result<bool> replace(const KeyValue& /*row*/) { return false; }
 };
 
 // What readers and write transactions have in common.
@@ -145,11 +148,16 @@ struct IndexSpace {
   uint64_t disk_total = 0, disk_free = 0;  // of that file system; both 0 if unknown
 };
 
+// Why Source::resident() cannot tell which pages are in memory.
+enum class ProbeFailure : uint8_t { none, page_size, mincore };
+
 struct IndexHealth {
   bool checksummed = false;              // every row has a checksum
   bool needs_quarantine = false;         // call WriteTxn::quarantine_damage()
   std::vector<model::Interval> damaged;  // keys of Db::records, sorted
   std::string condemned;                 // if not empty, why the index must be rebuilt
+  ProbeFailure probe_failure = ProbeFailure::none;
+  bool faulting = false;  // threads have repeatedly waited for pages in the last minute
 };
 
 // Progress of Index::compact(), in transaction numbers.

@@ -18,7 +18,6 @@ namespace {
 
 // The table of misses takes 128 KiB to 8 MiB, and is at most an eighth full.
 constexpr uint64_t kMissBitsMin = uint64_t{1} << 20, kMissesRememberedMax = uint64_t{1} << 23;
-constexpr uint64_t kStreakMin = 16, kCheckOneIn = 8;
 
 void report_unavailable(const char* call, int error) {
   base::log(base::Level::notice, "direct-io-unavailable",
@@ -59,14 +58,11 @@ DirectIo::~DirectIo() {
 bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::string& buffer) {
   std::vector<uint64_t> pages;
   std::vector<std::string_view*> copied;
+  pages.reserve(values.size());
+  copied.reserve(values.size());
   bool any = false;
   for (auto& value : values) {
-    // Each check is a system call, so after a long streak of misses most pages are assumed to be missing.
-    if ((streak_ < kStreakMin || streak_ % kCheckOneIn == 0) && PageProbe::resident(value.data(), page_bytes_)) {
-      streak_ = 0;
-      continue;
-    }
-    streak_++;
+    if (seems_resident(value.data())) continue;
     any = true;
     const auto at = static_cast<uint64_t>(value.data() - map);
     if (at % page_bytes_ + value.size() > page_bytes_ || pages.size() == kDirectPagesMax || admit(at / page_bytes_)) {
@@ -85,6 +81,18 @@ bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::s
     page += page_bytes_;
   }
   return true;
+}
+
+// A check is a system call, and pays off only if it often saves a read. Otherwise most pages are assumed to be missing.
+// Threads may lose each other's updates of the score.
+bool DirectIo::seems_resident(const char* address) {
+  constexpr int kScoreToSkip = 16, kHitWeight = 4;
+  constexpr uint32_t kCheckOneIn = 16;
+  const int score = miss_score_;
+  if (score >= kScoreToSkip && ++pages_seen_ % kCheckOneIn != 0) return false;
+  const bool resident = PageProbe::resident(address, page_bytes_);
+  miss_score_ = std::clamp(resident ? score - kHitWeight : score + 1, 0, 2 * kScoreToSkip);
+  return resident;
 }
 
 bool DirectIo::admit(uint64_t page) {

@@ -32,6 +32,7 @@ class DirectIo {
   bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer);
 
  private:
+  bool seems_resident(const char* address);
   // Records a miss. True if the page should go through the page cache, as all do if direct I/O is not available.
   bool admit(uint64_t page);
   // `buffer` is aligned to a page. False if any read failed.
@@ -40,7 +41,8 @@ class DirectIo {
   int fd_;
   size_t page_bytes_;
   uint64_t misses_max_;
-  std::atomic<uint64_t> streak_{0};  // pages since the last one that was found in memory
+  std::atomic<int> miss_score_{0};  // rises while few of the checked pages are in memory
+  std::atomic<uint32_t> pages_seen_{0};
   std::mutex mutex_;
   std::vector<bool> missed_;  // by page number, modulo its size
   uint64_t misses_ = 0;

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <condition_variable>
 #include <cstring>
@@ -61,6 +62,7 @@ struct Env {
   mutable std::optional<Prefetcher> prefetcher;  // only in the process that writes
   std::optional<DirectIo> direct;                // likewise
   const char* map = nullptr;                     // set if pages can be probed
+  std::atomic<ProbeFailure> probe_failure{ProbeFailure::none};
 
   Env() { dbi.fill(kNoDbi); }
   Env(const Env&) = delete;
@@ -84,32 +86,54 @@ struct Env {
   void find_map();
   // Of the tree as it was last committed.
   std::optional<PageProbe> probe(MDB_txn* txn, MDB_dbi db) const;
-  void prefetch(MDB_txn* txn, MDB_dbi db, std::string_view key, size_t leaves = 1, bool reverse = false) const;
-  void prefetch_value(std::string_view value) const {
-    if (map != nullptr && PageProbe::prefetch(value.data(), page)) prefetcher->note_miss();
+  void note_probe(bool missed) const {
+    if (missed)
+      prefetcher->note_miss();
+    else if (probe_failure == ProbeFailure::none)
+      prefetcher->note_hit();
   }
+  void prefetch(const std::optional<PageProbe>& pages, std::string_view key, size_t leaves = 1,
+                bool reverse = false) const {
+    const LmdbCall call(watched);
+    if (pages) note_probe(pages->prefetch(key, leaves, reverse));
+  }
+  void prefetch_value(std::string_view value) const {
+    if (map != nullptr) note_probe(PageProbe::prefetch(value.data(), page));
+  }
+};
+
+// The probe that a transaction used last.
+class CachedProbe {
+ public:
+  const std::optional<PageProbe>& of(const Env& env, MDB_txn* txn, Db db) {
+    if (std::exchange(db_, db) != db || !probe_) probe_ = env.probe(txn, env.dbi[static_cast<size_t>(db)]);
+    return probe_;
+  }
+  void reset() { probe_.reset(); }
+
+ private:
+  Db db_ = Db::records;
+  std::optional<PageProbe> probe_;
 };
 
 void Env::find_map() {
   const LmdbCall call(watched);
   MDB_txn* txn = nullptr;
-  if (page != static_cast<uint64_t>(::sysconf(_SC_PAGESIZE)) || mdb_txn_begin(env, nullptr, MDB_RDONLY, &txn) != 0)
-    return;
+  if (!PageProbe::available()) probe_failure = ProbeFailure::mincore;
+  // The map is aligned only to the kernel's pages, so the start of a larger page cannot be found.
+  if (page > static_cast<uint64_t>(::sysconf(_SC_PAGESIZE))) probe_failure = ProbeFailure::page_size;
+  if (probe_failure == ProbeFailure::page_size || mdb_txn_begin(env, nullptr, MDB_RDONLY, &txn) != 0) return;
   MDB_val name = val(kNames[0]), tree{};
   if (mdb_get(txn, kMainDbi, &name, &tree) == 0) map = PageProbe::map_of(static_cast<const char*>(tree.mv_data), page);
   mdb_txn_abort(txn);
 }
 
 std::optional<PageProbe> Env::probe(MDB_txn* txn, MDB_dbi db) const {
+  const LmdbCall call(watched);
   MDB_val name = val(kNames[static_cast<size_t>(std::ranges::find(dbi, db) - dbi.begin())]), tree{};
   MDB_envinfo info{};
   if (map == nullptr || mdb_get(txn, kMainDbi, &name, &tree) != 0 || mdb_env_info(env, &info) != 0) return std::nullopt;
   return PageProbe({map, (info.me_last_pgno + 1) * page}, page, view(tree));
-}
-
-void Env::prefetch(MDB_txn* txn, MDB_dbi db, std::string_view key, size_t leaves, bool reverse) const {
-  const LmdbCall call(watched);
-  if (const auto pages = probe(txn, db); pages && pages->prefetch(key, leaves, reverse)) prefetcher->note_miss();
 }
 
 void Env::keep_spare() {
@@ -187,6 +211,14 @@ class LmdbCursor final : public Cursor {
     const int rc = mdb_cursor_del(cursor_, 0);
     return rc == 0 ? ok() : fail(env_->error("delete", rc));
   }
+  base::Result<bool> replace(const KeyValue& row) override {
+    const LmdbCall call(env_->watched);
+    MDB_val key = val(row.key), value = val(row.value);
+    if (mdb_cursor_get(cursor_, &key_, nullptr, MDB_GET_CURRENT) != 0 || view(key_) != row.key) return false;
+    const int rc = mdb_cursor_put(cursor_, &key, &value, MDB_CURRENT);
+    if (rc != 0) return fail(env_->error("put", rc));
+    return true;
+  }
 
  private:
   base::Result<MaybeKeyValue> take(MDB_cursor_op op) {
@@ -207,7 +239,7 @@ class LmdbCursor final : public Cursor {
     constexpr size_t kWindowMax = 64;
     if (++pages_ < next_ahead_ || !env_->cold()) return;
     const size_t window = std::min(4 * pages_, kWindowMax);
-    env_->prefetch(mdb_cursor_txn(cursor_), mdb_cursor_dbi(cursor_), view(key_), window, reverse);
+    env_->prefetch(env_->probe(mdb_cursor_txn(cursor_), mdb_cursor_dbi(cursor_)), view(key_), window, reverse);
     next_ahead_ = pages_ + window / 4;
   }
   // A database whose name is damaged looks empty.
@@ -272,6 +304,7 @@ class LmdbReader final : public Reader {
   }
   void reset() override {
     if (active_) mdb_txn_reset(txn_);
+    probe_.reset();
     active_ = false;
   }
   bool active() const override { return active_; }
@@ -288,22 +321,22 @@ class LmdbReader final : public Reader {
   }
   bool resident(Db db, std::string_view key) override {
     const LmdbCall call(env_->watched);
-    const auto pages = env_->probe(txn_, env_->dbi[static_cast<size_t>(db)]);
+    const auto& pages = probe_.of(*env_, txn_, db);
     if (!pages) return true;
-    if (pages->resident(key)) {
+    bool hit = pages->resident(key);
+    if (hit) {
       // A long value has pages of its own.
       const auto value = get(db, key).value_or(std::nullopt).value_or("");
-      if (value.size() < env_->page / 4 ||
-          (PageProbe::resident(&value.front(), env_->page) && PageProbe::resident(&value.back(), env_->page)))
-        return true;
+      hit = value.size() < env_->page / 4 ||
+            (PageProbe::resident(&value.front(), env_->page) && PageProbe::resident(&value.back(), env_->page));
     }
-    env_->prefetcher->note_miss();
-    return false;
+    env_->note_probe(!hit);
+    return hit;
   }
-  void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
+  void prefetch(Db db, std::string_view key) override { env_->prefetch(probe_.of(*env_, txn_, db), key); }
   void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
   void fetch_values(std::span<std::string_view> values) override {
-    if (env_->map != nullptr && env_->direct->fetch(env_->map, values, copies_)) env_->prefetcher->note_miss();
+    if (env_->map != nullptr && !values.empty()) env_->note_probe(env_->direct->fetch(env_->map, values, copies_));
   }
 
  private:
@@ -312,6 +345,7 @@ class LmdbReader final : public Reader {
   MDB_txn* txn_ = nullptr;
   bool active_ = false;
   std::string copies_;
+  CachedProbe probe_;
 };
 
 class LmdbTxn final : public WriteTxn {
@@ -334,7 +368,7 @@ class LmdbTxn final : public WriteTxn {
     return rc == 0 || rc == MDB_NOTFOUND ? ok() : fail(env_->error("delete", rc));
   }
   base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return cursor_of(env_, txn_, db, true); }
-  void prefetch(Db db, std::string_view key) override { env_->prefetch(txn_, env_->dbi[static_cast<size_t>(db)], key); }
+  void prefetch(Db db, std::string_view key) override { env_->prefetch(probe_.of(*env_, txn_, db), key); }
   void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
   base::Status commit() override {
     CRASH_POINT("index.before_commit");
@@ -356,6 +390,7 @@ class LmdbTxn final : public WriteTxn {
  private:
   std::shared_ptr<Env> env_;
   MDB_txn* txn_;
+  CachedProbe probe_;
 };
 
 class LmdbIndex final : public Index {
@@ -415,6 +450,8 @@ class LmdbIndex final : public Index {
   IndexHealth health() override {
     IndexHealth health;
     health.condemned = suspect_reason(env_->dir);
+    health.probe_failure = env_->probe_failure;
+    health.faulting = env_->prefetcher && env_->prefetcher->faulting();
     return health;
   }
   void condemn(std::string_view why) override { env_->condemn(why); }

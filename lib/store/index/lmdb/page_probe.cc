@@ -1,9 +1,11 @@
 #include "lib/store/index/lmdb/page_probe.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <cerrno>
+#include <utility>
 
 #include "lib/base/log.h"
 #include "lib/store/index/lmdb/lmdb_pages.h"
@@ -14,6 +16,12 @@ namespace {
 
 char* page_start(const char* address, size_t page_bytes) {
   return const_cast<char*>(address) - reinterpret_cast<uintptr_t>(address) % page_bytes;
+}
+
+// LMDB's pages are at most 32 KiB, so several of them can share one of the kernel's.
+char* system_page_start(const char* address) {
+  static const auto page_bytes = static_cast<size_t>(::sysconf(_SC_PAGESIZE));
+  return page_start(address, page_bytes);
 }
 
 // Nothing if the node is not inside the page.
@@ -39,9 +47,21 @@ const char* PageProbe::map_of(const char* value, size_t page_bytes) {
   return page - lmdb_file::load<lmdb_file::PageHead>({page, page_bytes}).number * page_bytes;
 }
 
-bool PageProbe::resident(const char* address, size_t page_bytes) {
+bool PageProbe::available() {
   unsigned char state = 0;
-  if (::mincore(page_start(address, page_bytes), page_bytes, &state) == 0) return (state & 1) != 0;
+  return ::mincore(system_page_start(reinterpret_cast<char*>(&state)), 1, &state) == 0 ||
+         (errno != EPERM && errno != ENOSYS);
+}
+
+bool PageProbe::known_resident(const char* address) const {
+  auto& known = resident_[reinterpret_cast<uintptr_t>(address) / page_bytes_ % resident_.size()];
+  if (known != address && resident(address, page_bytes_)) known = address;
+  return known == address;
+}
+
+bool PageProbe::resident(const char* address, size_t /*page_bytes*/) {
+  unsigned char state = 0;
+  if (::mincore(system_page_start(address), 1, &state) == 0) return (state & 1) != 0;
   static std::atomic_flag warned;
   if ((errno == EPERM || errno == ENOSYS) && !warned.test_and_set())
     base::log(base::Level::warn, "mincore-unavailable",
@@ -51,7 +71,7 @@ bool PageProbe::resident(const char* address, size_t page_bytes) {
 
 bool PageProbe::prefetch(const char* address, size_t page_bytes) {
   if (resident(address, page_bytes)) return false;
-  ::madvise(page_start(address, page_bytes), page_bytes, MADV_WILLNEED);
+  ::madvise(system_page_start(address), page_bytes, MADV_WILLNEED);
   return true;
 }
 
@@ -69,7 +89,7 @@ std::optional<PageProbe::Position> PageProbe::descend(std::string_view key, bool
   std::optional<Position> at;
   auto next = page(root_);
   for (uint16_t level = depth_; level > 1 && next; level--) {
-    if (missing != nullptr && (*missing = !resident(next->data(), page_bytes_))) return std::nullopt;
+    if (missing != nullptr && (*missing = !known_resident(next->data()))) return std::nullopt;
     const auto head = lmdb_file::load<lmdb_file::PageHead>(*next);
     if (head.kind != lmdb_file::kBranch || head.lower < sizeof head + 2 || head.lower > page_bytes_)
       return std::nullopt;
@@ -91,14 +111,16 @@ bool PageProbe::resident(std::string_view key) const {
   bool missing = false;
   const auto at = descend(key, &missing);
   const auto leaf = at ? child(*at) : depth_ == 1 ? page(root_) : std::nullopt;
-  return !missing && (!leaf || resident(leaf->data(), page_bytes_));
+  return !missing && (!leaf || known_resident(leaf->data()));
 }
 
 bool PageProbe::prefetch(std::string_view key, size_t leaves, bool reverse) const {
   auto at = descend(key, nullptr);
   bool any = false;
   for (; at && leaves > 0 && at->index < lmdb_file::node_count(at->branch); leaves--) {
-    if (const auto leaf = child(*at); leaf && prefetch(leaf->data(), page_bytes_)) any = true;
+    const auto leaf = child(*at);
+    if (leaf && std::exchange(prefetched_, leaf->data()) != leaf->data() && prefetch(leaf->data(), page_bytes_))
+      any = true;
     at->index = reverse ? at->index - 1 : at->index + 1;  // wraps around below the first
   }
   return any;

@@ -16,6 +16,9 @@ constexpr auto kFaultSampleEvery = std::chrono::milliseconds(100);
 constexpr auto kColdFaultInterval =
     std::chrono::milliseconds(4);  // a thread that faults more often is reading cold data
 constexpr auto kColdFor = std::chrono::seconds(5);
+constexpr uint32_t kHitsUntilWarm = 256;
+constexpr int64_t kFaultBurst = 4;  // in one sample
+constexpr auto kFaultingFor = std::chrono::minutes(1);
 constexpr auto kPrefetchRestMin = std::chrono::seconds(10);
 constexpr int kPrefetchRestFactor = 4;  // rest time / duration of the last pass
 // The kernel limits one request to the device's readahead size, which is 128 KiB by default.
@@ -52,8 +55,13 @@ void Prefetcher::check_faults() {
   if ((usage.ru_majflt - faults + static_cast<int64_t>(misses_.exchange(0))) * kColdFaultInterval >= now - sampled)
     start();
   // The first sample of a thread also counts the faults of its start, which errs on the safe side.
-  if (usage.ru_majflt != faults) note_miss();
-  if (now - last_miss_.load() > kColdFor) cold_ = false;
+  if (usage.ru_majflt != faults) {
+    last_fault_ = now;
+    hits_ = 0;
+    cold_ = true;
+  }
+  if (usage.ru_majflt - faults >= kFaultBurst && sampled != Clock::time_point{}) faulting_until_ = now + kFaultingFor;
+  if (now - std::max(last_miss_.load(), last_fault_.load()) > kColdFor) cold_ = false;
   sampled = now;
   faults = usage.ru_majflt;
 }
@@ -62,6 +70,10 @@ void Prefetcher::note_miss() {
   misses_++;
   last_miss_ = Clock::now();
   cold_ = true;
+}
+
+void Prefetcher::note_hit() {
+  if (++hits_ % kHitsUntilWarm == 0 && Clock::now() - last_miss_.load() > kColdFor) cold_ = false;
 }
 
 void Prefetcher::start() {

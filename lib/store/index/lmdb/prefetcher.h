@@ -27,7 +27,12 @@ class Prefetcher {
   void start();
   // A page was not in memory. cold() is then true until check_faults() finds that some seconds have passed.
   void note_miss();
+  // A page was in memory. A page fault also sets cold(), but it may have been in another file, such as the program's.
+  // So enough hits without a miss clear it again.
+  void note_hit();
   bool cold() const { return cold_.load(std::memory_order_relaxed); }
+  // True for a minute after a thread had a burst of page faults.
+  bool faulting() const { return Clock::now() < faulting_until_.load(); }
   uint64_t budget() const { return budget_ != 0 ? budget_ : available_memory() / 2; }
 
  private:
@@ -37,7 +42,8 @@ class Prefetcher {
   std::string path_;
   uint64_t budget_;
   std::atomic<bool> cold_{false};
-  std::atomic<Clock::time_point> last_miss_{};
+  std::atomic<Clock::time_point> last_miss_{}, last_fault_{}, faulting_until_{};
+  std::atomic<uint32_t> hits_{0};    // since the last fault
   std::atomic<uint64_t> misses_{0};  // since the last sample of any thread
   std::mutex start_mutex_;
   std::atomic<Clock::time_point> next_pass_{};

@@ -1,6 +1,5 @@
 #include "lib/store/index/runs/run_index.h"
 
-#include <map>
 #include <mutex>
 #include <utility>
 
@@ -49,7 +48,7 @@ class RunSnapshot final : public Reader {
       : shared_(std::move(shared)), tree_(shared_->tree().reader()), runs_(*tree_, shared_->tree()) {}
 
   base::Status renew() override {
-    fetched_.clear();
+    fetched_count_ = 0;
     TRY(tree_->renew());
     auto loaded = runs_.load();
     if (!loaded) tree_->reset();
@@ -62,8 +61,9 @@ class RunSnapshot final : public Reader {
 
   base::Result<std::optional<std::string_view>> get(Db db, std::string_view key) override {
     if (db != Db::records || runs_.runs().empty()) return tree_->get(db, key);
-    auto hit = find_fetched(key);
-    if (!hit) {
+    const auto known = find_fetched(key);
+    auto hit = known.block ? runs_.find_in(*known.block, key) : std::nullopt;
+    if (!hit && !known.in_no_run) {
       TRY_ASSIGN(hit, runs_.find(key));
     }
     if (!hit) return tree_->get(db, key);
@@ -80,27 +80,40 @@ class RunSnapshot final : public Reader {
   }
   void prefetch(Db db, std::string_view key) override { prefetch_with_runs(runs_, db, key); }
   void fetch(std::span<const std::string> keys) override {
-    fetched_.clear();
-    for (const auto& key : keys)
-      if (const auto block = runs_.locate(key)) fetched_.emplace(key, *block);
+    fetched_count_ = next_fetched_ = 0;
+    const auto pieces = tree_->cursor(Db::pieces);
+    if (!pieces) return;
+    if (fetched_.size() < keys.size()) fetched_.resize(keys.size());
     std::vector<std::string_view> values;
-    values.reserve(fetched_.size());
-    for (const auto& [key, block] : fetched_) values.push_back(block.stored.value);
+    values.reserve(keys.size());
+    for (const auto& key : keys) {
+      auto& entry = fetched_[fetched_count_++];
+      entry.key = key;
+      entry.location = runs_.locate(**pieces, key);
+      if (entry.location.block) values.push_back(entry.location.block->stored.value);
+    }
     tree_->fetch_values(values);
-    for (auto value = values.begin(); auto& [key, block] : fetched_) block.stored.value = *value++;
+    for (auto value = values.begin(); auto& entry : std::span(fetched_).first(fetched_count_))
+      if (entry.location.block) entry.location.block->stored.value = *value++;
   }
 
  private:
-  std::optional<RunReader::Hit> find_fetched(std::string_view key) const {
-    const auto block = fetched_.find(key);
-    return block == fetched_.end() ? std::nullopt : runs_.find_in(block->second, key);
+  struct FetchedKey {
+    std::string key;
+    RunReader::Location location;
+  };
+  // Keys are usually looked up in the order in which they were fetched.
+  RunReader::Location find_fetched(std::string_view key) {
+    for (size_t i = 0; i < fetched_count_; i++)
+      if (const auto& entry = fetched_[next_fetched_++ % fetched_count_]; entry.key == key) return entry.location;
+    return {};
   }
 
   std::shared_ptr<SharedRuns> shared_;
   std::unique_ptr<Reader> tree_;
   RunReader runs_;
-  // By the last fetch() in this snapshot.
-  std::map<std::string, RunReader::UncheckedBlock, std::less<>> fetched_;
+  std::vector<FetchedKey> fetched_;
+  size_t fetched_count_ = 0, next_fetched_ = 0;  // of the last fetch() in this snapshot
   bool published_ = false;
 };
 
