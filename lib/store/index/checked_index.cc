@@ -167,7 +167,8 @@ class RowChecker final : public Integrity {
     return gap_between(low, high);
   }
 
-  base::Result<MaybeValue> get(Db db, std::string_view key) {
+  // `found` may receive a cursor on the row.
+  base::Result<MaybeValue> get(Db db, std::string_view key, std::unique_ptr<Cursor>* found = nullptr) {
     if (moved(db, key)) {
       TRY_ASSIGN(const auto state, raw_.get(db, kMovedStateKey));
       if (!state) return base::fail(log_->condemn("index: the state row is missing"));
@@ -179,16 +180,19 @@ class RowChecker final : public Integrity {
       TRY_ASSIGN(const auto value, raw_.get(db, key));
       if (value && key_ok(db, {key, *value}) && value_ok(db, {key, *value})) return payload(db, {key, *value});
     }
-    return look_up(db, key);
+    return look_up(db, key, found);
   }
 
   // In a write transaction, removes the damaged rows that are in the way.
-  base::Result<MaybeValue> look_up(Db db, std::string_view key) {
+  base::Result<MaybeValue> look_up(Db db, std::string_view key, std::unique_ptr<Cursor>* found = nullptr) {
     for (;;) {
       TRY_ASSIGN(auto cursor, raw_.cursor(db));
       TRY_ASSIGN(const auto l, search(*cursor, db, key));
       if (!l.damaged && !l.exact) return std::nullopt;
-      if (l.exact && value_ok(db, *l.at)) return payload(db, *l.at);
+      if (l.exact && value_ok(db, *l.at)) {
+        if (found != nullptr) *found = std::move(cursor);
+        return payload(db, *l.at);
+      }
       TRY_ASSIGN(const auto keys, l.exact ? single_key(key) : gap_around(*cursor, db));
       TRY(found_damage(db, keys));
       if (!writes_) return base::fail(record_damage());
@@ -336,31 +340,60 @@ class CheckedTxn final : public WriteTxn {
  public:
   CheckedTxn(std::shared_ptr<DamageLog> log, std::unique_ptr<WriteTxn> raw)
       : raw_(std::move(raw)), checker_(std::move(log), *raw_, true) {}
-  ~CheckedTxn() override { raw_.reset(); }  // before the index, which checker_ keeps alive
+  ~CheckedTxn() override {
+    found_.reset();
+    raw_.reset();  // before the index, which checker_ keeps alive
+  }
   base::Status start() { return checker_.load_header(); }
 
+  // A flush updates rows in key order, so the next one is often on the page of the last. Only an intact row is accepted
+  // from that shortcut: inserts and deletes search from the root, so that path has to be checked for them.
   base::Result<MaybeValue> get(Db db, std::string_view key) override {
-    searched_db_ = db;
+    took_shortcut_ = std::exchange(searched_db_, db) == db && found_ != nullptr;
     searched_key_ = key;
-    return checker_.get(db, key);
+    if (took_shortcut_) {
+      TRY_ASSIGN(const auto row, found_->seek(key));
+      if (row && row->key == key && checker_.key_ok(db, *row) && checker_.value_ok(db, *row))
+        return checker_.payload(db, *row);
+    }
+    took_shortcut_ = false;
+    found_.reset();
+    return checker_.get(db, key, &found_);
   }
-  base::Result<std::unique_ptr<Cursor>> cursor(Db db) override { return checker_.cursor(db); }
+  base::Result<std::unique_ptr<Cursor>> cursor(Db db) override {
+    if (db == searched_db_) found_.reset();  // the new cursor may delete damaged rows
+    return checker_.cursor(db);
+  }
   void report_damage(std::string_view key) override { checker_.log().note(single_key(key)); }
   void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
   void prefetch_value(std::string_view value) override { raw_->prefetch_value(value); }
   Integrity* integrity() override { return &checker_; }
 
   base::Status put(Db db, std::string_view key, std::string_view value) override {
-    if (checker_.moved(db, key)) return raw_->put(db, kMovedStateKey, value);
+    if (checker_.moved(db, key)) {
+      found_.reset();
+      return raw_->put(db, kMovedStateKey, value);
+    }
+    if (checker_.header().checks(db) && checker_.header().covers(db, key)) {
+      checksum_row(db, key, value, buffer_);
+      value = buffer_;
+    }
+    if (found_ && db == searched_db_ && key == searched_key_) {
+      TRY_ASSIGN(const bool replaced, found_->replace({key, value}));
+      if (replaced) {
+        searched_key_.clear();
+        return ok();
+      }
+    }
     TRY(check_path(db, key));
-    const auto& header = checker_.header();
-    return header.checks(db) && header.covers(db, key) ? put_checksummed(db, key, value) : raw_->put(db, key, value);
+    return raw_->put(db, key, value);
   }
   base::Status del(Db db, std::string_view key) override {
     TRY(check_path(db, key));
     return raw_->del(db, key);
   }
   base::Status commit() override {
+    found_.reset();
     if (checker_.header_changed()) TRY(raw_->put(Db::meta, kIndexHeaderKey, encode_index_header(checker_.header())));
     TRY(raw_->commit());
     checker_.log().committed(checker_.header(), handled_);
@@ -368,6 +401,7 @@ class CheckedTxn final : public WriteTxn {
   }
 
   base::Status add_checksums(uint32_t rows_max) override {
+    found_.reset();
     if (checker_.header().enabled() && checker_.header().complete()) return ok();
     if (!checker_.header().enabled()) {
       TRY_ASSIGN(const auto state, raw_->get(Db::meta, kIndexHeaderKey));
@@ -400,6 +434,7 @@ class CheckedTxn final : public WriteTxn {
   }
 
   base::Status quarantine_damage() override {
+    found_.reset();
     if (!checker_.header().enabled()) return ok();
     for (auto& keys : checker_.log().noted()) {
       if (std::any_of(handled_.begin(), handled_.end(), [&](const Interval& h) { return h.contains(keys); })) continue;
@@ -420,7 +455,9 @@ class CheckedTxn final : public WriteTxn {
  private:
   // A write that a damaged key misleads would leave the old row in place, with a valid checksum.
   base::Status check_path(Db db, std::string_view key) {
-    if (checker_.header().checks(db) && (db != searched_db_ || key != searched_key_)) TRY(checker_.look_up(db, key));
+    found_.reset();
+    if (checker_.header().checks(db) && (took_shortcut_ || db != searched_db_ || key != searched_key_))
+      TRY(checker_.look_up(db, key));
     searched_key_.clear();
     return ok();
   }
@@ -452,6 +489,8 @@ class CheckedTxn final : public WriteTxn {
   std::vector<Interval> handled_;  // noted damage that the commit resolves
   Db searched_db_ = Db::meta;      // the last lookup, if nothing was written since
   std::string searched_key_, buffer_;
+  std::unique_ptr<Cursor> found_;  // on the row that the last lookup found
+  bool took_shortcut_ = false;
 };
 
 class CheckedIndex final : public Index {

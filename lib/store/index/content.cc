@@ -172,19 +172,28 @@ Hash128 record_hash(const RecordView& r) {
   return hash_of(r.key, r.version, r.op == Op::del, base::hash128(r.value), r.expires_ms);
 }
 
-RecordKey::RecordKey(model::ExtentId extent) : buffer_(extent_key(extent)) {
-  buffer_.reserve(4 + model::kRoutingKeyMax + 2);
+RecordKey::RecordKey(model::ExtentId extent) {
+  for (size_t i = 0; i < 4; i++) short_[i] = static_cast<char>(extent.value >> (24 - 8 * i));
 }
 
-std::string_view RecordKey::of(std::string_view key) {
-  buffer_.resize(4);
-  return buffer_ += key;
+char* RecordKey::build(std::string_view key) {
+  char* out = short_.data();
+  if (4 + key.size() + 2 > short_.size()) {
+    long_.resize(4 + std::max<size_t>(key.size(), model::kRoutingKeyMax) + 2);
+    out = long_.data();
+    std::copy_n(short_.data(), 4, out);
+  }
+  key.copy(out + 4, key.size());
+  return out;
 }
+
+std::string_view RecordKey::of(std::string_view key) { return {build(key), 4 + key.size()}; }
 
 std::string_view RecordKey::piece(std::string_view key, uint16_t number) {
-  of(key);
-  buffer_ += static_cast<char>(number >> 8);
-  return buffer_ += static_cast<char>(number);
+  char* out = build(key);
+  out[4 + key.size()] = static_cast<char>(number >> 8);
+  out[4 + key.size() + 1] = static_cast<char>(number);
+  return {out, 4 + key.size() + 2};
 }
 
 base::Result<StoredRow> decode_stored(std::string_view bytes) {
@@ -241,6 +250,8 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
   const auto index_key = keys.of(r.key);
   TRY_ASSIGN(const auto old_bytes, txn.get(Db::records, index_key));
   const auto layout = layout_of(r.value.size());
+  const bool deleted = r.op == Op::del;
+  bool same_weight = false;
   uint32_t old_weight = 0;
   uint16_t old_pieces = 0;
   const bool counted = counts.covers(r.key);
@@ -248,13 +259,13 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
     TRY_ASSIGN(const auto old, decode_stored(*old_bytes));
     if (old.version >= r.version) return false;  // newest version wins
     if (counted) take_from(counts, r.key, old);
-    if (!old.deleted) old_weight = sample_weight(r.key, old.length);
+    same_weight = old.deleted == deleted && old.length == r.value.size();
+    if (!old.deleted && !same_weight) old_weight = sample_weight(r.key, old.length);
     old_pieces = pieces_of(old);
   }
   const auto value_hash = base::hash128(r.value);
   TRY(txn.put(Db::records, index_key, encode_stored(r, layout, value_hash)));
-  const bool deleted = r.op == Op::del;
-  TRY(update_sample(txn, index_key, old_weight, deleted ? 0 : sample_weight(r.key, r.value.size())));
+  if (!same_weight) TRY(update_sample(txn, index_key, old_weight, deleted ? 0 : sample_weight(r.key, r.value.size())));
   if (counted) {
     StoredRow now;
     now.version = r.version;

@@ -14,6 +14,7 @@
 // Threads: those of the Source.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <optional>
 #include <string>
@@ -40,7 +41,10 @@ class RecordKey {
   std::string_view piece(std::string_view key, uint16_t number);
 
  private:
-  std::string buffer_;
+  char* build(std::string_view key);  // with room for a piece number
+
+  std::array<char, 128> short_{};
+  std::string long_;  // for the keys that do not fit
 };
 
 // What one row says, the value perhaps elsewhere.

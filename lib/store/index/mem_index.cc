@@ -35,6 +35,11 @@ class MemCursor final : public Cursor {
       : map_(map), commit_(commit), at_(map.end()), txn_(txn), db_(db) {}
 
   base::Status erase() override { return txn_ != nullptr ? txn_->del(db_, at_->first) : Cursor::erase(); }
+  base::Result<bool> replace(const KeyValue& row) override {
+    if (txn_ == nullptr || at_ == map_.end() || at_->first != row.key) return false;
+    TRY(txn_->put(db_, row.key, row.value));
+    return true;
+  }
   base::Result<MaybeKeyValue> seek(std::string_view key) override { return forward(map_.lower_bound(key)); }
   base::Result<MaybeKeyValue> seek_before(std::string_view key) override {
     return backward(key.empty() ? map_.end() : map_.lower_bound(key));

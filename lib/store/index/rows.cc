@@ -114,7 +114,9 @@ SeriesKey series_key(const TenureRow& row, uint64_t client) {
 }
 
 std::string encode_key(const SeriesKey& key) {
-  std::string out(key.partition.view());
+  std::string out;
+  out.reserve(16 + 4 + 8);
+  out += key.partition.view();
   base::put_u32_be(out, key.extent.value);
   base::put_u64_be(out, key.client);
   return out;
@@ -132,6 +134,10 @@ base::Result<SeriesKey> decode_series_key(std::string_view bytes) {
 
 std::string encode_row(const model::SeriesWindow& row) {
   SeriesFields f;
+  const size_t count = row.entries().size();
+  for (auto* column : {&f.number, &f.epoch, &f.lsn, &f.time_ms}) column->reserve(count);
+  f.kind.reserve(count);
+  f.value.reserve(count);
   for (const auto& e : row.entries()) {
     f.number.push_back(e.number);
     f.epoch.push_back(e.outcome.epoch.value);

@@ -15,6 +15,10 @@ namespace {
 
 constexpr base::Duration kStreamPause = std::chrono::milliseconds(100);  // without a block: the stream has ended
 constexpr base::Duration kApplyGapMax = std::chrono::seconds(10);
+constexpr int kBusyAgeFactor = 4;
+constexpr uint64_t kBusyMemtableBytes = uint64_t{1} << 20;
+constexpr uint64_t kSlicePartRecords = 1024, kSlicePartBytes = uint64_t{512} << 10;
+constexpr base::Duration kSlicePartPause = std::chrono::milliseconds(4);
 
 }  // namespace
 
@@ -24,11 +28,34 @@ void Applier::maybe_seal() {
                     memtable_.backlog() >= backlog_max() / 2;
   // Under load each round is at least as long as the one before took: larger halves rewrite fewer pages for a record.
   const auto now = env_.clock.now();
-  const bool old = now - memtable_.active_since() >= env_.config.overlay_age &&
+  // Under heavy writes, each flush rewrites the same pages and the rows of every partition and client. So it waits
+  // longer, but starts while the memtable has enough room for it to be paced.
+  const bool busy = writes_continue() && memtable_.active_bytes() >= kBusyMemtableBytes &&
+                    memtable_.active_bytes() < env_.config.overlay_bytes / 4 && !health_.wants_space();
+  const bool old = now - memtable_.active_since() >= env_.config.overlay_age * (busy ? kBusyAgeFactor : 1) &&
                    now - apply_ended_ >= std::min(apply_took_, kApplyGapMax);
   const bool asked = !drains_.empty() && (drains_.front().mark > sealed_n_ || drains_.front().flushes > flushes_) &&
                      drains_.front().mark <= queue_.durable_n();
   if (full || old || asked) seal();
+}
+
+bool Applier::writes_continue() const { return env_.clock.now() - queue_.last_block() < kStreamPause; }
+
+// While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
+// off as soon as it pauses.
+bool Applier::may_pause() const {
+  const bool room =
+      memtable_.overlay_bytes() < env_.config.overlay_bytes / 2 && memtable_.backlog() < backlog_max() / 2;
+  return drains_.empty() && !health_.closing() && !health_.low_space() && room &&
+         ((journal_.streaming() && writes_continue()) || memtable_.backlog() < env_.config.overlay_bytes / 2);
+}
+
+// A sync of the journal waits for the pages that the index is writing. While clients wait for such syncs, a slice is
+// therefore committed in several parts.
+uint32_t Applier::slice_parts() const {
+  if (!may_pause() || !writes_continue() || journal_.streaming()) return 1;
+  const auto parts = std::min(env_.config.slice_records / kSlicePartRecords, env_.config.slice_bytes / kSlicePartBytes);
+  return std::max(static_cast<uint32_t>(parts), 1U);
 }
 
 // On a full disk, a delete must free its record's space at once, which only a write to the tree does.
@@ -44,6 +71,7 @@ void Applier::seal() {
   tails_.gather_rows();
   memtable_.begin_job(run_use());
   job_records_ = 0;
+  parts_left_ = 0;
   run_apply();
 }
 
@@ -52,13 +80,16 @@ void Applier::run_apply() {
   index_writer_.close_group();
   job_running_ = true;
   job_waits_ = false;
+  const uint32_t parts = slice_parts();
+  parts_left_ = (parts_left_ == 0 ? parts : std::min(parts_left_, parts)) - 1;
   auto result = std::make_shared<base::Result<bool>>(false);
   env_.executor.run(
-      Lane::apply, [job = memtable_.job(), result] { *result = job->step(); },
+      Lane::apply, [job = memtable_.job(), result, parts] { *result = job->step(parts); },
       env_.lifetime.guard([this, result] { applied_step(*result); }));
 }
 
 void Applier::resume() {
+  parts_left_ = slice_parts();  // each tick allows a whole slice
   if (memtable_.job() && job_waits_ && !job_running_) run_apply();
 }
 
@@ -82,14 +113,12 @@ void Applier::applied_step(const base::Result<bool>& result) {
     env_.executor.defer(env_.lifetime.guard([this] { finish_apply(); }));
     return;
   }
-  // While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
-  // off as soon as it pauses.
-  const bool room =
-      memtable_.overlay_bytes() < env_.config.overlay_bytes / 2 && memtable_.backlog() < backlog_max() / 2;
-  const bool stream = journal_.streaming() && env_.clock.now() - queue_.last_block() < kStreamPause;
-  job_waits_ = drains_.empty() && !health_.closing() && !health_.low_space() && room &&
-               (stream || memtable_.backlog() < env_.config.overlay_bytes / 2);
-  if (!job_waits_) run_apply();
+  job_waits_ = may_pause();
+  if (!job_waits_) return run_apply();
+  if (parts_left_ == 0) return;
+  env_.executor.after(kSlicePartPause, env_.lifetime.guard([this] {
+    if (parts_left_ != 0 && job_waits_ && !health_.index_full() && !health_.failed()) run_apply();
+  }));
 }
 
 void Applier::finish_apply() {

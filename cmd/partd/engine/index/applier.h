@@ -48,6 +48,9 @@ class Applier {
  private:
   uint64_t backlog_max() const { return std::min(memtable_.backlog_max(), health_.backlog_limit()); }
   RunUse run_use() const;
+  bool writes_continue() const;
+  bool may_pause() const;
+  uint32_t slice_parts() const;
   void seal();
   void run_apply();
   void applied_step(const base::Result<bool>& result);
@@ -69,7 +72,8 @@ class Applier {
   bool runs_enabled_ = env_.identity.format >= kRunsClusterFormat;
   base::Instant apply_began_{}, apply_ended_{};
   base::Duration apply_took_{};
-  bool job_running_ = false, job_waits_ = false;  // a step is on the lane; the next one waits for the tick
+  bool job_running_ = false, job_waits_ = false;  // a step is on the lane; the next one waits
+  uint32_t parts_left_ = 0;                       // of the current slice
   uint64_t job_records_ = 0, applied_records_ = 0;
   struct Drain {
     uint64_t mark;

@@ -27,8 +27,8 @@ bool is_of(const AppliedPoint& point, const TenureRow& row) {
 
 struct ApplyJob::Slice {
   Place place;
-  uint64_t bytes = 0;
-  uint32_t records = 0, windows = 0;
+  uint64_t bytes = 0, bytes_max = 0;
+  uint32_t records = 0, windows = 0, records_max = 0;
   bool full = false;
   std::map<model::ExtentId, ExtentRow> changed;
 };
@@ -43,8 +43,10 @@ ApplyJob::ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pen
       limits_(limits),
       extents_(half_->extents()) {}
 
-base::Result<bool> ApplyJob::step() {
+base::Result<bool> ApplyJob::step(uint32_t parts) {
   Slice slice;
+  slice.bytes_max = std::max<uint64_t>(limits_.bytes / parts, 1);
+  slice.records_max = std::max<uint32_t>(limits_.records / parts, 1);
   slice.place = place_;
   TRY_ASSIGN(auto txn, index_->begin());
   if (limits_.runs == RunUse::scattered && !scattered_) {
@@ -89,6 +91,7 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   RecordKey keys(extent);
   Half::Walk walk(*half_, extent);
   const Entry* entry = walk.seek(slice.place.key.empty() ? std::string() : slice.place.key + '\0');
+  const Entry* last = nullptr;
   Piece* piece = nullptr;
   std::string buffer;
   // The pages of the next records are read while these are written.
@@ -96,14 +99,15 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   Half::Walk ahead(*half_, extent);
   const Entry* upcoming = entry != nullptr && index_->cold() ? ahead.seek(entry->key()) : nullptr;
   for (int lead = 0; entry != nullptr; entry = walk.next(), lead--) {
+    if (upcoming != nullptr && !index_->cold()) upcoming = nullptr;
     for (; upcoming != nullptr && lead < kPrefetchRecords; upcoming = ahead.next(), lead++)
       txn.prefetch(Db::records, keys.of(upcoming->key()));
-    slice.full = slice.records >= limits_.records || slice.bytes >= limits_.bytes;
+    slice.full = slice.records >= slice.records_max || slice.bytes >= slice.bytes_max;
     if (slice.full) break;
     if (piece == nullptr || !piece->interval.contains(entry->key())) piece = row.find(entry->key());
     slice.records++;
     slice.bytes += entry->key().size() + entry->value_size;
-    slice.place.key = entry->key();
+    last = entry;
     if (piece == nullptr || piece->freeing()) continue;  // its owner is gone
     TRY_ASSIGN(const auto value, entry->value(buffer));
     const auto op = entry->deleted ? model::Op::del : model::Op::put;
@@ -111,6 +115,7 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
                           piece->counts);
     if (!put) return base::fail(std::move(put).error());
   }
+  if (last != nullptr) slice.place.key = last->key();
   TRY(write_extent(txn, extent, row));
   slice.changed[extent] = std::move(row);
   if (!slice.full) slice.place = {slice.place.extent + 1, "", {}};
@@ -121,7 +126,7 @@ base::Status ApplyJob::apply_series(WriteTxn& txn, Slice& slice) {
   const auto& rows = pending_.series.rows();
   auto it = slice.place.series ? rows.upper_bound(*slice.place.series) : rows.begin();
   for (; it != rows.end(); ++it) {
-    slice.full = slice.records + slice.windows >= limits_.records || slice.bytes >= limits_.bytes;
+    slice.full = slice.records + slice.windows >= slice.records_max || slice.bytes >= slice.bytes_max;
     if (slice.full) break;
     TRY_ASSIGN(auto window, read_series(txn, it->first));
     window.merge(it->second);
@@ -156,19 +161,19 @@ base::Status ApplyJob::finish(WriteTxn& txn, std::set<model::ExtentId>& touched)
     }
   }
   TRY(apply_txn_rows(txn, pending_.txn_rows));
-  for (const auto& [partition, point] : pending_.points) {
+  const auto update_row = [&](const model::PartitionId& partition, const AppliedPoint* point) -> base::Status {
     TRY_ASSIGN(auto row, read_live(txn, partition));
-    if (!row || !is_of(point, *row)) continue;  // divided, merged or set aside since, and perhaps created anew
-    if (row->applied.lsn >= point.at.lsn) continue;
-    row->applied = point.at;
-    TRY(write_tenure(txn, *row));
-  }
-  for (const auto& [partition, quorum] : pending_.rows) {
-    TRY_ASSIGN(auto row, read_live(txn, partition));
-    if (!row || !row->quorum || row->quorum->begins != quorum.begins) continue;
-    row->quorum = quorum;
-    TRY(write_tenure(txn, *row));
-  }
+    if (!row) return ok();  // divided, merged or set aside since; a row may also be that of a new replica
+    const bool advances = point != nullptr && is_of(*point, *row) && row->applied.lsn < point->at.lsn;
+    if (advances) row->applied = point->at;
+    const auto quorum = pending_.rows.find(partition);
+    const bool changes = quorum != pending_.rows.end() && row->quorum && row->quorum->begins == quorum->second.begins;
+    if (changes) row->quorum = quorum->second;
+    return advances || changes ? write_tenure(txn, *row) : ok();
+  };
+  for (const auto& [partition, point] : pending_.points) TRY(update_row(partition, &point));
+  for (const auto& [partition, quorum] : pending_.rows)
+    if (!pending_.points.contains(partition)) TRY(update_row(partition, nullptr));
   TRY_ASSIGN(auto meta, read_meta(txn));
   MetaRow next = meta ? *meta : MetaRow{};
   next.server = identity_.server.name;

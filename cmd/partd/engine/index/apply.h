@@ -14,6 +14,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -70,11 +71,14 @@ class ApplyJob {
   ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pending pending, Identity identity,
            model::Version highest, ApplyLimits limits);
   // One transaction. no_space: nothing happened, step() again later. True: that was the last.
-  base::Result<bool> step();
+  base::Result<bool> step() { return step(1); }
+  // The same with the limits of a slice divided by `parts`.
+  base::Result<bool> step(uint32_t parts);
   // After no_space: a smaller transaction needs fewer new pages before it releases the old ones.
   void shrink_slices();
 
   const Pending& pending() const { return pending_; }
+  Pending take_pending() { return std::move(pending_); }  // after the last step
   uint64_t records() const { return records_; }                                     // applied so far
   const std::map<model::ExtentId, ExtentRow>& changed() const { return changed_; }  // after the last step
 
