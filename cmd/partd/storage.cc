@@ -20,6 +20,7 @@ store::EngineConfig Storage::engine_config() const {
   if (config_.cache_mib != 0)
     engine.record_cache_bytes = std::min(engine.record_cache_bytes, (uint64_t{config_.cache_mib} << 20) / 4);
   engine.runs_from = uint64_t{config_.runs_from_mib} << 20;
+  engine.read_threads = config_.read_threads;
   engine.trash_time = std::chrono::hours(config_.trash_hours);
   return engine;
 }

@@ -113,6 +113,7 @@ struct EngineConfig {
   // Size of the index from which scattered writes go to sorted runs. With 0 all writes do, however few.
   uint64_t runs_from = uint64_t{128} << 20;
   uint32_t run_block_bytes = 4080;  // at most 32 KiB; the default fills one page of LMDB
+  uint32_t read_threads = 4;        // of the Executor
 };
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
@@ -200,6 +201,8 @@ struct EngineStatus {
   bool index_map_full = false;
   uint64_t cold_reads = 0;  // keys given to load()
   uint64_t runs = 0, run_bytes = 0, merge_bytes = 0;  // sorted runs; merge_bytes are still to be merged
+  bool merges_behind = false;
+  uint64_t reads = 0;  // calls of get() and scan()
 };
 
 // A block for the leader to build. Of a kind other than data: it takes one LSN, and the payload says what it is.

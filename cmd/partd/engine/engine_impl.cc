@@ -85,7 +85,7 @@ void Engine::Impl::tick() {
   reclaimer.tick();
   maintenance.background();
   compactor.tick();
-  if (!health.closing()) readers.find_tombstone_runs();
+  if (!health.closing()) readers.tick();
   if (now - last_second < kSecond) return;
   last_second = now;
   if (health.index_full()) applier.resume();
@@ -125,6 +125,7 @@ EngineStatus Engine::Impl::status() const {
   s.overlay_records = memtable.overlay().records();
   s.cache_bytes = cache.bytes();
   s.cache_records = cache.records();
+  s.reads = readers.reads();
   s.cold_reads = loader.loaded();
   s.cache_hits = cache.hits();
   s.cache_misses = cache.misses();

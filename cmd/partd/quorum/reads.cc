@@ -67,9 +67,8 @@ void Reads::answer_expired(const Answering& a, const std::string& table, const m
 }
 
 template <class Record>
-void Reads::answer_get(const Answering& a, std::string_view key, std::string_view params,
+void Reads::answer_get(const Answering& a, const Replica* r, std::string_view key, std::string_view params,
                        const base::Result<std::optional<Record>>& found) {
-  auto* r = replicas_.find(a.replica);
   if (r == nullptr) return a.responder.fail({Code::unavailable, "the replica was removed"});
   if (a.linearizable)
     if (const auto may = r->machine->may_read(loop_.refresh_now()); !may) return a.responder.fail(may.error());
@@ -174,26 +173,30 @@ std::optional<LockWait> Reads::lock_in_page(const model::ScanRequest& request, c
 }
 
 void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of) {
-  wire::map_keys(router_.mapping_of(request.table), request);
+  if (const auto map = tables_.installed(request.table)) {
+    wire::map_keys(model::key_mapping(*map), request);
+    if (!request.has_level) request.level = model::default_read_level(*map, request.level);
+  }
   const auto where = tables_.where(request.table, request.key, request.txnseq);
   const ClientCall call{"get", params, where.txnseq, request.hop, request.deadline()};
   const auto* r = router_.route(where, call, responder);
   if (r == nullptr) return;
-  const auto level =
-      request.has_level ? request.level : model::default_read_level(*tables_.installed(request.table), request.level);
+  const auto level = request.level;
   const auto may = may_answer(*r, level, request.session);
   if (!may) return refuse_read(*r, may.error(), call, responder);
-  if (level != model::Level::any && level != model::Level::one && waits_for_lock(*r, request, params, responder, as_of))
+  if (level != model::Level::any && level != model::Level::one && !engine_.txn_entries().empty() &&
+      waits_for_lock(*r, request, params, responder, as_of))
     return;
   responder.set_partition(r->partition);
-  const Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
-  if (engine_.needs_disk(r->partition, request.key) || !hooks_.get_on_loop())
-    return engine_.get_async(r->partition, request.key,
-                             lifetime_.guard([this, a = a, key = std::string(request.key), kept = std::string(params)](
-                                                 base::Result<std::optional<store::Engine::Fetched>> found) {
-                               answer_get(a, key, kept, found);
-                             }));
-  answer_get(a, request.key, params, engine_.get(r->partition, request.key));
+  Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
+  if (!engine_.needs_disk(r->partition, request.key) && hooks_.get_on_loop())
+    return answer_get(a, r, request.key, params, engine_.get(r->partition, request.key));
+  engine_.get_async(
+      r->partition, request.key,
+      lifetime_.guard([this, a = std::move(a), key = std::string(request.key),
+                       kept = std::string(params)](const base::Result<std::optional<store::Engine::Fetched>>& found) {
+        answer_get(a, replicas_.find(a.replica), key, kept, found);
+      }));
 }
 
 void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,

@@ -83,7 +83,7 @@ class Reads {
   void answer_expired(const Answering& a, const std::string& table, const model::RowVersion& row,
                       std::string_view params, base::WallMs as_of);
   template <class Record>  // as one of the store's reads gives it
-  void answer_get(const Answering& a, std::string_view key, std::string_view params,
+  void answer_get(const Answering& a, const Replica* r, std::string_view key, std::string_view params,
                   const base::Result<std::optional<Record>>& found);
 
   io::Loop& loop_;

@@ -45,7 +45,7 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
     if (const auto s = model::check_point_key(model::dimensions(map->keyspace), request->key); !s)
       return responder.fail(s.error());
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
-    if (parked || request->txnseq <= map->txnseq) return quorum_.get(*request, params, std::move(responder));
+    if (parked || request->txnseq <= map->txnseq) return quorum_.get(std::move(*request), params, std::move(responder));
     auto kept = std::make_shared<std::string>(params);
     return parked_.park(
         std::string(request->table), request->txnseq, loop_.now() + request->deadline(), kept->size(),

@@ -34,6 +34,7 @@ struct Scans::ScanPlan {
   base::WallMs as_of = 0;        // the time by which records expire
   proto::quorum::KeyRange keys;  // only its filter of user keys is set
   model::Epoch epoch;
+  uint32_t wanted = 0;  // records; with a filter, more may be read
 
   // Covers the keys up to the page's cursor. Empty if the client wants no stamp.
   std::string stamp(const model::ScanFilter& page, const store::ScanEnd& end) const {
@@ -71,7 +72,8 @@ struct Scans::ScanPlan {
 namespace {
 
 constexpr uint32_t kScanPageGrowth = 32;
-constexpr uint32_t kLoopScanMax = 64;  // records that a scan may take on the loop; longer ones go to the read threads
+constexpr size_t kScanReplyReserve = size_t{16} << 10;
+constexpr uint32_t kLoopScanMax = 128;  // records; scans for more go to the read threads
 
 base::Status check_scan(const model::ScanRequest& r) {
   if (r.begin.size() > model::kKeyMax + 1 || r.end.size() > model::kKeyMax + 1)
@@ -107,6 +109,7 @@ class ScanAnswer {
     const bool expires = expires_ms != 0 && !deleted;
     const auto key = filter_.accept(routing_key);
     if (!key) return;
+    if (count_ == 0) records_.reserve(kScanReplyReserve);
     wire::Writer w(records_);
     w.map((keys_only_ ? 2U : 3U) + (deleted || expires ? 1U : 0U));
     if (expires) {
@@ -191,6 +194,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
     if (const auto same = wire::check_table_field(params, *map); !same) return responder.fail(same.error());
   if (map) plan.keys.mapping = &model::key_mapping(*map);
   if (!plan.keys.mapping->is_identity()) plan.keys.user_keys = {request->begin, request->end};
+  plan.wanted = limited(request->limit, model::kScanRecordsMax);
   plan.filter = model::ScanFilter(*plan.keys.mapping, *request);
   auto start = model::scan_start(*request);
   if (!start) return responder.fail(start.error());
@@ -285,9 +289,9 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
           responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
         });
   }
-  if (const auto cursor = model::decode_cursor(plan.request.cursor);
-      plan.request.consistent && cursor && cursor->kept != 0)
-    return scan_kept(std::move(plan), *cursor, params, std::move(responder));
+  if (plan.request.consistent)
+    if (const auto cursor = model::decode_cursor(plan.request.cursor); cursor && cursor->kept != 0)
+      return scan_kept(std::move(plan), *cursor, params, std::move(responder));
   const auto request = plan.request;
   auto keys = plan.keys;
   keys.routing_keys = {request.reverse ? request.begin : plan.start.bound,
@@ -383,11 +387,11 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
   responder.set_partition(plan.log);
-  if (plan.range.records_max <= kLoopScanMax && !plan.box && !engine_.index().cold() && budget_.scan_on_loop()) {
+  if (plan.wanted <= kLoopScanMax && !plan.box && !engine_.index().cold() && budget_.scan_on_loop()) {
     ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
     const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
       answer.add(key, found.value, found.version, found.expires_ms);
-      return true;
+      return !answer.filter().resume();
     });
     if (!end) return read_failed(plan, end.error(), responder);
     if (plan.may_answer)

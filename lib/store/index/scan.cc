@@ -35,7 +35,9 @@ const TombstoneRuns::Ranges* runs_of(const ScanPlan& plan, size_t part) {
 // The newer half's and the older half's entries of one part, merged.
 OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& range, const TombstoneRuns::Ranges* runs) {
   OverlayRows out;
+  if (overlay.active()->empty() && !overlay.sealed()) return out;
   std::vector<Half::Walk> walks;
+  walks.reserve(2);
   walks.emplace_back(*overlay.active(), part.extent);
   if (overlay.sealed()) walks.emplace_back(*overlay.sealed(), part.extent);
   const Entry* at[2] = {};
@@ -187,7 +189,7 @@ class Merge {
       extend_run(key);
       return true;
     }
-    end_run();
+    if (run_length_ != 0 || joined_) end_run();
     const size_t size = key.size() + value_size;
     if (given_ > 0 && (given_ >= range_.records_max || bytes_ + size > range_.bytes_max)) {
       end_.more = true;
@@ -198,7 +200,7 @@ class Merge {
     if (failed_) return false;
     given_++;
     bytes_ += size;
-    last_ = key;
+    if (range_.reverse) last_ = key;
     if (each_(key, f)) return true;
     stop_behind(key);
     return false;

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/base/bytes.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/runs/run_format.h"
 
@@ -20,36 +21,35 @@ void PageLoader::load_for_get(const model::PartitionId& partition, std::string_v
 
 void PageLoader::add(const model::PartitionId& partition, std::span<const std::string_view> keys,
                      std::function<void()> done) {
+  next_.keys.reserve(kLoadBatchKeys);
+  next_.done.reserve(kLoadBatchKeys);
   if (const Log* log = catalog_.find_log(partition))
     for (const auto key : keys)
       for (const auto& part : log->row().parts)
         if (key.size() <= model::kRoutingKeyMax && part.interval.contains(key))
-          next_.records.emplace_back(part.extent, key);
+          next_.keys.emplace_back(RecordKey(part.extent).of(key));
   loaded_ += keys.size();
   next_.done.push_back(std::move(done));
-  if (next_.records.size() >= kLoadBatchKeys) return start_next();
-  if (next_.done.size() == 1) env_.executor.defer(env_.lifetime.guard([this] { start_next(); }));
+  if (next_.keys.size() >= kLoadBatchKeys) return start_next();
+  if (next_.done.size() == 1) env_.executor.defer(env_.lifetime.guard([this] { start_if_idle(); }));
 }
 
 // Errors are left to the read that follows on the loop.
 void PageLoader::Batch::read(Reader& reader) {
-  std::vector<std::string> keys;
-  keys.reserve(records.size());
-  for (const auto& [extent, key] : records) keys.emplace_back(RecordKey(extent).of(key));
   if (only_gets)
     reader.fetch(keys);
   else
     for (const auto& key : keys) reader.prefetch(Db::records, key);
   rows = {reader.snapshot_id(), {}};
   std::string buffer;
-  for (size_t i = 0; i < keys.size(); i++) {
-    const auto row = reader.get(Db::records, keys[i]);
+  for (const std::string_view key : keys) {
+    const auto row = reader.get(Db::records, key);
     if (row && row->value_or("").size() <= kRunRowMax) {
-      rows.by_key.emplace(std::move(keys[i]), *row);
+      rows.by_key.emplace(key, *row);
       if (!*row || !decode_stored(**row).value_or(StoredRow{}).in_pieces) continue;
     }
-    RecordKey stored(records[i].first);
-    (void)read_record(reader, stored, records[i].second, buffer);
+    RecordKey stored(model::ExtentId{base::get_u32_be(key.data())});
+    (void)read_record(reader, stored, key.substr(extent_prefix(key).size()), buffer);
   }
   reader.reset();
 }
@@ -58,7 +58,12 @@ void PageLoader::start_next() {
   if (!next_.done.empty()) start(std::make_shared<Batch>(std::exchange(next_, {})));
 }
 
+void PageLoader::start_if_idle() {
+  if (running_ == 0 || running_ < env_.config.read_threads) start_next();
+}
+
 void PageLoader::start(const std::shared_ptr<Batch>& batch) {
+  running_++;
   readers_.read_async([this, batch] {
     auto reader = readers_.pooled_reader().value_or(nullptr);
     const auto task = [batch, reader] {
@@ -66,6 +71,8 @@ void PageLoader::start(const std::shared_ptr<Batch>& batch) {
     };
     env_.executor.run(Lane::read, task, env_.lifetime.guard([this, batch, reader] {
       if (reader) readers_.give_back(reader);
+      running_--;
+      start_if_idle();
       finish(batch);
     }));
   });

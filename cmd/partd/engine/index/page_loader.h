@@ -15,7 +15,8 @@
 
 namespace cantle::store {
 
-// Keys are loaded in batches: all reads of a batch are started before the first is waited for.
+// Keys are loaded in batches: all reads of a batch are started before the first is waited for. While
+// all read threads are busy, a batch keeps growing instead of waiting in their queue.
 constexpr size_t kLoadBatchKeys = 16;
 
 class PageLoader {
@@ -30,7 +31,7 @@ class PageLoader {
 
  private:
   struct Batch {
-    std::vector<std::pair<model::ExtentId, std::string>> records;
+    std::vector<std::string> keys;  // of Db::records
     bool only_gets = true;
     std::vector<std::function<void()>> done;
     LoadedRows rows;
@@ -38,6 +39,7 @@ class PageLoader {
   };
   void add(const model::PartitionId& partition, std::span<const std::string_view> keys, std::function<void()> done);
   void start_next();
+  void start_if_idle();
   void start(const std::shared_ptr<Batch>& batch);
   void finish(const std::shared_ptr<Batch>& batch);
 
@@ -45,6 +47,7 @@ class PageLoader {
   Catalog& catalog_;
   Readers& readers_;
   Batch next_;
+  size_t running_ = 0;   // batches
   uint64_t loaded_ = 0;  // keys
 };
 

@@ -41,21 +41,23 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   const Part* part = key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), key);
   if (part == nullptr) return base::fail(Code::invalid, "the key is outside the partition");
+  reads_++;
+  if (std::optional<Found> found; find_cached(part->extent, key, found)) return found;
   const Held held = memtable_.overlay().find(part->extent, key);
   if (held.entry != nullptr && held.newest) return found_in(*held.entry);
-  const bool cached = held.entry == nullptr && ingesting_ == 0;
-  if (cached)
-    if (const auto found = find_cached(part->extent, key)) return *found;
+  const bool cacheable = held.entry == nullptr && ingesting_ == 0 && !turn_stale_;
+  if (cacheable) cache_.count_miss();
   TRY_ASSIGN(Reader * reader, turn_reader());
   RecordKey keys(part->extent);
   TRY_ASSIGN(const auto bytes, stored_row(*reader, keys.of(key)));
+  if (!bytes && cacheable) cache_.add_absent(part->extent, key);
   if (!bytes && held.entry == nullptr) return std::nullopt;
   if (!bytes) return found_in(*held.entry);
   TRY_ASSIGN(const auto row, decode_stored(*bytes));
   if (held.entry != nullptr && held.entry->version >= row.version) return found_in(*held.entry);
   if (!row.in_pieces) {
     const Found found{row.deleted, row.version, row.tail, row.flags, row.expires_ms};
-    if (cached) cache_.add(part->extent, key, found);
+    if (cacheable) cache_.add(part->extent, key, found);
     return found;
   }
   TRY_ASSIGN(const auto value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
@@ -65,10 +67,10 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
 bool Readers::needs_disk(const model::PartitionId& partition, std::string_view key) {
   const Log* log = catalog_.index()->cold() ? catalog_.find_log(partition) : nullptr;
   const Part* part = log == nullptr || key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), key);
-  if (part == nullptr) return false;
-  const auto reader = turn_reader();  // which also finds out when the index is warm again
-  const Held held = memtable_.overlay().find(part->extent, key);
-  if (!reader || (held.entry != nullptr ? held.newest : find_cached(part->extent, key).has_value())) return false;
+  if (part == nullptr || cache_.contains(part->extent, key)) return false;
+  if (const Held held = memtable_.overlay().find(part->extent, key); held.entry != nullptr && held.newest) return false;
+  const auto reader = turn_reader();
+  if (!reader) return false;
   RecordKey keys(part->extent);
   if (!(*reader)->resident(Db::records, keys.of(key))) return true;
   const auto bytes = (*reader)->get(Db::records, keys.of(key));
@@ -79,6 +81,7 @@ base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const S
                                     const Engine::Each& each) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   TRY_ASSIGN(Reader * reader, turn_reader());
+  reads_++;
   std::vector<TombstoneRun> found;
   TRY_ASSIGN(auto end, merge(*reader, plan_for(*log, range), each, found));
   if (!turn_stale_) memtable_.tombstone_runs().add(found);
@@ -91,6 +94,12 @@ ScanPlan Readers::plan_for(const Log& log, const ScanRange& range) {
   if (ingesting_ == 0) skip_tombstones(plan, memtable_.tombstone_runs());
   collect(plan, memtable_.overlay());
   return plan;
+}
+
+void Readers::tick() {
+  // Only a new snapshot finds out that the index is warm again, and cached gets take none.
+  if (catalog_.index()->cold()) (void)turn_reader();
+  find_tombstone_runs();
 }
 
 // While deletes go on, a partition is searched once per kRunTombstonesMin of them at most. One more search follows,
@@ -204,11 +213,11 @@ base::Result<std::optional<Found>> Readers::found_in(const Entry& e) {
 }
 
 // The view ends with the turn, as a reader's do.
-std::optional<Found> Readers::find_cached(model::ExtentId extent, std::string_view key) {
+bool Readers::find_cached(model::ExtentId extent, std::string_view key, std::optional<Found>& found) {
   const bool first = !cache_.viewed();
-  auto found = cache_.find(extent, key);
-  if (found && first) env_.executor.defer(env_.lifetime.guard([this] { cache_.let_go(); }));
-  return found;
+  if (!cache_.lookup(extent, key, found)) return false;
+  if (first) env_.executor.defer(env_.lifetime.guard([this] { cache_.let_go(); }));
+  return true;
 }
 
 base::Result<Reader*> Readers::turn_reader() {

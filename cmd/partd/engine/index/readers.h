@@ -51,6 +51,8 @@ class Readers {
                     std::function<void(base::Result<std::vector<std::string>>)> done);
   // Searches around recent deletes on a read thread, so that the first scan after a mass delete is fast too.
   void find_tombstone_runs();
+  void tick();
+  uint64_t reads() const { return reads_; }  // on the loop
   void open_reader() { turn_ = catalog_.index()->reader(); }
   void end_ingest() {
     ingesting_--;
@@ -62,7 +64,7 @@ class Readers {
   base::Result<std::optional<std::string_view>> stored_row(Reader& reader, std::string_view key) const;
   ScanPlan plan_for(const Log& log, const ScanRange& range);
   void search_around(const Log& log, const std::string& key);
-  std::optional<Found> find_cached(model::ExtentId extent, std::string_view key);
+  bool find_cached(model::ExtentId extent, std::string_view key, std::optional<Found>& found);
 
   const Environment& env_;
   Catalog& catalog_;
@@ -72,12 +74,13 @@ class Readers {
 
   std::unique_ptr<Reader> turn_;
   LoadedRows::ByKey loaded_;  // in the snapshot of turn_
+  uint64_t reads_ = 0;
   bool turn_open_ = false;
   bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
   bool searching_ = false;
   model::PartitionId searched_;  // partitions take turns
   std::deque<std::string> turn_values_;
-  size_t ingesting_ = 0;  // chunks on their way into the index, past the overlay: the cache is not asked meanwhile
+  size_t ingesting_ = 0;  // chunks on their way into the index, past the overlay: the cache stays empty meanwhile
   std::vector<std::shared_ptr<Reader>> pool_;
   size_t reads_under_way_ = 0;  // on read threads, or on their way there
   std::deque<std::function<void()>> reads_waiting_;

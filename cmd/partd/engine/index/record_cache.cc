@@ -30,6 +30,7 @@ struct RecordCache::Record {
   uint16_t value_size = 0;
   static_assert(kCachedMost <= UINT16_MAX);
   bool expires = false;  // the expiry time follows the value
+  bool absent = false;
   uint16_t key_size = 0;
   uint8_t flags = 0;
   bool asked = false;    // since the hand went over it
@@ -57,22 +58,34 @@ RecordCache::~RecordCache() {
 RecordCache::Record** RecordCache::look(model::ExtentId extent, std::string_view key, uint64_t hash) {
   auto& set = set_of(hash);
   const auto tag = tag_of(hash);
-  for (size_t i = 0; i < kWays; i++)
-    if (set.tags[i] == tag && set.records[i]->extent == extent && set.records[i]->key() == key) return &set.records[i];
+  for (size_t i = 0; i < kWays; i++) {
+    if (set.tags[i] != tag) continue;
+    // Overlaps the cache misses for the start of the value with that for the key.
+    for (const size_t line : {64, 128}) __builtin_prefetch(reinterpret_cast<const char*>(set.records[i]) + line);
+    if (set.records[i]->extent == extent && set.records[i]->key() == key) return &set.records[i];
+  }
   return nullptr;
 }
 
 std::optional<Found> RecordCache::find(model::ExtentId extent, std::string_view key) {
+  std::optional<Found> found;
+  if (!lookup(extent, key, found)) count_miss();
+  return found;
+}
+
+bool RecordCache::contains(model::ExtentId extent, std::string_view key) {
+  return count_ != 0 && look(extent, key, hash_of(extent, key)) != nullptr;
+}
+
+bool RecordCache::lookup(model::ExtentId extent, std::string_view key, std::optional<Found>& found) {
   auto* at = count_ == 0 ? nullptr : look(extent, key, hash_of(extent, key));
-  if (at == nullptr) {
-    misses_++;
-    return std::nullopt;
-  }
+  if (at == nullptr) return false;
   hits_++;
   viewed_ = true;
   auto& record = **at;
   record.asked = true;
-  return Found{false, record.version, record.value(), record.flags, record.expires_ms()};
+  if (!record.absent) found = Found{false, record.version, record.value(), record.flags, record.expires_ms()};
+  return true;
 }
 
 void RecordCache::free(Record*& record) {
@@ -167,9 +180,14 @@ void RecordCache::make_room(uint64_t bytes) {
 }
 
 void RecordCache::add(model::ExtentId extent, std::string_view key, const Found& found) {
+  insert(extent, key, found, false);
+}
+
+void RecordCache::insert(model::ExtentId extent, std::string_view key, const Found& found, bool absent) {
   const uint64_t size =
       sizeof(Record) + key.size() + found.value.size() + (found.expires_ms != 0 ? sizeof found.expires_ms : 0);
   if (found.deleted || key.size() + found.value.size() > kCachedMost || size > bytes_max_) return;
+  if (bytes_ + size > bytes_max_ && ++crowded_adds_ % kAdmitOneIn != 0) return;
   grow();
   const auto hash = hash_of(extent, key);
   if (look(extent, key, hash) != nullptr) return;
@@ -185,8 +203,9 @@ void RecordCache::add(model::ExtentId extent, std::string_view key, const Found&
   record->version = found.version;
   record->value_size = static_cast<uint16_t>(found.value.size());
   record->key_size = static_cast<uint16_t>(key.size());
+  record->absent = absent;
   record->flags = found.flags;
-  std::memcpy(record->bytes(), key.data(), key.size());
+  key.copy(record->bytes(), key.size());
   if (!found.value.empty()) std::memcpy(record->bytes() + key.size(), found.value.data(), found.value.size());
   record->expires = found.expires_ms != 0;
   if (record->expires)

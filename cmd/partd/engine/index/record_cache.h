@@ -2,7 +2,7 @@
 // for again is one look at a table and one at the record, where the index's tree is a dozen places that are not in the
 // processor's cache.
 //
-// It has no truth of its own: find() may be believed only for a key that the overlay does not hold, and whoever changes
+// It has no truth of its own: a key is added only while the overlay does not hold it, and whoever changes
 // what the index says of a key, or is about to, calls erase() or clear() first. Where the index may change behind the
 // caller's back (a snapshot being filled in), it is neither asked nor given anything.
 //
@@ -12,7 +12,7 @@
 //   cache.erase(extent, key);                               // a newer version goes into the overlay
 //   cache.let_go();                                         // at the end of the turn: views that were given end
 //
-// Records of up to kCachedMost bytes, kRecordCacheBytes together, in sets of four; a record that comes to a full set
+// Records of up to kCachedMost bytes, kRecordCacheBytes together, in sets of four; a record that finds no room
 // takes the place of one that was not asked for lately, and only one in kAdmitOneIn is let in, so that reads all over a
 // large partition do not cost what they cannot win. The table begins with nothing and doubles: a server that nobody
 // reads from has none.
@@ -47,6 +47,12 @@ class RecordCache {
   // A view that holds until let_go().
   std::optional<Found> find(model::ExtentId extent, std::string_view key);
   void add(model::ExtentId extent, std::string_view key, const Found& found);
+  // Remembers that the index has no row for the key.
+  void add_absent(model::ExtentId extent, std::string_view key) { insert(extent, key, {}, true); }
+  // Like find(), but also true for an absent key, which leaves `found` unchanged. The caller counts the misses.
+  bool lookup(model::ExtentId extent, std::string_view key, std::optional<Found>& found);
+  void count_miss() { misses_++; }
+  bool contains(model::ExtentId extent, std::string_view key);
   void erase(model::ExtentId extent, std::string_view key) {
     if (count_ != 0) take_out(extent, key);
   }
@@ -71,6 +77,7 @@ class RecordCache {
 
   Set& set_of(uint64_t hash) { return sets_[hash & (sets_.size() - 1)]; }
   Record** look(model::ExtentId extent, std::string_view key, uint64_t hash);
+  void insert(model::ExtentId extent, std::string_view key, const Found& found, bool absent);
   void take_out(model::ExtentId extent, std::string_view key);
   void free(Record*& record);
   void vacate(Set& set, size_t way);
@@ -84,6 +91,7 @@ class RecordCache {
   std::vector<Set> sets_;  // none, or a power of two
   uint64_t bytes_ = 0, count_ = 0, hits_ = 0, misses_ = 0;
   uint32_t asked_ = 0;  // for a place in a full set
+  uint32_t crowded_adds_ = 0;  // while all bytes were in use
   size_t hand_ = 0;     // where room is looked for next
   bool viewed_ = false;
   std::vector<Record*> out_;  // left the table while views may show them
