@@ -12,7 +12,7 @@ constexpr size_t kFileBytes = 1024, kHeadBytes = 8;  // CRC-32C and length of th
 constexpr base::Duration kSaveEvery = std::chrono::seconds(1);
 constexpr base::Duration kSettle = std::chrono::seconds(10);
 constexpr base::Duration kScrubMeasureEvery = std::chrono::minutes(10);
-constexpr int kScrubSlowdown = 8;  // while clients wait; it never stops, because repairs depend on it
+constexpr base::Duration kScrubSampleEvery = std::chrono::milliseconds(250);
 
 repair::ScrubPosition load(store::Disk& disk) {
   const auto file = disk.read_whole(kPath, kFileBytes);
@@ -43,6 +43,7 @@ Scrubber::Scrubber(const RepairParts& parts, PageChecker& checker, repair::Scrub
       schedule_(options, load(disk_)),
       congested_(parts.congested),
       timer_(loop_, [this] { next_page(); }) {
+  schedule_.note_load(loop_.now(), 0);
   if (options.rate_kib != 0) timer_.start(schedule_.start_delay());
 }
 
@@ -56,6 +57,13 @@ void Scrubber::measure() {
     records += size.records;
   }
   schedule_.set_size(bytes, records);
+}
+
+void Scrubber::sample_load() {
+  constexpr uint64_t kBytesPerWrite = 256;
+  sample_at_ = loop_.now() + kScrubSampleEvery;
+  const auto status = engine_.status();
+  schedule_.note_load(loop_.now(), status.reads + status.appended_bytes / kBytesPerWrite);
 }
 
 void Scrubber::next_page() {
@@ -77,7 +85,8 @@ void Scrubber::checked(const base::Result<model::RepairCheckReply>& reply) {
   if (reply) bytes_ += reply->bytes;
   const auto pause =
       reply ? schedule_.checked(reply->resume, reply->bytes + reply->sent) : schedule_.failed(reply.error());
-  timer_.start(schedule_.in_pass() && congested_ && congested_() ? kScrubSlowdown * pause : pause);
+  if (loop_.now() >= sample_at_) sample_load();
+  timer_.start(schedule_.paced(pause, congested_ && congested_()));
   if (schedule_.in_pass() && loop_.now() < save_at_) return;
   save_at_ = loop_.now() + kSaveEvery;
   if (const auto saved = save(disk_, schedule_.position()); !saved)

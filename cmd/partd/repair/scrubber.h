@@ -16,6 +16,7 @@ class Scrubber {
  private:
   void next_page();
   void measure();
+  void sample_load();
   void checked(const base::Result<model::RepairCheckReply>& reply);
 
   io::Loop& loop_;
@@ -24,7 +25,7 @@ class Scrubber {
   PageChecker& checker_;
   repair::ScrubSchedule schedule_;
   std::function<bool()> congested_;
-  base::Instant save_at_, measure_at_;
+  base::Instant save_at_, measure_at_, sample_at_;
   uint64_t bytes_ = 0, skipped_ = 0;
   io::Timer timer_;
 };

@@ -16,7 +16,21 @@ void ScrubSchedule::set_size(uint64_t bytes, uint64_t records) {
   // The minimum pause after a page makes smaller records cost this much.
   constexpr uint64_t kRecordBytesMin = 103;
   const auto cost = std::max(bytes, records * kRecordBytesMin);
-  if (options_.follows_size) sized_rate_kib_ = static_cast<uint32_t>(cost / kPassSeconds >> 10);
+  sized_rate_kib_ = static_cast<uint32_t>(cost / kPassSeconds >> 10);
+}
+
+void ScrubSchedule::note_load(base::Instant now, uint64_t operations) {
+  constexpr uint64_t kBusyOperationsPerMs = 2;
+  busy_ = operations - operations_ > kBusyOperationsPerMs * static_cast<uint64_t>(base::to_ms(now - load_at_));
+  load_at_ = now;
+  operations_ = operations;
+}
+
+// The scrubber never stops, because repairs depend on it.
+base::Duration ScrubSchedule::paced(base::Duration pause, bool overloaded) const {
+  constexpr uint32_t kSlowdown = 8;
+  if (!in_pass() || (!busy_ && !overloaded)) return pause;
+  return pause * (overloaded ? kSlowdown : std::clamp(rate_kib() / (sized_rate_kib_ + 1), 1U, kSlowdown));
 }
 
 base::Duration ScrubSchedule::checked(std::string resume, uint64_t bytes) {

@@ -43,7 +43,12 @@ class ScrubSchedule {
   void begin_pass(std::set<model::PartitionId> partitions);
   // Raises the rate so that a pass over this much data takes about a week.
   void set_size(uint64_t bytes, uint64_t records);
-  uint32_t rate_kib() const { return std::max(options_.rate_kib, sized_rate_kib_); }
+  uint32_t rate_kib() const { return std::max(options_.rate_kib, options_.follows_size ? sized_rate_kib_ : 0); }
+  // `operations` counts the server's reads and writes. A busy server scrubs more slowly, as far as a pass still takes
+  // no more than a week.
+  void note_load(base::Instant now, uint64_t operations);
+  // The pause to take instead of `pause` under the current load.
+  base::Duration paced(base::Duration pause, bool overloaded) const;
   // The page at position() was checked; an empty `resume` ends its partition. Returns the pause before the next page.
   base::Duration checked(std::string resume, uint64_t bytes);
   // The page could not be read. It is retried a few times before the rest of its partition is skipped.
@@ -59,6 +64,9 @@ class ScrubSchedule {
   uint64_t passes_ = 0;
   int failures_ = 0;
   uint32_t sized_rate_kib_ = 0;
+  base::Instant load_at_{};
+  uint64_t operations_ = 0;
+  bool busy_ = false;
 };
 
 }  // namespace cantle::proto::repair
