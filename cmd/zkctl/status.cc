@@ -280,7 +280,8 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto o, look_until_steady(tool, timeout, flags.html));
   const auto concerns_data = [](const auto& c) {
-    return c.problem.kind != "connections-full" &&
+    return c.problem.kind != "connections-full" && c.problem.kind != "merges-behind" &&
+           c.problem.kind != "blocking-reads" &&
            c.problem.kind != "clock" && c.problem.kind != "cut-off" && c.problem.kind != "slow";
   };
   const bool findings =

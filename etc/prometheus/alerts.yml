@@ -50,6 +50,14 @@ groups:
           summary: "{{ $labels.instance }} is much slower than the other servers, or its disk hangs"
           description: "Run zkctl status -x for the cause."
 
+      - alert: CantleSlowIndex
+        expr: cantle_conditions{kind=~"merges-behind|blocking-reads"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a slow index: {{ $labels.kind }}"
+          description: "Run zkctl status -x for the fix."
+
       - alert: CantleClockUnfit
         expr: sum without (reason) (cantle_unfit{reason=~"clock-.*"}) > 0
         for: 1m
@@ -171,7 +179,7 @@ groups:
           description: "Run zkctl status -x for the reason."
 
       - alert: CantleDataCondition
-        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow"} > 0
+        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow|merges-behind|blocking-reads"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:

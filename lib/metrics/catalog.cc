@@ -245,6 +245,8 @@ constexpr Metric kCatalog[] = {
      "disk_free_bytes"},
     {"cantle_cache_hits_total", counter, {}, "partd", "Point reads served from the record cache.", "record_cache_hits"},
     {"cantle_cache_misses_total", counter, {}, "partd", "Point reads served from the index.", "record_cache_misses"},
+    {"cantle_cold_reads_total", counter, {}, "partd", "Keys loaded by the read threads.", "cold_reads"},
+    {"cantle_index_probes", gauge, {}, "partd", "1 if disk reads can be kept off the event loop.", "index_probes"},
     {"cantle_records_expired_total",
      counter,
      {},

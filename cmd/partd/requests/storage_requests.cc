@@ -1,5 +1,8 @@
 #include "cmd/partd/requests/storage_requests.h"
 
+#include <utility>
+
+#include "cmd/partd/requests/index_problems.h"
 #include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
 
@@ -33,10 +36,14 @@ void StorageRequests::serve_purge(const rpc::Call& call, const rpc::Responder& r
 
 void StorageRequests::add_status(model::StatusReply& reply) const {
   const auto store = engine_.status();
-  reply.counts.insert(reply.counts.end(), {{"index_checksummed", engine_.index().health().checksummed ? 1U : 0U},
-                                           {"index_map_bytes", store.index.map_bytes},
-                                           {"index_disk_bytes", store.index.allocated_bytes},
-                                           {"index_disk_free_bytes", store.index.disk_free}});
+  const auto health = engine_.index().health();
+  for (auto& problem : index_problems(reply.server, store, health)) reply.problems.push_back(std::move(problem));
+  reply.counts.insert(reply.counts.end(),
+                      {{"index_checksummed", health.checksummed ? 1U : 0U},
+                       {"index_probes", health.probe_failure == store::ProbeFailure::none ? 1U : 0U},
+                       {"index_map_bytes", store.index.map_bytes},
+                       {"index_disk_bytes", store.index.allocated_bytes},
+                       {"index_disk_free_bytes", store.index.disk_free}});
   for (const int pid : store.stale_readers)
     reply.problems.push_back(
         {"stale-reader",

@@ -15,15 +15,16 @@ MergeConditions Compactor::conditions() const {
 // A step runs once per tick. During a flush, steps alternate with its slices, and they grow when runs pile up, which
 // slows the writers down.
 void Compactor::tick() {
-  if (busy_ || health_.failed() || health_.closing() || health_.index_full()) return;
   const auto list = catalog_.index()->runs();
+  const bool crowded = list && list->runs.size() >= kSortedRunsMax / 2;
+  crowded_since_ = crowded ? std::optional(crowded_since_.value_or(env_.clock.now())) : std::nullopt;
+  if (busy_ || health_.failed() || health_.closing() || health_.index_full()) return;
   if (!list || list->runs.empty()) return;
   if (std::exchange(flushed_, list->flushed) != list->flushed) last_flush_ = env_.clock.now();
   MergeStep step{conditions(), env_.config.slice_bytes, env_.config.run_block_bytes};
   if (!list->merging() && !plan_merge(*list, step.conditions)) return;
   // While an old snapshot keeps LMDB from reusing pages, the file grows by all that is merged.
   constexpr uint64_t kReaderLagMax = 32;
-  const bool crowded = list->runs.size() >= kSortedRunsMax / 2;
   if (health_.reader_lag() > kReaderLagMax && (step.conditions.low_space || !crowded)) return;
   // A transaction needs new pages before it releases the old ones.
   if (step.conditions.low_space)
@@ -52,6 +53,9 @@ void Compactor::report(EngineStatus& status) const {
     status.run_bytes += run.bytes;
     if (run.into != 0 || (i >= plan.from && i < plan.from + plan.count)) status.merge_bytes += run.bytes;
   }
+  constexpr base::Duration kBehindAfter = std::chrono::seconds(30);
+  status.merges_behind =
+      status.runs >= kSortedRunsMax || (crowded_since_ && env_.clock.now() - *crowded_since_ >= kBehindAfter);
 }
 
 }  // namespace cantle::store

@@ -1,6 +1,8 @@
 // Compactor: paces the merging of the index's sorted runs (lib/store/index/runs/run_merge.h).
 #pragma once
 
+#include <optional>
+
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/health.h"
@@ -30,6 +32,7 @@ class Compactor {
   bool busy_ = false;
   uint64_t flushed_ = 0;  // RunList::flushed
   base::Instant last_flush_{};
+  std::optional<base::Instant> crowded_since_;
 };
 
 }  // namespace cantle::store
