@@ -261,7 +261,7 @@ base::Result<PayloadInfo> check_quorum_records(std::string_view payload, const m
     if (r.version > info.highest) info.highest = r.version;
     info.inside = info.inside && interval.contains(r.key);
     info.internal = info.internal || r.op > model::Op::none;
-    if (model::is_txn_record(r.op)) TRY(model::decode_txn_entry(r));
+    if (model::is_txn_record(r.op)) TRY(model::check_txn_entry(r));
   }
   TRY(in.status());
   return info;

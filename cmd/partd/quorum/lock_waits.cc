@@ -51,7 +51,7 @@ void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {
   auto& waits = found->second;
   size_t kept = 0;
   for (auto& wait : waits) {
-    const bool blocked = still_blocked_(partition, wait);
+    const bool blocked = !wait.interrupted && still_blocked_(partition, wait);
     const bool late = blocked ? is_late(wait, now) : now >= wait.deadline;
     if (!blocked || late) {
       bytes_ -= wait.bytes;
@@ -75,6 +75,21 @@ void LockWaits::wake_all(base::Instant now) {
   for (const auto& [partition, waits] : waits_) partitions.push_back(partition);
   std::ranges::sort(partitions);
   for (const auto& partition : partitions) wake(partition, now);
+}
+
+void LockWaits::interrupt(const model::PartitionId& partition, const model::AttemptId& owner) {
+  const auto found = waits_.find(partition);
+  if (found == waits_.end()) return;
+  for (auto& wait : found->second) wait.interrupted = wait.interrupted || wait.owner == owner;
+  wake(partition, loop_.now());
+}
+
+bool LockWaits::has_read(const model::PartitionId& partition, std::string_view key) const {
+  const auto found = waits_.find(partition);
+  if (found == waits_.end()) return false;
+  const auto ranked = std::ranges::upper_bound(found->second, uint64_t{0}, {}, &LockWait::rank);
+  return std::any_of(found->second.begin(), ranked,
+                     [&](const LockWait& w) { return !w.writes && w.blocker.is_lock() && w.blocker.key == key; });
 }
 
 bool LockWaits::has_write(const model::PartitionId& partition, std::string_view key) const {

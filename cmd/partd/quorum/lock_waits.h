@@ -27,6 +27,8 @@ struct LockWait {
   size_t bytes = 0;
   base::Instant deadline{};
   std::function<void(base::Status)> done{};  // ok: try again
+  model::AttemptId owner{};                  // of a transaction's step
+  bool interrupted = false;
 };
 
 class LockWaits {
@@ -39,8 +41,11 @@ class LockWaits {
   void add(const model::PartitionId& partition, LockWait wait);
   void wake(const model::PartitionId& partition, base::Instant now);
   void wake_all(base::Instant now);
-  // Whether a write waits for a lock on the key.
+  // Lets the steps of `owner` try again, although they may still be blocked.
+  void interrupt(const model::PartitionId& partition, const model::AttemptId& owner);
+  // Whether a write, or a read, waits for a lock on the key.
   bool has_write(const model::PartitionId& partition, std::string_view key) const;
+  bool has_read(const model::PartitionId& partition, std::string_view key) const;
   size_t size() const { return size_; }
 
   // Call wake() right after a release, so that no new write overtakes a queued one.

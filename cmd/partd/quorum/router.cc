@@ -47,10 +47,22 @@ bool Router::leader_known(const Replica& r) const {
   return !leader.name.empty() && leader != self_ && links_.up(leader);
 }
 
+bool Router::usable(const model::ServerId& server) const {
+  return server != self_ && links_.up(server) && !unfit_.contains(server);
+}
+
+std::optional<model::ServerId> Router::remote_leader(const model::PartitionId& partition) const {
+  const auto* r = replicas_.find(partition);
+  if (r == nullptr || r->machine->election().leads()) return std::nullopt;
+  auto leader = r->machine->election().leader();
+  return usable(leader) ? std::optional(std::move(leader)) : std::nullopt;
+}
+
+void Router::send(const model::ServerId& to, const ClientCall& call, rpc::Peer::Done done) {
+  links_.call(to, call.method, call.params, call.timeout, std::move(done));
+}
+
 bool Router::relay(const model::Partition& partition, const ClientCall& call, const rpc::Responder& responder) {
-  const auto usable = [&](const model::ServerId& server) {
-    return server != self_ && links_.up(server) && !unfit_.contains(server);
-  };
   if (const auto* r = replicas_.find(partition.id))
     if (r->machine->election().leads() || usable(r->machine->election().leader())) return false;
   std::vector<const model::ServerId*> reachable;

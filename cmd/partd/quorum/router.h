@@ -4,6 +4,7 @@
 #pragma once
 
 #include <deque>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -52,6 +53,9 @@ class Router {
   // Forwards the request to the leader, answers with the leader's name, or parks the request.
   void not_leader(const model::PartitionId& partition, const base::Error& error, const ClientCall& call,
                   const rpc::Responder& responder);
+  // The partition's leader, if the local replica knows it and it is another, reachable server.
+  std::optional<model::ServerId> remote_leader(const model::PartitionId& partition) const;
+  void send(const model::ServerId& to, const ClientCall& call, rpc::Peer::Done done);
   // Sends a request of this server's own through another replica, which forwards it, unless the leader is known to be
   // reachable. This works around a broken link between two servers. False: the request was not sent.
   bool relay(const model::Partition& partition, const ClientCall& call, const rpc::Responder& responder);
@@ -67,6 +71,7 @@ class Router {
   bool leader_known(const Replica& r) const;
 
  private:
+  bool usable(const model::ServerId& server) const;
   void elsewhere(const model::Partition& p, const ClientCall& call, const rpc::Responder& responder);
   std::vector<Held> take_held(const std::function<bool(const Held&)>& which);
 

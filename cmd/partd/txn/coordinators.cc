@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
+#include <utility>
 
 #include "cmd/partd/requests/format_check.h"
 #include "lib/base/backoff.h"
@@ -31,6 +33,9 @@ base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   if (request.reservation) TRY(proto::quorum::check_reservation(*request.reservation));
   if (takes_reservation(request) && std::ranges::any_of(request.ops, model::is_write, &model::TxnOp::op))
     return base::fail(Code::invalid, "a transaction with writes ends its reservation; set hold_ms to 0");
+  const auto is_get = [](const model::TxnOp& op) { return op.op == model::TxnOpKind::get; };
+  if (request.partial == true && (request.reservation || !std::ranges::all_of(request.ops, is_get)))
+    return base::fail(Code::invalid, "a partial read takes only gets, and no reservation");
   if (format >= model::kTxnExtendedFormat) return base::ok();
   if (const auto* feature = model::extended_txn_feature(request.ops))
     return require_format(format, model::kTxnExtendedFormat, feature);
@@ -41,6 +46,25 @@ base::Status check_request(const model::TxnRequest& request, uint32_t format) {
 void drop_extended_fields(model::TxnRequest& request) {
   request.reservation.reset();
   for (auto& op : request.ops) op.with_stamp.reset();
+}
+
+base::Status bind_table(const model::Metadata& map, std::span<model::TxnOp> ops) {
+  const auto& mapping = model::key_mapping(map);
+  const auto dimensions = model::dimensions(map.keyspace);
+  const auto default_ttl_ms = model::default_ttl_ms(map);
+  wire::WriteRequest named;
+  for (auto& op : ops) {
+    named.table_uuid = op.table_uuid.value_or(model::TableUuid{});
+    if (op.table_uuid || &op == ops.data()) TRY(wire::check_table(named, map));
+    if (map.replication != model::Replication::quorum)
+      return base::fail(Code::invalid, "transactions are for quorum tables, and " + op.table + " is a push table");
+    op.table_uuid = map.table;
+    if (model::is_range_check(op)) continue;
+    if (dimensions != 0) TRY(model::check_point_key(dimensions, op.key));
+    if (!mapping.is_identity()) op.key = mapping.routing_key(op.key);
+    if (!op.ttl_ms && model::is_write(op.op)) op.ttl_ms = default_ttl_ms;
+  }
+  return base::ok();
 }
 
 bool has_relative_ttl(const model::TxnOp& op) {
@@ -127,6 +151,40 @@ struct Coordinators::Attempt {
   base::WallMs ttl_from;
   base::Duration part_limit;
   proto::txn::Coordinator machine;
+
+  const model::TxnOp& first_op(size_t index) const { return request->txn.ops[machine.part(index).front()]; }
+  // A request with just enough to reach the part's leader.
+  model::TxnPartRequest address(size_t index) const {
+    const auto& op = first_op(index);
+    model::TxnPartRequest part{.table = op.table, .table_uuid = *op.table_uuid, .attempt = id};
+    part.ops.push_back({.op = op.op, .key = op.key, .stamp = op.stamp});
+    return part;
+  }
+  model::TxnPartRequest request_for(const proto::txn::Send& step) const {
+    const auto& ops = request->txn.ops;
+    model::TxnPartRequest part{first_op(step.part).table, *first_op(step.part).table_uuid};
+    part.attempt = id;
+    part.started_ms = request->started_ms;
+    part.holds_locks = step.holds_locks;
+    part.stamps_only = step.step == Step::read_again;
+    part.reservation = request->txn.reservation;
+    part.partial = request->txn.partial == true;
+    part.since = step.since;
+    part.queues = machine.queues();
+    if (const auto& op = model::txn_home(ops); step.step == Step::prepare || step.step == Step::prepare_home)
+      part.home = {op.table, *op.table_uuid, op.key};
+    std::span<const uint32_t> indexes = machine.part(step.part);
+    if (step.since) indexes = indexes.first(1);
+    part.ops.reserve(indexes.size());
+    for (const auto index : indexes) {
+      auto& op = part.ops.emplace_back(ops[index]);
+      op.table.clear();
+      op.table_uuid.reset();
+      if (has_relative_ttl(op)) op.expires_ms = model::expiry_after(*op.ttl_ms, ttl_from);
+      op.ttl_ms.reset();
+    }
+    return part;
+  }
 };
 
 void Coordinators::report(model::StatusReply& reply) const {
@@ -143,6 +201,7 @@ bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_v
   };
   for (size_t i = waited; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
+    if (i > waited && op.table == request.ops[i - 1].table) continue;
     if (const auto map = parts_.tables.installed(op.table); map && !map->dropped) continue;
     parts_.parked.park_unknown(op.table, deadline, params.size(), again(i + 1), [this, responder, table = op.table] {
       responder.fail(parts_.parked.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
@@ -159,21 +218,14 @@ bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_v
 }
 
 base::Status Coordinators::bind_tables(model::TxnRequest& request) const {
-  for (auto& op : request.ops) {
-    const auto map = parts_.tables.installed(op.table);
+  for (auto op = request.ops.begin(); op != request.ops.end();) {
+    const auto& table = op->table;
+    const auto map = parts_.tables.installed(table);
     if (!map || map->dropped)
-      return base::fail(parts_.parked.unknown_table(op.table, {Code::no_such_table, "no table '" + op.table + "'"}));
-    wire::WriteRequest named;
-    named.table_uuid = op.table_uuid.value_or(model::TableUuid{});
-    TRY(wire::check_table(named, *map));
-    if (map->replication != model::Replication::quorum)
-      return base::fail(Code::invalid, "transactions are for quorum tables, and " + op.table + " is a push table");
-    op.table_uuid = map->table;
-    if (model::is_range_check(op)) continue;
-    if (const auto dimensions = model::dimensions(map->keyspace); dimensions != 0)
-      TRY(model::check_point_key(dimensions, op.key));
-    op.key = model::key_mapping(*map).routing_key(op.key);
-    if (!op.ttl_ms && model::is_write(op.op)) op.ttl_ms = model::default_ttl_ms(*map);
+      return base::fail(parts_.parked.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
+    const auto end = std::find_if(op, request.ops.end(), [&](const model::TxnOp& next) { return next.table != table; });
+    TRY(bind_table(*map, {op, end}));
+    op = end;
   }
   return base::ok();
 }
@@ -206,9 +258,10 @@ base::Result<std::vector<std::vector<uint32_t>>> Coordinators::divide(const mode
   std::vector<std::vector<uint32_t>> parts;
   std::map<model::PartitionId, size_t> index;
   std::map<model::PartitionId, std::vector<uint32_t>> ranges;
+  std::shared_ptr<const model::Metadata> map;
   for (uint32_t i = 0; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
-    const auto map = parts_.quorum.tables.installed(op.table);
+    if (!map || map->table != op.table_uuid) map = parts_.quorum.tables.installed(op.table);
     if (!map || map->dropped || map->table != op.table_uuid)
       return base::fail(Code::no_such_table, "table " + op.table + " was dropped");
     const auto* partition = map->find(model::routed_key(op));
@@ -244,25 +297,38 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   const auto ttl_from = ttl_base(txn, quorum.hooks);
   if (!ttl_from) return retry(request, ttl_from.error());
   // A reserving read needs no locks to get through.
-  const proto::txn::Coordinator::Options options{txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0,
-                                                 takes_reservation(txn) ? 0 : request->conflicts};
+  const proto::txn::Coordinator::Options options{
+      txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0, takes_reservation(txn) ? 0 : request->conflicts,
+      parts_.identity.format >= model::kTxnExtendedFormat && !txn.reservation, txn.partial == true};
   const auto part_limit = part_time_limit(txn, request->params.size(), r->machine->commit_allowance(parts_.loop.now()));
   const auto attempt = std::make_shared<Attempt>(Attempt{request,
-                                                         model::AttemptId::draw(parts_.loop.random()),
+                                                         next_attempt(request->started_ms),
                                                          r->assignment,
                                                          r->machine->election().leads().value_or(model::Epoch{}),
                                                          *ttl_from,
                                                          part_limit,
                                                          {txn.ops, std::move(*parts), options}});
-  parts_.attempts.insert(attempt->id);
+  if (attempt->machine.part_count() > 1) {
+    auto& on_yield = parts_.attempts[attempt->id];
+    if (attempt->machine.queues()) on_yield = [this, attempt] { stop_queueing(*attempt); };
+  }
   perform(attempt, attempt->machine.start());
 }
 
+// The ID orders transactions that started in the same millisecond, and should do so by arrival.
+model::AttemptId Coordinators::next_attempt(base::WallMs started_ms) {
+  auto& bytes = last_attempt_.bytes;
+  if (std::exchange(last_started_ms_, started_ms) != started_ms || last_attempt_.none() ||
+      (++bytes[15] == 0 && ++bytes[14] == 0))
+    last_attempt_ = model::AttemptId::draw(parts_.loop.random());
+  return last_attempt_;
+}
+
 void Coordinators::perform(const AttemptPtr& attempt, proto::txn::Next next) {
-  if (!next.resolve.empty()) parts_.resolver.begin(attempt->id, next.resolve);
+  if (!next.resolve.empty()) parts_.resolver.begin(attempt->id, std::move(next.resolve));
   // One try is enough: the holder of a lock that stays asks for the attempt's status.
-  if (!next.release.empty()) parts_.calls.resolve(attempt->id, next.release, false, nullptr);
-  for (const auto& each : next.sends) send(attempt, each);
+  if (!next.release.empty()) parts_.calls.resolve(attempt->id, std::move(next.release), false, nullptr);
+  if (!next.sends.empty()) send(attempt, next.sends);
   if (!next.answer) return;
   parts_.attempts.erase(attempt->id);
   release_reservation(*attempt, next);
@@ -276,68 +342,70 @@ void Coordinators::release_reservation(const Attempt& attempt, const proto::txn:
   const auto& outcome = *ended.answer;
   const bool goes_on = outcome ? takes_reservation(txn) : ended.retry && outcome.error().detail != model::kStuckLock;
   if (goes_on) return;
+  std::vector<PartCall> calls;
   for (size_t index = 0; index < attempt.machine.part_count(); index++) {
-    const auto& op = txn.ops[attempt.machine.part(index).front()];
-    model::TxnPartRequest part{op.table, *op.table_uuid};
-    part.ops.push_back({.op = op.op, .key = op.key, .stamp = op.stamp});
+    auto& part = calls.emplace_back(PartCall{attempt.address(index)}).request;
     part.reservation = txn.reservation;
     part.release = true;
-    parts_.calls.call(kRead, std::move(part), kPeerCallMost, [](const base::Result<model::TxnPartReply>&) {});
   }
+  parts_.calls.call_all(kRead, std::move(calls), kPeerCallMost);
 }
 
-void Coordinators::send(const AttemptPtr& attempt, const proto::txn::Send& send) {
+void Coordinators::stop_queueing(Attempt& attempt) {
+  std::vector<PartCall> calls;
+  for (const auto index : attempt.machine.stop_queueing())
+    calls.emplace_back(PartCall{attempt.address(index)}).request.yield = true;
+  parts_.calls.call_all(kRead, std::move(calls), kPeerCallMost);
+}
+
+void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn::Send>& sends) {
+  std::vector<PartCall> calls;
+  for (const auto& each : sends) {
+    if (proto::txn::at_home(each.step)) {
+      run_at_home(attempt, each);
+      continue;
+    }
+    const auto replied = [this, attempt, index = each.part](base::Result<model::TxnPartReply> reply) {
+      if (!reply) locate_error(reply.error(), attempt->first_op(index), parts_.quorum);
+      perform(attempt, attempt->machine.replied(index, std::move(reply)));
+    };
+    calls.reserve(sends.size());
+    calls.push_back({attempt->request_for(each), replied});
+  }
+  const auto timeout = std::min(attempt->request->deadline - parts_.loop.now(), attempt->part_limit);
+  parts_.calls.call_all(sends.back().step == Step::prepare ? kPrepare : kRead, std::move(calls), timeout);
+}
+
+void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send& step) {
   const auto& request = *attempt->request;
-  const auto& ops = request.txn.ops;
-  const auto& indexes = attempt->machine.part(send.part);
-  model::TxnPartRequest part{ops[indexes.front()].table, *ops[indexes.front()].table_uuid};
-  part.attempt = attempt->id;
-  part.started_ms = request.started_ms;
-  part.holds_locks = send.holds_locks;
-  part.stamps_only = send.step == Step::read_again;
-  part.reservation = request.txn.reservation;
-  const bool prepare = send.step == Step::prepare || send.step == Step::prepare_home;
-  if (const auto& home = model::txn_home(ops); prepare) part.home = {home.table, *home.table_uuid, home.key};
-  part.ops.reserve(indexes.size());
-  for (const auto index : indexes) {
-    auto& op = part.ops.emplace_back(ops[index]);
-    op.table.clear();
-    op.table_uuid.reset();
-    if (has_relative_ttl(op)) op.expires_ms = model::expiry_after(*op.ttl_ms, attempt->ttl_from);
-    op.ttl_ms.reset();
-  }
-  const auto replied = [this, attempt, index = send.part](base::Result<model::TxnPartReply> reply) {
-    perform(attempt, attempt->machine.replied(index, std::move(reply)));
-  };
-  if (!proto::txn::at_home(send.step)) {
-    const auto timeout = std::min(request.deadline - parts_.loop.now(), attempt->part_limit);
-    return parts_.calls.call(prepare ? kPrepare : kRead, std::move(part), timeout,
-                             [this, replied, &first = ops[indexes.front()]](base::Result<model::TxnPartReply> reply) {
-                               if (!reply) locate_error(reply.error(), first, parts_.quorum);
-                               replied(std::move(reply));
-                             });
-  }
+  auto part = attempt->request_for(step);
   part.locks = attempt->machine.locks();
-  part.commit = send.step == Step::commit;
+  part.commit = step.step == Step::commit;
   part.read_bytes = attempt->machine.read_bytes();
-  Job job{prepare                          ? Action::prepare
-          : send.step == Step::look_up     ? Action::look_up
-          : send.step == Step::read_locked ? Action::read
+  Job job{step.step == Step::prepare_home  ? Action::prepare
+          : step.step == Step::look_up     ? Action::look_up
+          : step.step == Step::read_locked ? Action::read
                                            : Action::decide,
           attempt->home, attempt->epoch, std::move(part)};
   job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
   job.home_locks = attempt->machine.home_locks();
-  job.cause = send.cause;
+  job.cause = step.cause;
   job.deadline = request.deadline;
-  job.done = lifetime_.guard([this, replied = replied](base::Result<model::TxnPartReply> reply) {
-    parts_.loop.defer(
-        lifetime_.guard([replied = replied, kept = std::move(reply)]() mutable { replied(std::move(kept)); }));
+  // A reply in a single partition leads to no other step, so it may be handled inside the write path.
+  const bool is_last = attempt->machine.part_count() == 1 && !request.txn.reservation;
+  job.done = lifetime_.guard([this, attempt = attempt, is_last](base::Result<model::TxnPartReply> reply) {
+    if (reply && is_last) return perform(attempt, attempt->machine.replied(0, std::move(reply)));
+    parts_.loop.defer(lifetime_.guard([this, attempt = attempt, kept = std::move(reply)]() mutable {
+      perform(attempt, attempt->machine.replied(0, std::move(kept)));
+    }));
   });
   parts_.participant.run(std::move(job));
 }
 
 void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
   if (!request->responder.alive()) return;
+  if (request->txn.fail_fast == true && (reason.code == Code::unavailable || reason.code == Code::no_quorum))
+    return request->responder.fail(reason);
   uint64_t most_ms = std::max(reason.retry_after_ms, kTxnRetryMs);
   if (reason.code == Code::conflict) {
     conflicts_++;

@@ -45,7 +45,10 @@ class Coordinators {
   base::Result<std::vector<std::vector<uint32_t>>> divide(const model::TxnRequest& request) const;
   void begin_attempt(const RequestPtr& request);
   void perform(const AttemptPtr& attempt, proto::txn::Next next);
-  void send(const AttemptPtr& attempt, const proto::txn::Send& send);
+  model::AttemptId next_attempt(base::WallMs started_ms);
+  void send(const AttemptPtr& attempt, const std::vector<proto::txn::Send>& sends);
+  void run_at_home(const AttemptPtr& attempt, const proto::txn::Send& step);
+  void stop_queueing(Attempt& attempt);
   void release_reservation(const Attempt& attempt, const proto::txn::Next& ended);
   void retry(const RequestPtr& request, const base::Error& reason);
   void answer(const Request& request, const base::Result<model::TxnReply>& reply);
@@ -56,6 +59,8 @@ class Coordinators {
     size_t requests = 0, bytes = 0;
   };
   std::shared_ptr<Load> load_ = std::make_shared<Load>();  // a request can outlive this object
+  model::AttemptId last_attempt_;
+  base::WallMs last_started_ms_ = 0;
   uint64_t committed_ = 0, failed_checks_ = 0, conflicts_ = 0;
   base::Lifetime lifetime_;
 };

@@ -49,16 +49,36 @@ base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base:
   return std::min(job.deadline, now + kLockWaitMost + proto::quorum::kCommitsPerLock * allowance);
 }
 
-void wait_or_fail(quorum::LockWaits& waits, const model::PartitionId& partition, quorum::LockWait wait,
-                  bool gives_way) {
+void Participant::wait_or_fail(const model::TxnPartRequest& request, const model::PartitionId& partition,
+                               quorum::LockWait wait, bool gives_way) {
+  auto& waits = quorum_.waits;
   const bool stuck = waits.is_stuck(wait.blocker);
-  if (!stuck && !gives_way) return waits.add(partition, std::move(wait));
+  if (!stuck && !gives_way) {
+    if (const auto* r = request.holds_locks ? quorum_.replicas.find(partition) : nullptr)
+      for (const auto* lock : quorum_.writes.judge(*r).locks(wait.blocker.key).held)
+        if (lock->attempt == wait.blocker.attempt && proto::txn::must_ask_to_yield(request, *lock))
+          ask_to_yield_(*lock);
+    wait.owner = request.attempt;
+    return waits.add(partition, std::move(wait));
+  }
   auto error = waits.error_for(partition, wait.blocker);
   if (!stuck) error.code = Code::conflict;
   wait.done(base::fail(std::move(error)));
 }
 
+void Participant::stop_queueing(const model::PartitionId& partition, const model::AttemptId& attempt) {
+  constexpr size_t kYieldingMax = 4096;  // a forgotten attempt waits until its deadline at worst
+  if (yielding_.insert(attempt).second) yielding_order_.push_back(attempt);
+  if (yielding_order_.size() > kYieldingMax) {
+    yielding_.erase(yielding_order_.front());
+    yielding_order_.pop_front();
+  }
+  quorum_.waits.interrupt(partition, attempt);
+}
+
 struct Participant::Running {
+  Running(Job&& started, base::Instant until) : job(std::move(started)), wait_until(until) {}
+
   Job job;
   base::Instant wait_until{};
   model::PartitionId partition{};
@@ -97,15 +117,14 @@ bool Participant::is_drained(const model::TableUuid& table) const {
   return it != drained_until_.end() && loop_.now() < it->second;
 }
 
-void Participant::run(Job job) {
+void Participant::run(Job&& job) {
   const auto* r = quorum_.replicas.find(job.replica);
   const auto wait_until = lock_wait_deadline(job, r, loop_.now());
-  const auto running = std::make_shared<Running>(Running{std::move(job), wait_until});
+  const auto running = std::make_shared<Running>(std::move(job), wait_until);
   std::vector<std::string_view> cold;
-  for (const auto& op : running->job.request.ops) {
-    const bool blind = op.op == model::TxnOpKind::del || (op.op == model::TxnOpKind::put && !op.keep_ttl);
-    if (r != nullptr && !blind && engine_.needs_disk(r->partition, op.key)) cold.emplace_back(op.key);
-  }
+  if (r != nullptr && !running->job.request.since)
+    for (const auto& op : running->job.request.ops)
+      if (!model::is_blind_write(op) && engine_.needs_disk(r->partition, op.key)) cold.emplace_back(op.key);
   if (cold.empty()) return step(running);
   engine_.load(r->partition, cold, lifetime_.guard([this, running] { step(running); }));
 }
@@ -118,6 +137,7 @@ base::Status Participant::admit(const quorum::Replica& r, const Job& job) const 
                                             std::to_string(kTxnEntryBytesMax >> 20) +
                                             " MiB on the server; retry later");
   wire::WriteRequest writes;
+  writes.ops.reserve(job.request.ops.size());
   for (const auto& op : job.request.ops) {
     if (!model::is_write(op.op)) continue;
     writes.ops.push_back({op.op == model::TxnOpKind::del ? model::Op::del : model::Op::put, op.key, {}, op.expires_ms});
@@ -139,6 +159,8 @@ void Participant::step(const RunningPtr& running) {
   if (const auto admitted = admit(*r, job); !admitted) return job.done(base::fail(admitted.error()));
   quorum::LogStep log_step{log_bytes(job), job.deadline};
   log_step.evaluate = [this, running](proto::quorum::Judge& judge, const proto::quorum::WriteSlot& slot) {
+    auto& request = running->job.request;
+    request.queues = request.queues && !yielding_.contains(request.attempt);
     const auto& e = running->evaluation = evaluate(*running, {judge, slot.epoch, slot.first});
     return quorum::LogStep::Outcome{e.records, e.after, e.repeat};
   };
@@ -167,8 +189,13 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
   if (refuses_prepares(running.partition))
     return {base::fail(Code::unavailable, "transactions are paused for a consistent backup")};
+  if (job.request.queues) {
+    if (auto earlier = queue_behind(running, slot.judge)) return {.blocker = std::move(earlier)};
+    return proto::txn::prepare(slot, job.request, [](std::string_view, bool) { return false; });
+  }
   return proto::txn::prepare(slot, job.request, [&](std::string_view key, bool exclusive) {
-    return (!exclusive && quorum_.waits.has_write(running.partition, key)) || is_reserved(running, key, exclusive);
+    return (!exclusive && quorum_.waits.has_write(running.partition, key)) ||
+           older_waiter(running, key, exclusive) != nullptr;
   });
 }
 
@@ -184,16 +211,30 @@ void Participant::reserve_keys(const RunningPtr& running) {
   reservers_[running->partition].push_back(running);
 }
 
-bool Participant::is_reserved(const Running& asking, std::string_view key, bool exclusive) const {
+Participant::RunningPtr Participant::older_waiter(const Running& asking, std::string_view key, bool exclusive) const {
   const auto found = reservers_.find(asking.partition);
-  if (found == reservers_.end()) return false;
+  if (found == reservers_.end()) return nullptr;
   const auto age = [](const Running& r) { return std::tie(r.job.request.started_ms, r.job.request.attempt); };
-  return std::ranges::any_of(found->second, [&](const std::weak_ptr<Running>& weak) {
-    const auto other = weak.lock();
-    if (!other || age(*other) >= age(asking)) return false;
+  for (const auto& weak : found->second) {
+    auto other = weak.lock();
+    if (!other || age(*other) >= age(asking) || (asking.job.request.queues && !other->evaluation.blocker)) continue;
     const auto wanted = other->reserved.find(key);
-    return wanted != other->reserved.end() && (exclusive || wanted->second);
-  });
+    if (wanted != other->reserved.end() && (exclusive || wanted->second)) return other;
+  }
+  return nullptr;
+}
+
+// A queueing prepare must not overtake a waiting read or an older step, so it waits for the same key as they do.
+std::optional<proto::quorum::Blocker> Participant::queue_behind(const Running& asking,
+                                                                const proto::quorum::Judge& judge) const {
+  if (quorum_.waits.size() == 0) return std::nullopt;
+  for (const auto& op : asking.job.request.ops) {
+    const auto older = older_waiter(asking, op.key, true);
+    if (!older && !quorum_.waits.has_read(asking.partition, op.key)) continue;
+    auto blocker = proto::txn::until_unlocked(judge, older ? older->evaluation.blocker->key : op.key);
+    if (blocker && blocker->attempt != asking.job.request.attempt && !quorum_.waits.is_stuck(*blocker)) return blocker;
+  }
+  return std::nullopt;
 }
 
 std::optional<proto::quorum::Blocker> Participant::older_reservation(const Running& running) const {
@@ -258,7 +299,7 @@ void Participant::evaluated(const RunningPtr& running) {
     const bool reads = job.action == Action::read;
     const bool ranked = job.action == Action::prepare || (reads && blocker->reservation);
     const uint64_t rank = ranked ? std::max<uint64_t>(job.request.started_ms, 1) : 0;
-    return wait_or_fail(quorum_.waits, running->partition,
+    return wait_or_fail(job.request, running->partition,
                         {*blocker, !reads, rank, log_bytes(job), running->wait_until, again}, !e.blocker);
   }
   if (e.reply || !store::is_record_damage(e.reply.error())) return job.done(std::move(e.reply));

@@ -2,11 +2,14 @@
 // leads.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "cmd/partd/quorum.h"
@@ -38,16 +41,19 @@ struct Job {
 // When a step stops waiting for locks. Its attempt then releases the locks that it holds elsewhere. `r` may be null.
 base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base::Instant now);
 
-// Queues a step, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own locks
-// would block requests that do not need that key.
-void wait_or_fail(quorum::LockWaits& waits, const model::PartitionId& partition, quorum::LockWait wait, bool gives_way);
-
 class Participant {
  public:
-  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum)
-      : loop_(loop), engine_(engine), quorum_(quorum) {}
+  using AskToYield = std::function<void(const model::TxnEntry& lock)>;
+  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, AskToYield ask_to_yield)
+      : loop_(loop), engine_(engine), quorum_(quorum), ask_to_yield_(std::move(ask_to_yield)) {}
 
-  void run(Job job);
+  void run(Job&& job);
+  // Makes a step wait, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own
+  // locks would block requests that do not need that key.
+  void wait_or_fail(const model::TxnPartRequest& request, const model::PartitionId& partition, quorum::LockWait wait,
+                    bool gives_way);
+  // The attempt's steps give way to older transactions from now on, including a step that is still on its way here.
+  void stop_queueing(const model::PartitionId& partition, const model::AttemptId& attempt);
 
   // Committed ones in `keys`, or any uncommitted one.
   bool has_write_locks(const model::PartitionId& partition, const model::Interval& keys) const;
@@ -64,7 +70,8 @@ class Participant {
   bool is_drained(const model::TableUuid& table) const;
   proto::txn::Evaluation evaluate(const Running& running, const proto::txn::Slot& slot) const;
   void reserve_keys(const RunningPtr& running);
-  bool is_reserved(const Running& asking, std::string_view key, bool exclusive) const;
+  RunningPtr older_waiter(const Running& asking, std::string_view key, bool exclusive) const;
+  std::optional<proto::quorum::Blocker> queue_behind(const Running& asking, const proto::quorum::Judge& judge) const;
   std::optional<proto::quorum::Blocker> older_reservation(const Running& running) const;
   std::optional<proto::quorum::Blocker> take_reservation(const Running& running, const quorum::Replica& r);
   void read(const RunningPtr& running, const quorum::Replica& r);
@@ -73,6 +80,9 @@ class Participant {
   io::Loop& loop_;
   store::Engine& engine_;
   QuorumRequests quorum_;
+  AskToYield ask_to_yield_;
+  std::set<model::AttemptId> yielding_;
+  std::deque<model::AttemptId> yielding_order_;
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;
   std::map<model::TableUuid, base::Instant> drained_until_;
   std::unordered_map<model::PartitionId, std::vector<std::weak_ptr<Running>>> reservers_;

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
+#include <string>
+#include <utility>
 
-#include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
 
@@ -13,56 +15,146 @@ using base::Code;
 
 namespace {
 
-// A partition may confirm or deny only what is in its own range.
-std::vector<std::string_view> keys_of(std::string_view method, const model::TxnPartRequest& request) {
-  std::vector<std::string_view> keys;
-  if (method == kStatus) {
-    keys.emplace_back(request.home.key);
-  } else if (method == kResolve) {
-    for (const auto& lock : request.locks) keys.emplace_back(lock.key);
-  } else {
-    for (const auto& op : request.ops) keys.emplace_back(model::routed_key(op));
+constexpr size_t kPartBatchBytesMax = size_t{256} << 10;
+
+// The request's size in a batch, or nothing if it must be sent alone. A prepare cannot be repeated if the values of
+// its gets do not fit in the batch's reply.
+std::optional<size_t> batched_bytes(std::string_view method, const model::TxnPartRequest& request) {
+  constexpr size_t kItemBytes = 64;
+  size_t bytes = 0;
+  for (const auto& op : request.ops) {
+    if (op.op == model::TxnOpKind::get && method == kPrepare) return std::nullopt;
+    bytes += kItemBytes + op.key.size() + op.value.size() + (op.stamp ? op.stamp->size() : 0) +
+             (op.expect && op.expect->value ? op.expect->value->size() : 0);
   }
-  return keys;
-}
-
-bool checks_ranges(std::string_view method, const model::TxnPartRequest& request) {
-  return method == kRead && std::ranges::all_of(request.ops, model::is_range_check);
-}
-
-// Whatever passes fits in a record and a block.
-bool within_limits(std::string_view method, const model::TxnPartRequest& request) {
-  const auto keys = keys_of(method, request);
-  const auto bad_key = [](std::string_view key) { return key.empty() || key.size() > model::kRoutingKeyMax; };
-  const auto bad_value = [](const model::TxnOp& op) { return op.value.size() > model::kValueMax; };
-  return !keys.empty() && request.locks.size() <= model::kTxnKeysMax &&
-         (checks_ranges(method, request) || std::ranges::none_of(keys, bad_key)) &&
-         std::ranges::none_of(request.ops, bad_value) &&
-         (method != kPrepare || (!bad_key(request.home.key) && model::validate_table_name(request.home.table)));
+  for (const auto& lock : request.locks) bytes += kItemBytes + lock.key.size();
+  return bytes;
 }
 
 }  // namespace
 
+struct PeerCalls::Call {
+  Call(std::string_view name, PartCall&& part, base::Instant until)
+      : method(name),
+        table(part.request.table),
+        request(std::move(part.request)),
+        done(std::move(part.done)),
+        deadline(until) {}
+  base::Duration timeout() const { return std::chrono::milliseconds(request.deadline_ms); }
+
+  std::string_view method;
+  std::string table;
+  model::TxnPartRequest request;  // moved out if it runs on this server
+  PartDone done;
+  base::Instant deadline;
+  base::Result<model::TxnPartReply> reply;
+};
+
+struct PeerCalls::Batch {
+  model::ServerId leader;
+  model::TableUuid table;
+  std::vector<CallPtr> calls{};
+  size_t bytes = 0;
+};
+
 void PeerCalls::call(std::string_view method, model::TxnPartRequest request, base::Duration timeout, PartDone done) {
+  route(std::make_shared<Call>(method, PartCall{std::move(request), std::move(done)}, loop_.now() + timeout), nullptr);
+}
+
+void PeerCalls::call_all(std::string_view method, std::vector<PartCall> parts, base::Duration timeout) {
+  const auto deadline = loop_.now() + timeout;
+  const bool batching = identity_.format >= model::kTxnExtendedFormat;
+  std::vector<Batch> batches;
+  for (auto& part : parts)
+    route(std::make_shared<Call>(method, std::move(part), deadline), batching ? &batches : nullptr);
+  for (auto& batch : batches)
+    batch.calls.size() == 1 ? route(batch.calls.front(), nullptr) : send_batch(std::move(batch));
+}
+
+void PeerCalls::route(const CallPtr& pending, std::vector<Batch>* batches) {
+  const auto method = pending->method;
+  auto& request = pending->request;
   const auto map = quorum_.tables.installed(request.table);
-  if (!map || map->dropped || map->table != request.table_uuid) return check_dropped(request, std::move(done));
+  if (!map || map->dropped || map->table != request.table_uuid) {
+    if (pending->done) check_dropped(request, std::move(pending->done));
+    return;
+  }
   request.txnseq = map->txnseq;
-  request.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(timeout)));
-  const auto replied = lifetime_.guard(
-      [this, table = request.table, done = std::move(done)](const base::Result<std::string_view>& bytes) {
-        auto reply = bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error());
-        // Only check_dropped() can tell that a table is gone.
-        if (!reply && reply.error().code == Code::no_such_table) reply.error().code = Code::unavailable;
-        loop_.defer(lifetime_.guard([this, table = table, done = done, reply = std::move(reply)]() mutable {
-          if (!reply && reply.error().code == Code::stale_route) maps_.hint(table, {reply.error().txnseq});
-          done(std::move(reply));
-        }));
-      });
+  request.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(pending->deadline - loop_.now())));
+  const auto* partition = map->find(first_key(method, request));
+  const auto leader = partition != nullptr ? quorum_.router.remote_leader(partition->id) : std::nullopt;
+  if (const auto* r = !leader ? server_.find_led(method, request) : nullptr)
+    return server_.run(method, *r, std::move(request),
+                       lifetime_.guard(std::bind_front(&PeerCalls::finish, this, pending)));
+  if (const auto bytes = batched_bytes(method, request); bytes && leader && batches != nullptr) {
+    auto batch = std::ranges::find_if(*batches, [&](const Batch& b) {
+      return b.leader == *leader && b.table == map->table && b.bytes + *bytes <= kPartBatchBytesMax &&
+             b.calls.size() < model::TxnPart::kListMax;
+    });
+    if (batch == batches->end()) batch = batches->insert(batch, Batch{*leader, map->table});
+    batch->bytes += *bytes;
+    return batch->calls.push_back(pending);
+  }
   const auto params = wire::encode(request);
-  const auto responder = rpc::Responder::local_with_result(replied);
-  const auto* partition = map->find(keys_of(method, request).front());
-  const quorum::ClientCall relayed{method, params, map->txnseq, true, std::chrono::milliseconds(request.deadline_ms)};
-  if (partition == nullptr || !quorum_.router.relay(*partition, relayed, responder)) serve(method, params, responder);
+  const quorum::ClientCall encoded{method, params, map->txnseq, true, pending->timeout()};
+  if (leader) return quorum_.router.send(*leader, encoded, decoder_for(pending));
+  const auto responder = rpc::Responder::local_with_result(decoder_for(pending));
+  if (partition == nullptr || !quorum_.router.relay(*partition, encoded, responder))
+    server_.serve(method, params, responder);
+}
+
+void PeerCalls::send_batch(Batch batch) {
+  const auto first = batch.calls.front();
+  const auto timeout = first->timeout();
+  auto& request = first->request;
+  // The parts time out before the call does, so that a slow partition does not hide the replies of the others.
+  request.deadline_ms -= request.deadline_ms / 10;
+  auto& parts = request.parts.emplace(batch.calls.size());
+  for (size_t i = 0; i < parts.size(); i++) swap_part(batch.calls[i]->request, parts[i]);
+  const auto params = wire::encode(request);
+  for (size_t i = 0; i < parts.size(); i++) swap_part(batch.calls[i]->request, parts[i]);
+  request.parts.reset();
+  quorum_.router.send(batch.leader, {first->method, params, request.txnseq, true, timeout},
+                      lifetime_.guard(std::bind_front(&PeerCalls::batch_replied, this, std::move(batch.calls))));
+}
+
+void PeerCalls::batch_replied(const std::vector<CallPtr>& calls, const base::Result<std::string_view>& bytes) {
+  auto batch = bytes ? wire::decode<model::TxnBatchReply>(*bytes) : base::fail(bytes.error());
+  if (batch && batch->parts.size() != calls.size())
+    batch = base::fail(Code::malformed, "a server returned the wrong number of parts");
+  for (size_t i = 0; i < calls.size(); i++) {
+    const auto& pending = calls[i];
+    if (!batch) {
+      finish(pending, base::fail(batch.error()));
+    } else if (auto& part = batch->parts[i]; part.reply) {
+      for (auto& lock : part.reply->locks) {
+        lock.table = pending->table;
+        lock.table_uuid = pending->request.table_uuid;
+      }
+      finish(pending, std::move(*part.reply));
+    } else if (part.error) {
+      finish(pending, base::fail(wire::decode_error(*part.error)));
+    } else {
+      loop_.defer(lifetime_.guard([this, pending] { route(pending, nullptr); }));
+    }
+  }
+}
+
+std::function<void(base::Result<std::string_view>)> PeerCalls::decoder_for(const CallPtr& pending) {
+  return lifetime_.guard([this, pending = pending](const base::Result<std::string_view>& bytes) {
+    finish(pending, bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error()));
+  });
+}
+
+void PeerCalls::finish(const CallPtr& pending, base::Result<model::TxnPartReply> reply) {
+  // Only check_dropped() can tell that a table is gone.
+  if (!reply && reply.error().code == Code::no_such_table) reply.error().code = Code::unavailable;
+  pending->reply = std::move(reply);
+  loop_.defer(lifetime_.guard([this, pending = pending] {
+    auto& result = pending->reply;
+    if (!result && result.error().code == Code::stale_route) maps_.hint(pending->table, {result.error().txnseq});
+    if (pending->done) pending->done(std::move(result));
+  }));
 }
 
 void PeerCalls::check_dropped(const model::TxnPartRequest& request, PartDone done) {
@@ -76,91 +168,50 @@ void PeerCalls::check_dropped(const model::TxnPartRequest& request, PartDone don
   }));
 }
 
-void PeerCalls::resolve(const model::AttemptId& attempt, const std::vector<model::TxnKey>& locks, bool commit,
+void PeerCalls::resolve(const model::AttemptId& attempt, std::vector<model::TxnKey> locks, bool commit,
                         std::function<void(std::vector<model::TxnKey>)> done) {
-  std::map<std::pair<model::TableUuid, model::PartitionId>, std::vector<model::TxnKey>> parts;
-  for (const auto& lock : locks) {
-    const auto map = quorum_.tables.installed(lock.table);
-    const auto* partition = map && !map->dropped ? map->find(lock.key) : nullptr;
-    parts[{lock.table_uuid, partition != nullptr ? partition->id : model::PartitionId{}}].push_back(lock);
-  }
   struct Round {
-    size_t awaited = 0;
     std::function<void(std::vector<model::TxnKey>)> done;
+    std::map<std::pair<model::TableUuid, model::PartitionId>, std::vector<model::TxnKey>> parts{};
+    size_t replies = 0;
     std::vector<model::TxnKey> left{};
   };
-  const auto round = std::make_shared<Round>(Round{parts.size(), std::move(done)});
-  for (const auto& [id, part] : parts) {
-    model::TxnPartRequest request{part.front().table, id.first};
+  const auto round = std::make_shared<Round>(Round{std::move(done)});
+  // The locks of one partition are usually adjacent.
+  for (auto first = locks.begin(); first != locks.end();) {
+    const auto map = quorum_.tables.installed(first->table);
+    const auto* partition = map && !map->dropped ? map->find(first->key) : nullptr;
+    const auto end = std::find_if(first + 1, locks.end(), [&](const model::TxnKey& lock) {
+      return partition == nullptr || lock.table_uuid != first->table_uuid || !partition->interval.contains(lock.key);
+    });
+    auto& part = round->parts[{first->table_uuid, partition != nullptr ? partition->id : model::PartitionId{}}];
+    part.insert(part.end(), std::make_move_iterator(first), std::make_move_iterator(end));
+    first = end;
+  }
+  std::vector<PartCall> calls;
+  calls.reserve(round->parts.size());
+  for (const auto& [id, part] : round->parts) {
+    auto& request = calls.emplace_back(PartCall{{part.front().table, id.first}}).request;
     request.attempt = attempt;
-    request.locks = part;
     request.commit = commit;
-    call(kResolve, std::move(request), kPeerCallMost, [round, sent = part](const auto& reply) {
+    request.locks.reserve(part.size());
+    for (const auto& lock : part) request.locks.push_back({.key = lock.key, .version = lock.version});
+    calls.back().done = [round, &sent = part](const base::Result<model::TxnPartReply>& reply) {
       if (!reply && reply.error().code != Code::no_such_table)
         round->left.insert(round->left.end(), sent.begin(), sent.end());
-      if (--round->awaited == 0 && round->done) round->done(std::move(round->left));
-    });
+      if (++round->replies == round->parts.size() && round->done) round->done(std::move(round->left));
+    };
   }
+  call_all(kResolve, std::move(calls), kPeerCallMost);
 }
 
-void PeerCalls::serve(std::string_view method, std::string_view params, const rpc::Responder& responder, bool parked) {
-  auto request = wire::decode<model::TxnPartRequest>(params);
-  if (!request) return responder.fail(request.error());
-  if (!within_limits(method, *request))
-    return responder.fail({Code::malformed, std::string(method) + " has no keys, or exceeds a limit"});
-  const base::Duration timeout = std::chrono::milliseconds(std::min(request->deadline_ms, model::kDeadlineMaxMs));
-  const auto map = quorum_.tables.installed(request->table);
-  if (map && map->table != request->table_uuid)
-    return responder.fail({Code::unavailable, "the servers have different tables named " + map->name});
-  if ((!map || request->txnseq > map->txnseq) && !parked)
-    return parked_.park(
-        request->table, request->txnseq, loop_.now() + timeout, params.size(),
-        [this, name = std::string(method), kept = std::string(params), responder] {
-          serve(name, kept, responder, true);
-        },
-        [responder] {
-          responder.fail({Code::unavailable, "timed out waiting for the partition map"});
-        });
-  const auto keys = keys_of(method, *request);
-  const auto where = quorum_.tables.where(request->table, keys.front(), request->txnseq);
-  const quorum::ClientCall routed{method, params, where.txnseq, request->hop, timeout};
-  const auto* r = quorum_.router.route(where, routed, responder);
-  if (r == nullptr) return;
-  if (!std::ranges::all_of(keys, [&](std::string_view key) { return where.partition->interval.contains(key); })) {
-    base::Error stale(Code::stale_route, "the keys are in different partitions");
-    stale.txnseq = where.txnseq.value;
-    return responder.fail(stale);
-  }
-  if (const auto may = r->machine->may_write(); !may)
-    return quorum_.router.not_leader(r->partition, may.error(), routed, responder);
-  responder.set_partition(r->partition);
-  if (method == kStatus) return serve_status(*r, *request, responder);
-  if (request->release == true && request->reservation) {
-    const auto partition = r->partition;
-    quorum_.waits.reservations().release(partition, request->reservation->id);
-    quorum_.waits.wake(partition, loop_.now());
-    return responder.ok(wire::encode(model::TxnPartReply{}));
-  }
-  Job job{method == kPrepare ? Action::prepare : method == kResolve ? Action::resolve : Action::read, r->assignment};
-  job.request = std::move(*request);
-  job.deadline = loop_.now() + timeout;
-  job.done = [responder](const base::Result<model::TxnPartReply>& reply) {
-    constexpr size_t kFrameHeaderRoom = 1024;
-    if (!reply) return responder.fail(reply.error());
-    const auto bytes = wire::encode(*reply);
-    if (bytes.size() + kFrameHeaderRoom <= wire::kFrameMax) return responder.ok(bytes);
-    responder.fail({Code::too_large, "the keys and values read exceed the message limit; divide the transaction"});
-  };
-  if (checks_ranges(method, job.request)) return ranges_.run(*map, std::move(job));
-  participant_.run(std::move(job));
-}
-
-void PeerCalls::serve_status(const quorum::Replica& r, const model::TxnPartRequest& request,
-                             const rpc::Responder& responder) {
-  if (const auto may = quorum_.reads.may_read(r, loop_.refresh_now()); !may) return responder.fail(may.error());
-  const auto* decision = engine_.txn_entries().decision(r.partition, request.home.key, request.attempt);
-  responder.ok(wire::encode(
-      proto::txn::status(quorum_.writes.judge(r), request, attempts_.contains(request.attempt), decision)));
+// One try is enough, because every wait for a lock has a deadline.
+void PeerCalls::ask_to_yield(const model::TxnEntry& lock) {
+  if (identity_.format < model::kTxnExtendedFormat) return;
+  loop_.defer(lifetime_.guard([this, attempt = lock.attempt, home = lock.home] {
+    call(kStatus, {.table = home.table, .table_uuid = home.table_uuid, .attempt = attempt, .home = home, .yield = true},
+         kPeerCallMost, nullptr);
+  }));
 }
 
 }  // namespace cantle::partd::txn

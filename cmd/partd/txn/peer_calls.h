@@ -1,58 +1,59 @@
-// PeerCalls: both ends of the requests between a transaction's partitions (lib/model/messages/txn_peer_messages.h).
+// PeerCalls: sends a transaction's requests to the leaders of its partitions.
 //
-// A call enters this server's own handler, which forwards it to the partition's leader like a client's request.
-// If this server may not reach the leader, the call goes through another replica.
+// A request for a partition that this server leads is not encoded. From cluster format 6 on, the requests of one step
+// for the same table and leader share a message. If the leader is unknown or unreachable, a request goes through
+// another replica, or waits for a leader like a client's request.
 #pragma once
 
 #include <functional>
-#include <set>
+#include <memory>
 #include <string_view>
+#include <vector>
 
-#include "cmd/partd/requests/parked_requests.h"
-#include "cmd/partd/txn/participant.h"
-#include "cmd/partd/txn/range_checks.h"
+#include "cmd/partd/txn/part_server.h"
 #include "lib/base/lifetime.h"
 
 namespace cantle::partd::txn {
 
 constexpr base::Duration kPeerCallMost = std::chrono::seconds(2);
-constexpr std::string_view kPrepare = "txn.prepare", kResolve = "txn.resolve", kRead = "txn.read",
-                           kStatus = "txn.status";
 
-// The attempts that this server coordinates now.
-using Attempts = std::set<model::AttemptId>;
+struct PartCall {
+  model::TxnPartRequest request;
+  PartDone done{};  // optional; runs from the loop. no_such_table: the table with that UUID has been dropped
+};
 
 class PeerCalls {
  public:
-  PeerCalls(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, MapTracker& maps,
-            ParkedRequests& parked, Participant& participant, const Attempts& attempts)
-      : loop_(loop),
-        engine_(engine),
-        quorum_(quorum),
-        maps_(maps),
-        parked_(parked),
-        participant_(participant),
-        attempts_(attempts) {}
+  PeerCalls(io::Loop& loop, const store::Identity& identity, const QuorumRequests& quorum, MapTracker& maps,
+            PartServer& server)
+      : loop_(loop), identity_(identity), quorum_(quorum), maps_(maps), server_(server) {}
 
-  // `done` runs from the loop. no_such_table: the table with that UUID has been dropped.
+  // `method` is one of the constants. The requests may differ only in their tables and the fields of model::TxnPart.
+  void call_all(std::string_view method, std::vector<PartCall> parts, base::Duration timeout);
   void call(std::string_view method, model::TxnPartRequest request, base::Duration timeout, PartDone done);
-  // Sends one txn.resolve to each partition that has some of the locks. `done` gets those that were not confirmed.
-  void resolve(const model::AttemptId& attempt, const std::vector<model::TxnKey>& locks, bool commit,
+  // Sends txn.resolve to each partition that has some of the locks. `done` gets those that were not confirmed.
+  void resolve(const model::AttemptId& attempt, std::vector<model::TxnKey> locks, bool commit,
                std::function<void(std::vector<model::TxnKey>)> done);
-  void serve(std::string_view method, std::string_view params, const rpc::Responder& responder, bool parked = false);
+  // Makes the attempt that holds the lock stop queueing. May be called from inside the write path.
+  void ask_to_yield(const model::TxnEntry& lock);
 
  private:
+  struct Call;
+  using CallPtr = std::shared_ptr<Call>;
+  struct Batch;
+  // Starts the call, or adds it to one of `batches` if that is not null.
+  void route(const CallPtr& pending, std::vector<Batch>* batches);
+  void send_batch(Batch batch);
+  void batch_replied(const std::vector<CallPtr>& calls, const base::Result<std::string_view>& bytes);
+  std::function<void(base::Result<std::string_view>)> decoder_for(const CallPtr& pending);
+  void finish(const CallPtr& pending, base::Result<model::TxnPartReply> reply);
   void check_dropped(const model::TxnPartRequest& request, PartDone done);
-  void serve_status(const quorum::Replica& r, const model::TxnPartRequest& request, const rpc::Responder& responder);
 
   io::Loop& loop_;
-  store::Engine& engine_;
+  const store::Identity& identity_;
   QuorumRequests quorum_;
   MapTracker& maps_;
-  ParkedRequests& parked_;
-  Participant& participant_;
-  const Attempts& attempts_;
-  RangeChecks ranges_{loop_, engine_, quorum_};
+  PartServer& server_;
   base::Lifetime lifetime_;
 };
 

@@ -101,8 +101,8 @@ bool RangeChecks::waits_for_lock(const WorkPtr& work) {
     status ? step(work) : work->job.done(base::fail(status.error()));
   };
   const auto until = lock_wait_deadline(work->job, quorum_.replicas.find(work->job.replica), loop_.now());
-  wait_or_fail(quorum_.waits, partition, {*blocker, false, 0, work->checks.size() * sizeof check, until, again},
-               gives_way);
+  participant_.wait_or_fail(request, partition, {*blocker, false, 0, work->checks.size() * sizeof check, until, again},
+                            gives_way);
   return true;
 }
 

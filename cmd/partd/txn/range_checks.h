@@ -14,8 +14,8 @@ namespace cantle::partd::txn {
 
 class RangeChecks {
  public:
-  RangeChecks(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum)
-      : loop_(loop), engine_(engine), quorum_(quorum) {}
+  RangeChecks(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, Participant& participant)
+      : loop_(loop), engine_(engine), quorum_(quorum), participant_(participant) {}
 
   // All of the job's operations are range checks.
   void run(const model::Metadata& map, Job job);
@@ -31,6 +31,7 @@ class RangeChecks {
   io::Loop& loop_;
   store::Engine& engine_;
   QuorumRequests quorum_;
+  Participant& participant_;
   base::Lifetime lifetime_;
 };
 

@@ -1,18 +1,21 @@
 #include "cmd/partd/txn/resolver.h"
 
+#include <utility>
+
 #include "cmd/partd/engine/log/txn_entries.h"
 
 namespace cantle::partd::txn {
 
 constexpr size_t kForgetMax = 4000;  // decisions deleted in one block
 
-void Resolver::begin(const model::AttemptId& attempt, const std::vector<model::TxnKey>& locks) {
-  if (const auto [it, is_new] = work_.try_emplace(attempt, Work{locks}); is_new) resolve(attempt, it->second);
+void Resolver::begin(const model::AttemptId& attempt, std::vector<model::TxnKey> locks) {
+  if (const auto [it, is_new] = work_.try_emplace(attempt, Work{std::move(locks)}); is_new)
+    resolve(attempt, it->second);
 }
 
 void Resolver::resolve(const model::AttemptId& attempt, Work& work) {
   work.busy = true;
-  calls_.resolve(attempt, work.left, true, [&work](std::vector<model::TxnKey> left) {
+  calls_.resolve(attempt, std::exchange(work.left, {}), true, [&work](std::vector<model::TxnKey> left) {
     work.left = std::move(left);
     work.busy = false;
   });

@@ -16,13 +16,13 @@ class Resolver {
       : loop_(loop), engine_(engine), quorum_(quorum), participant_(participant), calls_(calls) {}
 
   // For a decision that has just been committed.
-  void begin(const model::AttemptId& attempt, const std::vector<model::TxnKey>& locks);
+  void begin(const model::AttemptId& attempt, std::vector<model::TxnKey> locks);
   // Takes over the decisions of earlier leaders, retries, and deletes finished decisions in batches.
   void tick();
 
  private:
   struct Work {
-    std::vector<model::TxnKey> left;  // not confirmed yet
+    std::vector<model::TxnKey> left;  // neither confirmed nor being resolved
     bool busy = false;                // a resolve or forget is in progress
     uint64_t seen = 0;                // the last tick that found its decision
   };

@@ -34,7 +34,8 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
     : loop_(loop),
       engine_(storage.engine()),
       quorum_(quorum.requests()),
-      calls_(loop, engine_, quorum_, maps, parked, participant_, attempts_),
+      server_(loop, engine_, quorum_, parked, participant_, attempts_),
+      calls_(loop, storage.identity(), quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_}) {}
 
 void Transactions::add_handlers(rpc::Server& server) {
@@ -46,7 +47,7 @@ void Transactions::add_handlers(rpc::Server& server) {
 }
 
 void Transactions::serve(std::string_view method, std::string_view params, const rpc::Responder& responder) {
-  method == "txn" ? coordinators_.serve(params, responder) : calls_.serve(method, params, responder);
+  method == "txn" ? coordinators_.serve(params, responder) : server_.serve(method, params, responder);
 }
 
 void Transactions::serve_drain(const rpc::Call& call, const rpc::Responder& responder) {

@@ -1,7 +1,8 @@
 // Transactions: assembles the parts of cantle-txn(7) in one partd. A part uses only those listed before it.
 //
 //   Participant    steps on the partitions that this server leads
-//   PeerCalls      requests between the partitions of a transaction
+//   PartServer     serves the requests between the partitions of a transaction
+//   PeerCalls      sends them
 //   Resolver       finishes committed transactions
 //   LockChecker    finds locks whose transaction has ended
 //   Coordinators   clients' requests
@@ -32,7 +33,9 @@ class Transactions {
   store::Engine& engine_;
   QuorumRequests quorum_;
   txn::Attempts attempts_;
-  txn::Participant participant_{loop_, engine_, quorum_};
+  txn::Participant participant_{loop_, engine_, quorum_,
+                                [this](const model::TxnEntry& lock) { calls_.ask_to_yield(lock); }};
+  txn::PartServer server_;
   txn::PeerCalls calls_;
   txn::Resolver resolver_{loop_, engine_, quorum_, participant_, calls_};
   txn::LockChecker checker_{loop_, engine_, quorum_, calls_};

@@ -212,6 +212,8 @@ TEST_F(SimTxnRules, two_leaders_without_a_link_commit_through_a_third_server) {
 }
 
 TEST_F(SimTxnRules, a_read_notices_a_key_that_was_created_and_deleted_between_its_rounds) {
+  ASSERT_TRUE(make_leader(1, 1, *world.hosts[2]));  // so that each key has its own message
+  pass(1s);
   const auto hold_read = [&](const std::string& key, bool second_round) {
     world.network.hold([key, second_round](const std::any& request, bool is_answer) {
       const auto& rpc = std::any_cast<const Rpc&>(request);

@@ -31,7 +31,7 @@ base::Result<uint32_t> count_valid_records(const BlockHeader& h, std::string_vie
     if (r.version != model::quorum_version(h.epoch, {h.first.value + records}))
       return base::fail(Code::malformed, "record version does not match its log position");
     TRY(model::outcome_of(r));
-    if (model::is_txn_record(r.op)) TRY(model::decode_txn_entry(r));
+    if (model::is_txn_record(r.op)) TRY(model::check_txn_entry(r));
   }
   TRY(in.status());
   if (records == 0) return base::fail(Code::malformed, "a data block has no records");

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/compare.h"
 #include "lib/model/interval.h"
 #include "lib/model/txn_state.h"
 
@@ -55,7 +56,7 @@ class TxnEntries {
     bool indexed = false;
   };
   struct OfExtent {
-    std::map<std::string, OfKey, std::less<>> locks;
+    std::map<std::string, OfKey, base::BytesLess> locks;
     std::map<std::pair<std::string, model::AttemptId>, Decision> decisions;
   };
   enum class Previous : uint8_t { none, logged, indexed };

@@ -30,8 +30,10 @@ base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
 Coordinator::Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::vector<uint32_t>> parts,
                          Options options)
     : parts_(std::move(parts)), options_(options), replies_(parts_.size()) {
+  kinds_.reserve(ops.size());
   for (const auto& op : ops) kinds_.push_back(op.op);
   writes_ = std::ranges::any_of(kinds_, model::is_write);
+  queues_ = options.may_queue && parts_.size() > 1 && std::ranges::all_of(kinds_, model::is_write);
   for (const auto& indexes : parts_) key_parts_ += !model::is_range_check(ops[indexes.front()]);
 }
 
@@ -39,13 +41,15 @@ Next Coordinator::send(Step step, size_t first, size_t end, bool holds_locks) {
   step_ = step;
   awaited_ = end - first;
   Next next;
-  for (size_t index = first; index < end; index++) next.sends.push_back({step, index, holds_locks});
+  next.sends.reserve(awaited_);
+  for (size_t index = first; index < end; index++)
+    next.sends.push_back({step, index, holds_locks, 0, replies_[index].position});
   return next;
 }
 
 Next Coordinator::start() {
   if (key_parts_ == 0) return send(Step::check_ranges, 0, parts_.size(), false);
-  if (!writes_ && (key_parts_ == 1 || options_.conflicts < kOptimisticReads))
+  if (!writes_ && (key_parts_ == 1 || options_.partial || options_.conflicts < kOptimisticReads))
     return send(Step::read, 0, key_parts_, false);
   if (writes_ && options_.resent && parts_.size() > 1) return send(Step::look_up, 0, 1, false);
   return prepare_or_commit();
@@ -54,10 +58,18 @@ Next Coordinator::start() {
 Next Coordinator::prepare_or_commit() {
   if (parts_.size() == 1) return send(Step::commit, 0, 1, false);
   // Without locks at their homes, two transactions could each insert into the other's range.
-  const size_t first = writes_ && has_ranges() ? 0 : 1;
+  const size_t first = (writes_ && has_ranges()) || (queues_ && key_parts_ >= kPrepareHomeParts) ? 0 : 1;
   auto next = send(Step::prepare, first, key_parts_, key_parts_ - first > 1);
   if (first == 0) next.sends.front().step = Step::prepare_home;
   return next;
+}
+
+std::vector<size_t> Coordinator::stop_queueing() {
+  std::vector<size_t> waiting;
+  if (!std::exchange(queues_, false)) return waiting;
+  for (size_t index = 0; index < parts_.size(); index++)
+    if (!replies_[index].result.committed) waiting.push_back(index);
+  return waiting;
 }
 
 void Coordinator::note_failure(size_t part, const base::Result<model::TxnPartReply>& reply) {
@@ -93,11 +105,23 @@ void Coordinator::keep(size_t part, model::TxnPartReply reply) {
   replies_[part] = std::move(reply);
 }
 
+void Coordinator::compare_stamps(size_t part, const std::vector<model::Version>& stamps) {
+  auto& first = replies_[part];
+  auto& got = first.result.values;
+  if (options_.partial && stamps.size() == got.size() && first.stamps.size() == got.size()) {
+    for (size_t i = 0; i < got.size(); i++)
+      if (stamps[i] != first.stamps[i]) got[i] = {.skipped = true};
+  } else if (stamps != first.stamps && !error_) {
+    error_ = base::Error(Code::conflict, "a key changed while the transaction was reading");
+  }
+}
+
 Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) {
   if (at_home(step_) && step_ != Step::read_locked) return home_replied(reply);
   if (step_ == Step::read_again && reply) {
-    if (reply->stamps != replies_[part].stamps && !error_)
-      error_ = base::Error(Code::conflict, "a key changed while the transaction was reading");
+    const bool by_position = std::exchange(replies_[part].position, std::nullopt).has_value();
+    if (by_position && !reply->position) return {.sends = {Send{Step::read_again, part}}};
+    if (!by_position) compare_stamps(part, reply->stamps);
   } else {
     note_failure(part, reply);
     if (reply) keep(part, std::move(*reply));
@@ -167,6 +191,7 @@ std::vector<model::TxnKey> Coordinator::take_locks() {
 base::Result<model::TxnReply> Coordinator::values() {
   model::TxnReply reply{true};
   if (std::ranges::none_of(kinds_, has_result)) return reply;
+  if (!writes_) reply.values.reserve(kinds_.size());
   std::vector<size_t> part_of(kinds_.size());
   for (size_t index = 0; index < parts_.size(); index++)
     for (const auto op : parts_[index]) part_of[op] = index;

@@ -3,11 +3,12 @@
 //   with writes   [look_up]  prepare the other parts  decide at the home  (then resolve the locks)
 //   with writes and range checks
 //                 [look_up]  prepare all parts  check the ranges  decide at the home  (then resolve the locks)
-//   read-only     read all parts  read them again, and compare the stamps
+//   read-only     read all parts  compare their positions, or else read them again and compare the stamps
 //   read-only, after kOptimisticReads conflicts
 //                 prepare the other parts, with shared locks  read the home  (then release the locks)
 //
-// A read-only transaction checks its ranges last.
+// A read-only transaction checks its ranges last. A queueing one (evaluate.h) with kPrepareHomeParts or more parts
+// also prepares its home. Otherwise a later transaction could lock the home's keys and then have to yield.
 //
 // The caller performs each Send and passes its result to replied(). Steps at the home (`at_home`) must run in the epoch
 // in which the attempt began, and are never forwarded.
@@ -27,6 +28,7 @@
 namespace cantle::proto::txn {
 
 constexpr uint32_t kOptimisticReads = 3;
+constexpr size_t kPrepareHomeParts = 4;
 
 enum class Step : uint8_t {
   look_up,
@@ -49,7 +51,8 @@ struct Send {
   Step step = Step::read;
   size_t part = 0;
   bool holds_locks = false;
-  int64_t cause = 0;  // refuse: the encoded operation error, or 0 for a failed check
+  int64_t cause = 0;                          // refuse: the encoded operation error, or 0 for a failed check
+  std::optional<model::TxnPosition> since{};  // read_again: ask only whether the partition has changed
 };
 
 struct Next {
@@ -65,6 +68,8 @@ class Coordinator {
   struct Options {
     bool resent = false;     // the client may have sent it before
     uint32_t conflicts = 0;  // of earlier attempts
+    bool may_queue = false;  // if it only writes
+    bool partial = false;    // it has only gets, and skips the keys that change
   };
   // `parts`: the indexes in `ops` for each partition, ascending. The first part is the home. Range checks are in
   // parts of their own, after all others.
@@ -72,6 +77,9 @@ class Coordinator {
 
   Next start();
   Next replied(size_t part, base::Result<model::TxnPartReply> reply);
+  bool queues() const { return queues_; }
+  // Returns the parts that may be waiting in a queue, which the caller must tell to yield.
+  std::vector<size_t> stop_queueing();
 
   const std::vector<uint32_t>& part(size_t index) const { return parts_[index]; }
   size_t part_count() const { return parts_.size(); }
@@ -84,6 +92,7 @@ class Coordinator {
   Next prepare_or_commit();
   void note_failure(size_t part, const base::Result<model::TxnPartReply>& reply);
   void keep(size_t part, model::TxnPartReply reply);
+  void compare_stamps(size_t part, const std::vector<model::Version>& stamps);
   Next round_ended();
   Next home_replied(const base::Result<model::TxnPartReply>& reply);
   Next end(base::Result<model::TxnReply> answer);
@@ -94,7 +103,7 @@ class Coordinator {
   std::vector<model::TxnOpKind> kinds_;
   std::vector<std::vector<uint32_t>> parts_;
   Options options_;
-  bool writes_ = false;
+  bool writes_ = false, queues_ = false;
   Step step_ = Step::read;
   size_t awaited_ = 0, key_parts_ = 0, read_bytes_ = 0;
   std::vector<model::TxnPartReply> replies_;  // by part

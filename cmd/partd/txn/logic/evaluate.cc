@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "lib/base/compare.h"
 #include "lib/model/expiry.h"
 #include "lib/model/read_stamp.h"
 #include "lib/model/txn_failure.h"
@@ -24,9 +25,30 @@ constexpr size_t kResolveBytesMax = size_t{3} << 19;
 constexpr size_t kResolveOverhead = 160;
 
 using Held = std::optional<HeldValue>;
-using Lookup = std::function<base::Result<Held>(const std::string& key)>;
-using Unchanged = std::function<base::Result<bool>(const model::TxnOp& op)>;
-using Writes = std::map<std::string_view, model::Record>;  // the result for each written key
+
+struct PartKey {
+  std::string_view key;
+  bool exclusive = false;
+  uint32_t write = UINT32_MAX;  // the index of its resulting record
+};
+
+// Sorted and distinct.
+std::vector<PartKey> part_keys(const std::vector<model::TxnOp>& ops) {
+  std::vector<PartKey> keys;
+  keys.reserve(ops.size());
+  for (const auto& op : ops) keys.push_back({op.key, model::is_write(op.op)});
+  std::ranges::sort(keys, [](const PartKey& a, const PartKey& b) {
+    const int order = base::compare_bytes(a.key, b.key);
+    return order != 0 ? order < 0 : a.exclusive && !b.exclusive;
+  });
+  const auto same_key = [](const PartKey& a, const PartKey& b) { return base::equal_bytes(a.key, b.key); };
+  keys.erase(std::unique(keys.begin(), keys.end(), same_key), keys.end());
+  return keys;
+}
+
+bool is_younger(const model::TxnEntry& lock, const model::TxnPartRequest& request) {
+  return std::tie(lock.started_ms, lock.attempt) > std::tie(request.started_ms, request.attempt);
+}
 
 model::TxnValue value_of(const Held& held, std::optional<uint32_t> head = std::nullopt) {
   if (!held) return {};
@@ -76,6 +98,7 @@ bool check_holds(const model::Expect& e, const Held& held) {
 }
 
 // The first failed check, or else the first error that a value causes, or else the values of the gets.
+template <class Lookup, class Unchanged>
 base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& request, const Lookup& lookup,
                                               const Unchanged& unchanged) {
   model::TxnReply reply;
@@ -84,9 +107,10 @@ base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& reque
   for (uint32_t i = 0; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
     if (model::is_write(op.op) || (op.op == TxnOpKind::get && (request.stamps_only || error))) continue;
-    TRY_ASSIGN(const auto held, lookup(op.key));
+    TRY_ASSIGN(const auto held, lookup(op));
     bool holds = true;
     if (op.op == TxnOpKind::get) {
+      if (reply.values.empty()) reply.values.reserve(request.ops.size() - i);
       reply.values.push_back(value_of(held, op.head));
       bytes += reply.values.back().value.size();
       if (bytes > model::kTxnReadBytesMax) error = model::txn_reply_too_large(i);
@@ -101,7 +125,7 @@ base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& reque
       error->detail = std::to_string(i);
     }
     if (holds) continue;
-    TRY_ASSIGN(const auto current, lookup(op.key));  // `unchanged` has called the store, which ends a view
+    TRY_ASSIGN(const auto current, lookup(op));  // `unchanged` has called the store, which ends a view
     return model::TxnReply{false, i, value_of(current)};
   }
   if (error) return base::fail(std::move(*error));
@@ -156,16 +180,16 @@ bool may_wait(const model::TxnPartRequest& request, std::string_view key, const 
 // One partition's operations against the end of its log.
 class PartEvaluator {
  public:
-  PartEvaluator(const Slot& slot, const model::TxnPartRequest& request) : slot_(slot), request_(request) {
-    for (const auto& op : request.ops) exclusive_[op.key] |= model::is_write(op.op);
-  }
+  PartEvaluator(const Slot& slot, const model::TxnPartRequest& request)
+      : slot_(slot), request_(request), keys_(part_keys(request.ops)) {}
 
   // False if it must wait or cannot go on; out() says which. Otherwise `out().reply` is the outcome.
   bool run(bool with_writes) {
     if (with_writes && is_fenced()) return false;
     if (meets_lock()) return false;
-    auto result = checks_and_gets(request_, std::bind_front(&PartEvaluator::look, this),
-                                  std::bind_front(&PartEvaluator::is_unchanged, this));
+    auto result = checks_and_gets(
+        request_, [this](const model::TxnOp& op) { return look(op.key); },
+        std::bind_front(&PartEvaluator::is_unchanged, this));
     // The transaction has failed already, and only a failed check takes precedence.
     if (!with_writes && !result && model::is_operation_error(result.error())) result = model::TxnReply{true};
     if (result && result->committed && with_writes)
@@ -177,17 +201,14 @@ class PartEvaluator {
   }
   bool passed() const { return out_.reply && out_.reply->result.committed; }
   Evaluation& out() { return out_; }
-  Writes& writes() { return writes_; }
-  const std::map<std::string_view, bool>& keys() const { return exclusive_; }
+  const std::vector<PartKey>& keys() const { return keys_; }
+  model::Record& write_of(const PartKey& key) { return writes_[key.write]; }
 
-  // Appends `records`, after the deletes of the expired records that counted as absent: a leader with a slower clock
+  // Appends records, after the deletes of the expired records that counted as absent: a leader with a slower clock
   // must not find them again.
-  Evaluation finish(std::vector<model::Record> records) {
-    std::vector<model::Record> all;
-    all.reserve(expired_.size() + records.size());
-    for (const auto& [key, expires_ms] : expired_)
-      all.push_back({Op::del, std::string(key), {}, {}, 0, 0, 0, expires_ms});
-    std::ranges::move(records, std::back_inserter(all));
+  Evaluation finish(std::vector<model::Record> all) {
+    auto next = all.insert(all.begin(), expired_.size(), model::Record());
+    for (const auto& [key, expires_ms] : expired_) *next++ = {Op::del, std::string(key), {}, {}, 0, 0, 0, expires_ms};
     if (const auto fits = check_block_size(all, request_); !fits) {
       all.resize(expired_.size());
       out_.reply = all.empty() ? base::fail(fits.error())
@@ -203,16 +224,16 @@ class PartEvaluator {
  private:
   bool is_fenced() {
     const auto refusal = slot_.judge.check_fence(0);
-    if (!refusal || std::ranges::none_of(exclusive_, [](const auto& key) { return key.second; })) return false;
+    if (!refusal || std::ranges::none_of(keys_, &PartKey::exclusive)) return false;
     out_.reply = base::fail(refusal->error);
     out_.after = refusal->after;
     return true;
   }
 
   bool meets_lock() {
-    for (const auto& [key, exclusive] : exclusive_) {
+    for (const auto& [key, exclusive, write] : keys_) {
       const auto locks = slot_.judge.locks(key);
-      out_.after = std::max(out_.after, locks.after);
+      if (!out_.blocker) out_.after = std::max(out_.after, locks.after);
       for (const auto* lock : locks.held)
         if (exclusive || expired_.contains(key) || lock->kind == TxnEntryKind::write_lock)
           if (!may_wait(request_, key, *lock, out_)) return true;
@@ -240,12 +261,18 @@ class PartEvaluator {
 
   base::Status apply_writes(model::TxnReply& reply) {
     size_t bytes = 0;
+    writes_.reserve(keys_.size());
     for (const auto& op : request_.ops) {
       if (!model::is_write(op.op)) continue;
-      const auto [it, first] = writes_.try_emplace(op.key, model::Record{Op::del, op.key, {}, {}});
-      auto& record = it->second;
+      auto& index = std::ranges::lower_bound(keys_, std::string_view(op.key), base::BytesLess(), &PartKey::key)->write;
+      const bool first = index == UINT32_MAX;
+      if (first) {
+        index = static_cast<uint32_t>(writes_.size());
+        writes_.push_back({Op::del, op.key, {}, {}});
+      }
+      auto& record = writes_[index];
       bytes -= record.value.size();
-      if (first && (op.op == TxnOpKind::incr || op.op == TxnOpKind::append || op.keep_ttl)) {
+      if (first && !model::is_blind_write(op)) {
         TRY_ASSIGN(const auto held, look(op.key));
         if (held) record = {Op::put, op.key, std::string(held->value), {}, 0, 0, 0, held->expires_ms};
       }
@@ -264,9 +291,89 @@ class PartEvaluator {
   const Slot& slot_;
   const model::TxnPartRequest& request_;
   const base::WallMs now_ = slot_.judge.wall_time();
-  std::map<std::string_view, bool> exclusive_;
+  std::vector<PartKey> keys_;
   std::map<std::string_view, base::WallMs> expired_;
-  Writes writes_;
+  std::vector<model::Record> writes_;
+  Evaluation out_;
+};
+
+// One partition's checks and gets against what is committed.
+class PartReader {
+ public:
+  PartReader(const quorum::Judge& judge, model::Epoch epoch, const model::TxnPartRequest& request, base::WallMs now)
+      : judge_(judge),
+        request_(request),
+        now_(now),
+        position_{judge.store().partition, epoch, judge.shown()},
+        stamps_(request.ops.size()) {}
+
+  Evaluation run() {
+    if (!meets_lock()) out_.reply = evaluate();
+    return std::move(out_);
+  }
+
+ private:
+  bool meets_lock() {
+    for (size_t i = 0; i < request_.ops.size(); i++)
+      for (const auto& lock : judge_.store().locks(request_.ops[i].key)) {
+        if (lock.kind != TxnEntryKind::write_lock) continue;
+        if (request_.partial)
+          skipped_.insert(i);
+        else if (!may_wait(request_, request_.ops[i].key, lock, out_))
+          return true;
+      }
+    return out_.blocker.has_value();
+  }
+
+  base::Result<model::TxnPartReply> evaluate() {
+    model::TxnPartReply reply;
+    TRY_ASSIGN(reply.result, checks_and_gets(
+                                 request_, [this](const model::TxnOp& op) { return look(op); },
+                                 std::bind_front(&PartReader::is_unchanged, this)));
+    add_stamps(request_, {position_.partition, position_.epoch, position_.lsn}, reply.result);
+    for (const auto i : skipped_)
+      if (i < reply.result.values.size()) reply.result.values[i] = {.skipped = true};
+    for (size_t i = 0; i < stamps_.size(); i++)
+      if (stamps_[i].none()) TRY(look(request_.ops[i]));
+    reply.stamps = std::move(stamps_);
+    // With a write in progress, comparing positions would only add a round.
+    if (judge_.last_uncommitted() == model::Lsn{}) reply.position = position_;
+    return reply;
+  }
+
+  // Also sets the operation's stamp. That of a skipped key stays zero, which differs from every other.
+  base::Result<Held> look(const model::TxnOp& op) {
+    const auto i = static_cast<size_t>(&op - request_.ops.data());
+    if (skipped_.contains(i)) return Held();
+    auto found = judge_.store().value(op.key);
+    if (!found) {
+      out_.damaged = op.key;
+      return found;
+    }
+    auto& held = *found;
+    if (held && model::has_expired(held->expires_ms, now_)) {
+      if (expired_.insert(op.key).second) out_.expired.push_back({op.key, held->version, false, held->expires_ms});
+      held.reset();
+    }
+    if (held && held->expires_ms != 0 && (position_.expires_ms == 0 || held->expires_ms < position_.expires_ms))
+      position_.expires_ms = held->expires_ms;
+    // A tombstone can be collected, so it cannot show that a key was created and deleted again.
+    stamps_[i] = held ? held->version : model::quorum_version(position_.epoch, judge_.last_delete(op.key));
+    return found;
+  }
+
+  base::Result<bool> is_unchanged(const model::TxnOp& op) const {
+    if (expired_.contains(op.key)) return false;
+    return is_unchanged_in_store(judge_, position_.epoch, op);
+  }
+
+  const quorum::Judge& judge_;
+  const model::TxnPartRequest& request_;
+  const base::WallMs now_;
+  model::TxnPosition position_;
+  std::vector<model::Version> stamps_;
+  std::set<size_t> skipped_;
+  std::set<std::string_view> expired_;
   Evaluation out_;
 };
 
@@ -308,8 +415,18 @@ void set_sequence(const Sequence& sequence, std::vector<model::Record>& records)
 }  // namespace
 
 bool must_give_way(const model::TxnPartRequest& request, const model::TxnEntry& lock) {
-  return request.holds_locks &&
-         std::tie(lock.started_ms, lock.attempt) <= std::tie(request.started_ms, request.attempt);
+  return request.holds_locks && (request.queues ? lock.attempt == request.attempt : !is_younger(lock, request));
+}
+
+bool must_ask_to_yield(const model::TxnPartRequest& request, const model::TxnEntry& lock) {
+  return request.holds_locks && lock.kind == TxnEntryKind::write_lock && is_younger(lock, request);
+}
+
+std::optional<quorum::Blocker> until_unlocked(const quorum::Judge& judge, const std::string& key) {
+  const auto locks = judge.locks(key);
+  if (!locks.held.empty()) return quorum::Blocker{key, locks.held.front()->attempt};
+  if (locks.after == model::Lsn{}) return std::nullopt;
+  return quorum::Blocker{key, {}, std::nullopt, locks.after};
 }
 
 std::pair<std::vector<model::TxnKey>, std::vector<model::TxnKey>> split_locks(
@@ -332,23 +449,26 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
   PartEvaluator part(slot, request);
   if (!part.run(true)) return std::move(part.out());
   if (!part.passed()) return part.finish({});
-  for (const auto& [key, exclusive] : part.keys())
-    if (is_wanted(key, exclusive)) return {base::fail(Code::conflict, "an earlier request is waiting for a key")};
+  for (const auto& wanted : part.keys())
+    if (is_wanted(wanted.key, wanted.exclusive))
+      return {base::fail(Code::conflict, "an earlier request is waiting for a key")};
   std::vector<model::Record> records;
-  for (const auto& [key, exclusive] : part.keys()) {
-    model::TxnEntry lock{TxnEntryKind::shared_lock, request.attempt, {}, request.started_ms, request.home};
-    if (exclusive) {
-      auto& write = part.writes().at(key);
-      lock.kind = TxnEntryKind::write_lock;
+  records.reserve(part.keys().size());
+  model::TxnEntry lock{TxnEntryKind::shared_lock, request.attempt, {}, request.started_ms, request.home};
+  for (const auto& wanted : part.keys()) {
+    lock.kind = wanted.exclusive ? TxnEntryKind::write_lock : TxnEntryKind::shared_lock;
+    if (wanted.exclusive) {
+      auto& write = part.write_of(wanted);
       lock.op = write.op;
       lock.value = std::move(write.value);
       lock.expires_ms = write.expires_ms;
     }
-    records.push_back(model::txn_put_record(key, lock));
+    records.push_back(model::txn_put_record(wanted.key, lock));
   }
   auto out = part.finish(std::move(records));
   if (!out.reply) return out;
   add_stamps(request, {slot.judge.store().partition, slot.epoch, slot.judge.last_uncommitted()}, out.reply->result);
+  out.reply->locks.reserve(out.records.size());
   for (const auto& record : out.records)
     if (record.op == Op::txn_put)
       out.reply->locks.push_back({request.table, request.table_uuid, std::string(record.key), record.version});
@@ -362,7 +482,9 @@ Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const 
   const auto& home = request.ops.front().key;
   std::vector<model::Record> records;
   if (request.commit && part.passed()) {
-    for (auto& [key, write] : part.writes()) records.push_back(std::move(write));
+    records.reserve(part.keys().size() + 1);
+    for (const auto& key : part.keys())
+      if (key.exclusive) records.push_back(std::move(part.write_of(key)));
     add_decision(request, records);
   } else if (sequence.client != 0 && sequence.age_ms > 0 && part.out().reply) {
     // An earlier copy of the request may still arrive, and must not commit after this one has failed.
@@ -398,6 +520,7 @@ Evaluation resolve(const Slot& slot, const model::TxnPartRequest& request) {
   if (auto refused = settled(slot, {})) return std::move(*refused);
   Evaluation out;
   std::vector<model::Record> records;
+  records.reserve(2 * request.locks.size());
   size_t bytes = 0;
   for (const auto& wanted : request.locks) {
     const auto locks = slot.judge.locks(wanted.key);
@@ -427,35 +550,12 @@ Evaluation forget(const Slot& slot, const std::vector<DecisionId>& decisions) {
 
 Evaluation read(const quorum::Judge& judge, model::Epoch epoch, const model::TxnPartRequest& request,
                 base::WallMs now) {
-  Evaluation out;
-  for (const auto& op : request.ops)
-    for (const auto& lock : judge.store().locks(op.key))
-      if (lock.kind == TxnEntryKind::write_lock && !may_wait(request, op.key, lock, out)) return out;
-  if (out.blocker) return out;
-  std::set<std::string_view> expired;
-  const Lookup lookup = [&](const std::string& key) -> base::Result<Held> {
-    auto held = judge.store().value(key);
-    if (!held) out.damaged = key;
-    if (!held || !*held || !model::has_expired((*held)->expires_ms, now)) return held;
-    if (expired.insert(key).second) out.expired.push_back({key, (*held)->version, false, (*held)->expires_ms});
-    return Held();
-  };
-  const Unchanged unchanged = [&](const model::TxnOp& op) -> base::Result<bool> {
-    if (expired.contains(op.key)) return false;
-    return is_unchanged_in_store(judge, epoch, op);
-  };
-  out.reply = [&]() -> base::Result<model::TxnPartReply> {
-    model::TxnPartReply reply;
-    TRY_ASSIGN(reply.result, checks_and_gets(request, lookup, unchanged));
-    add_stamps(request, {judge.store().partition, epoch, judge.shown()}, reply.result);
-    for (const auto& op : request.ops) {
-      TRY_ASSIGN(const auto held, lookup(op.key));
-      // A tombstone can be collected, so it cannot show that a key was created and deleted again.
-      reply.stamps.push_back(held ? held->version : model::quorum_version(epoch, judge.last_delete(op.key)));
-    }
-    return reply;
-  }();
-  return out;
+  if (!request.since) return PartReader(judge, epoch, request, now).run();
+  // Locks are in the log too, so the same position means that no write lock has been added.
+  const auto& since = *request.since;
+  const bool same = since.partition == judge.store().partition && since.epoch == epoch && since.lsn == judge.shown();
+  if (!same || model::has_expired(since.expires_ms, now)) return {};
+  return {model::TxnPartReply{.position = since}};
 }
 
 model::TxnPartReply status(const quorum::Judge& judge, const model::TxnPartRequest& request, bool running,

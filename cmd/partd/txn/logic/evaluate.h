@@ -5,6 +5,10 @@
 //
 // Deadlocks: a transaction that holds locks waits only for younger ones. If it meets an older one, it fails with
 // conflict and is retried with its original start time, so it eventually becomes the oldest.
+//
+// A transaction that only writes queues instead: it also waits for older ones. So a holder of locks that waits for a
+// younger transaction asks it to yield, that is, to follow the first rule for the rest of its attempt. The youngest
+// member of any cycle is asked, and fails. If that message is lost, the waits end at their deadline.
 #pragma once
 
 #include <functional>
@@ -75,6 +79,10 @@ Evaluation read(const quorum::Judge& judge, model::Epoch epoch, const model::Txn
 
 // True if waiting for the lock could deadlock.
 bool must_give_way(const model::TxnPartRequest& request, const model::TxnEntry& lock);
+// True if the request waits for the lock, and the lock's holder might queue behind the request.
+bool must_ask_to_yield(const model::TxnPartRequest& request, const model::TxnEntry& lock);
+// What to wait for until reads find the key unlocked: a lock, or the commit of its removal.
+std::optional<quorum::Blocker> until_unlocked(const quorum::Judge& judge, const std::string& key);
 
 // Those of `locks` that are in `listed`, and the others.
 std::pair<std::vector<model::TxnKey>, std::vector<model::TxnKey>> split_locks(const std::vector<model::TxnKey>& locks,
