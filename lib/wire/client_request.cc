@@ -7,6 +7,7 @@
 #include "lib/base/printable.h"
 #include "lib/model/expiry.h"
 #include "lib/wire/block.h"
+#include "lib/wire/fast_head.h"
 #include "lib/wire/msgpack.h"
 #include "lib/wire/series_check.h"
 
@@ -62,7 +63,7 @@ base::Status fields(std::string_view params, Each each) {
   uint64_t seen = 0;
   for (uint32_t i = 0; i < n; i++) {
     FieldName name;
-    if (!in.text(&name)) return base::fail(Code::malformed, "field names must be strings");
+    if (!read_field_name(in, &name)) return base::fail(Code::malformed, "field names must be strings");
     const auto bit = name.bit();
     if ((seen & bit) != 0 && among_first(params, i, name))
       return base::fail(Code::malformed, "field '" + std::string(name.substr(0, 64)) + "' appears twice");
@@ -80,7 +81,7 @@ bool number(Reader& in, uint32_t* out) {
 }
 
 // True when the field was one of these; `ok` says whether it had the right type.
-bool common(RequestCommon& c, FieldName name, Reader& in, bool* ok) {
+[[gnu::always_inline]] inline bool common(RequestCommon& c, FieldName name, Reader& in, bool* ok) {
   switch (name.size()) {
     case 5:
       if (name == "table") return *ok = in.text(&c.table), true;
@@ -108,7 +109,7 @@ base::Status check_common(const RequestCommon& c) {
 }
 
 // The same for the fields that say which of its client's writes it is.
-bool series(WriteRequest& r, FieldName name, Reader& in, bool* ok) {
+[[gnu::always_inline]] inline bool series(WriteRequest& r, FieldName name, Reader& in, bool* ok) {
   uint64_t* to = name == "client"       ? &r.client
                  : name == "series"     ? &r.series
                  : name == "series_low" ? &r.series_low
@@ -237,7 +238,7 @@ bool decode_expect(ExpectView& expect, Reader& in, base::Status& status) {
   for (uint32_t i = 0; i < n; i++) {
     FieldName name;
     bool ok = false;
-    if (!in.text(&name)) return false;
+    if (!read_field_name(in, &name)) return false;
     if (name == "version")
       ok = first(1) && version(expect.version, in, status);
     else if (name == "value")
@@ -314,7 +315,7 @@ bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown, base::Status&
   if (!in.map(&n) || n > kFieldsMax) return false;
   for (uint32_t i = 0; i < n; i++) {
     FieldName name;
-    if (!in.text(&name)) return false;
+    if (!read_field_name(in, &name)) return false;
     uint32_t v = 0;
     bool ok = true;
     if (name == "op") {

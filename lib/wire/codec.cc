@@ -3,6 +3,7 @@
 #include <atomic>
 
 #include "lib/base/compare.h"
+#include "lib/wire/fast_head.h"
 
 namespace cantle::wire {
 namespace {
@@ -25,7 +26,7 @@ bool read_in_input_order(codec::Decoder& d, const codec::Members& members) {
   uint64_t seen = 0, unknown = 0;
   for (size_t expected = 0; count > 0; --count) {
     std::string_view key;
-    if (!d.in.text(&key)) return false;
+    if (!read_field_name(d.in, &key)) return false;
     const size_t i = find_member(members, key, expected);
     if (i == members.size || (seen >> i & 1) != 0) {
       if (!d.in.skip()) return false;

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "lib/base/compare.h"
 #include "lib/wire/msgpack.h"
@@ -30,6 +31,16 @@ namespace cantle::wire {
     if (tag == 0xcc && left >= 2) return {Kind::uint, 2, static_cast<uint8_t>(p[1])};
   }
   return parse_head(p, left);
+}
+
+// The same as in.text(), without a call for a fixstr.
+[[gnu::always_inline]] inline bool read_field_name(Reader& in, std::string_view* name) {
+  const auto rest = in.rest();
+  const size_t size = rest.empty() ? 0 : static_cast<uint8_t>(rest[0]) ^ 0xa0U;
+  if (size > 31 || size >= rest.size()) return in.text(name);
+  *name = {rest.data() + 1, size};
+  in = Reader({rest.data() + 1 + size, rest.size() - 1 - size});
+  return true;
 }
 
 // The encoded size of a scalar, by its first byte. 0: that byte is not enough, or the form is rare.
