@@ -68,6 +68,13 @@ http_put() { curl -si --noproxy '*' -X PUT -d v "$CANTLE_HTTP/v1/tables/$1/recor
   assert_output --partial 'table full is full'
   run -3 partc get open k
   partc txn <<<"$first"$'\n''{"delete": {"table": "full", "key": "k001"}}'
+  # A value counts as freed only if it is checked, and only once.
+  check=$(jq -cn --arg value "$(partc get full k003)" '{check: {table: "full", key: "k003", value: $value}}')
+  shorten='{"put": {"table": "full", "key": "k003", "value": ""}}'
+  copy=$(jq -c '{put: (.check | .key = "copy")}' <<<"$check")
+  run -75 partc txn <<<"$shorten"
+  run -75 partc txn < <(printf '%s\n' "$check" "$check" "$shorten" "$shorten" "$copy")
+  printf '%s\n' "$check" "$shorten" | partc txn
   partc touch full k002 --ttl 1h
   zkctl table set full max_bytes --default
   wait_for 30 partc put full k v

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A table that respgate of release 0.5.0 wrote, before and after it gets redis_format 2.
 load ../lib/cluster
+load ../lib/clock
 load ../lib/resp
 
 old() { "$COMPAT_050_BIN/$1" "${@:2}"; }
@@ -74,4 +75,18 @@ unchanged() { reads | "$1" | cmp - expected; }
   resp_down
   resp_up
   unchanged new_cli
+}
+
+@test "a gateway whose clock is ahead loses no key on servers of 0.5.0" {
+  need_faketime
+  old cantle-local --dir "$CLUSTER_DIR" up --servers 1 --mdservers 1 --coord "${COORD:-file}" --resp
+  cluster_env
+  with_clock +2d resp_up --timeout 120s
+  cli set live 1 ex 3600
+  respgate export keys.rdb --gateway "$RESP_URL"
+  cli del live
+  respgate import keys.rdb --gateway "$RESP_URL"
+  assert_equal "$(cli get live)" 1
+  (($(new_cli <<<'ttl live') > 3000))
+  grep clock-skew "$RESP_LOG"
 }

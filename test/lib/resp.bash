@@ -25,3 +25,6 @@ cli() { redis-cli -u "${URL:-${CANTLE_RESP:?}}" "$@"; }
 
 # resp_python SCRIPT ARG...: runs a script of test/lib with Debian's Python, which has the Redis packages.
 resp_python() { PYTHONPATH=$TEST_LIB /usr/bin/python3 "$TEST_LIB/$1" "${@:2}"; }
+
+# peak_mib PID: the largest resident size of the process so far.
+peak_mib() { awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/$1/status"; }

@@ -98,12 +98,14 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 }
 
 # bats test_tags=full
-@test "a gateway whose clock is wrong stores the right TTL" {
+@test "a gateway whose clock is wrong stores and reports the right TTL" {
   need_faketime
   with_clock -2d resp_up --timeout 120s
   URL=$RESP_URL cli set lease x nx ex 36000
   (($(cli ttl lease) > 30000))
-  (($(URL=$RESP_URL cli ttl lease) > 86400))
+  (($(URL=$RESP_URL cli ttl lease) < 36060))
+  (($(URL=$RESP_URL cli time | head -1) > EPOCHSECONDS - 600))
+  grep 'clock-skew.*ahead_ms=-172' "$RESP_LOG"
 }
 
 # bats test_tags=full

@@ -72,3 +72,37 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
   wait_for 60 grep 'Server closed' writer.subscribe
   assert_equal "$(as ops.token 'client kill type pubsub' | paste -sd' ')" 'OK 1'
 }
+
+# bats test_tags=full
+@test "a writer's token and the unit's system calls suffice for imports, scripts, messages and sweeps" {
+  command -v systemd-analyze >/dev/null || skip "no systemd-analyze"
+  cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s --respgate-arg --sweep-interval=200ms
+  zkctl token create reader --reader resp >reader.token
+  zkctl token create writer --writer resp,copy >writer.token
+  server reload
+  server stop respgate
+  server start respgate --wrap "strace -Dfqq -o $PWD/trace"
+  respgate import "$TEST_LIB/../bats/redis/snapshots/valkey9.rdb" --token-file writer.token
+  respgate export out.rdb --token-file reader.token
+  REDISCLI_AUTH=$(<reader.token) spawn messages redis-cli -u "$CANTLE_RESP" --cacert "$CANTLE_TLS_CA" subscribe news
+  wait_for 60 grep news messages
+  as writer.token "eval \"redis.call('publish', 'news', 'hello')\" 0" 'setrange long 2000000 x' info
+  wait_for 60 grep hello messages
+
+  # A writer cannot close the table against the sweeper.
+  partc backup resp backup
+  zkctl table create copy --replication quorum --keyspace hash --replicas 1 --option redis_format=2
+  run -77 partc restore backup --as copy --token-file writer.token
+  assert_output --partial operator
+
+  swept() { [ "$(partc count resp --prefix %FF%FERESPp)" = 0 ]; }
+  run ! swept
+  as writer.token flushall
+  wait_for 60 swept
+  server stop respgate
+  grep -q MAP_STACK trace
+  # Only root changes owners.
+  "$TEST_LIB/unit_filter.py" "$TEST_LIB/../../systemd/respgate.service" | grep -v chown >denied
+  run -1 grep -xFf denied <(grep -oP '^\d+ +\K\w+' trace | sort -u)
+  run -1 grep -E 'PROT_WRITE\|PROT_EXEC|mprotect.*PROT_EXEC' trace # MemoryDenyWriteExecute
+}

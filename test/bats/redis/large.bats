@@ -15,7 +15,7 @@ teardown() { cluster_diagnose; }
   local pid peak
   read -r pid _ <"$CLUSTER_DIR/run/respgate.pid"
   resp_python resp/large.py "$CANTLE_RESP" "${ELEMENTS:-2000000}"
-  peak=$(awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/$pid/status")
+  peak=$(peak_mib "$pid")
   echo "# peak memory of the gateway: $peak MiB" >&3
   assert [ "$peak" -lt 256 ]
 }

@@ -60,3 +60,9 @@ load_library() {
   exhaust 10
   assert [ $(($(resident_mib) - before)) -lt 100 ]
 }
+
+# bats test_tags=full
+@test "scripts that need 600 MB together take turns, and each has its effect once" {
+  resp_python resp/large_replies.py "$RESP_URL"
+  [ -n "${SAN_REPORTS:-}" ] || assert [ "$(peak_mib "$RESP_PID")" -lt 256 ]
+}

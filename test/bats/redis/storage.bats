@@ -28,6 +28,7 @@ intact() { cli lrange "$1" 0 -1 | cmp - <(elements); }
 # reserved TABLE LETTER: counts the owners (o) or pages (p).
 reserved() { partc scan "$1" --prefix $'\xff\xfeRESP'"$2" --json | wc -l; }
 has() { [ "$(reserved "$1" "$2")" = "$3" ]; }
+answers() { [[ $(cli set k v) == "$1"* ]]; }
 counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [1-9]"; }
 
 @test "a running gateway uses the new format after one command, which a reserved key prevents" {
@@ -75,7 +76,6 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   serve limited
   fill list
   zkctl table set limited max_bytes 100K
-  answers() { [[ $(cli set k v) == "$1"* ]]; }
   wait_for 90 answers OOM
   assert_equal "$(cli del list)" 1
   wait_for 90 answers OK
@@ -131,9 +131,61 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   spawn writer.log redis-cli -u "$URL" -r -1 zincrby deep 1 counter
   wait_for 60 grep -qx 20 writer.log
   jq -cn --arg key "$stray" '{key_b64: $key, value: "x"}' | partc load busy - --format jsonl
+  partc delete busy %FF%FERESPnloading
   swept() { partc scan busy --json >records && ! grep -qF "$stray" records; }
   wait_for 60 swept
   kill "$SPAWN_PID"
   serve busy
   cli zrange deep 0 299 | cmp - <(seq -f '%0600.0f' 300)
+}
+
+# bats test_tags=full
+@test "pops drain a table that has reached max_bytes" {
+  create queues --option redis_format=2
+  serve queues
+  fill list
+  cli zadd small 1 a 2 b
+  zkctl table set queues max_bytes 100K
+  wait_for 90 answers OOM
+  [[ $(cli rpush list x) == OOM* ]]
+  [[ $(cli zadd small 3 c) == OOM* ]]
+  assert_equal "$(cli zpopmin small | paste -sd' ')" 'a 1'
+  cli -r 390 lpop list | cmp - <(elements | head -390)
+  wait_for 90 answers OK
+}
+
+@test "the sweeper keeps loaded pages until their owner and head arrive" {
+  create dumped --option redis_format=2
+  create loaded --option redis_format=2
+  serve dumped
+  fill list
+  run -0 partc dump dumped all.jsonl
+  assert_output --partial 'as of LSN'
+  run -0 partc dump dumped pages.jsonl --prefix $'\xff\xfeRESPp'
+  assert_output --partial 'a partial dump'
+  serve loaded
+  cli set k v
+  # The source's own pause has expired.
+  echo '{"key_b64": "//5SRVNQbmxvYWRpbmc=", "value": "", "expires_ms": 1}' >>pages.jsonl
+  partc load loaded pages.jsonl
+  wait_for 60 grep sweep-paused "$RESP_LOG"
+  grep -vFf pages.jsonl all.jsonl | partc load loaded - --format jsonl
+  fill garbage
+  cli del garbage
+  partc delete loaded %FF%FERESPnloading
+  wait_for 60 has loaded p "$(reserved dumped p)"
+  intact list
+}
+
+# bats test_tags=full
+@test "a load fails if its pause of the sweeper ends early" {
+  create paused --option redis_format=2
+  input() {
+    printf '{"key_b64": "//5SRVNQcA==", "value": "%0999d"}\n' 0
+    seq -f '{"key": "k%.0f", "value": "v"}' 50000
+    wait_for 60 partc get paused %FF%FERESPnloading >&2
+    partc delete paused %FF%FERESPnloading >&2
+  }
+  run -4 partc load paused - --format jsonl < <(input)
+  assert_output --partial 'run the load again'
 }

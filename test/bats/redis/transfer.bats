@@ -59,17 +59,19 @@ round_trip() {
   cmp <(old xrevrange sizes-stream + -) <(redis-cli -s new.sock xrevrange sizes-stream + -)
 }
 
-@test "files from Redis 6 and Valkey 9 are imported" {
+@test "files from Redis 6, Redis 7.4 and Valkey 9 are imported" {
   cp "$SNAPSHOTS/redis6.rdb" six.rdb
   redis_up six
   gzip <six.rdb | imports '.verified == 25' -
   # When Redis 7 loads an empty stream of Redis 6, it records the highest possible ID as the first.
   dataset compare "unix://$PWD/six.sock" "$CANTLE_RESP" recorded-first-entry-id
-  flush
   redis_up old
   dataset small "$OLD"
-  imports '.verified == 26' "$SNAPSHOTS/valkey9.rdb"
-  dataset compare "$OLD" "$CANTLE_RESP" seen-time
+  for name in redis74 valkey9; do
+    flush
+    imports '.verified == 26' "$SNAPSHOTS/$name.rdb"
+    dataset compare "$OLD" "$CANTLE_RESP" seen-time
+  done
 }
 
 @test "MIGRATE copies every type from Redis" {

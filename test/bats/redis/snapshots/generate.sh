@@ -1,8 +1,8 @@
 #!/bin/bash
 # Regenerates the snapshots of servers that Debian 12 does not package, and those in the fuzzer's corpus.
-# The committed files are from Redis 6.2.6 and Valkey 9.1.0.
+# The committed files are from Redis 6.2.6, Redis 7.4.7 and Valkey 9.1.0.
 set -euo pipefail
-[ $# = 2 ] || { echo "usage: $0 REDIS_6_SERVER VALKEY_9_SERVER" >&2 && exit 64; }
+[ $# = 3 ] || { echo "usage: $0 REDIS_6_SERVER VALKEY_9_SERVER REDIS_7_4_SERVER" >&2 && exit 64; }
 here=$(dirname "$(realpath "$0")")
 tests=$here/../../..
 work=$(mktemp -d)
@@ -23,6 +23,8 @@ snapshot() {
 }
 
 snapshot redis6 "$1"
+stop
+snapshot redis74 "$3" --enable-debug-command yes
 stop
 snapshot valkey9 "$2" --enable-debug-command yes
 send flushall
