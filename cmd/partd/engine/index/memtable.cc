@@ -104,6 +104,21 @@ void Memtable::begin_job(RunUse runs) {
   pending_.upto = job_->pending().upto;
 }
 
+// Freeing a large half would block the loop. At most one waits for the lane, so a slow lane cannot hold more memory.
+void Memtable::end_job() {
+  constexpr uint64_t kFreeOnLoopMax = uint64_t{512} << 10;
+  const bool large = overlay_bytes() - active_bytes() > kFreeOnLoopMax;
+  std::shared_ptr<void> flushed;
+  if (large && freeing_.expired())
+    freeing_ = flushed =
+        std::make_shared<std::pair<std::shared_ptr<Half>, Pending>>(overlay_.sealed(), job_->take_pending());
+  overlay_.drop_sealed();
+  job_.reset();
+  if (flushed)
+    env_.executor.run(
+        Lane::background, [last = std::move(flushed)]() mutable { last.reset(); }, nullptr);
+}
+
 // Of the journal, from the first block that has something for the index to the last that is durable.
 uint64_t Memtable::backlog() const {
   if (!job_ && pending_.empty()) return 0;

@@ -56,10 +56,7 @@ class Memtable {
     begin_pending(frame.at);
     note_partition(frame.header.partition);
   }
-  void end_job() {
-    overlay_.drop_sealed();
-    job_.reset();
-  }
+  void end_job();
   // What the overlay takes, with the series that came with it; and of that, the half that takes what comes.
   uint64_t overlay_bytes() const {
     return overlay_.bytes() + pending_.series.bytes() + (job_ ? job_->pending().series.bytes() : 0);
@@ -90,6 +87,7 @@ class Memtable {
   MapLookup<model::PartitionId, AppliedPoint> points_;  // of `pending_`
   base::Instant active_since_{};
   std::shared_ptr<ApplyJob> job_;
+  std::weak_ptr<void> freeing_;  // a flushed half that the background lane has not freed yet
 };
 
 }  // namespace cantle::store
