@@ -206,7 +206,7 @@ base::Status check_payload(const BlockHeader& header, std::string_view payload) 
 
 void append_record(std::string& payload, const model::RecordView& r) {
   CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::value_max(r.op));
-  Writer fields(payload);
+  BufferedWriter fields(payload);
   fields.array(kRecordFields + (r.expires_ms != 0 ? 1U : 0U));
   fields.uint(static_cast<uint64_t>(r.op));
   fields.bin(r.key);
@@ -216,6 +216,7 @@ void append_record(std::string& payload, const model::RecordView& r) {
   fields.uint(r.series);
   fields.uint(r.flags);
   if (r.expires_ms != 0) fields.uint(r.expires_ms);
+  fields.flush();
 }
 
 size_t encoded_size(const model::RecordView& r) {

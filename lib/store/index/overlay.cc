@@ -13,6 +13,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/compare.h"
 #include "lib/store/disk/disk.h"
 
 namespace cantle::store {
@@ -26,10 +27,10 @@ constexpr size_t kNodeBytes = 24;                // of a tree, an entry, about
 
 // Eight bytes as a number that orders as they do.
 uint64_t number_of(std::string_view bytes) {
-  if (bytes.size() >= 8) return base::get_u64_be(bytes.data());
+  if (bytes.size() >= 8) return base::load_be<uint64_t>(bytes.data());
   char padded[8] = {};
   std::memcpy(padded, bytes.data(), bytes.size());
-  return base::get_u64_be(padded);
+  return base::load_be<uint64_t>(padded);
 }
 
 size_t shared(std::string_view a, std::string_view b) {
@@ -53,13 +54,13 @@ struct Less {
   using is_transparent = void;
   using absl_btree_prefer_linear_node_search = std::true_type;  // a node has few slots, and scanning them prefetches
   bool operator()(const Slot& a, const Slot& b) const {
-    return a.prefix != b.prefix ? a.prefix < b.prefix : a.entry->key() < b.entry->key();
+    return a.prefix != b.prefix ? a.prefix < b.prefix : base::compare_bytes(a.entry->key(), b.entry->key()) < 0;
   }
   bool operator()(const Slot& a, const Wanted& b) const {
-    return a.prefix != b.prefix ? a.prefix < b.prefix : a.entry->key() < b.key;
+    return a.prefix != b.prefix ? a.prefix < b.prefix : base::compare_bytes(a.entry->key(), b.key) < 0;
   }
   bool operator()(const Wanted& a, const Slot& b) const {
-    return a.prefix != b.prefix ? a.prefix < b.prefix : a.key < b.entry->key();
+    return a.prefix != b.prefix ? a.prefix < b.prefix : base::compare_bytes(a.key, b.entry->key()) < 0;
   }
 };
 
