@@ -16,6 +16,8 @@ using model::WriteKind;
 
 namespace {
 
+constexpr size_t kIdleBucketsMax = 1024;
+
 size_t cost(std::string_view key, size_t value) { return kPendingCost + 2 * key.size() + value; }
 
 // `detail` says what is there, for who wants to try again.
@@ -61,8 +63,8 @@ KeyLocks Judge::locks(std::string_view key) const {
 }
 
 Lsn Judge::last_uncommitted(std::string_view key) const {
-  const auto it = newest_.find(key);
-  return std::max(it == newest_.end() ? Lsn{} : at(it->second).lsn, txns_.overlay(key, {}).after);
+  const auto* newest = newest_of_key(key);
+  return std::max(newest == nullptr ? Lsn{} : newest->lsn, txns_.overlay(key, {}).after);
 }
 
 std::optional<Refusal> Judge::check_fence(uint64_t writer) const {
@@ -126,8 +128,8 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
 
 base::Result<Judge::Key> Judge::look(std::string_view key) const {
   Key out;
-  if (const auto it = newest_.find(key); it != newest_.end()) {
-    const auto& p = at(it->second);
+  if (const auto* newest = newest_of_key(key); newest != nullptr) {
+    const auto& p = *newest;
     out.after = p.lsn;
     if (p.record.op == model::Op::put) out.held = HeldValue{p.record.version, p.record.value, p.record.expires_ms};
     return out;
@@ -158,12 +160,17 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
                                              " below the client's highest; its result is no longer kept");
   };
   if (model::below_window(write.series, window->high())) return Refusal{old(), {}};
-  if (const auto client = series_.find(write.client); client != series_.end()) {
-    const auto& numbers = client->second;
-    const auto high = numbers.rbegin();
-    if (model::below_window(write.series, high->first)) return Refusal{old(), at(high->second).lsn};
-    if (const auto it = numbers.find(write.series); it != numbers.end()) {
-      const auto& p = at(it->second);
+  const auto* last = next_of_client(write.client, buckets_[client_bucket(write.client)].by_client);
+  if (last != nullptr && write.series <= last->series_bound) {
+    const Pending *high = last, *same = nullptr;
+    for (const auto* p = last; p != nullptr && write.series <= p->series_bound;
+         p = next_of_client(write.client, p->older.by_client)) {
+      if (p->record.series > high->record.series) high = p;
+      if (same == nullptr && p->record.series == write.series) same = p;
+    }
+    if (model::below_window(write.series, high->record.series)) return Refusal{old(), high->lsn};
+    if (same != nullptr) {
+      const auto& p = *same;
       if (p.outcome.kind == model::ResultKind::refused) return Refusal{refused_before(p.outcome), p.lsn};
       return Repeat{p.outcome, p.lsn, expiry_written(write, p.outcome)};
     }
@@ -345,29 +352,52 @@ std::optional<Refusal> Judge::full(size_t bytes) const {
   return Refusal{std::move(full), {}};
 }
 
-void Judge::note(model::Record record, Lsn lsn) {
-  const uint64_t number = front_ + pending_.size();
-  Pending p;
-  p.lsn = lsn;
+void Judge::note(model::Record&& record, Lsn lsn) {
   const auto outcome = model::outcome_of(
       {record.op, record.key, record.value, record.version, record.client, record.series, record.flags});
   CHECK(outcome);
+  if (pending_.size() >= buckets_.size()) rehash(4 * buckets_.size());
+  auto& p = pending_.emplace_back();
+  p.lsn = lsn;
   p.outcome = *outcome;
-  if (model::changes_record(record.op)) {
-    const auto [newest, fresh] = newest_.try_emplace(record.key, number);
-    if (!fresh) p.older = std::exchange(newest->second, number);
-  }
-  if (record.client != 0) series_[record.client][record.series] = number;
+  if (model::changes_record(record.op)) p.key_hash = std::hash<std::string_view>()(record.key);
   p.record = std::move(record);
-  pending_.push_back(std::move(p));
+  link(front_ + pending_.size() - 1);
 }
 
-void Judge::forget_series(const Pending& p, uint64_t number) {
-  const auto client = p.record.client == 0 ? series_.end() : series_.find(p.record.client);
-  if (client == series_.end()) return;
-  const auto it = client->second.find(p.record.series);
-  if (it != client->second.end() && it->second == number) client->second.erase(it);
-  if (client->second.empty()) series_.erase(client);
+void Judge::link(uint64_t number) {
+  auto& p = pending_[number - front_];
+  if (model::changes_record(p.record.op)) p.older.by_key = std::exchange(buckets_[key_bucket(p.key_hash)].by_key, number);
+  if (p.record.client == 0) return;
+  p.older.by_client = std::exchange(buckets_[client_bucket(p.record.client)].by_client, number);
+  const auto* previous = next_of_client(p.record.client, p.older.by_client);
+  p.series_bound = std::max(p.record.series, previous == nullptr ? 0 : previous->series_bound);
+}
+
+void Judge::rehash(size_t buckets) {
+  buckets_ = std::vector<Links>(buckets);
+  for (size_t i = 0; i < pending_.size(); i++) link(front_ + i);
+}
+
+const Judge::Pending* Judge::newest_of_key(std::string_view key) const {
+  if (pending_.empty()) return nullptr;
+  const auto hash = std::hash<std::string_view>()(key);
+  for (auto number = buckets_[key_bucket(hash)].by_key; number >= front_;) {
+    const auto& p = at(number);
+    if (p.key_hash == hash && p.record.key == key) return &p;
+    number = p.older.by_key;
+  }
+  return nullptr;
+}
+
+// The client's first record in the chain that starts at `from`.
+const Judge::Pending* Judge::next_of_client(uint64_t client, uint64_t from) const {
+  while (from >= front_) {
+    const auto& p = at(from);
+    if (p.record.client == client) return &p;
+    from = p.older.by_client;
+  }
+  return nullptr;
 }
 
 // The store shows it from now on. When its block came is known by the log time before and after it.
@@ -384,16 +414,8 @@ void Judge::cut(Lsn first) {
   fences_.erase(fences_.lower_bound(first), fences_.end());
   while (!pending_.empty() && pending_.back().lsn >= first) {
     const auto& p = pending_.back();
-    const uint64_t number = front_ + pending_.size() - 1;
-    if (model::changes_record(p.record.op)) {
-      const auto newest = newest_.find(p.record.key);
-      CHECK(newest != newest_.end() && newest->second == number);
-      if (p.older && *p.older >= front_)
-        newest->second = *p.older;
-      else
-        newest_.erase(newest);
-    }
-    forget_series(p, number);
+    if (model::changes_record(p.record.op)) buckets_[key_bucket(p.key_hash)].by_key = p.older.by_key;
+    if (p.record.client != 0) buckets_[client_bucket(p.record.client)].by_client = p.older.by_client;
     bytes_ -= cost(p.record.key, p.record.value.size());
     pending_.pop_back();
   }
@@ -406,23 +428,20 @@ void Judge::committed(Lsn lsn) {
   const uint64_t before_ms = std::exchange(shown_ms_, state_.log_time());
   while (!pending_.empty() && pending_.front().lsn <= lsn) {
     const auto& p = pending_.front();
-    if (const auto newest = newest_.find(p.record.key); newest != newest_.end() && newest->second == front_)
-      newest_.erase(newest);
     if (p.record.op == model::Op::del) last_deletes_[delete_bucket(p.record.key)] = p.lsn;
-    forget_series(p, front_);
     follow(p, before_ms);
     bytes_ -= cost(p.record.key, p.record.value.size());
     pending_.pop_front();
     front_++;
   }
+  if (pending_.empty() && buckets_.size() > kIdleBucketsMax) rehash(kIdleBucketsMax);
 }
 
 void Judge::reset() {
   epoch_ = {};
   front_ += pending_.size();
   pending_.clear();
-  newest_.clear();
-  series_.clear();
+  rehash(kBucketsMin);
   windows_.clear();
   txns_.cut({});
   fences_.clear();

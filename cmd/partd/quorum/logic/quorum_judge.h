@@ -164,13 +164,27 @@ class Judge {
  private:
   static constexpr size_t kDeleteBuckets = 64;
   static size_t delete_bucket(std::string_view key);
+  // Pending records are indexed by key and by client in hash chains, newest first. A chain ends at a number below
+  // front_, so a commit does not touch the index.
+  struct Links {
+    uint64_t by_key, by_client;
+  };
+  static constexpr size_t kBucketsMin = 4;
   // A record that is not committed. Its place in the order of all of this Judge's is its number.
   struct Pending {
     model::Lsn lsn;
     model::Record record;
-    std::optional<uint64_t> older;  // the one before of this key
     model::WriteOutcome outcome;
+    size_t key_hash = 0;
+    Links older{};              // the previous records in its two buckets
+    uint64_t series_bound = 0;  // no pending record of its client, up to this one, has a higher sequence number
   };
+  const Pending* newest_of_key(std::string_view key) const;
+  const Pending* next_of_client(uint64_t client, uint64_t from) const;
+  size_t key_bucket(size_t hash) const { return hash & (buckets_.size() - 1); }
+  size_t client_bucket(uint64_t client) const { return key_bucket((client * 0x9e3779b97f4a7c15) >> 32); }
+  void link(uint64_t number);
+  void rehash(size_t buckets);
   std::optional<Verdict> judge_series(const Write& write);
   std::optional<base::WallMs> expiry_written(const Write& write, const model::WriteOutcome& outcome) const;
   Verdict judge_cas(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
@@ -183,16 +197,14 @@ class Judge {
   Verdict add(const Write& write, std::span<const model::WriteOp> ops, model::ResultKind kind, model::Epoch epoch,
               model::Lsn first);
   std::optional<Refusal> full(size_t bytes) const;
-  void note(model::Record record, model::Lsn lsn);
-  void forget_series(const Pending& p, uint64_t number);
+  void note(model::Record&& record, model::Lsn lsn);
   void follow(const Pending& p, uint64_t before_ms);
   const Pending& at(uint64_t number) const { return pending_[number - front_]; }
 
   CommittedState state_;
   std::deque<Pending> pending_;                              // by LSN
-  uint64_t front_ = 0;                                       // number of the first
-  std::map<std::string, uint64_t, std::less<>> newest_;      // of each key
-  std::map<uint64_t, std::map<uint64_t, uint64_t>> series_;  // client → series → number
+  uint64_t front_ = 1;                                       // number of the first
+  std::vector<Links> buckets_ = std::vector<Links>(kBucketsMin);  // a power of two
   size_t bytes_ = 0;
   model::Epoch epoch_;     // of what was judged last
   model::Lsn from_;        // the end of the log when that epoch began
