@@ -37,6 +37,7 @@ struct FairQueue::Lane {
   std::deque<Entry> queue;
   size_t queued_bytes = 0, queued_batches = 0;
   base::Instant backlogged_since;
+  base::Instant first_expiry;  // no queued request expires earlier
   // A paced load alternates between a small round of batches and a pause of the same length.
   size_t running_batch_bytes = 0, round_bytes = 0;
   base::Instant loading_until, round_began, pause_ends;
@@ -116,6 +117,7 @@ void FairQueue::push(const Request& request, std::unique_ptr<Job> job, base::Ins
     backlogged_.push_back(request.lane);
     lane.backlogged_since = now;
   }
+  lane.first_expiry = std::min(lane.first_expiry, expires);
   lane.queue.push_back({std::move(job), request.bytes, request.batch, now, expires});
   lane.queued_batches += request.batch ? 1 : 0;
   lane.queued_bytes += request.bytes + kEntryOverhead;
@@ -157,9 +159,16 @@ std::vector<FairQueue::Popped> FairQueue::tick(base::Instant now) {
   }
   std::vector<Popped> expired;
   for (const auto& lane : backlogged_) {
-    for (auto& entry : lane->queue)
-      if (now >= entry.expires) expired.push_back(take(lane, entry));
-    std::erase_if(lane->queue, [&](const Entry& entry) { return now >= entry.expires; });
+    if (now < lane->first_expiry) continue;
+    lane->first_expiry = base::Instant{base::Duration::max()};
+    const auto before = expired.size();
+    for (auto& entry : lane->queue) {
+      if (now >= entry.expires)
+        expired.push_back(take(lane, entry));
+      else
+        lane->first_expiry = std::min(lane->first_expiry, entry.expires);
+    }
+    if (expired.size() != before) std::erase_if(lane->queue, [&](const Entry& entry) { return now >= entry.expires; });
   }
   std::erase_if(backlogged_, [](const auto& lane) { return lane->queue.empty(); });
   return expired;
