@@ -13,23 +13,32 @@ base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, c
   if (engine_.log_end(r.partition)->lsn.next() != e.first)
     return base::fail(Code::unavailable, "the write was queued after one that the server could not store; retry");
   CRASH_POINT("partd.before_build");
-  const auto done = [this, id = r.assignment](const base::Result<model::LogPoint>& point) {
+  const auto done = [this, id = r.handle](const base::Result<model::LogPoint>& point) {
     CRASH_POINT("partd.built_durable");
+    group_commit_.synced(loop_.now());
     if (point) durable(id, *point);
   };
   TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit, true}, payload, done));
   const proto::quorum::Leader::Placed placed{header.first, point_of(header), payload.size()};
-  const auto& block = kept_[r.assignment][header.last()] = {header, std::move(payload)};
+  group_commit_.appended(loop_.now());
+  auto& blocks = kept_[r];
+  if (!blocks) blocks = std::make_unique<std::map<model::Lsn, Built>>();
+  const auto& block = (*blocks)[header.last()] = {header, std::move(payload)};
   if (on_built_) on_built_(r, block);
   return placed;
 }
 
-// The next block is appended at once, so that all those of this group share a sync; the news of this one come when that
-// is on its way.
-void LogWriter::durable(const model::AssignmentId& id, const model::LogPoint& point) {
+// The next blocks are appended at once, so that they share a sync. Commits and replies follow when that has started.
+void LogWriter::durable(ReplicaHandle id, const model::LogPoint& point) {
   replicas_.run(id, [&](Replica& r, Out& out) { r.machine->synced(loop_.now(), point, out); });
-  loop_.defer(lifetime_.guard(
-      [this, id] { replicas_.run(id, [&](Replica& r, Out& out) { r.machine->durable(loop_.now(), out); }); }));
+  if (on_synced_) on_synced_();
+  synced_.push_back(id);
+  if (synced_.size() > 1) return;
+  loop_.defer(lifetime_.guard([this] {
+    for (const auto handle : synced_)
+      replicas_.run(handle, [&](Replica& r, Out& out) { r.machine->durable(loop_.now(), out); });
+    synced_.clear();
+  }));
 }
 
 void LogWriter::commit(const Replica& r, model::Lsn lsn) {
@@ -40,14 +49,13 @@ void LogWriter::commit(const Replica& r, model::Lsn lsn) {
 }
 
 void LogWriter::perform(Replica& r, proto::quorum::ForgetBlocks& e) {
-  auto& blocks = kept_[r.assignment];
-  blocks.erase(blocks.begin(), blocks.upper_bound(e.through));
+  if (const auto& blocks = kept_[r]) blocks->erase(blocks->begin(), blocks->upper_bound(e.through));
 }
 
 proto::quorum::LentBlock LogWriter::receive(Block block) {
-  proto::quorum::LentBlock one{++last_id_, block.header, {}};
+  proto::quorum::LentBlock one{0, block.header, {}};
   if (model::is_cut_mark(block.header.kind)) one.attempt = model::attempt_of_cut(block.payload).value_or(one.attempt);
-  blocks_.emplace(one.call, std::move(block));
+  one.call = blocks_.add(std::make_unique<Block>(std::move(block)));
   return one;
 }
 
@@ -56,11 +64,11 @@ std::optional<base::Instant> LogWriter::syncing_since() const {
 }
 
 void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
-  auto node = blocks_.extract(e.call);
-  CHECK(!node.empty());
-  auto& block = node.mapped();
+  const auto held = blocks_.take(e.call);
+  CHECK(held != nullptr);
+  auto& block = *held;
   if (!syncing_since()) *syncing_ = loop_.now();
-  const auto done = [this, id = r.assignment, syncing = syncing_](const base::Result<model::LogPoint>& point) {
+  auto done = [this, id = r.handle, syncing = syncing_](const base::Result<model::LogPoint>& point) {
     CRASH_POINT("partd.taken_durable");
     *syncing = loop_.now();
     if (!point) return;
@@ -69,7 +77,7 @@ void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
       to.machine->durable(loop_.now(), out);
     });
   };
-  const auto taken = engine_.take(r.partition, block.header, std::move(block.payload), done,
+  const auto taken = engine_.take(r.partition, block.header, std::move(block.payload), std::move(done),
                                   e.urgent ? store::Sync::now : store::Sync::soon);
   if (taken) return;
   base::log(
@@ -80,11 +88,11 @@ void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
   });
 }
 
-void LogWriter::perform(Replica&, proto::quorum::Release& e) { blocks_.erase(e.call); }
+void LogWriter::perform(Replica&, proto::quorum::Release& e) { blocks_.take(e.call); }
 
 void LogWriter::perform(Replica& r, proto::quorum::Truncate& e) {
   base::log(base::Level::notice, "truncate", {{"partition", to_string(r.partition)}, {"keep", e.keep.lsn.value}});
-  const auto done = [this, id = r.assignment](const base::Status& status) {
+  const auto done = [this, id = r.handle](const base::Status& status) {
     CRASH_POINT("partd.truncated");
     replicas_.run(id, [&](Replica& to, Out& out) { to.machine->truncated(loop_.now(), status, out); });
   };

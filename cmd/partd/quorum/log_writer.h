@@ -7,9 +7,10 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
+#include <vector>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/quorum/logic/group_commit.h"
 #include "cmd/partd/quorum/replica_set.h"
 #include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
@@ -34,14 +35,17 @@ class LogWriter {
   // Appends a leader's block and keeps it until ForgetBlocks.
   base::Result<proto::quorum::Leader::Placed> build(const Replica& r, const proto::quorum::Build& e,
                                                     std::string payload);
-  const Built& kept(const Replica& r, model::Lsn last) const { return kept_.at(r.assignment).at(last); }
+  const Built& kept(const Replica& r, model::Lsn last) const { return kept_.at(r).at(last); }
   void on_built(std::function<void(const Replica&, const Built&)> fn) { on_built_ = std::move(fn); }
+  // Called after each block of build() has been synced, before the journal starts its next write if it is idle.
+  void on_synced(std::function<void()> fn) { on_synced_ = std::move(fn); }
+  const proto::quorum::GroupCommit& group_commit() const { return group_commit_; }
   void commit(const Replica& r, model::Lsn lsn);
-  void forget(const Replica& r) { kept_.erase(r.assignment); }
+  void forget(const Replica& r) { kept_[r].reset(); }
 
   // Holds a peer's block until Take or Release.
   proto::quorum::LentBlock receive(Block block);
-  const Block& received(proto::quorum::CallId call) const { return blocks_.at(call); }
+  const Block& received(proto::quorum::CallId call) const { return *blocks_.find(call); }
   // While received blocks await a sync: when the journal last made progress with them.
   std::optional<base::Instant> syncing_since() const;
 
@@ -51,14 +55,16 @@ class LogWriter {
   void perform(Replica& r, proto::quorum::ForgetBlocks& e);
 
  private:
-  void durable(const model::AssignmentId& id, const model::LogPoint& point);
+  void durable(ReplicaHandle id, const model::LogPoint& point);
 
   io::Loop& loop_;
   store::Engine& engine_;
   ReplicaSet& replicas_;
-  std::unordered_map<model::AssignmentId, std::map<model::Lsn, Built>> kept_;  // by last LSN
-  std::unordered_map<proto::quorum::CallId, Block> blocks_;
-  proto::quorum::CallId last_id_ = 0;
+  PerReplica<std::map<model::Lsn, Built>> kept_;  // by last LSN
+  proto::quorum::SlotMap<Block> blocks_;
+  proto::quorum::GroupCommit group_commit_;
+  std::vector<ReplicaHandle> synced_;  // leaders that await QuorumReplica::durable()
+  std::function<void()> on_synced_;
   std::shared_ptr<base::Instant> syncing_ = std::make_shared<base::Instant>();  // shared with each pending append
   std::function<void(const Replica&, const Built&)> on_built_;
   base::Lifetime lifetime_;

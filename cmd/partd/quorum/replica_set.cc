@@ -5,9 +5,12 @@
 namespace cantle::partd::quorum {
 
 void ReplicaSet::add(std::unique_ptr<Replica> r) {
+  r->handle = by_handle_.add(r.get());
+  by_partition_[r->partition] = r.get();
   by_assignment_[r->assignment] = r.get();
   by_region_[{r->distribution, r->region}] = r->assignment;
-  wake_at(*r, {});
+  wakeups_.resize(std::max(wakeups_.size(), proto::quorum::slot_index(r->handle) + 1));
+  wake_at(r->handle, {});
   replicas_[r->partition] = std::move(r);
 }
 
@@ -16,15 +19,18 @@ std::unique_ptr<Replica> ReplicaSet::remove(const model::PartitionId& partition)
   if (node.empty()) return nullptr;
   const auto& r = *node.mapped();
   by_assignment_.erase(r.assignment);
-  due_.erase({r.due, r.assignment});
+  by_partition_.erase(r.partition);
+  by_handle_.take(r.handle);
+  due_.erase(std::pair(wakeup(r.handle).due, r.handle));
+  wakeup(r.handle) = {};
   if (const auto it = by_region_.find({r.distribution, r.region}); it != by_region_.end() && it->second == r.assignment)
     by_region_.erase(it);
   return std::move(node.mapped());
 }
 
 Replica* ReplicaSet::find(const model::PartitionId& partition) const {
-  const auto it = replicas_.find(partition);
-  return it == replicas_.end() ? nullptr : it->second.get();
+  const auto it = by_partition_.find(partition);
+  return it == by_partition_.end() ? nullptr : it->second;
 }
 
 Replica* ReplicaSet::find(const model::AssignmentId& assignment) const {
@@ -45,49 +51,89 @@ size_t ReplicaSet::leading() const {
 
 void ReplicaSet::run_each(const std::function<bool(const Replica&)>& which,
                           const std::function<void(Replica&, Out&)>& fn) {
-  std::vector<model::AssignmentId> ids;
+  std::vector<ReplicaHandle> ids;
   for (const auto& [partition, r] : replicas_)
-    if (which(*r)) ids.push_back(r->assignment);
+    if (which(*r)) ids.push_back(r->handle);
   for (const auto& id : ids) run(id, fn);
 }
 
-// Effects are performed in order; what they lead to comes behind them.
+Out ReplicaSet::take_buffer() {
+  if (buffers_.empty()) return {};
+  Out out = std::move(buffers_.back());
+  buffers_.pop_back();
+  return out;
+}
+
+void ReplicaSet::return_buffer(Out& out) {
+  constexpr size_t kBuffersMax = 8, kBufferEffectsMax = 1024;
+  out.clear();
+  if (buffers_.size() < kBuffersMax && out.capacity() <= kBufferEffectsMax) buffers_.push_back(std::move(out));
+}
+
 void ReplicaSet::perform(Replica& r, Out& out) {
-  const auto partition = r.partition;
-  for (auto& e : out) effects_.emplace_back(r.assignment, std::move(e));
-  wake_at(r, r.machine->next_tick());
-  if (std::exchange(performing_, true)) return;
-  while (!effects_.empty()) {
-    auto [assignment, effect] = std::move(effects_.front());
-    effects_.pop_front();
-    if (auto* to = find(assignment)) perform_(*to, effect);
+  mark_stale(r.handle);
+  if (std::exchange(performing_, true)) {
+    if (out.empty()) return return_buffer(out);
+    queued_.emplace_back(r.handle, std::move(out));
+    return;
   }
+  const auto partition = r.partition;
+  perform_each(r.handle, out);
+  for (size_t next = 0; next != queued_.size();) {  // it grows meanwhile
+    auto step = std::move(queued_[next++]);
+    perform_each(step.first, step.second);
+  }
+  queued_.clear();
   performing_ = false;
   step_done_(partition);
 }
 
-// A replica is looked at when it said that it wants to be, or earlier; what it says later than that is found out then.
-void ReplicaSet::wake_at(Replica& r, base::Instant next) {
-  if (next >= r.due) return;
-  due_.erase({r.due, r.assignment});
-  r.due = next;
-  due_.insert({r.due, r.assignment});
+void ReplicaSet::perform_each(ReplicaHandle handle, Out& out) {
+  for (auto& effect : out)
+    if (auto* r = find(handle)) perform_(*r, effect);
+  return_buffer(out);
+}
+
+void ReplicaSet::mark_stale(ReplicaHandle handle) {
+  if (!std::exchange(wakeup(handle).stale, true)) stale_.push_back(handle);
+}
+
+// A timer is postponed only when it expires, which saves most updates of due_.
+void ReplicaSet::wake_at(ReplicaHandle handle, base::Instant next) {
+  auto& due = wakeup(handle).due;
+  if (next >= due) return;
+  if (due != kNotDue) due_.erase(std::pair(due, handle));
+  due = next;
+  due_.emplace(due, handle);
+}
+
+base::Instant ReplicaSet::next_due() {
+  for (const auto handle : stale_)
+    if (const auto* r = find(handle)) {
+      wakeup(handle).stale = false;
+      wake_at(handle, r->machine->next_tick());
+    }
+  stale_.clear();
+  return due_.empty() ? kNotDue : due_.begin()->first;
 }
 
 void ReplicaSet::tick_due(base::Instant now, const std::function<void(Replica&, Out&)>& tick) {
-  std::vector<model::AssignmentId> ids;
-  while (!due_.empty() && due_.begin()->first <= now) {
-    ids.push_back(due_.begin()->second);
-    due_.erase(due_.begin());
+  auto expired = due_.begin();
+  for (; expired != due_.end() && expired->first <= now; ++expired) {
+    wakeup(expired->second).due = kNotDue;
+    mark_stale(expired->second);
   }
-  for (const auto& id : ids) {
-    auto* r = find(id);
+  due_.erase(due_.begin(), expired);
+  const auto handles = stale_;
+  stale_.clear();
+  for (const auto handle : handles) {
+    auto* r = find(handle);
     if (r == nullptr) continue;
-    r->due = Replica::kNever;
-    if (now >= r->machine->next_tick())
-      run(*r, [&](Out& out) { tick(*r, out); });
+    wakeup(handle).stale = false;
+    if (const auto next = r->machine->next_tick(); next > now)
+      wake_at(handle, next);
     else
-      wake_at(*r, r->machine->next_tick());
+      run(*r, [&](Out& out) { tick(*r, out); });
   }
 }
 

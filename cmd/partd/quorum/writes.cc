@@ -1,5 +1,7 @@
 #include "cmd/partd/quorum/writes.h"
 
+#include <algorithm>
+
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
 #include "lib/base/check.h"
@@ -32,17 +34,28 @@ const Method& method_of(std::string_view name) {
   CHECK(false);
 }
 
+// Removes the current items and visits them. Items that `visit` adds stay in the list.
+template <class T, class Visit>
+void drain_list(std::vector<T>& list, const Visit& visit) {
+  std::vector<T> items;
+  items.swap(list);
+  for (const auto& item : items) visit(item);
+  items.clear();
+  if (list.empty()) list.swap(items);  // keeps the capacity
+}
+
 }  // namespace
 
 void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder, bool loaded) {
   // The table may have been recreated while the request waited for a leader or a repair.
-  if (const auto map = tables_.installed(request.table))
+  const auto* map = tables_.map_of(request.table);
+  if (map != nullptr)
     if (const auto same = wire::check_table(request, *map); !same) return responder.fail(same.error());
-  const auto& mapping = router_.mapping_of(request.table);
+  const auto& mapping = map != nullptr ? model::key_mapping(*map) : model::identity_mapping();
   wire::map_keys(mapping, request);
   const auto where = tables_.where(request.table, request.keys.front(), request.txnseq);
   if (where.kind == Where::Kind::refuse || where.kind == Where::Kind::fetch) return responder.fail(where.error);
-  for (const auto& key : request.keys)
+  for (const auto& key : std::span(request.keys).subspan(1))
     if (!where.partition->interval.contains(key))
       return responder.fail({Code::invalid, "a batch must stay within one partition"});
   const ClientCall call{method, request.params, where.txnseq, request.hop, request.deadline()};
@@ -66,25 +79,25 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
     return responder.fail(room.error());
   if (!loaded && waits_for_disk(*r, request, method, responder)) return;
   responder.set_partition(r->partition);
-  const auto id = ++last_id_;
-  auto& kept = requests_[id];
+  const auto now = loop_.now();
+  const auto id = requests_.add(std::make_unique<Request>());
+  auto& kept = *requests_.find(id);
   kept.responder = std::move(responder);
   kept.method = method_of(method).name;
   kept.txnseq = where.txnseq;
-  kept.timeout = request.deadline();
-  kept.deadline = loop_.now() + request.deadline();
+  kept.timeout = call.timeout;
+  kept.deadline = now + call.timeout;
   kept.hop = request.hop;
   kept.mapping = &mapping;
   kept.ttl_ms = request.ttl_ms ? *request.ttl_ms : model::default_ttl_ms(*tables_.installed(request.table));
   kept.operations = request.ops.size();
   kept.params = request.params;
+  flush_soon(*r);
   replicas_.run(*r, [&](Out& out) {
-    const auto now = loop_.now();
     update_throttle(*r);
     if (const auto slot = r->machine->admit_write(now, id, request.bytes, now + call.timeout, out))
       r->machine->place(now, *slot, gather(*r, request, *slot), out);
   });
-  flush_soon(*r);
 }
 
 bool Writes::waits_for_disk(const Replica& r, const wire::WriteRequest& request, std::string_view method,
@@ -108,8 +121,8 @@ void Writes::retry(Held held) {
 
 void Writes::submit(Replica& r, LogStep step) {
   if (const auto may = r.machine->may_write(); !may) return step.done(may);
-  const auto id = ++last_id_;
-  const auto kept = requests_[id].step = std::make_shared<LogStep>(std::move(step));
+  const auto id = requests_.add(std::make_unique<Request>());
+  const auto kept = requests_.find(id)->step = std::make_shared<LogStep>(std::move(step));
   const auto partition = r.partition;
   flush_soon(r);
   replicas_.run(r, [&](Out& out) {
@@ -147,9 +160,9 @@ void Writes::repair_and_retry(const Replica& r, const Request& request) {
 void Writes::update_throttle(Replica& r) {
   uint64_t unbuilt = 0;
   bool held = false;
-  if (const auto it = batching_.find(r.assignment); it != batching_.end()) {
-    for (const auto& [id, payload] : it->second.batches) unbuilt += payload.size();
-    held = it->second.held;
+  if (const auto& b = batching_[r]) {
+    for (const auto& batch : b->batches) unbuilt += batch.payload.size();
+    held = b->held;
   }
   r.machine->throttle(held || engine_.overloaded(r.partition, unbuilt));
 }
@@ -161,9 +174,10 @@ void Writes::hold(Replica& r, bool held) {
 }
 
 void Writes::admit_waiting(Replica& r, Out& out) {
+  if (!r.machine->has_waiting()) return;
   update_throttle(r);
   while (const auto slot = r.machine->admit_waiting(loop_.now(), out)) {
-    const auto& request = requests_.at(slot->request);
+    const auto& request = *requests_.find(slot->request);
     if (request.step) {
       r.machine->place(loop_.now(), *slot, gather_step(r, *slot), out);
       update_throttle(r);
@@ -178,7 +192,8 @@ void Writes::admit_waiting(Replica& r, Out& out) {
 }
 
 Writes::Batching& Writes::batching(const Replica& r) {
-  if (const auto it = batching_.find(r.assignment); it != batching_.end()) return it->second;
+  auto& entry = batching_[r];
+  if (entry) return *entry;
   proto::quorum::CommittedState state;
   state.value = [this,
                  id = r.partition](std::string_view key) -> base::Result<std::optional<proto::quorum::HeldValue>> {
@@ -200,17 +215,18 @@ Writes::Batching& Writes::batching(const Replica& r) {
     return found ? model::quorum_lsn(found->version) : engine_.erased_through(id);
   };
   state.partition = r.partition;
-  return batching_.emplace(r.assignment, Batching{proto::quorum::Judge(std::move(state))}).first->second;
+  entry = std::make_unique<Batching>(std::move(state));
+  return *entry;
 }
 
 proto::quorum::Judge& Writes::judge(const Replica& r) {
   auto& found = batching(r).judge;
-  found.committed(engine_.visible(r.partition));
+  if (const auto visible = engine_.visible(r.partition); visible != found.shown()) found.committed(visible);
   return found;
 }
 
 proto::quorum::Judged Writes::gather_step(const Replica& r, const proto::quorum::WriteSlot& slot) {
-  auto& request = requests_.at(slot.request);
+  auto& request = *requests_.find(slot.request);
   const auto outcome = request.step->evaluate(judge(r), slot);
   if (!outcome.records.empty()) return add_to_batch(r, slot, outcome.records);
   if (const auto lease = r.machine->may_read(loop_.refresh_now()); !lease && !outcome.repeat)
@@ -220,15 +236,22 @@ proto::quorum::Judged Writes::gather_step(const Replica& r, const proto::quorum:
 
 proto::quorum::Judged Writes::add_to_batch(const Replica& r, const proto::quorum::WriteSlot& slot,
                                            std::span<const model::RecordView> records) {
-  auto& payload = batching(r).batches[{slot.epoch, slot.batch}];
+  constexpr size_t kTypicalRecordOverhead = 64;
+  auto& batches = batching(r).batches;
+  if (batches.empty() || batches.back().id != slot.batch || batches.back().epoch != slot.epoch)
+    batches.push_back({slot.epoch, slot.batch, {}});
+  auto& payload = batches.back().payload;
   const auto before = payload.size();
+  auto expected = before;
+  for (const auto& record : records) expected += record.key.size() + record.value.size() + kTypicalRecordOverhead;
+  if (expected > payload.capacity()) payload.reserve(std::max(expected, 2 * payload.capacity()));
   for (const auto& record : records) wire::append_record(payload, record);
   return {static_cast<uint32_t>(records.size()), payload.size() - before, {}, true};
 }
 
 proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest& write,
                                      const proto::quorum::WriteSlot& slot) {
-  auto& request = requests_.at(slot.request);
+  auto& request = *requests_.find(slot.request);
   // A reserving read waits for the deletes of expired records, so they must not wait for it.
   if (const auto& reserved = waits_.reservations(); !reserved.empty() && write.kind != model::WriteKind::expire)
     for (const auto& op : write.ops) {
@@ -269,20 +292,50 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
 
 void Writes::flush_soon(Replica& r) {
   if (std::exchange(batching(r).flush_planned, true)) return;
-  loop_.defer(lifetime_.guard([this, id = r.assignment, partition = r.partition] {
-    waits_.wake(partition, loop_.now());
-    replicas_.run(id, [&](Replica& to, Out& out) {
-      batching(to).flush_planned = false;
-      admit_waiting(to, out);
-      to.machine->flush(loop_.now(), out);
+  to_wake_.push_back(r.partition);
+  to_admit_.push_back(r.handle);
+  plan_flush();
+}
+
+void Writes::plan_flush() {
+  if (!std::exchange(flush_planned_, true)) loop_.defer(lifetime_.guard([this] { flush(); }));
+}
+
+void Writes::flush() {
+  flush_planned_ = false;
+  drain_list(to_wake_, [this](const model::PartitionId& partition) { waits_.wake(partition, loop_.now()); });
+  drain_list(to_admit_, [this](ReplicaHandle handle) {
+    auto* r = replicas_.find(handle);
+    if (r == nullptr) return;
+    auto& b = batching(*r);
+    b.flush_planned = false;
+    if (!std::exchange(b.close_planned, true)) to_close_.push_back(handle);
+    if (r->machine->has_waiting()) replicas_.run(*r, [&](Out& out) { admit_waiting(*r, out); });
+  });
+  if (!log_.group_commit().waits_for_sync(loop_.now(), requests_.size())) close_batches();
+}
+
+void Writes::close_batches() {
+  drain_list(to_close_, [this](ReplicaHandle handle) {
+    replicas_.run(handle, [&](Replica& r, Out& out) {
+      auto& b = batching(r);
+      b.close_planned = false;
+      // A mark relies on a held leader having no open batch once its whole log is committed.
+      const auto min_records = b.held ? 0 : log_.group_commit().min_records(requests_.size());
+      r.machine->flush(loop_.now(), min_records, out);
     });
-  }));
+  });
 }
 
 void Writes::perform(Replica& r, proto::quorum::Build& e) {
   auto& b = batching(r);
   std::string payload;
-  if (auto node = b.batches.extract({e.epoch, e.batch}); !node.empty()) payload = std::move(node.mapped());
+  const auto batch =
+      std::ranges::find_if(b.batches, [&](const Batch& x) { return x.epoch == e.epoch && x.id == e.batch; });
+  if (batch != b.batches.end()) {
+    payload = std::move(batch->payload);
+    b.batches.erase(batch);
+  }
   if (e.kind == model::BlockKind::epoch_start) {
     // A new leadership: what a former one judged and did not get into the log is nothing.
     b.judge.reset();
@@ -296,13 +349,15 @@ void Writes::perform(Replica& r, proto::quorum::Build& e) {
 
 void Writes::perform(Replica& r, proto::quorum::Commit& e) {
   log_.commit(r, e.lsn);
-  flush_soon(r);  // there may be room for writes that wait
+  if (r.machine->has_waiting() || r.machine->has_batch()) flush_soon(r);
+  to_wake_.push_back(r.partition);
+  plan_flush();
 }
 
 void Writes::perform(Replica& r, proto::quorum::Reply& e) {
-  auto node = requests_.extract(e.request);
-  if (node.empty()) return;
-  auto& request = node.mapped();
+  const auto taken = requests_.take(e.request);
+  if (!taken) return;
+  auto& request = *taken;
   CRASH_POINT("partd.quorum_reply");
   if (request.step) {
     if (!e.result) return request.step->done(base::fail(e.result.error()));
@@ -335,8 +390,8 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   w.str("epoch");
   w.uint(outcome.epoch.value);
   w.str("txnseq");
-  const auto map = tables_.installed(r.name);
-  w.uint(map ? map->txnseq.value : 0);
+  const auto* map = tables_.map_of(r.name);
+  w.uint(map != nullptr ? map->txnseq.value : 0);
   if (number) {
     w.str("result");
     w.sint(outcome.value);

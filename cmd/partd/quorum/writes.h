@@ -1,6 +1,7 @@
 // Writes: client writes, from the request to the reply.
 //
 //   write()          the leader offers a log position; the write is evaluated there and encoded into a batch
+//   flush()          once per loop iteration, leaders close their batches unless GroupCommit delays them
 //   perform(Build)   the batch becomes a block of the local log, which Pipes sends to the followers
 //   perform(Commit)  a majority has the block; the store makes it visible
 //   perform(Reply)   the client is answered
@@ -9,10 +10,10 @@
 // order (cmd/partd/quorum/logic/quorum_judge.h).
 #pragma once
 
-#include <map>
+#include <memory>
 #include <string>
-#include <unordered_map>
 #include <variant>
+#include <vector>
 
 #include "cmd/partd/quorum/cold_writes.h"
 #include "cmd/partd/quorum/lock_waits.h"
@@ -52,7 +53,9 @@ class Writes {
         replicas_(replicas),
         log_(log),
         router_(router),
-        waits_(waits) {}
+        waits_(waits) {
+    log_.on_synced([this] { close_batches(); });
+  }
 
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder, bool loaded = false);
   void retry(Held held);
@@ -63,7 +66,7 @@ class Writes {
   proto::quorum::Judge& judge(const Replica& r);
   // Evaluates the queued writes for which the leader now has room.
   void admit_waiting(Replica& r, Out& out);
-  void forget(const Replica& r) { batching_.erase(r.assignment); }
+  void forget(const Replica& r) { batching_[r].reset(); }
   bool idle() const { return requests_.empty() && cold_.empty(); }
 
   void perform(Replica& r, proto::quorum::Build& e);
@@ -89,10 +92,16 @@ class Writes {
     std::optional<proto::quorum::Blocker> blocker;
     std::shared_ptr<LogStep> step;  // if set, `verdict` is an error or nothing, and the rest is unused
   };
+  struct Batch {
+    model::Epoch epoch;
+    proto::quorum::BatchId id = 0;
+    std::string payload;
+  };
   struct Batching {
+    explicit Batching(proto::quorum::CommittedState state) : judge(std::move(state)) {}
+    std::vector<Batch> batches;  // not built yet, oldest first
+    bool flush_planned = false, close_planned = false, held = false;
     proto::quorum::Judge judge;
-    std::map<std::pair<model::Epoch, proto::quorum::BatchId>, std::string> batches{};
-    bool flush_planned = false, held = false;
   };
 
   Batching& batching(const Replica& r);
@@ -106,6 +115,9 @@ class Writes {
                                      std::span<const model::RecordView> records);
   proto::quorum::Judged gather(const Replica& r, const wire::WriteRequest& write, const proto::quorum::WriteSlot& slot);
   void flush_soon(Replica& r);
+  void plan_flush();
+  void flush();
+  void close_batches();
 
   io::Loop& loop_;
   store::Engine& engine_;
@@ -116,9 +128,12 @@ class Writes {
   Router& router_;
   LockWaits& waits_;
   ColdWrites cold_{engine_};
-  std::unordered_map<proto::quorum::RequestId, Request> requests_;
-  std::unordered_map<model::AssignmentId, Batching> batching_;
-  proto::quorum::RequestId last_id_ = 0;
+  proto::quorum::SlotMap<Request> requests_;
+  PerReplica<Batching> batching_;
+  // The work of the next flush().
+  std::vector<model::PartitionId> to_wake_;
+  std::vector<ReplicaHandle> to_admit_, to_close_;
+  bool flush_planned_ = false;
   std::string answer_;
   base::Lifetime lifetime_;
 };

@@ -2,6 +2,8 @@
 #include "cmd/partd/quorum/logic/quorum_leader.h"
 
 #include <algorithm>
+#include <array>
+#include <span>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -15,6 +17,7 @@ using model::Lsn;
 namespace {
 
 constexpr base::Duration kExpireEvery = std::chrono::milliseconds(20);
+constexpr size_t kSpareRequestsMax = 64;
 
 base::Error no_quorum(std::string text) {
   base::Error e(Code::no_quorum, std::move(text));
@@ -56,7 +59,7 @@ void Leader::begin(Instant now, Effects& out) {
   start.records = 1;
   starting_ = start.id;
   out.emplace_back(Build{start.id, model::BlockKind::epoch_start, epoch_, start.first, log_.commit()});
-  building_.emplace(start.id, std::move(start));
+  building_.push_back(std::move(start));
   arrange_peers(out);
 }
 
@@ -64,7 +67,7 @@ void Leader::begin(Instant now, Effects& out) {
 
 Lsn Leader::next_lsn() const {
   if (building_.empty()) return log_.end().lsn.next();
-  const auto& last = building_.rbegin()->second;
+  const auto& last = building_.back();
   return Lsn{last.first.value + last.records};
 }
 
@@ -123,6 +126,7 @@ void Leader::place(const WriteSlot& slot, const Judged& judged, Effects& out) {
     batch_->id = slot.batch;
     batch_->first = slot.first;
     batch_->since = now_;
+    batch_->requests.swap(spare_requests_);
   }
   batch_->records += judged.records;
   batch_->bytes += judged.bytes;
@@ -138,13 +142,14 @@ void Leader::answer_later(const InBlock& request, Effects& out) {
   if (batch_)
     batch_->requests.push_back(request);
   else if (!building_.empty())
-    building_.rbegin()->second.requests.push_back(request);
+    building_.back().requests.push_back(request);
   else
     requests_.push_back(request);
 }
 
-void Leader::flush(Instant now, Effects& out) {
+void Leader::flush(Instant now, uint32_t min_records, Effects& out) {
   now_ = now;
+  min_records_ = min_records;
   take_waiting(out);
   if (batch_ && !holds(now)) close_batch(out);
 }
@@ -152,14 +157,17 @@ void Leader::flush(Instant now, Effects& out) {
 // A block is committed only once it is durable here, and the disk takes one after the other: so what comes while it is
 // busy goes into one block, which costs each server less than many do, and is durable no later.
 bool Leader::holds(Instant now) const {
-  return log_.durable() != log_.end() && batch_->bytes < kHoldBytes && now < batch_->since + kHoldMost;
+  if (batch_->bytes >= kHoldBytes || now >= batch_->since + kHoldMost) return false;
+  if (log_.durable() != log_.end()) return true;
+  // On average, half of the round trip remains. A longer wait than kHoldMost would only add latency.
+  return batch_->records < min_records_ && !uncommitted_.empty() && !order_.empty() &&
+         peers_[order_.front()].took < 2 * kHoldMost;
 }
 
 void Leader::close_batch(Effects& out) {
   out.emplace_back(Build{batch_->id, model::BlockKind::data, epoch_, batch_->first, log_.commit()});
   uncommitted_bytes_ += batch_->bytes;
-  const auto id = batch_->id;
-  building_.emplace(id, std::move(*batch_));
+  building_.push_back(std::move(*batch_));
   batch_.reset();
 }
 
@@ -179,9 +187,9 @@ void Leader::gather(const WriteSlot& slot, Effects& out) {
 
 void Leader::built(Instant now, BatchId id, const base::Result<Placed>& placed, Effects& out) {
   now_ = now;
-  const auto it = building_.find(id);
+  const auto it = std::ranges::find(building_, id, &Gathered::id);
   CHECK(it != building_.end());
-  Gathered batch = std::move(it->second);
+  Gathered batch = std::move(*it);
   building_.erase(it);
   if (cutting_ == id) {
     cutting_.reset();
@@ -205,7 +213,10 @@ void Leader::built(Instant now, BatchId id, const base::Result<Placed>& placed, 
   kept_.push_back(block);
   set_kept_bytes(kept_bytes_ + block.bytes);
   uncommitted_.push_back({batch.first, placed->end, batch.bytes});
+  if (requests_.empty() && waiting_.empty()) expire_at_ = now + kExpireEvery;  // most writes then need no tick
   for (auto& r : batch.requests) requests_.push_back(r);
+  batch.requests.clear();
+  if (batch.requests.capacity() <= kSpareRequestsMax) spare_requests_.swap(batch.requests);
   if (batch.bytes != 0) pacer_.wrote(now, batch.bytes);
   send_new(now, block, out);
   forget(out);
@@ -239,7 +250,7 @@ void Leader::cut(Instant now, model::BlockKind kind, const model::AttemptId& att
   cut.attempt = attempt;
   cutting_ = cut.id;
   out.emplace_back(Build{cut.id, kind, epoch_, cut.first, log_.commit(), attempt});
-  building_.emplace(cut.id, std::move(cut));
+  building_.push_back(std::move(cut));
 }
 
 bool Leader::parked() const {
@@ -268,17 +279,25 @@ std::vector<model::ServerId> Leader::holders(Lsn lsn) const {
 
 // What a majority of them has durable.
 Lsn Leader::agreed(const model::Voters& voters) const {
-  std::vector<Lsn> have;
-  have.reserve(voters.size());
-  for (const auto& v : voters) {
-    const auto* peer = find({v.server, v.assignment});
-    have.push_back(v.assignment == self_.assignment ? log_.end().lsn : peer == nullptr ? Lsn{} : peer->acked.lsn);
+  std::array<Lsn, 8> few;
+  std::vector<Lsn> many(voters.size() > few.size() ? voters.size() : 0);
+  const std::span have(many.empty() ? few.data() : many.data(), voters.size());
+  std::ranges::transform(voters, have.begin(), [&](const model::Voter& v) {
+    if (v.assignment == self_.assignment) return log_.end().lsn;
+    for (const auto& peer : peers_)
+      if (peer.hop.assignment == v.assignment && peer.hop.server == v.server) return peer.acked.lsn;
+    return Lsn{};
+  });
+  Lsn best;
+  for (const auto lsn : have) {
+    const auto count = std::ranges::count_if(have, [&](Lsn other) { return other >= lsn; });
+    if (static_cast<size_t>(count) >= model::majority(have.size())) best = std::max(best, lsn);
   }
-  std::sort(have.begin(), have.end(), std::greater<>());
-  return have[model::majority(have.size()) - 1];
+  return best;
 }
 
 void Leader::commit(Instant now, Effects& out) {
+  if (log_.commit() == log_.end().lsn) return;
   if (stopped_ || !start_) return;
   Lsn lsn = log_.durable().lsn;
   lsn = std::min(lsn, agreed(voters_));
@@ -312,6 +331,8 @@ void Leader::commit(Instant now, Effects& out) {
 void Leader::expire(Instant now, Effects& out) {
   if (now < expire_at_) return;
   expire_at_ = now + kExpireEvery;
+  const auto late = [&](const auto& request) { return now >= request.deadline; };
+  if (std::ranges::none_of(waiting_, late) && std::ranges::none_of(requests_, late)) return;
   auto none = no_quorum(!has_majority() ? "a majority of the replicas is unreachable"
                         : parked()      ? "the partition is being split or merged"
                                         : "the leader is not serving yet");
@@ -410,7 +431,7 @@ void Leader::stop(const base::Error& why, Effects& out) {
   };
   for (const auto& r : requests_) maybe(r);
   // A Build that is on its way to the store will be in the log.
-  for (const auto& [id, batch] : building_)
+  for (const auto& batch : building_)
     for (const auto& r : batch.requests) maybe(r);
   if (batch_)
     for (const auto& r : batch_->requests) none(r.id);  // it never gets into the log

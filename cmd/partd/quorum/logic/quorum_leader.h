@@ -136,7 +136,12 @@ class Leader {
   // admit() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, RequestId request, size_t bytes, base::Instant deadline, Effects& out);
   // Closes the open block, unless it may yet gather. With a Gatherer, admits queued writes first.
-  void flush(base::Instant now, Effects& out);
+  void flush(base::Instant now, Effects& out) { flush(now, 0, out); }
+  // Until the next flush, a batch of fewer than `min_records` also waits for earlier blocks to commit, if commits are
+  // fast. It waits for at most kHoldMost.
+  void flush(base::Instant now, uint32_t min_records, Effects& out);
+  bool has_batch() const { return batch_.has_value(); }
+  bool has_waiting() const { return !waiting_.empty() || take_waiting_; }  // admit_waiting() has work
   // What Build led to: where the block stands, or why there is none.
   struct Placed {
     model::Lsn first;
@@ -319,7 +324,9 @@ class Leader {
   std::optional<BatchId> starting_;  // the epoch start's batch
   std::optional<BatchId> cutting_;   // the batch of a cut or an uncut that is being built
   std::optional<Gathered> batch_;
-  std::map<BatchId, Gathered> building_;
+  uint32_t min_records_ = 0;
+  std::vector<Gathered> building_;       // by LSN
+  std::vector<InBlock> spare_requests_;  // empty; its capacity is for the next batch
   std::deque<Kept> kept_;
   size_t kept_bytes_ = 0, uncommitted_bytes_ = 0;
   std::deque<Kept> uncommitted_;

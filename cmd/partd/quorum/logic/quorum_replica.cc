@@ -25,6 +25,21 @@ base::Result<model::PipeOpenReply> damaged() {
 }
 
 constexpr base::Duration kDiskCheckEvery = std::chrono::milliseconds(100);
+constexpr base::Duration kBusyElectionTick = std::chrono::milliseconds(100);
+
+// Effects in a reused buffer, for the steps that run for every write or block.
+struct ScratchEffects : Effects {
+  ScratchEffects() { swap(spare()); }
+  ~ScratchEffects() {
+    constexpr size_t kSpareEffectsMax = 1024;
+    clear();
+    if (capacity() <= kSpareEffectsMax) swap(spare());
+  }
+  static Effects& spare() {
+    thread_local Effects buffer;
+    return buffer;
+  }
+};
 
 // Whether `voter` is a leader that needs no replacement: the preferred one if it is usable, else any in a leader rack.
 bool should_lead(const model::Voter& voter, const model::Voters& voters, const model::PartitionId& partition,
@@ -176,11 +191,15 @@ void QuorumReplica::pass(Instant now, Effects& effects, Out& out) {
 // --- time ------------------------------------------------------------------------------------------
 
 void QuorumReplica::tick(Instant now, Out& out) {
-  tell_log(now, out);
-  join(now, election_.step(now, election::Tick{}), out);
-  elect_at_ = election_.next_look(now);
+  // A busy leader ticks every few milliseconds for its pipeline, which the election does not need.
+  if (!serving() || now >= std::min(election_due(), election_ticked_at_ + kBusyElectionTick)) {
+    election_ticked_at_ = now;
+    tell_log(now, out);
+    join(now, election_.step(now, election::Tick{}), out);
+    elect_at_ = election_.next_look(now);
+  }
   at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.tick(now, effects); });
-  reform_if_due(now, out);
+  if (reform_wanted()) reform_if_due(now, out);
   yield_if_unfit(now, out);
   transfer_if_due(now, out);
   if (reform_wanted()) elect_at_ = std::min(elect_at_, now + kReformEvery);
@@ -428,12 +447,16 @@ base::Duration QuorumReplica::commit_allowance(Instant now) const {
 
 Instant QuorumReplica::next_tick() const {
   const bool leads = leader_ && !leader_->stopped();
+  return leads ? std::min({election_due(), leader_->next_tick(), cut_.next_tick()}) : election_due();
+}
+
+Instant QuorumReplica::election_due() const {
   auto at = elect_at_;
   if (busy_since_ && told_.moving) {
     const auto stalls_at = *busy_since_ + kDiskStill;
     at = std::min(at, disk_checked_at_ < stalls_at ? stalls_at : disk_checked_at_ + kDiskCheckEvery);
   }
-  return leads ? std::min({at, leader_->next_tick(), cut_.next_tick()}) : at;
+  return at;
 }
 
 // At every step, as looks may be far apart: what was quiet at the last one says nothing of how long it has been busy.
@@ -462,9 +485,9 @@ template <class Act>
 void QuorumReplica::at_leader(Instant now, Out& out, Act act, std::optional<Epoch> epoch) {
   auto* leader = leading();
   if (leader == nullptr || (epoch && leader->epoch() != *epoch)) return;
-  Effects effects;
+  ScratchEffects effects;
   act(*leader, effects);
-  pass(now, effects, out);
+  if (!effects.empty()) pass(now, effects, out);
 }
 
 // --- messages --------------------------------------------------------------------------------------
@@ -524,7 +547,7 @@ void QuorumReplica::block(Instant now, CallId call, const model::BlockHeader& he
   }
   word_at_ = now;
   told_commit_ = std::max(told_commit_, m.commit);
-  Effects effects;
+  ScratchEffects effects;
   follower_.block(now, call, header, m, effects, attempt);
   pass(now, effects, out);
 }
@@ -544,7 +567,7 @@ void QuorumReplica::commit(Instant now, const model::PipeCommit& m, Out& out) {
   if (!admit(now, m.envelope, m.epoch, out)) return refuse(m.envelope, m.epoch, m.generation, out);
   word_at_ = now;
   told_commit_ = std::max(told_commit_, m.commit);
-  Effects effects;
+  ScratchEffects effects;
   follower_.commit(now, m, effects);
   pass(now, effects, out);
 }
@@ -584,7 +607,7 @@ void QuorumReplica::link_lost(Instant now, const model::ServerId& server, Out& o
 
 void QuorumReplica::built(Instant now, BatchId batch, Epoch epoch, const base::Result<Leader::Placed>& placed,
                           Out& out) {
-  Effects effects;
+  ScratchEffects effects;
   if (leader_ && leader_->epoch() == epoch) {
     leader_->built(now, batch, placed, effects);
   } else {
@@ -611,7 +634,7 @@ void QuorumReplica::synced(Instant now, const LogPoint& point, Out& out) {
 }
 
 void QuorumReplica::durable(Instant now, Out& out) {
-  Effects effects;
+  ScratchEffects effects;
   if (auto* leader = leading())
     leader->durable(now, effects);
   else
@@ -744,8 +767,8 @@ void QuorumReplica::write(Instant now, RequestId request, size_t bytes, Instant 
     place(now, *slot, gatherer_->gather(request, slot->batch, slot->epoch, slot->first), out);
 }
 
-void QuorumReplica::flush(Instant now, Out& out) {
-  at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.flush(now, effects); });
+void QuorumReplica::flush(Instant now, uint32_t min_records, Out& out) {
+  at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.flush(now, min_records, effects); });
 }
 
 base::Status QuorumReplica::may_read(Instant now) const {

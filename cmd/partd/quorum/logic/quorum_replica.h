@@ -172,7 +172,10 @@ class QuorumReplica {
   }
   // admit_write() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, quorum::RequestId request, size_t bytes, base::Instant deadline, Out& out);
-  void flush(base::Instant now, Out& out);
+  void flush(base::Instant now, Out& out) { flush(now, 0, out); }
+  void flush(base::Instant now, uint32_t min_records, Out& out);
+  bool has_batch() const { return leader_ && leader_->has_batch(); }
+  bool has_waiting() const { return leader_ && leader_->has_waiting(); }
   // ok: what is committed here now is all there is.
   base::Status may_read(base::Instant now) const;
   model::AssignmentId successor() const;  // see successor_of()
@@ -211,6 +214,7 @@ class QuorumReplica {
   void pass(base::Instant now, quorum::Effects& effects, Out& out);
   void lead(base::Instant now, const election::Lead& e, Out& out);
   void stop_leading(base::Instant now, const std::string& why, Out& out);
+  base::Instant election_due() const;
   void watch_disk(base::Instant now);
   void tell_log(base::Instant now, Out& out);
   void heal(Out& out);
@@ -252,7 +256,7 @@ class QuorumReplica {
   bool known_ = true;  // what it promised, and where its log ended, when it started
   bool hole_ = false, marking_ = false;
   std::optional<base::Instant> busy_since_;  // the disk: it has something to do, and has done nothing since
-  base::Instant elect_at_{}, led_from_{}, disk_checked_at_{};
+  base::Instant elect_at_{}, election_ticked_at_{}, led_from_{}, disk_checked_at_{};
   // Grows with each attempt to transfer leadership to the preferred leader since it last led.
   base::Backoff transfer_wait_{election::kRest, election::kRest * (1 << quorum::kTransferDoublings)};
   base::Instant word_at_{};  // of a leader, in this life

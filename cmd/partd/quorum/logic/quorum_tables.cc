@@ -71,8 +71,9 @@ const QuorumTables::Copy* QuorumTables::live(const model::PartitionId& partition
 }
 
 const QuorumTables::Table* QuorumTables::table(std::string_view name) const {
+  if (last_found_ != nullptr && last_found_->name == name) return last_found_;
   const auto it = by_name_.find(name);
-  return it == by_name_.end() ? nullptr : &tables_.at(it->second);
+  return last_found_ = it == by_name_.end() ? nullptr : it->second;
 }
 
 // --- maps ------------------------------------------------------------------------------------------
@@ -91,7 +92,8 @@ QuorumTables::Out QuorumTables::map_read(Instant, const std::string& name, std::
   const bool first = t.map == nullptr;
   if (!first && map->txnseq <= t.map->txnseq) return out;
   t.name = name;
-  by_name_[name] = map->table;  // a table dropped and made again is another table
+  last_found_ = nullptr;
+  by_name_[name] = &t;  // a table dropped and made again is another table
   t.map = std::move(map);
   t.remembered = false;
   if (t.map->dropped) {
@@ -817,10 +819,15 @@ std::shared_ptr<const model::Metadata> QuorumTables::installed(std::string_view 
   return t == nullptr ? nullptr : t->map;
 }
 
+const model::Metadata* QuorumTables::map_of(std::string_view name) const {
+  const auto* t = table(name);
+  return t == nullptr ? nullptr : t->map.get();
+}
+
 std::vector<std::string> QuorumTables::tables() const {
   std::vector<std::string> names;
-  for (const auto& [name, uuid] : by_name_)
-    if (const auto& t = tables_.at(uuid); t.map && !t.map->dropped && !t.dropped) names.push_back(name);
+  for (const auto& [name, t] : by_name_)
+    if (t->map && !t->map->dropped && !t->dropped) names.push_back(name);
   return names;
 }
 

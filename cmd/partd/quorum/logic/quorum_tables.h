@@ -207,6 +207,7 @@ class QuorumTables {
   // Is this for a copy that is here, from a tenure of its partition? unavailable: another tenure; stale_route.
   base::Status admit(const model::Envelope& envelope) const;
   std::shared_ptr<const model::Metadata> installed(std::string_view table) const;  // null: no such quorum table
+  const model::Metadata* map_of(std::string_view table) const;  // the same, valid until the table's next map
   std::vector<std::string> tables() const;
   bool begun() const;  // every copy of every map is here and takes part
   std::vector<quorum_tables::CopyStatus> copies() const;
@@ -292,7 +293,8 @@ class QuorumTables {
 
   quorum_tables::Self self_;
   std::map<model::TableUuid, Table> tables_;
-  std::map<std::string, model::TableUuid, std::less<>> by_name_;
+  std::map<std::string, const Table*, std::less<>> by_name_;  // into tables_
+  mutable const Table* last_found_ = nullptr;                 // a request looks up its table several times
   std::map<model::AssignmentId, Copy> copies_;
   std::unordered_map<model::PartitionId, Copy*> live_;  // into copies_
   bool any_failed_ = false;

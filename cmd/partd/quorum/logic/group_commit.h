@@ -1,0 +1,40 @@
+// GroupCommit decides when the leaders of a busy server delay their next blocks to make them larger.
+//
+// Every replica pays a fixed cost per block. That matters only under load and with a fast disk, so nothing is delayed
+// while few writes are in progress or while syncs are slow. The Leader limits each delay to kHoldMost.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+
+#include "lib/base/time.h"
+
+namespace cantle::proto::quorum {
+
+class GroupCommit {
+ public:
+  struct Limits {
+    size_t busy_writes;  // in progress on the server
+    base::Duration fast_sync;
+    uint32_t block_records;
+  };
+  static const Limits kDefaults;
+  explicit GroupCommit(const Limits& limits = kDefaults) : limits_(limits) {}
+
+  // A leader's block has entered the journal; the oldest such block is durable or has failed.
+  void appended(base::Instant now) { unsynced_.push_back(now); }
+  void synced(base::Instant now);
+
+  // Whether the batches of all partitions should stay open until the next synced().
+  bool waits_for_sync(base::Instant now, size_t writes) const;
+  // For Leader::flush().
+  uint32_t min_records(size_t writes) const;
+
+ private:
+  Limits limits_;
+  std::deque<base::Instant> unsynced_;
+  base::Duration last_sync_{};
+};
+
+}  // namespace cantle::proto::quorum
