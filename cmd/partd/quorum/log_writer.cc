@@ -52,7 +52,7 @@ void LogWriter::perform(Replica& r, proto::quorum::ForgetBlocks& e) {
   if (const auto& blocks = kept_[r]) blocks->erase(blocks->begin(), blocks->upper_bound(e.through));
 }
 
-proto::quorum::LentBlock LogWriter::receive(Block block) {
+proto::quorum::LentBlock LogWriter::receive(Block&& block) {
   proto::quorum::LentBlock one{0, block.header, {}};
   if (model::is_cut_mark(block.header.kind)) one.attempt = model::attempt_of_cut(block.payload).value_or(one.attempt);
   one.call = blocks_.add(std::make_unique<Block>(std::move(block)));

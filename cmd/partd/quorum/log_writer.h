@@ -44,7 +44,7 @@ class LogWriter {
   void forget(const Replica& r) { kept_[r].reset(); }
 
   // Holds a peer's block until Take or Release.
-  proto::quorum::LentBlock receive(Block block);
+  proto::quorum::LentBlock receive(Block&& block);
   const Block& received(proto::quorum::CallId call) const { return *blocks_.find(call); }
   // While received blocks await a sync: when the journal last made progress with them.
   std::optional<base::Instant> syncing_since() const;

@@ -381,7 +381,7 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   const bool batch = request.method == "batch";
   const auto version = model::quorum_version(outcome.epoch, outcome.lsn);
   answer_.clear();
-  wire::Writer w(answer_);
+  wire::BufferedWriter w(answer_);
   w.map(4u + (number ? 1 : 0) + (request.repeat ? 1 : 0) + (expiry ? 1 : 0) + (batch ? 1 : 0));
   w.str("version");
   w.bin(version.view());
@@ -409,6 +409,7 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
     w.array(static_cast<uint32_t>(request.operations));
     for (const auto& each : model::batch_versions(version, request.operations)) w.bin(each.view());
   }
+  w.flush();
   request.responder.ok(answer_);
 }
 

@@ -1,7 +1,7 @@
 // GroupCommit decides when the leaders of a busy server delay their next blocks to make them larger.
 //
 // Every replica pays a fixed cost per block. That matters only under load and with a fast disk, so nothing is delayed
-// while few writes are in progress or while syncs are slow. The Leader limits each delay to kHoldMost.
+// while few writes are in progress or while syncs are slow. Leader::tick() ends a delay after kHoldMost.
 #pragma once
 
 #include <cstddef>

@@ -318,10 +318,7 @@ void Leader::commit(Instant now, Effects& out) {
     out.emplace_back(Reply{requests_.front().id, Written{epoch_, requests_.front().last}});
     requests_.pop_front();
   }
-  for (auto& peer : peers_) {
-    peer.notice = now + kNoticeAfter;
-    peer.noticed = false;
-  }
+  plan_notices(now, out);
   // Not now: they are judged by the store, which has not heard of this commit yet.
   take_waiting_ = !waiting_.empty();
 }

@@ -172,6 +172,8 @@ void QuorumReplica::pass(Instant now, Effects& effects, Out& out) {
       told.emplace_back(election::PromiseMet{met->promise});
     } else if (auto* cannot = std::get_if<CannotLead>(&effect)) {
       told.emplace_back(election::ResignAsked{{}, "the store rejected a write: " + cannot->why});
+    } else if (std::holds_alternative<Serving>(effect)) {
+      elect_at_ = now;  // a split or a change of voters may have waited for this
     } else if (auto* answer = std::get_if<AnswerOpen>(&effect)) {
       if (answer->reply) answer->reply->incarnation = incarnation_;
       out.emplace_back(std::move(*answer));
