@@ -121,7 +121,7 @@ bool Storage::flush_state() {
 }
 
 base::Status Storage::save_state() {
-  saved_on_loop_ = ++newest_save_;
+  finished_save_ = ++newest_save_;
   const std::lock_guard lock(saving_);
   TRY(state_.save(host_.disk()));
   saved_children_ = state_.children;
@@ -137,7 +137,7 @@ bool Storage::saving_child(const model::PartitionId& child) const {
 // disk.
 void Storage::remember_soon() {
   // Queue one save at a time, because the journal's next segment waits in the same lane.
-  if (newest_save_ != saved_on_loop_) return;
+  if (newest_save_ != finished_save_) return;
   const auto saved = std::make_shared<base::Status>();
   const auto copy = std::make_shared<const StateFile>(state_);
   const uint64_t number = ++newest_save_;
@@ -148,7 +148,7 @@ void Storage::remember_soon() {
   executor_->run(store::Lane::background, save, lifetime_.guard([this, number, saved, copy] {
     if (number == newest_save_ || !*saved) remembered(*saved);
     if (number != newest_save_) return;
-    saved_on_loop_ = number;  // it ends here, on the loop
+    finished_save_ = number;
     if (*saved) saved_children_ = copy->children;
     if (state_.seen != copy->seen || state_.quorum_seen != copy->quorum_seen || state_.children != copy->children)
       remember_soon();

@@ -48,7 +48,7 @@ class Storage {
   base::Status set_restored(bool restored);
   // Retries a save of the state file that failed on a full disk. False: it is still not saved.
   bool flush_state();
-  // Whether the state file's entry for this child of a split is still on its way to a slow disk.
+  // Whether this child of a split is in state() but not yet in the saved state file.
   bool saving_child(const model::PartitionId& child) const;
 
  private:
@@ -74,7 +74,7 @@ class Storage {
   coord::LoopTimers timers_{host_.loop()};
   StateFile state_;
   std::vector<proto::push::ChildOf> saved_children_;
-  uint64_t saved_on_loop_ = 0;  // the number of the last such save
+  uint64_t finished_save_ = 0;  // equals newest_save_ unless a background save is in progress
   uint64_t recovered_end_ = 0;
   bool unremembered_ = false;  // the disk was full
   bool store_read_only_ = false;

@@ -9,7 +9,7 @@ namespace cantle::partd {
 
 namespace push = proto::push;
 
-constexpr base::Duration kReadTimeout = std::chrono::seconds(2);  // of a peer's answer to push.read
+constexpr base::Duration kReadTimeout = std::chrono::seconds(2);  // for a peer's reply to push.scan or epochs
 
 // Reports the outcome of an effect to the state machine.
 using PushFeed = std::function<void(const push::Input&)>;
