@@ -273,6 +273,9 @@ const Entry* Half::Walk::seek_before(std::string_view key) {
 const Entry* Half::Walk::next() {
   if (impl_->tree == nullptr || impl_->at == impl_->tree->end()) return nullptr;
   ++impl_->at;
+  // Entries are stored in arrival order, so each step would wait for memory.
+  if (auto ahead = impl_->at; ahead != impl_->tree->end() && ++ahead != impl_->tree->end())
+    for (const size_t line : {0, 64, 128}) __builtin_prefetch(reinterpret_cast<const char*>(ahead->entry) + line);
   return impl_->here();
 }
 
