@@ -18,7 +18,7 @@ void TimedExecutor::run(store::Lane lane, Fn task, Fn done) {
   inner_->run(lane, std::move(task), std::move(done));
 }
 
-// A loop timer wakes no other thread. The journal needs only one at a time.
+// A loop timer wakes no other thread. Delays seldom overlap, so there is only one.
 void TimedExecutor::after(base::Duration delay, Fn fn) {
   if (delayed_) return inner_->after(delay, std::move(fn));
   delayed_ = std::move(fn);
