@@ -121,7 +121,8 @@ void GroupCommit::start_groups(client::Client& client, const QueueId& id) {
 
 void GroupCommit::send(const std::shared_ptr<Group>& group) {
   const auto& table = group->table();
-  if (paused(table)) {
+  const auto abandoned = [](const Member& each) { return each.job.units.back()->abandoned; };
+  if (paused(table) || std::ranges::any_of(group->members, abandoned)) {
     end(*group);
     for (auto& member : group->members) run_separately(std::move(member.job), false);
     return;

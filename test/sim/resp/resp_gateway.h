@@ -51,7 +51,7 @@ class RespGateway {
   }
   ~RespGateway() { process.kill(); }
 
-  void start(const respgate::Options& options) {
+  void start(const respgate::Options& options, const respgate::MemoryBudget& memory = respgate::MemoryBudget()) {
     if (process.alive()) return;
     node_.reset();
     process.restart();
@@ -61,6 +61,7 @@ class RespGateway {
     const gateway::Discovery discovery{.servers = &node_->servers.emplace(node_->loop, *node_->session, world_.layout)};
     node_->direct.emplace(node_->loop, discovery, "");
     CHECK(node_->server.emplace(node_->loop, discovery, options).connections().listen({}, nullptr));
+    node_->server->state().executor.resources.memory = memory;
   }
 
   // The client disconnects after `patience`.

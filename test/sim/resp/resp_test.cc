@@ -112,7 +112,7 @@ class RespWorld {
     for (auto& gateway : gateways_) {
       options_.staging_bytes = std::array<size_t, 3>{0, 12000, model::kTxnBytesMax}[random_.below(3)];
       gateway.process.arm_crash(0);
-      gateway.start(options_);
+      gateway.start(options_, random_.chance(0.3) ? respgate::MemoryBudget(64 << 10) : respgate::MemoryBudget());
     }
   }
 
