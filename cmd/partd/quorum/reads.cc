@@ -83,7 +83,7 @@ void Reads::answer_get(const Answering& a, const Replica* r, std::string_view ke
     if (const auto as_of = a.as_of != 0 ? a.as_of : hooks_.expiry_time(); expires_ms <= as_of)
       return answer_expired(a, r->name, {std::string(key), (*found)->version, false, expires_ms}, params, as_of);
   answer_.clear();
-  wire::Writer w(answer_);
+  wire::BufferedWriter w(answer_);
   w.map((a.lag_ms ? 4U : 3U) + (expires_ms != 0 ? 1U : 0U));
   w.str("value");
   w.bin((*found)->value);
@@ -99,6 +99,7 @@ void Reads::answer_get(const Answering& a, const Replica* r, std::string_view ke
     w.str("expires_ms");
     w.uint(expires_ms);
   }
+  w.flush();
   a.responder.ok(answer_);
 }
 

@@ -17,15 +17,17 @@ base::Error not_found() { return {Code::not_found, "no such key"}; }
 
 void encode_get(std::string& out, std::string_view value, const model::Version& version, base::WallMs expires_ms) {
   out.clear();
-  wire::Writer w(out);
+  wire::BufferedWriter w(out);
   w.map(expires_ms != 0 ? 3 : 2);
   w.str("value");
   w.bin(value);
   w.str("version");
   w.bin(version.view());
-  if (expires_ms == 0) return;
-  w.str("expires_ms");
-  w.uint(expires_ms);
+  if (expires_ms != 0) {
+    w.str("expires_ms");
+    w.uint(expires_ms);
+  }
+  w.flush();
 }
 
 }  // namespace

@@ -110,7 +110,7 @@ class ScanAnswer {
     const auto key = filter_.accept(routing_key);
     if (!key) return;
     if (count_ == 0) records_.reserve(kScanReplyReserve);
-    wire::Writer w(records_);
+    wire::BufferedWriter w(records_);
     w.map((keys_only_ ? 2U : 3U) + (deleted || expires ? 1U : 0U));
     if (expires) {
       w.str("expires_ms");
@@ -128,6 +128,7 @@ class ScanAnswer {
     }
     w.str("version");
     w.bin(version.view());
+    w.flush();
     count_++;
   }
   std::string finish(std::string_view cursor, model::Lsn lsn, model::TxnSeq txnseq,

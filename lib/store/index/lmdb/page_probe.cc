@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "lib/base/compare.h"
 #include "lib/base/log.h"
 #include "lib/store/index/lmdb/lmdb_pages.h"
 
@@ -99,7 +100,7 @@ std::optional<PageProbe::Position> PageProbe::descend(std::string_view key, bool
       const size_t middle = (low + high) / 2;
       const auto entry = branch_entry(*next, middle);
       if (!entry) return std::nullopt;
-      (entry->first <= key ? low : high) = middle;
+      (base::compare_bytes(entry->first, key) <= 0 ? low : high) = middle;
     }
     at = Position{*next, low};
     next = child(*at);

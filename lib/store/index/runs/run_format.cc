@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/compare.h"
 #include "lib/store/index/row_checksum.h"
 
 namespace cantle::store {
@@ -72,7 +73,7 @@ size_t RunBlock::lower_bound(std::string_view key) const {
   size_t low = 0;
   for (size_t high = size(); low < high;) {
     const size_t middle = (low + high) / 2;
-    if ((*this)[middle].key < key)
+    if (base::compare_bytes((*this)[middle].key, key) < 0)
       low = middle + 1;
     else
       high = middle;
