@@ -184,6 +184,23 @@ TEST(Comparison, finds_exactly_the_newer_rows_whatever_the_page_sizes) {
   }
 }
 
+TEST(ScrubSchedule, yields_to_load_as_far_as_a_pass_fits_in_a_week) {
+  ScrubSchedule schedule({}, {});
+  schedule.begin_pass({model::PartitionId{}});
+  schedule.note_load(base::Instant{} + 1s, 1000);
+  EXPECT_EQ(schedule.paced(1s, false), 1s);
+  EXPECT_EQ(schedule.paced(1s, true), 8s);
+  schedule.note_load(base::Instant{} + 2s, 10000);
+  EXPECT_EQ(schedule.paced(1s, false), 8s);
+  for (uint64_t gib = 50; gib < 2000; gib += 50) {
+    schedule.set_size(gib << 30, 1);
+    EXPECT_LE(schedule.paced(schedule.checked("k", gib << 30), false), 169h) << gib;
+  }
+  schedule.set_size(0, 0);
+  schedule.note_load(base::Instant{} + 3s, 10000);
+  EXPECT_EQ(schedule.paced(1s, false), 1s);
+}
+
 TEST(ScrubSchedule, keeps_to_its_rate_and_resumes_at_the_saved_position) {
   base::SeededRandom random(1);
   std::set<model::PartitionId> all;

@@ -82,5 +82,14 @@ TEST_F(DirectIoTest, what_cannot_be_copied_is_read_through_the_map) {
   EXPECT_EQ(copies(failing, kPages - 2, 2), 0U);
 }
 
+// As on a kernel with 64 KiB pages.
+TEST_F(DirectIoTest, index_pages_may_be_smaller_than_those_of_the_kernel) {
+  const char* second_half = map + page / 2;
+  EXPECT_FALSE(PageProbe::resident(second_half, page / 2));
+  EXPECT_TRUE(PageProbe::prefetch(second_half, page / 2));
+  for (int i = 0; i < 6000 && !PageProbe::resident(second_half, page / 2); i++) ::usleep(10000);
+  EXPECT_TRUE(PageProbe::resident(second_half, page / 2));
+}
+
 }  // namespace
 }  // namespace cantle::store

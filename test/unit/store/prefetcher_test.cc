@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 #include <vector>
 
 namespace cantle::store {
@@ -56,6 +57,28 @@ TEST_F(PrefetcherTest, ReadsAColdFileIntoThePageCache) {
   EXPECT_TRUE(mostly_cached());
   ::munmap(map, kBytes);
   ::close(fd);
+}
+
+TEST_F(PrefetcherTest, HitsClearAFaultInAnotherFileButNotAMiss) {
+  write("/other", "x");
+  const int fd = ::open((root + "/other").c_str(), O_RDWR | O_CLOEXEC);
+  ASSERT_EQ(::fdatasync(fd), 0);
+  ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+  void* map = ::mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, 0);
+  Prefetcher prefetcher(root + "/data");
+  std::thread([&] {  // a new thread is sampled at once
+    EXPECT_EQ(*static_cast<const char*>(map), 'x');
+    prefetcher.check_faults();
+  })
+      .join();
+  ::munmap(map, 1);
+  ::close(fd);
+  if (!prefetcher.cold()) GTEST_SKIP() << "this file system keeps its page cache";
+  for (int i = 0; i < 256; i++) prefetcher.note_hit();
+  EXPECT_FALSE(prefetcher.cold());
+  prefetcher.note_miss();
+  for (int i = 0; i < 1000; i++) prefetcher.note_hit();
+  EXPECT_TRUE(prefetcher.cold());
 }
 
 }  // namespace

@@ -146,5 +146,53 @@ TEST(RecordCache, it_is_not_asked_while_a_snapshot_goes_past_the_overlay) {
   EXPECT_EQ(s.engine->status().cache_hits, 1U);
 }
 
+TEST(RecordCache, an_absent_key_is_remembered_until_it_is_written) {
+  Store s;
+  ASSERT_TRUE(s.open() && s.create(1, 1));
+  EXPECT_EQ(s.get(1, "a"), "none");
+  EXPECT_EQ(s.get(1, "a"), "none");
+  EXPECT_EQ(s.engine->status().cache_hits, 1U);
+  ASSERT_TRUE(s.write(1, "a", "new"));
+  EXPECT_EQ(s.get(1, "a"), "new");
+  s.settle();
+  EXPECT_EQ(s.get(1, "a"), "new");
+}
+
+// Lets a test run a task and its callback in the middle of a loop iteration.
+class HeldTurn final : public Executor {
+ public:
+  explicit HeldTurn(Executor& inner) : inner_(inner) {}
+  void run(Lane lane, Fn task, Fn done) override { inner_.run(lane, std::move(task), std::move(done)); }
+  void after(base::Duration delay, Fn fn) override { inner_.after(delay, std::move(fn)); }
+  void defer(Fn fn) override { holds ? held.push_back(std::move(fn)) : inner_.defer(std::move(fn)); }
+  bool holds = false;
+  std::vector<Fn> held;
+
+ private:
+  Executor& inner_;
+};
+
+TEST(RecordCache, nothing_is_cached_from_a_snapshot_that_predates_an_ingest) {
+  Store s;
+  ASSERT_TRUE(s.open() && s.create(1, 1) && s.append(1, {put("a", "ours", 10)}));
+  s.settle();
+  s.engine.reset();
+  HeldTurn turn(s.gate);
+  s.identity.incarnation = s.identity.incarnation.next();
+  s.engine = Engine::open({s.disk, s.factory, turn, s.clock}, s.config, s.identity).value();
+  s.settle();
+  turn.holds = true;
+  EXPECT_EQ(s.get(1, "c"), "none");  // takes the snapshot
+  turn.holds = false;
+  EXPECT_TRUE(s.wait([&](Engine::Done done) {
+    const auto records = payload_of({put("a", "theirs", 50), put("b", "theirs", 50)});
+    return s.engine->ingest(tenure(1, 1), {1, records, "z", true}, std::move(done));
+  }));
+  for (const char* key : {"a", "b"}) s.get(1, key);
+  for (const auto& fn : turn.held) fn();
+  for (const char* key : {"a", "b"}) EXPECT_EQ(s.get(1, key), "theirs");
+  s.kill();
+}
+
 }  // namespace
 }  // namespace cantle::store

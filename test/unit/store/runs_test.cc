@@ -345,6 +345,50 @@ TEST(SortedRuns, merges_wait_for_an_old_snapshot) {
   EXPECT_EQ(s.engine->status().merge_bytes, 0U);
 }
 
+TEST(SortedRuns, status_reports_runs_that_pile_up_until_they_are_merged) {
+  RunStore s(kRunsClusterFormat);
+  s.config.runs_from = 0;
+  ASSERT_TRUE(s.open());
+  // Merges start at ticks, and these flushes have none.
+  const auto flush_until = [&](size_t runs) {
+    for (size_t i = 0; i < runs && s.engine->status().runs < runs; i++) {
+      ASSERT_TRUE(s.write(1, "k", "v"));
+      s.hash(1);
+    }
+  };
+  flush_until(kSortedRunsMax / 2);
+  s.gate.shut.insert(Lane::apply);
+  s.pass(std::chrono::seconds(1));
+  s.pass(std::chrono::seconds(29));
+  EXPECT_FALSE(s.engine->status().merges_behind);
+  s.pass(std::chrono::seconds(1));
+  EXPECT_TRUE(s.engine->status().merges_behind);
+  s.gate.open();
+  s.settle();
+  EXPECT_FALSE(s.engine->status().merges_behind);
+  flush_until(kSortedRunsMax);
+  EXPECT_TRUE(s.engine->status().merges_behind);
+}
+
+TEST(SortedRuns, cold_gets_that_wait_for_a_read_thread_are_all_answered) {
+  RunStore s(kRunsClusterFormat);
+  s.load(0, 1500, 1);
+  s.files.cold = true;
+  s.gate.shut.insert(Lane::read);
+  Rows answers, wanted;
+  for (int n = 0; n < 2500; n += 61) {  // in a run, in the tree and absent
+    const auto key = "k" + std::to_string(100000 + n);
+    wanted[key] = s.expected[key];
+    s.engine->get_async(partition(1), key, [&answers, key](const auto& found) {
+      answers[key] = found.value().value_or(Engine::Fetched{}).value;
+    });
+    s.run();
+  }
+  s.gate.open();
+  s.run();
+  EXPECT_EQ(answers, wanted);
+}
+
 TEST(SortedRuns, merges_free_the_rows_that_runs_replace) {
   RunStore s(kRunsClusterFormat);
   s.load(0, 2000, 1);
