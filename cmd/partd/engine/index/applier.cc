@@ -18,7 +18,7 @@ constexpr base::Duration kApplyGapMax = std::chrono::seconds(10);
 constexpr int kBusyAgeFactor = 4;
 constexpr uint64_t kBusyMemtableBytes = uint64_t{1} << 20;
 constexpr uint64_t kSlicePartRecords = 1024, kSlicePartBytes = uint64_t{512} << 10;
-constexpr base::Duration kSlicePartPause = std::chrono::milliseconds(4);
+constexpr base::Duration kSlicePartPause = std::chrono::milliseconds(4), kSlowStep = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -51,9 +51,9 @@ bool Applier::may_pause() const {
 }
 
 // A sync of the journal waits for the pages that the index is writing. While clients wait for such syncs, a slice is
-// therefore committed in several parts.
+// therefore committed in several parts, unless each commit is slow.
 uint32_t Applier::slice_parts() const {
-  if (!may_pause() || !writes_continue() || journal_.streaming()) return 1;
+  if (!may_pause() || !writes_continue() || journal_.streaming() || step_took_ > kSlowStep) return 1;
   const auto parts = std::min(env_.config.slice_records / kSlicePartRecords, env_.config.slice_bytes / kSlicePartBytes);
   return std::max(static_cast<uint32_t>(parts), 1U);
 }
@@ -72,6 +72,7 @@ void Applier::seal() {
   memtable_.begin_job(run_use());
   job_records_ = 0;
   parts_left_ = 0;
+  step_took_ = {};
   run_apply();
 }
 
@@ -85,7 +86,10 @@ void Applier::run_apply() {
   auto result = std::make_shared<base::Result<bool>>(false);
   env_.executor.run(
       Lane::apply, [job = memtable_.job(), result, parts] { *result = job->step(parts); },
-      env_.lifetime.guard([this, result] { applied_step(*result); }));
+      env_.lifetime.guard([this, result, began = env_.clock.now()] {
+        step_took_ = env_.clock.now() - began;
+        applied_step(*result);
+      }));
 }
 
 void Applier::resume() {

@@ -71,7 +71,7 @@ class Applier {
 
   bool runs_enabled_ = env_.identity.format >= kRunsClusterFormat;
   base::Instant apply_began_{}, apply_ended_{};
-  base::Duration apply_took_{};
+  base::Duration apply_took_{}, step_took_{};
   bool job_running_ = false, job_waits_ = false;  // a step is on the lane; the next one waits
   uint32_t parts_left_ = 0;                       // of the current slice
   uint64_t job_records_ = 0, applied_records_ = 0;
