@@ -55,6 +55,7 @@ void outcome(const model::RecordView& r) {
 // A valid lock or decision encodes to the same bytes.
 bool txn_entry(const model::RecordView& r) {
   const auto entry = model::decode_txn_entry(r);
+  CHECK(model::check_txn_entry(r).has_value() == entry.has_value());
   if (entry && r.op == model::Op::txn_put) CHECK(model::txn_put_record(r.key, *entry).value == r.value);
   return entry.has_value();
 }

@@ -27,6 +27,7 @@ class SimTxnRules : public testing::Test {
     world.network.taps().sent = [this](const auto&, const auto&, const std::any& request) {
       const auto& rpc = std::any_cast<const Rpc&>(request);
       last_sent[rpc.method] = rpc.params;
+      ++times_sent[rpc.method];
     };
     world.set_up();
     for (size_t table = 0; table < 2; ++table)
@@ -153,6 +154,7 @@ class SimTxnRules : public testing::Test {
   QuorumWorld world;
   Process client{world.scheduler, "c0", "client"};
   std::map<std::string, std::string> last_sent;  // parameters, by method
+  std::map<std::string, size_t> times_sent;
   uint64_t series = 0;
 };
 

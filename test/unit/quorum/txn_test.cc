@@ -72,6 +72,58 @@ TEST(TxnSteps, a_holder_of_locks_waits_only_for_younger_transactions) {
   EXPECT_EQ(younger.reply.error().code, Code::conflict);
 }
 
+TEST(TxnSteps, a_queueing_transaction_waits_for_any_lock_but_its_own) {
+  TxnPartition p;
+  ASSERT_TRUE(p.lock(p.request(5, {txn_put("k", "v")})).reply);
+  for (uint8_t id = 4; id <= 6; id++) {
+    auto request = p.request(id, {txn_put("k", "v")}, true);
+    request.queues = true;
+    EXPECT_EQ(p.lock(request).blocker.has_value(), id != 5);
+    EXPECT_EQ(must_ask_to_yield(request, *p.judge.locks("k").held.at(0)), id < 5);
+  }
+}
+
+TEST(TxnSteps, a_position_holds_only_in_the_same_state_and_until_a_record_expires) {
+  TxnPartition p;
+  const auto holds = [&](const model::TxnPosition& since) {
+    return read(p.judge, {1}, {.since = since}, 1000).reply.value().position.has_value();
+  };
+  EXPECT_TRUE(holds({{}, {1}, {}, 1001}));
+  EXPECT_FALSE(holds({{}, {1}, {}, 1000}));
+  EXPECT_FALSE(holds({{}, {1}, {1}}));
+  EXPECT_FALSE(holds({{}, {2}}));
+  EXPECT_FALSE(holds({{{9}}, {1}}));
+}
+
+TEST(TxnUncommitted, locks_agree_with_a_list_through_commits_and_truncations) {
+  base::SeededRandom random(1);
+  quorum::UncommittedTxns txns;
+  std::map<uint64_t, model::Record> tail;  // by LSN
+  for (uint64_t lsn = 1; lsn < 3000; lsn++) {
+    const model::TxnEntry lock{model::TxnEntryKind::shared_lock, {}, {}, lsn, {"t", {}, "home"}};
+    const auto key = std::to_string(random.below(40));
+    uint64_t last = 0;
+    for (const auto& [at, logged] : tail)
+      if (logged.key == key) last = at;
+    const auto found = txns.overlay(key, {});
+    ASSERT_EQ(found.after.value, last);
+    ASSERT_EQ(found.held.size(), last != 0 && tail[last].op == model::Op::txn_put ? 1U : 0U);
+    for (const auto* held : found.held) ASSERT_EQ(held->started_ms, last);
+    auto& record = tail[lsn] =
+        random.chance(0.6) ? model::txn_put_record(key, lock) : model::txn_del_record(key, lock.kind, {});
+    record.version = model::quorum_version({1}, {lsn});
+    txns.add(wire::view_of(record));
+    const uint64_t point = lsn - random.below(tail.size());
+    if (random.chance(0.03)) {
+      txns.committed({point});
+      tail.erase(tail.begin(), tail.upper_bound(point));
+    } else if (random.chance(0.03)) {
+      txns.cut({point});
+      tail.erase(tail.lower_bound(point), tail.end());
+    }
+  }
+}
+
 TEST(TxnSteps, checks_share_a_lock_that_keeps_plain_writes_out) {
   TxnPartition p;
   EXPECT_EQ(p.lock(p.request(1, {txn_absent("k")})).reply->locks.size(), 1U);

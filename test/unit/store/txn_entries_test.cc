@@ -102,6 +102,28 @@ TEST(TxnEntries, memory_and_index_agree_with_a_model_through_flushes_and_power_f
   }
 }
 
+TEST(TxnEntries, shared_locks_on_one_key_are_flushed_and_removed_separately) {
+  TxnStore s;
+  s.lead();
+  base::SeededRandom random(1);
+  std::set<model::AttemptId> expected;
+  for (int step = 0; step < 100; step++) {
+    const auto id = id_of<model::AttemptId>(static_cast<uint8_t>(1 + random.below(4)));
+    if (expected.insert(id).second) {
+      s.add(model::txn_put_record("k", {TxnEntryKind::shared_lock, id, {}, 5, {"t", {}, "home"}}));
+    } else {
+      expected.erase(id);
+      s.add(model::txn_del_record("k", TxnEntryKind::shared_lock, id));
+    }
+    if (!random.chance(0.3)) continue;
+    s.flush();
+    if (random.chance(0.5)) s.lose_power();
+    std::set<model::AttemptId> held;
+    for (const auto& lock : s.engine->txn_entries().locks(partition(1), "k")) held.insert(lock.attempt);
+    ASSERT_EQ(held, expected) << "step " << step;
+  }
+}
+
 TEST(TxnEntries, a_split_divides_them_by_key) {
   TxnStore s;
   s.lead();
