@@ -294,7 +294,7 @@ bench: peers-deps ## the figures, as ratios in one run
 	  CANTLE_BIN=$(B)/bin test/bench/$$script.sh || status=$$?; done; exit $$status
 bench-peers: peers-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
-	@export CANTLE_BIN=$(B)/bin; test/bench/counted.sh test/bench/resp.sh && test/bench/counted.sh $(B)/test/peers
+	@export CANTLE_BIN=$(B)/bin; test/bench/costs/counted.sh test/bench/resp.sh && test/bench/costs/counted.sh $(B)/test/peers
 
 # --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
 FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))

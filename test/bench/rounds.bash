@@ -8,9 +8,9 @@ servers=("$work/cluster") # its processes, as arguments of costs.py
 # measure TEST COMMAND...: the command prints its number of operations and their rate as a JSON array.
 measure() {
   local before result
-  before=$("$here/costs.py" "${servers[@]}")
+  before=$("$here/costs/costs.py" "${servers[@]}")
   result=$("${@:2}")
-  "$here/costs.py" "${servers[@]}" | jq -c --arg test "$1" --arg system "$system" --argjson before "$before" \
+  "$here/costs/costs.py" "${servers[@]}" | jq -c --arg test "$1" --arg system "$system" --argjson before "$before" \
     --argjson result "$result" '{$test, $system, values: [$result[1], (keys[] as $i | (.[$i] - $before[$i]) / $result[0])]}' \
     >>"$work/results"
 }

@@ -306,7 +306,7 @@ std::vector<Shard> Cantle::create_hashed(const std::string& table, int replicas,
 
 std::array<double, 3> Cantle::costs() const {
   std::array<double, 3> costs{};
-  const auto text = bench::must("test/bench/costs.py " + cluster_.data_dir(""));
+  const auto text = bench::must("test/bench/costs/costs.py " + cluster_.data_dir(""));
   if (std::sscanf(text.c_str(), "[%lf, %lf, %lf]", &costs[0], &costs[1], &costs[2]) != 3) give_up("costs.py: " + text);
   return costs;
 }

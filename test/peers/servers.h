@@ -78,7 +78,7 @@ class Cantle {
   void create(const std::string& table, int replicas);
   // Creates a hash table. Returns each leader with its keys.
   std::vector<Shard> create_hashed(const std::string& table, int replicas, uint32_t buckets);
-  // CPU microseconds, allocations and messages of all daemons so far; see test/bench/costs.py.
+  // CPU microseconds, allocations and messages of all daemons so far; see test/bench/costs/costs.py.
   std::array<double, 3> costs() const;
   struct Server {
     std::string name;  // p1 …
