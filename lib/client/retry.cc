@@ -32,7 +32,9 @@ Attempts::Attempts(const RetryOptions& options, base::Instant begun)
 Next Attempts::failed(const base::Error& error, base::Instant now, size_t others_left, base::Random& random) {
   ++failures_;
   if (!hides_cause(error, last_)) last_ = error;
-  const bool outage = error.code == Code::unavailable || error.code == Code::no_quorum || error.code == Code::read_only;
+  const bool outage = error.code == Code::unavailable || error.code == Code::no_quorum ||
+                      error.code == Code::read_only || (error.code == Code::not_leader && error.detail.empty()) ||
+                      (error.code == Code::outcome_unknown && !needs_outcome_);
   if (fail_fast_ && outage && !(maybe_happened_ && needs_outcome_)) return {};
   const Duration told = std::chrono::milliseconds(error.retry_after_ms);
   // A server that cannot is left at once while there are others to ask; then everybody waits.

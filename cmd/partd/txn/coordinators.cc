@@ -96,6 +96,11 @@ base::Duration part_time_limit(const model::TxnRequest& request, size_t request_
   return std::max(kPeerCallMost + transfer + (proto::quorum::kCommitsPerLock + 1) * allowance, timeout_of(request) / 2);
 }
 
+bool may_last_long(const base::Error& error) {
+  return (error.code == Code::unavailable && error.detail != kPausedForMark) || error.code == Code::no_quorum ||
+         (error.code == Code::not_leader && error.detail.empty());
+}
+
 // The client knows only the home partition, so an error from another one has to say where it arose.
 void locate_error(base::Error& error, const model::TxnOp& op, const QuorumRequests& quorum) {
   constexpr Code kLocated[] = {Code::not_leader, Code::unavailable, Code::outcome_unknown, Code::no_quorum,
@@ -404,8 +409,9 @@ void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send
 
 void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
   if (!request->responder.alive()) return;
-  if (request->txn.fail_fast == true && (reason.code == Code::unavailable || reason.code == Code::no_quorum))
-    return request->responder.fail(reason);
+  if (request->txn.fail_fast == true && may_last_long(reason))
+    return request->responder.fail(reason.code == Code::not_leader ? base::Error(Code::unavailable, reason.text)
+                                                                   : reason);
   uint64_t most_ms = std::max(reason.retry_after_ms, kTxnRetryMs);
   if (reason.code == Code::conflict) {
     conflicts_++;

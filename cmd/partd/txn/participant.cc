@@ -36,6 +36,12 @@ base::Error about_to_be_dropped(const std::string& table) {
   return error;
 }
 
+base::Error paused_for_mark() {
+  base::Error error(Code::unavailable, "transactions are paused for a consistent backup");
+  error.detail = kPausedForMark;
+  return error;
+}
+
 base::Error lost_leadership() { return {Code::unavailable, "the partition's leader changed during the transaction"}; }
 
 proto::quorum::Priority priority_of_step(const model::TxnPartRequest& request) {
@@ -187,8 +193,7 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
   if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence, job.cause);
   if (job.action == Action::resolve) return proto::txn::resolve(slot, job.request);
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
-  if (refuses_prepares(running.partition))
-    return {base::fail(Code::unavailable, "transactions are paused for a consistent backup")};
+  if (refuses_prepares(running.partition)) return {base::fail(paused_for_mark())};
   if (job.request.queues) {
     if (auto earlier = queue_behind(running, slot.judge)) return {.blocker = std::move(earlier)};
     return proto::txn::prepare(slot, job.request, [](std::string_view, bool) { return false; });

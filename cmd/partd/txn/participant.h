@@ -20,6 +20,7 @@ namespace cantle::partd::txn {
 
 constexpr base::Duration kLockWaitMost = std::chrono::seconds(1);  // on fast disks and links
 constexpr uint64_t kTxnEntryBytesMax = uint64_t{64} << 20;         // of all replicas on a server
+constexpr const char* kPausedForMark = "paused";                   // the detail of UNAVAILABLE after refuse_prepares()
 
 using PartDone = std::function<void(base::Result<model::TxnPartReply>)>;
 

@@ -38,12 +38,12 @@ TEST(Attempts, what_nothing_can_change_is_answered_at_once) {
 
 TEST(Attempts, fail_fast_waits_out_an_outage_only_for_the_outcome_of_a_write) {
   for (const bool writes : {false, true})
-    for (const Code code : {Code::unavailable, Code::no_quorum, Code::read_only}) {
+    for (const Code code : {Code::unavailable, Code::no_quorum, Code::read_only, Code::not_leader}) {
       Try known, unknown;
       for (auto* t : {&known, &unknown}) t->attempts.fail_fast(writes);
-      EXPECT_TRUE(known.failed(error(Code::not_leader)).retry);
+      EXPECT_TRUE(known.failed(error(Code::stale_route)).retry);
       EXPECT_FALSE(known.failed(error(code)).retry);
-      EXPECT_TRUE(unknown.failed(error(Code::outcome_unknown)).retry);
+      EXPECT_EQ(unknown.failed(error(Code::outcome_unknown)).retry, writes);
       EXPECT_EQ(unknown.failed(error(code)).retry, writes);
     }
 }
