@@ -47,6 +47,7 @@ quorum::ReplicaSet& Quorum::attach(QuorumProbe probe) {
   if (probe.get_on_loop) hooks_.get_on_loop = std::move(probe.get_on_loop);
   catch_up_.limit_transfers(probe.transfer_bytes);
   kept_room_ = probe.kept_room;
+  log_.group_commit() = proto::quorum::GroupCommit(probe.group_commit);
   return replicas_;
 }
 

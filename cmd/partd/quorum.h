@@ -60,6 +60,7 @@ struct QuorumProbe {
   std::function<bool()> get_on_loop;     // replaces the hook
   uint32_t transfer_bytes = UINT32_MAX;  // see CatchUp::limit_transfers()
   proto::quorum::KeptRoom kept_room;
+  proto::quorum::GroupCommit::Limits group_commit = proto::quorum::GroupCommit::kDefaults;
 };
 
 // What transactions (cmd/partd/txn) are built on.

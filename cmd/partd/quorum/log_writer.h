@@ -39,7 +39,7 @@ class LogWriter {
   void on_built(std::function<void(const Replica&, const Built&)> fn) { on_built_ = std::move(fn); }
   // Called after each block of build() has been synced, before the journal starts its next write if it is idle.
   void on_synced(std::function<void()> fn) { on_synced_ = std::move(fn); }
-  const proto::quorum::GroupCommit& group_commit() const { return group_commit_; }
+  proto::quorum::GroupCommit& group_commit() { return group_commit_; }
   void commit(const Replica& r, model::Lsn lsn);
   void forget(const Replica& r) { kept_[r].reset(); }
 
