@@ -32,7 +32,9 @@ Quorum::Quorum(const QuorumParts& parts, proto::quorum_tables::Self self, Quorum
       router_(loop_, parts.links, hooks_, tables_, replicas_, self_),
       lifecycle_(loop_, engine_, hooks_, tables_, replicas_, elections_, log_, writes_, self_, parts.incarnation,
                  kept_room_, parts.links.delays(), std::bind_front(&Quorum::look_around_soon, this),
-                 std::bind_front(&Quorum::release_held, this)) {}
+                 std::bind_front(&Quorum::release_held, this)) {
+  writes_.on_batch_delayed([this] { turn_by(loop_.now() + proto::quorum::kHoldMost); });
+}
 
 void Quorum::add_handlers(rpc::Server& server) {
   elections_.add_handlers(server);
@@ -153,7 +155,10 @@ void Quorum::turn() {
 void Quorum::plan_turn() {
   // A replica that is being dropped needs the timer too: a drop that failed on a full disk is retried.
   if (idle() && waits_.size() == 0 && tables_.copies().empty()) return timer_.stop();
-  const auto next = std::clamp(replicas_.next_due(), loop_.now() + kTurnLeast, loop_.now() + kTurnMost);
+  turn_by(std::clamp(replicas_.next_due(), loop_.now() + kTurnLeast, loop_.now() + kTurnMost));
+}
+
+void Quorum::turn_by(base::Instant next) {
   if (timer_.active() && planned_ <= next) return;
   planned_ = next;
   timer_.start(next - loop_.now());

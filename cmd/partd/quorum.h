@@ -137,6 +137,7 @@ class Quorum {
   std::string name_key(const model::PartitionId& partition, std::string_view key) const;
   void turn();
   void plan_turn();
+  void turn_by(base::Instant next);
   void look_around_soon();
   std::string_view run_state(const quorum::Replica& r, const proto::quorum::ReplicaStatus& status) const;
 

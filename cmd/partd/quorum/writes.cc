@@ -312,7 +312,8 @@ void Writes::flush() {
     if (!std::exchange(b.close_planned, true)) to_close_.push_back(handle);
     if (r->machine->has_waiting()) replicas_.run(*r, [&](Out& out) { admit_waiting(*r, out); });
   });
-  if (!log_.group_commit().waits_for_sync(loop_.now(), requests_.size())) close_batches();
+  if (!log_.group_commit().waits_for_sync(loop_.now(), requests_.size())) return close_batches();
+  if (!to_close_.empty()) on_batch_delayed_();
 }
 
 void Writes::close_batches() {
@@ -323,6 +324,7 @@ void Writes::close_batches() {
       // A mark relies on a held leader having no open batch once its whole log is committed.
       const auto min_records = b.held ? 0 : log_.group_commit().min_records(requests_.size());
       r.machine->flush(loop_.now(), min_records, out);
+      if (r.machine->has_batch()) on_batch_delayed_();
     });
   });
 }

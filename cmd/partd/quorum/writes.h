@@ -10,6 +10,7 @@
 // order (cmd/partd/quorum/logic/quorum_judge.h).
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <variant>
@@ -66,6 +67,8 @@ class Writes {
   proto::quorum::Judge& judge(const Replica& r);
   // Evaluates the queued writes for which the leader now has room.
   void admit_waiting(Replica& r, Out& out);
+  // Called when a flush leaves a batch open. Its replica then needs a tick within kHoldMost.
+  void on_batch_delayed(std::function<void()> fn) { on_batch_delayed_ = std::move(fn); }
   void forget(const Replica& r) { batching_[r].reset(); }
   bool idle() const { return requests_.empty() && cold_.empty(); }
 
@@ -134,6 +137,7 @@ class Writes {
   std::vector<model::PartitionId> to_wake_;
   std::vector<ReplicaHandle> to_admit_, to_close_;
   bool flush_planned_ = false;
+  std::function<void()> on_batch_delayed_ = [] {};
   std::string answer_;
   base::Lifetime lifetime_;
 };
