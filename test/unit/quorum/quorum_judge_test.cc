@@ -408,6 +408,25 @@ TEST(QuorumJudge, what_was_cut_was_not_written) {
   EXPECT_EQ(says(rig.ask(as(7, 3, incr("n", 10)))), "new 2 11");  // the one before is committed by now
 }
 
+TEST(QuorumJudge, finds_many_uncommitted_keys_and_clients_after_a_commit_and_a_truncation) {
+  constexpr uint64_t kWrites = 1500, kCommitted = 100, kKept = 900, kKeys = 300, kClients = 50;
+  const auto key = [](uint64_t i) { return std::to_string(i % kKeys); };
+  Rig r;
+  // Write i gets LSN i + 1. Each client's sequence numbers arrive in swapped pairs.
+  const auto write = [&](uint64_t i) { return r.ask(as(1 + i % kClients, 1 + ((i / kClients) ^ 1), put(key(i), "v"))); };
+  for (uint64_t i = 0; i < kWrites; i++) ASSERT_TRUE(std::holds_alternative<NewWrite>(write(i)));
+  r.commit(Lsn{kCommitted});
+  r.judge.cut(Lsn{kKept + 1});
+  r.table.log.resize(kKept);
+  for (uint64_t i = kKept - kKeys; i < kKept; i++) EXPECT_EQ(r.judge.last_uncommitted(key(i)), Lsn{i + 1});
+  for (uint64_t i = 0; i < kWrites; i++) {
+    const auto lsn = std::to_string(i + 1);
+    EXPECT_EQ(says(write(i)), i < kKept ? "repeat " + lsn + " 0@" + (i < kCommitted ? "0" : lsn) : "new " + lsn + " 0");
+  }
+  r.commit_all();
+  EXPECT_EQ(r.judge.last_uncommitted(key(0)), Lsn{});
+}
+
 TEST(QuorumJudge, after_a_reset_nothing_is_left) {
   Rig rig;
   rig.ask(as(7, 1, incr("n", 1)));

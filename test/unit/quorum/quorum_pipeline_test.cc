@@ -427,6 +427,38 @@ TEST(Leader, gathers_while_its_disk_is_busy_and_no_longer) {
   EXPECT_EQ(r.built(), 1U);
 }
 
+// Adds a write and flushes. True if the batch stays open.
+bool write_is_delayed(ChainRig& r, uint32_t min_records) {
+  r.out.clear();
+  r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
+  r.leader->flush(r.now, min_records, r.out);
+  for (const auto& e : std::exchange(r.out, {}))
+    if (const auto* b = std::get_if<Build>(&e)) r.place(*b);
+  return r.leader->has_batch();
+}
+
+TEST(Leader, a_small_batch_waits_for_a_commit_more_records_a_plain_flush_or_the_time_limit) {
+  for (int cause = 0; cause < 4; cause++) {
+    ChainRig r(2);
+    EXPECT_FALSE(write_is_delayed(r, 2)) << "nothing is uncommitted";
+    ASSERT_TRUE(write_is_delayed(r, 2));
+    EXPECT_LE(r.leader->next_tick(), r.now + kHoldMost);
+    if (cause == 0) r.acked(r.hops[0], r.end.value);
+    if (cause == 1) r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
+    if (cause <= 1) r.leader->flush(r.now, 2, r.out);
+    if (cause == 2) r.leader->flush(r.now, r.out);
+    if (cause == 3) r.leader->tick(r.now + kHoldMost, r.out);
+    EXPECT_FALSE(r.leader->has_batch()) << cause;
+  }
+}
+
+TEST(Leader, a_small_batch_does_not_wait_for_distant_followers) {
+  ChainRig r(2);
+  for (int i = 0; i < 10; i++) r.write(100, 40ms, 40ms);
+  EXPECT_FALSE(write_is_delayed(r, 16));
+  EXPECT_FALSE(write_is_delayed(r, 16));
+}
+
 TEST(Leader, throttled_writes_wait_outside_the_log_until_their_deadline) {
   AloneRig r;
   r.begin();
