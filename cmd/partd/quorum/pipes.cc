@@ -112,7 +112,7 @@ void Pipes::perform(Replica& r, proto::quorum::SendBlock& e) {
 void Pipes::perform(Replica& r, proto::quorum::SendCommit& e) {
   if (!e.if_idle_at) return send_notice(r, e);
   if (notices_.empty()) notice_timer_.start(proto::quorum::kNoticeAfter);
-  notices_.push_back({loop_.now() + proto::quorum::kNoticeAfter, r.assignment, std::move(e)});
+  notices_.push_back({loop_.now() + proto::quorum::kNoticeAfter, r.handle, std::move(e)});
 }
 
 // Also runs before each flush. On a busy server the notices therefore join other batches, and the timer rarely fires.

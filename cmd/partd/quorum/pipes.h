@@ -43,7 +43,7 @@ class Pipes {
   };
   struct Notice {
     base::Instant due;
-    model::AssignmentId leader;
+    ReplicaHandle leader = 0;
     proto::quorum::SendCommit commit;
   };
   template <class Message>
