@@ -84,13 +84,15 @@ struct Transaction::Impl {
     auto next = values->begin();
     for (size_t i = 0; i < gets.size(); ++i) {
       const auto& op = wanted->ops[i];
-      auto state = buffer.replaces(op.table, op.key) ? model::TxnValue{} : std::move(*next++);
-      const auto stored_length = state.length;
+      model::TxnValue absent;
+      auto& state = buffer.replaces(op.table, op.key) ? absent : *next++;
+      const bool has_length = state.length.has_value();
+      const auto stored_length = state.length.value_or(0);
       auto visible = buffer.apply(op.table, op.key, api::txn_record(gets[i].key, std::move(state)));
       if (!visible) return fail(visible.error());
       auto& record = *visible;
       if (!record) continue;
-      const auto length = stored_length.value_or(record->value.size());
+      const auto length = has_length ? stored_length : record->value.size();
       if (op.head && *op.head < record->value.size()) record->value.resize(*op.head);
       records[i] = RecordHead{std::move(*record), length};
     }
