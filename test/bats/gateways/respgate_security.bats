@@ -86,7 +86,7 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
   respgate export out.rdb --token-file reader.token
   REDISCLI_AUTH=$(<reader.token) spawn messages redis-cli -u "$CANTLE_RESP" --cacert "$CANTLE_TLS_CA" subscribe news
   wait_for 60 grep news messages
-  as writer.token "eval \"redis.call('publish', 'news', 'hello')\" 0" 'setrange long 2000000 x' info
+  as writer.token "eval \"redis.call('publish', 'news', 'hello')\" 0" 'setrange long 30000000 x' 'info keyspace'
   wait_for 60 grep hello messages
 
   # A writer cannot close the table against the sweeper.

@@ -166,7 +166,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   serve loaded
   cli set k v
   # The source's own pause has expired.
-  echo '{"key_b64": "//5SRVNQbmxvYWRpbmc=", "value": "", "expires_ms": 1}' >>pages.jsonl
+  echo '{"key_b64": "//5SRVNQbmxvYWRpbmc=", "value": "", "expires_ms": 1700000000000}' >>pages.jsonl
   partc load loaded pages.jsonl
   wait_for 60 grep sweep-paused "$RESP_LOG"
   grep -vFf pages.jsonl all.jsonl | partc load loaded - --format jsonl
