@@ -31,7 +31,7 @@ def messages(path):
         server.connect(str(path))
         server.sendall(msgpack.packb([0, 1, "status", [{}]]))
         reply = next(frame for frame in msgpack.Unpacker(server.makefile("rb", 0)) if frame[0] == 1)
-    counts = {count["name"]: count["value"] for count in reply[3]["counts"]}
+    counts = {count["name"].decode(): count["value"] for count in reply[3]["counts"]}
     return 2 * counts["requests"] + counts["notifications"] if "notifications" in counts else 0
 
 
