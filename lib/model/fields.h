@@ -17,7 +17,9 @@
   __VA_OPT__(CANTLE_EACH_AGAIN_ CANTLE_PARENS_(visitor, __VA_ARGS__))
 #define CANTLE_EACH_AGAIN_() CANTLE_EACH_
 
+// The overload without arguments marks a plain list of members. A custom each_field() in a derived struct hides it.
 #define CANTLE_FIELDS(...)                                         \
+  static void each_field() {}                                      \
   template <class Visitor>                                         \
   void each_field(Visitor&& visitor) {                             \
     __VA_OPT__(CANTLE_EXPAND_(CANTLE_EACH_(visitor, __VA_ARGS__))) \

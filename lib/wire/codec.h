@@ -19,7 +19,6 @@
 //   * Unknown fields are passed over and counted (unknown_fields()); missing ones keep their default.
 //   * A struct with `static constexpr bool kOmitDefaults = true` is encoded without the fields that have their
 //     default values. Those values are then part of the protocol and must never change.
-//   * A custom each_field() for decoding must pass objects that outlive it: they are filled after it returns.
 //   * str and bin are taken for one another. A wrong type, a number out of range, an id of a wrong length,
 //     trailing bytes, more than kFieldsMax fields: malformed, with the path of the field in the text.
 //   * A list of a type that has a kListMax is no longer than that: malformed, before any of it is kept.
@@ -375,12 +374,20 @@ bool get_member(codec::Decoder& d, void* member) {
 }
 template <codec::Fields T>
 bool get(codec::Decoder& d, T& v) {
-  codec::Members members;
-  v.each_field([&]<class Field>(const char* name, Field& field) {
-    CHECK(members.size < codec::Members::kMax);
-    members.list[members.size++] = {name, std::strlen(name), &field, get_member<Field>};
-  });
-  return d.read_struct(members);
+  if constexpr (requires { T::each_field(); }) {
+    codec::Members members;
+    v.each_field([&]<class Field>(const char* name, Field& field) {
+      CHECK(members.size < codec::Members::kMax);
+      members.list[members.size++] = {name, std::strlen(name), &field, get_member<Field>};
+    });
+    return d.read_struct(members);
+  } else {  // a custom each_field() may pass local variables, and read them at once
+    codec::FieldFinder finder;
+    if (!finder.open(d)) return false;
+    bool good = true;
+    v.each_field([&](const char* name, auto& field) { good = good && get_field(d, finder, name, field); });
+    return good && finder.finish(d);
+  }
 }
 
 // --- the doors ----------------------------------------------------------------------------------

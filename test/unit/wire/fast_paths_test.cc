@@ -169,5 +169,25 @@ TEST(FastPaths, shuffled_repeated_and_bad_fields_decode_as_in_declaration_order)
   }
 }
 
+struct PlainCount {
+  uint64_t count = 0;
+  CANTLE_FIELDS(count)
+};
+
+struct DoubledCount : PlainCount {
+  template <class Visitor>
+  void each_field(Visitor&& visitor) {
+    uint64_t local = 0;
+    visitor("count", local);
+    count = 2 * local;
+  }
+};
+
+TEST(FastPaths, a_custom_field_list_can_decode_into_local_variables) {
+  const auto decoded = decode<DoubledCount>(encode(PlainCount{21}));
+  ASSERT_TRUE(decoded);
+  EXPECT_EQ(decoded->count, 42U);
+}
+
 }  // namespace
 }  // namespace cantle::wire
