@@ -16,7 +16,7 @@ class Random {
   bool chance(double p);
 };
 
-// getrandom(2), read in batches. A forked child discards its parent's batch. Threads: each its own.
+// getrandom(2). Threads: each its own.
 class SystemRandom final : public Random {
  public:
   uint64_t u64() override;

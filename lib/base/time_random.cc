@@ -1,9 +1,5 @@
-#include <pthread.h>
 #include <sys/random.h>
 #include <time.h>
-
-#include <iterator>
-#include <utility>
 
 #include "lib/base/check.h"
 #include "lib/base/random.h"
@@ -34,16 +30,9 @@ uint64_t Random::below(uint64_t bound) {
 bool Random::chance(double p) { return static_cast<double>(u64() >> 11) * 0x1.0p-53 < p; }
 
 uint64_t SystemRandom::u64() {
-  thread_local uint64_t batch[32];  // getrandom() does not return a short read up to 256 bytes
-  thread_local size_t left = 0;
-  if (left == 0) {
-    // Only the thread that forks exists in the child.
-    static const int registered = pthread_atfork(nullptr, nullptr, [] { left = 0; });
-    CHECK(registered == 0);
-    CHECK(getrandom(batch, sizeof batch, 0) == static_cast<ssize_t>(sizeof batch));
-    left = std::size(batch);
-  }
-  return std::exchange(batch[--left], 0);
+  uint64_t x = 0;
+  CHECK(getrandom(&x, sizeof x, 0) == static_cast<ssize_t>(sizeof x));
+  return x;
 }
 
 SeededRandom::SeededRandom(uint64_t seed) {
