@@ -186,6 +186,7 @@ QuorumLedger::Fault QuorumLedger::accept(Gone& gone, const model::RecordView& re
   const std::string key(record.key);
   if (record.op == model::Op::put) gone.contents[key] = {record.version, std::string(record.value)};
   if (record.op == model::Op::del) gone.contents.erase(key);
+  if (record.op == model::Op::put) gone.versions.emplace(key, model::to_string(record.version));
   if (record.client == 0) return std::nullopt;
   const auto who = name_of(record.client, record.series);
   const auto outcome = model::outcome_of(record);

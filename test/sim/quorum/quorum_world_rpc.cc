@@ -1,4 +1,5 @@
 // QuorumWorld: encodes client requests and checks the answers that leave a server.
+#include "lib/model/key_mapping.h"
 #include "lib/base/check.h"
 #include "test/sim/quorum/quorum_world.h"
 #include "test/sim/rpc.h"
@@ -94,7 +95,8 @@ void QuorumWorld::watch_network() {
     if (!is_write(rpc.method) || (!answer && answer.error().code != base::Code::condition_failed)) return;
     const auto write = wire::decode<WriteName>(rpc.params).value();
     const auto table = table_number(write.table);
-    if (!answer) return ledger.refused(table, write.key, answer.error().detail);
+    if (!answer)
+      return ledger.refused(table, model::key_mapping(*map(table)).routing_key(write.key), answer.error().detail);
     const auto outcome = decode_written(rpc.method == "append", answer).value().outcome;
     if (const auto fault = ledger.told(table, write.client, write.series, outcome)) violation(*fault);
   };

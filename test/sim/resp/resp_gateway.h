@@ -23,8 +23,7 @@ class RespSocket final : public Socket {
   RespSocket(io::Loop& loop, Network::Link& link, std::function<void(const RedisReplies&)> done)
       : Socket(loop, context_of(loop), "redis/client", link, End::server), done_(std::move(done)) {}
 
-  void request(RedisPipeline pipeline) {
-    pipeline.push_back({"ECHO", "finished"});
+  void request(const RedisPipeline& pipeline) {
     std::string bytes;
     for (const auto& command : pipeline) respgate::encode_reply(respgate::Reply::bulks(command), false, bytes);
     receive(bytes);
@@ -79,6 +78,10 @@ class RespGateway {
         if (const auto open = weak.lock()) open->hang_up();
       });
       socket->request(pipeline);
+      // In the same batch, the end marker would keep the gateway from merging the pipeline with others.
+      process.after(100us, [weak = std::weak_ptr(socket)] {
+        if (const auto open = weak.lock()) open->request({{"ECHO", "finished"}});
+      });
     });
   }
 

@@ -179,10 +179,18 @@ class RespWorld {
     settle([this] { return has_expiring_records() ? "a record does not expire" : ""; });
   }
 
-  bool has_locks() const {
-    return std::ranges::any_of(world_.hosts, [](const auto& host) {
-      return host->process.alive() && host->node && host->node->engine().txn_entries().bytes() > 0;
-    });
+  // Only current replicas count: a removed one keeps its entries until its extent is freed.
+  bool has_locks() {
+    bool found = false;
+    const auto note = [&](const std::string&, const model::TxnEntry&) { found = true; };
+    for (const auto& host : world_.hosts) {
+      if (!host->process.alive() || !host->node) continue;
+      for (const auto& partition : world_.map(0)->partitions) {
+        host->node->engine().txn_entries().each_lock(partition.id, {}, note);
+        host->node->engine().txn_entries().each_decision(partition.id, note);
+      }
+    }
+    return found;
   }
 
   // Such a record would be deleted while QuorumWorld compares the replicas.
