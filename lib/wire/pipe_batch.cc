@@ -176,6 +176,12 @@ PipeBatchReader::PipeBatchReader(std::string_view params) {
   if (decoded) rest_ = decoded->entries;
 }
 
+model::AssignmentId PipeBatchReader::peek_receiver() const {
+  RawPipeEntry raw;
+  if (rest_.size() >= sizeof raw) std::memcpy(&raw, rest_.data(), sizeof raw);
+  return raw.head.to;
+}
+
 PipeEntry PipeBatchReader::next(PipeBatchEntry& entry) {
   if (malformed_ || rest_.empty()) return PipeEntry::none;
   const auto kind = static_cast<PipeEntry>(static_cast<uint8_t>(rest_.front()));

@@ -63,6 +63,7 @@ class PipeBatchReader {
   explicit PipeBatchReader(std::string_view params);
   // Fills the members of `entry` for the kind that it returns. `none`: the end, or a malformed entry.
   PipeEntry next(PipeBatchEntry& entry);
+  model::AssignmentId peek_receiver() const;  // of the next entry; not validated
   bool malformed() const { return malformed_; }
 
  private:

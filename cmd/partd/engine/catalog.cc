@@ -88,6 +88,13 @@ Log* Catalog::find_log(const model::PartitionId& partition) const {
   return it == lookup_.end() ? nullptr : it->second;
 }
 
+void Catalog::footprint(const model::PartitionId& partition, base::Footprint& f) const {
+  const auto it = lookup_.find(partition);
+  if (it == lookup_.end()) return;
+  f.add(&*it);
+  it->second->footprint(f);
+}
+
 void Catalog::update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change) {
   if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return log->update_metadata(change);
   if (const auto it = others_.find(id); it != others_.end()) change(it->second);

@@ -139,6 +139,10 @@ base::Result<model::LogPoint> Engine::take(const model::PartitionId& partition, 
 base::Status Engine::commit(const model::PartitionId& partition, model::Lsn lsn) {
   return impl_->quorum.commit_log(partition, lsn);
 }
+void Engine::footprint(const model::PartitionId& partition, base::Footprint& f) const {
+  impl_->catalog.footprint(partition, f);
+  if (const Log* log = impl_->catalog.find_log(partition)) impl_->memtable.footprint(*log, f);
+}
 base::Status Engine::seal(const model::PartitionId& partition, model::Epoch promised, Done done) {
   return impl_->quorum.seal_log(partition, promised, std::move(done));
 }

@@ -59,6 +59,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/base/footprint.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/block.h"
@@ -335,6 +336,7 @@ class Engine {
   // A majority has it up to there: a point of this very log. What is durable of it is read from now on, the rest as
   // soon as it is; what lies behind the end is not remembered. A block's own commit LSN counts like this too.
   base::Status commit(const model::PartitionId& partition, model::Lsn lsn);
+  void footprint(const model::PartitionId& partition, base::Footprint& f) const;  // of build(), take() and commit()
   // A promise only grows: a lower one is fine, and changes nothing.
   base::Status seal(const model::PartitionId& partition, model::Epoch promised, Done done);
   // Cuts behind `keep`, the end of a block in the log, at once; durable when called back, and before anything later is.

@@ -10,6 +10,7 @@ using base::Code;
 
 base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, const proto::quorum::Build& e,
                                                              std::string payload) {
+  r.store_footprint.prefetch();
   if (engine_.log_end(r.partition)->lsn.next() != e.first)
     return base::fail(Code::unavailable, "the write was queued after one that the server could not store; retry");
   CRASH_POINT("partd.before_build");
@@ -43,9 +44,15 @@ void LogWriter::durable(ReplicaHandle id, const model::LogPoint& point) {
 
 void LogWriter::commit(const Replica& r, model::Lsn lsn) {
   CRASH_POINT("partd.commit");
+  r.store_footprint.prefetch();
   if (const auto done = engine_.commit(r.partition, lsn); !done)
     base::log(base::Level::error, "commit",
               {{"partition", to_string(r.partition)}, {"lsn", lsn.value}, {"error", to_string(done.error())}});
+  r.store_footprint.clear();
+  engine_.footprint(r.partition, r.store_footprint);
+  r.machine_footprint.clear();
+  r.machine->footprint(r.machine_footprint);
+  r.machine_footprint.add(kept_[r].get());
 }
 
 void LogWriter::perform(Replica& r, proto::quorum::ForgetBlocks& e) {
@@ -64,6 +71,7 @@ std::optional<base::Instant> LogWriter::syncing_since() const {
 }
 
 void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
+  r.store_footprint.prefetch();
   const auto held = blocks_.take(e.call);
   CHECK(held != nullptr);
   auto& block = *held;

@@ -144,6 +144,7 @@ void Pipes::serve_batch(const rpc::Call& call) {
   wire::PipeBatchEntry entry;
   serving_batch_ = true;
   for (auto kind = reader.next(entry); kind != wire::PipeEntry::none; kind = reader.next(entry)) {
+    if (const auto* next = replicas_.find(reader.peek_receiver())) next->prefetch();
     if (kind == wire::PipeEntry::ack) {
       if (auto* r = transport_.admit(entry.ack.envelope, nullptr)) serve_ack(*r, entry.ack);
     } else if (kind == wire::PipeEntry::commit) {

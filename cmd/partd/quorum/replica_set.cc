@@ -71,6 +71,7 @@ void ReplicaSet::return_buffer(Out& out) {
 }
 
 void ReplicaSet::perform(Replica& r, Out& out) {
+  wakeup(r.handle).next = r.machine->next_tick();
   mark_stale(r.handle);
   if (std::exchange(performing_, true)) {
     if (out.empty()) return return_buffer(out);
@@ -109,9 +110,9 @@ void ReplicaSet::wake_at(ReplicaHandle handle, base::Instant next) {
 
 base::Instant ReplicaSet::next_due() {
   for (const auto handle : stale_)
-    if (const auto* r = find(handle)) {
+    if (find(handle) != nullptr) {
       wakeup(handle).stale = false;
-      wake_at(handle, r->machine->next_tick());
+      wake_at(handle, wakeup(handle).next);
     }
   stale_.clear();
   return due_.empty() ? kNotDue : due_.begin()->first;
@@ -130,7 +131,7 @@ void ReplicaSet::tick_due(base::Instant now, const std::function<void(Replica&, 
     auto* r = find(handle);
     if (r == nullptr) continue;
     wakeup(handle).stale = false;
-    if (const auto next = r->machine->next_tick(); next > now)
+    if (const auto next = wakeup(handle).next; next > now)
       wake_at(handle, next);
     else
       run(*r, [&](Out& out) { tick(*r, out); });

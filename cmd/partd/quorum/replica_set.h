@@ -17,6 +17,7 @@
 
 #include "cmd/partd/quorum/logic/quorum_replica.h"
 #include "cmd/partd/quorum/logic/slot_map.h"
+#include "lib/base/footprint.h"
 
 namespace cantle::partd::quorum {
 
@@ -33,6 +34,10 @@ struct Replica {
   model::TableUuid table;
   model::Region region;
   std::string name, distribution;
+  // What the last write touched in the state machine, in the store and in Writes.
+  mutable base::Footprint machine_footprint{}, store_footprint{}, writes_footprint{};
+
+  void prefetch() const { base::Footprint::prefetch(this, sizeof *this - sizeof writes_footprint); }
 };
 
 // A part's own state for each replica. The part must reset the entry when the replica ends.
@@ -68,8 +73,15 @@ class ReplicaSet {
   const auto& all() const { return replicas_; }
   size_t leading() const;
 
+  void prefetch_machine(const Replica& r) {
+    if (std::exchange(prefetched_, &r) == &r) return;
+    r.prefetch();
+    r.machine_footprint.prefetch();
+  }
+
   template <class Step>
   void run(Replica& r, const Step& step) {
+    prefetch_machine(r);
     Out out = take_buffer();
     step(out);
     perform(r, out);
@@ -95,6 +107,7 @@ class ReplicaSet {
   static constexpr base::Instant kNotDue{base::Duration::max()};
   struct Wakeup {
     base::Instant due = kNotDue;  // its key in due_
+    base::Instant next{};         // the next tick, as of the last step
     bool stale = false;           // it is in stale_
   };
 
@@ -116,7 +129,8 @@ class ReplicaSet {
   std::vector<std::pair<ReplicaHandle, Out>> queued_;                               // effects of nested steps
   std::vector<Out> buffers_;
   bool performing_ = false;
-  // A replica runs many steps between two ticks, so its next tick is computed only when it is needed.
+  const Replica* prefetched_ = nullptr;
+  // A replica runs many steps between two ticks, so due_ is updated only when it is needed.
   std::vector<ReplicaHandle> stale_;
   std::vector<Wakeup> wakeups_;
   absl::btree_set<std::pair<base::Instant, ReplicaHandle>> due_;

@@ -61,6 +61,9 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
   const ClientCall call{method, request.params, where.txnseq, request.hop, request.deadline()};
   auto* r = router_.route(where, call, responder);
   if (r == nullptr) return;
+  replicas_.prefetch_machine(*r);
+  r->store_footprint.prefetch();
+  r->writes_footprint.prefetch();
   if (request.level == model::Level::all)
     return responder.fail({Code::invalid, "a quorum table commits writes on a majority; level all is not supported"});
   if (router_.draining()) return responder.fail({Code::unavailable, "the server is shutting down"});
@@ -319,6 +322,7 @@ void Writes::flush() {
 void Writes::close_batches() {
   drain_list(to_close_, [this](ReplicaHandle handle) {
     replicas_.run(handle, [&](Replica& r, Out& out) {
+      r.writes_footprint.prefetch();
       auto& b = batching(r);
       b.close_planned = false;
       // A mark relies on a held leader having no open batch once its whole log is committed.
@@ -346,6 +350,10 @@ void Writes::perform(Replica& r, proto::quorum::Build& e) {
   if (model::is_cut_mark(e.kind)) payload = model::cut_payload(e.attempt);
   const auto placed = log_.build(r, e, std::move(payload));
   if (!placed) b.judge.cut(e.first);
+  r.writes_footprint.clear();
+  r.writes_footprint.add(&b.batches);
+  r.writes_footprint.add_tail(b.batches);
+  b.judge.footprint(r.writes_footprint);
   replicas_.run(r, [&](Out& out) { r.machine->built(loop_.now(), e.batch, e.epoch, placed, out); });
 }
 
@@ -360,6 +368,7 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   const auto taken = requests_.take(e.request);
   if (!taken) return;
   auto& request = *taken;
+  base::Footprint::prefetch(&request, sizeof request);
   CRASH_POINT("partd.quorum_reply");
   if (request.step) {
     if (!e.result) return request.step->done(base::fail(e.result.error()));

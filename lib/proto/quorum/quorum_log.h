@@ -12,6 +12,7 @@
 #include <optional>
 #include <vector>
 
+#include "lib/base/footprint.h"
 #include "lib/model/block.h"
 #include "lib/model/cut.h"
 #include "lib/model/quorum.h"
@@ -49,6 +50,10 @@ class Log {
 
   // End of the block that ends at `lsn`, if it is one of the last.
   std::optional<model::LogPoint> recent(model::Lsn lsn) const;
+  void footprint(base::Footprint& f) const {
+    f.add_tail(epochs_);
+    f.add_tail(recent_);
+  }
 
  private:
   void shorten(const model::LogPoint& end);

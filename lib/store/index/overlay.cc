@@ -113,6 +113,7 @@ void* Arena::take(size_t size) {
   }
   char* at = slabs_.back().data + used_;
   used_ += size;
+  base::Footprint::prefetch(at + size, std::min<size_t>(size, 256));  // for the next record
   return at;
 }
 
@@ -194,6 +195,8 @@ void Half::put(model::ExtentId extent, const model::RecordView& r, bool newest, 
   const Slot slot{tree.note(r.key), make(r, newest, left)};  // now, while the key is in the CPU cache
   trees_->unsorted.push_back({extent, static_cast<uint32_t>(tree.common->size()), &tree, slot});
 }
+
+void Half::footprint(model::ExtentId extent, base::Footprint& f) const { f.add_entry(trees_->of, extent.value); }
 
 void Half::settle(const Half* older) {
   auto& puts = trees_->unsorted;

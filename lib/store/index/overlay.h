@@ -30,6 +30,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/base/footprint.h"
 #include "lib/base/result.h"
 #include "lib/base/time.h"
 #include "lib/model/ids.h"
@@ -119,6 +120,7 @@ class Half {
     std::unique_ptr<Impl> impl_;
   };
   std::vector<model::ExtentId> extents() const;  // ascending
+  void footprint(model::ExtentId extent, base::Footprint& f) const;  // of put()
 
  private:
   Entry* make(const model::RecordView& record, bool newest, const PayloadPlace* left);

@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "lib/base/check.h"
+#include "lib/base/footprint.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 
@@ -124,6 +125,7 @@ void Journal::add(JournalBlock block) {
   queued_bytes_ += framed_size(block.payload.size());
   urgent_ = urgent_ || block.sync == Sync::now || queued_bytes_ >= kSoonMax;
   queue_.push_back(std::move(block));
+  base::Footprint::prefetch(queue_.data() + queue_.size(), sizeof(JournalBlock));
 }
 
 bool Journal::has_room(uint64_t payload_bytes) const {

@@ -23,6 +23,11 @@ void LogIndex::add(Lsn first, const JournalPosition& at) {
   last_ = at;
 }
 
+void LogIndex::footprint(base::Footprint& f) const {
+  const size_t recent = std::min(marks_.size(), kAloneMost + 2);
+  f.add(marks_.data() + (marks_.size() - recent), recent + 1);
+}
+
 void LogIndex::forget_alone() {
   size_t alone = 0;
   for (auto m = marks_.rbegin(); m != marks_.rend(); ++m) {

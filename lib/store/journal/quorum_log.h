@@ -18,6 +18,7 @@
 #include <optional>
 #include <vector>
 
+#include "lib/base/footprint.h"
 #include "lib/model/ids.h"
 #include "lib/model/quorum.h"
 #include "lib/store/disk/position.h"
@@ -50,6 +51,7 @@ class LogIndex {
   // The block that holds `next` lies further on than right behind that one, which has so many bytes: what lies in
   // between is others'.
   bool lies_far(model::Lsn next, const JournalPosition& from, size_t bytes) const;
+  void footprint(base::Footprint& f) const;  // of add()
 
  private:
   struct Mark {

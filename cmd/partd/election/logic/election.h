@@ -58,6 +58,7 @@
 #include "cmd/partd/election/logic/campaign.h"
 #include "cmd/partd/election/logic/election_types.h"
 #include "cmd/partd/election/logic/leadership.h"
+#include "lib/base/footprint.h"
 
 namespace cantle::proto {
 
@@ -92,6 +93,7 @@ class Election {
   bool fit(const model::ServerId& server) const { return beacons_->fit(server); }
   // It does not know what it promised, and obeys nobody; then: what it promised instead.
   bool in_doubt() const { return fence_.in_doubt(); }
+  void footprint(base::Footprint& f) const { f.add(&fence_); }  // of admits()
   const std::optional<model::Epoch>& doubted() const { return fence_.doubted(); }
   // Where a vote of its own may stand: whoever ends it removes those.
   const std::set<model::LogToken>& standing() const { return publisher_.standing(); }

@@ -49,6 +49,11 @@ void Memtable::note_visible(const Log& log) {
   points_.in(pending_.points, log.row().partition) = {log.quorum()->tail().visible(), log.quorum()->begins()};
 }
 
+void Memtable::footprint(const Log& log, base::Footprint& f) const {
+  points_.footprint(log.row().partition, f);
+  if (!log.row().parts.empty()) overlay_.active()->footprint(log.row().parts.front().extent, f);
+}
+
 void Memtable::begin_pending(const JournalPosition& from) {
   if (pending_.from.sequence != 0) return;
   active_since_ = env_.clock.now();
@@ -60,6 +65,7 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
   const Part* part = nullptr;
   Deletes* deletes = nullptr;
   for (model::RecordView r; in.next(r);) {
+    if (r.client != 0) pending_.series.prefetch(series_key(log.row(), r.client));
     if (part == nullptr || !part->interval.contains(r.key)) {
       const auto it = std::find_if(log.row().parts.begin(), log.row().parts.end(),
                                    [&](const Part& p) { return p.interval.contains(r.key); });

@@ -27,6 +27,7 @@ class Memtable {
                                         // `file`: the frame's segment.
   void take_durable(const Frame& frame, std::string_view payload, Log* log, const std::shared_ptr<File>& file);
   void note_visible(const Log& log);
+  void footprint(const Log& log, base::Footprint& f) const;
   // `place`: where large values may stay; null: they are copied. `time_ms`: log time, of a quorum table's.
   void put_records(Log& log, std::string_view payload, const PayloadPlace* place, uint64_t time_ms = 0);
   using Listener = std::function<void(const model::BlockHeader&, std::string_view payload)>;

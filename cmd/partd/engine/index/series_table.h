@@ -31,6 +31,7 @@ class SeriesTable {
     const auto it = rows_.find(key);
     return it == rows_.end() ? nullptr : &it->second;
   }
+  void prefetch(const SeriesKey& key) const { lookup_.prefetch(key); }
   const std::map<SeriesKey, model::SeriesWindow>& rows() const { return rows_; }
   uint64_t bytes() const { return rows_.size() * kRowBytes + stored_ * sizeof(model::SeriesEntry); }
 

@@ -87,6 +87,7 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
 
 void Appender::on_durable(std::vector<JournalBlock> blocks, const std::shared_ptr<File>& file) {
   if (health_.failed()) return;
+  tails_.prefetch(blocks);
   bool pushed = false;  // quorum tables' blocks are nothing to replpush
   for (auto& b : blocks) {
     auto* log = static_cast<Log*>(b.context.get());

@@ -26,6 +26,27 @@ auto counting_held(uint64_t& total, const QuorumState& q, const F& operation) {
 
 }  // namespace
 
+// One pass for each level of pointers.
+void QuorumTails::prefetch(const std::vector<JournalBlock>& blocks) const {
+  if (blocks.size() < 2 || catalog_.quorum_logs() == 0) return;
+  const auto state_of = [](const JournalBlock& b) {
+    return b.context ? static_cast<const Log*>(b.context.get())->quorum() : nullptr;
+  };
+  base::Footprint::prefetch(blocks.data(), blocks.size() * sizeof(JournalBlock));
+  for (const auto& b : blocks) __builtin_prefetch(b.context.get());
+  for (const auto& b : blocks)
+    if (const auto* q = state_of(b)) base::Footprint::prefetch(q, sizeof *q);
+  base::Footprint f;
+  for (const auto& b : blocks)
+    if (const auto* q = state_of(b)) {
+      f.clear();
+      q->footprint(f);
+      q->index().footprint(f);
+      segments_.footprint(b.header.partition, f);
+      f.prefetch();
+    }
+}
+
 bool QuorumTails::quorum_durable(Log& log, const Frame& frame, std::string payload, const std::shared_ptr<File>& file) {
   auto& q = *log.quorum();
   const auto& h = frame.header;
@@ -54,6 +75,7 @@ base::Status QuorumTails::let_in(Log& log) {
   while (const TailBlock* block = q.next_visible()) {
     if (!q.needs_snapshot()) {
       const auto& h = block->frame.header;
+      base::Footprint::prefetch(block->payload.data(), std::min<size_t>(block->payload.size(), 512));
       if (!memtable_.has_overlay_room(h.length)) break;
       TRY(put_tail(log, *block, q.tail().log_time_ms() + h.elapsed_ms));
     }

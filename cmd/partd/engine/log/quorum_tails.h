@@ -28,6 +28,7 @@ class QuorumTails {
         memtable_(memtable),
         log_trash_(log_trash) {}
 
+  void prefetch(const std::vector<JournalBlock>& blocks) const;  // what quorum_durable() will touch
   // The log's frames as they become durable, or are replayed. False: a block that a truncate behind it has cut.
   bool quorum_durable(Log& log, const Frame& frame, std::string payload, const std::shared_ptr<File>& file);
   base::Status let_in(Log& log);  // what is committed and durable, into the overlay as far as there is room

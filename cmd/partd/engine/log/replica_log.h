@@ -70,6 +70,11 @@ class Log : public std::enable_shared_from_this<Log> {
   bool intact() const { return row_.whole && !(quorum_ && quorum_->incomplete()); }
   // If so, the index may hold newer records than the log.
   bool has_snapshot_records() const { return ingested_ || row_.hollow; }
+  void footprint(base::Footprint& f) const {
+    f.add_members(quorum_, row_.hollow);
+    f.add(row_.parts.data());
+    if (quorum_) quorum_->footprint(f);
+  }
 
  private:
   enum class Stage : uint8_t { open, installing, closed };

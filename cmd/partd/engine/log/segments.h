@@ -33,6 +33,9 @@ class Segments {
   Segments(const Environment& env, Catalog& catalog) : env_(env), catalog_(catalog) {}
 
   void note_segment(const Frame& frame);
+  void footprint(const model::PartitionId& partition, base::Footprint& f) const {
+    current_last_.footprint(partition, f);
+  }
   void hold_file(uint64_t segment, const std::shared_ptr<File>& file);
   bool needed(uint64_t, const SegmentInfo& info) const;
   void learn(uint64_t number);

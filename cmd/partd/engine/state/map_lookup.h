@@ -8,6 +8,8 @@
 
 #include <map>
 
+#include "lib/base/footprint.h"
+
 namespace cantle::store {
 
 template <class Key, class Value, class Hash = absl::Hash<Key>>
@@ -29,6 +31,8 @@ class MapLookup {
     return *value;
   }
   void clear() { values_.clear(); }
+  void prefetch(const Key& key) const { values_.prefetch(key); }
+  void footprint(const Key& key, base::Footprint& f) const { f.add_entry(values_, key); }
 
  private:
   absl::flat_hash_map<Key, Value*, Hash> values_;

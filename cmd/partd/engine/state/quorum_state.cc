@@ -105,6 +105,13 @@ LogPoint QuorumState::durable() const {
   return unsynced_.truncates(durable_.lsn) ? *unsynced_.lowest_truncation() : durable_;
 }
 
+void QuorumState::footprint(base::Footprint& f) const {
+  f.add(this);
+  f.add_tail(tail_.blocks());
+  f.add_tail(history_.epochs().starts());
+  unsynced_.footprint(f);
+}
+
 const TailBlock* QuorumState::next_visible() const {
   if (tail_.blocks().empty()) return nullptr;
   const auto& block = tail_.blocks().front();

@@ -96,6 +96,7 @@ class QuorumState {
   const LogHistory& history() const { return history_; }
   const EpochPromise& promise() const { return promise_; }
   const LogIndex& index() const { return locator_.index(); }
+  void footprint(base::Footprint& f) const;
   // These two are not involved in the invariants above.
   BlockLocator& locator() { return locator_; }
   TrashQueue& trash() { return trash_; }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/state/fifo.h"
+#include "lib/base/footprint.h"
 #include "lib/base/result.h"
 #include "lib/model/block.h"
 
@@ -36,6 +37,7 @@ class UnsyncedWrites {
   std::optional<model::LogPoint> lowest_truncation() const;
   bool truncates(model::Lsn lsn) const { return !truncations_.empty() && lowest_truncation()->lsn < lsn; }
   std::optional<model::LogPoint> point_at(model::Lsn last) const;
+  void footprint(base::Footprint& f) const { f.add_tail(appends_); }
 
  private:
   struct Append {

@@ -51,6 +51,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/base/footprint.h"
 #include "lib/base/result.h"
 #include "lib/model/messages/client_messages.h"
 #include "lib/model/record.h"
@@ -137,6 +138,11 @@ class Judge {
 
   size_t pending() const { return pending_.size(); }  // records
   size_t bytes() const { return bytes_; }
+  void footprint(base::Footprint& f) const {
+    f.add_members(state_, fences_);
+    f.add_tail(pending_);
+    f.add(buckets_.data(), kBucketsMin);
+  }
 
   // The parts of judge(), for transactions (lib/proto/txn). begin() comes first; a verdict from it is final.
   std::optional<Verdict> begin(const Write& write, model::Epoch epoch, model::Lsn first);

@@ -405,6 +405,21 @@ Instant Leader::next_tick() const {
   return next;
 }
 
+void Leader::footprint(base::Footprint& f) const {
+  f.add(this);
+  for (const auto& peer : peers_) {
+    f.add_members(peer.hop, peer.parts);
+    f.add_tail(peer.flight);
+  }
+  f.add(voters_.data(), voters_.size());
+  f.add(order_.data());
+  f.add_tail(kept_);
+  f.add_tail(uncommitted_);
+  f.add_tail(requests_);
+  f.add_tail(building_);
+  f.add_tail(spare_requests_);
+}
+
 std::string_view Leader::word(PeerState state) {
   switch (state) {
     case PeerState::waiting: return "waiting";

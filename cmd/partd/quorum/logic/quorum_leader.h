@@ -201,6 +201,7 @@ class Leader {
   // The server's limit, in bytes per second, that applies to old blocks for this replica. 0: none.
   uint64_t catch_up_rate(base::Instant now, const model::Hop& replica) const;
   base::Instant next_tick() const;
+  void footprint(base::Footprint& f) const;
 
   enum class PeerState : uint8_t { waiting, opening, finding, cutting, trailing, joined, outside, faulted };
   struct PeerStatus {

@@ -571,8 +571,9 @@ void Leader::forget(Effects& out) {
   const auto any = [&](auto... states) {
     return std::any_of(peers_.begin(), peers_.end(), [&](const Peer& p) { return ((p.state == states) || ...); });
   };
-  const bool trailing =
-      any(PeerState::trailing) || std::ranges::any_of(peers_, [](const Peer& p) { return p.source.has_value(); });
+  const bool trailing = any(PeerState::trailing) || std::ranges::any_of(peers_, [](const Peer& p) {
+                          return p.state != PeerState::joined && p.source;
+                        });
   // In a new epoch that is the epoch start: from the journal, thousands of leaders would read it for each replica.
   const bool coming = any(PeerState::opening, PeerState::finding, PeerState::cutting);
   const size_t share = room_ == nullptr ? SIZE_MAX : room_->share();

@@ -452,6 +452,21 @@ Instant QuorumReplica::next_tick() const {
   return leads ? std::min({election_due(), leader_->next_tick(), cut_.next_tick()}) : election_due();
 }
 
+void QuorumReplica::footprint(base::Footprint& f) const {
+  f.add_members(log_, follower_);
+  f.add(&leader_);
+  f.add_members(told_, told_commit_);
+  log_.footprint(f);
+  if (!leader_) return election_.footprint(f);
+  f.add_members(cut_, members_);
+  leader_->footprint(f);
+  if (const auto* government = election_.government(); government != nullptr && members_) {
+    f.add(government);
+    f.add(government->voters.data(), government->voters.size());
+    f.add(members_->voters.data(), members_->voters.size());
+  }
+}
+
 Instant QuorumReplica::election_due() const {
   auto at = elect_at_;
   if (busy_since_ && told_.moving) {

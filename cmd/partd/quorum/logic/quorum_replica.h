@@ -201,6 +201,7 @@ class QuorumReplica {
     return leader_ ? leader_->catch_up_rate(now, replica) : 0;
   }
   base::Instant next_tick() const;
+  void footprint(base::Footprint& f) const;  // of the steps that replicate a block
   const quorum::Log& log() const { return log_; }
   const Election& election() const { return election_; }
   quorum::ReplicaStatus status() const;
