@@ -90,3 +90,11 @@ unchanged() { reads | "$1" | cmp - expected; }
   (($(new_cli <<<'ttl live') > 3000))
   grep clock-skew "$RESP_LOG"
 }
+
+@test "merged pipelines keep their order on servers of 0.5.0" {
+  old cantle-local --dir "$CLUSTER_DIR" up --servers 3 --mdservers 1 --coord "${COORD:-file}" --respgate-arg --timeout=120s
+  cluster_env
+  resp_up --timeout 120s
+  resp_python resp/pipelines.py order "$RESP_PID"
+  resp_python resp/pipelines.py large "$RESP_PID"
+}

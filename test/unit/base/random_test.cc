@@ -11,7 +11,7 @@ namespace cantle::base {
 namespace {
 
 // Two processes with the same client ID would have their writes taken for duplicates.
-TEST(SystemRandom, numbers_do_not_repeat_across_batches_or_forks) {
+TEST(SystemRandom, numbers_do_not_repeat_across_forks) {
   SystemRandom random;
   std::set<uint64_t> seen;
   int ends[2];
