@@ -4,7 +4,8 @@
 #   [ROUNDS=5] [DURATION=5s] [TESTS='quorum push quorum:16 quorum:256 resp:1 resp:16 cold'] \
 #     test/bench/compare.sh BASELINE_BIN_DIR BIN_DIR...
 #
-# A number is the count of buckets; without one, the table has one range. The baseline's partc drives all builds.
+# A number is the count of buckets; without one, the table has one range. The baseline's partc drives all builds;
+# with OWN_CLIENT=1, each build's own does.
 set -euo pipefail
 CANTLE_BIN=${1:?usage: compare.sh BASELINE_BIN_DIR BIN_DIR...}
 # shellcheck source=test/bench/rounds.bash
@@ -56,6 +57,7 @@ for test in ${TESTS:-quorum push quorum:16 quorum:256 resp:1 resp:16 cold}; do
   for _ in $(seq "${ROUNDS:-5}"); do
     for system; do
       PATH=$(realpath "$system"):$path
+      [ -z "${OWN_CLIENT:-}" ] || client=$(command -v partc)
       case $test in
         cold) compare_cold ;;
         resp:*) compare_resp "$test" ;;
