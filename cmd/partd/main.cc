@@ -1,8 +1,10 @@
 // partd: holds partition replicas. Flags here; `run` is service.h, the verbs on a data directory are offline.h.
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include <CLI/CLI.hpp>
 #include <cerrno>
+#include <cstdlib>
 
 #include "cmd/partd/monitoring/monitor.h"
 #include "cmd/partd/offline.h"
@@ -16,6 +18,15 @@
 namespace {
 
 using namespace cantle;
+
+// The state of hundreds of replicas spans more pages than the TLB holds. tcmalloc serves later allocations from the
+// freed block, which takes no memory until it is used.
+void put_heap_in_huge_pages() {
+  constexpr size_t kHugePage = size_t{2} << 20, kHeapBytes = size_t{64} << 20;
+  void* heap = std::aligned_alloc(kHugePage, kHeapBytes);
+  if (heap != nullptr) ::madvise(heap, kHeapBytes, MADV_HUGEPAGE);
+  std::free(heap);
+}
 
 base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
   TRY_ASSIGN(config.coord, daemon::need_coord(flags));
@@ -40,6 +51,7 @@ base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
 base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config, const metrics::Flags& monitoring) {
   TRY(check(config, flags));
   TRY(daemon::load_access(flags, config.own));
+  put_heap_in_huge_pages();
   io::Loop loop;
   partd::Service service(loop, config);
   TRY(service.open());
