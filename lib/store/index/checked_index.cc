@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 
+#include "lib/store/index/lmdb/page_search.h"
 #include "lib/store/index/row_checksum.h"
 #include "lib/store/index/rows.h"
 
@@ -307,7 +308,7 @@ base::Result<std::unique_ptr<Cursor>> RowChecker::cursor(Db db) {
   return std::make_unique<CheckedCursor>(*this, db, std::move(*raw));
 }
 
-class CheckedReader final : public Reader {
+class CheckedReader final : public Reader, public SearchablePages {
  public:
   explicit CheckedReader(const std::shared_ptr<DamageLog>& log)
       : raw_(log->raw().reader()), checker_(log, *raw_, false) {}
@@ -329,6 +330,7 @@ class CheckedReader final : public Reader {
   void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
   void prefetch_value(std::string_view value) override { raw_->prefetch_value(value); }
   void fetch_values(std::span<std::string_view> values) override { raw_->fetch_values(values); }
+  std::optional<PageSearch> page_search(Db db) override { return page_search_of(*raw_, db); }
   Integrity* integrity() override { return &checker_; }
 
  private:

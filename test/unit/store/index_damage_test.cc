@@ -208,11 +208,13 @@ class IndexFile : public testing::Test {
     const auto reader = index.reader();
     if (!reader->renew()) return false;
     bool all = true;
-    for (const auto& [key, value] : rows) {
-      const auto got = reader->get(Db::records, key);
-      EXPECT_TRUE(got ? *got == value : got.error().code == base::Code::corrupt) << key;
-      all = all && got;
-    }
+    for (const bool batched : {false, true})
+      for (const auto& [key, value] : rows) {
+        if (batched) reader->fetch({&key, 1});
+        const auto got = reader->get(Db::records, key);
+        EXPECT_TRUE(got ? *got == value : got.error().code == base::Code::corrupt) << key;
+        all = all && got;
+      }
     Rows seen;
     const auto cursor = reader->cursor(Db::records).value();
     auto at = cursor->seek("");

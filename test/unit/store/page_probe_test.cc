@@ -8,6 +8,8 @@
 
 #include "lib/store/index/lmdb/lmdb_index.h"
 
+#include "lib/store/index/rows.h"
+
 namespace cantle::store {
 namespace {
 
@@ -24,6 +26,7 @@ class PageProbeTest : public ::testing::Test {
     {
       const auto fresh = open_lmdb(dir, {.write = true}).value();
       const auto txn = fresh->begin().value();
+      ASSERT_TRUE(write_meta(*txn, {}) && txn->add_checksums(UINT32_MAX));
       for (int row = 0; row < kRows; row++) ASSERT_TRUE(txn->put(Db::records, key_of(row), std::string(100, 'v')));
       ASSERT_TRUE(txn->commit());
     }
@@ -64,6 +67,17 @@ TEST_F(PageProbeTest, a_scan_of_a_cold_index_reads_ahead) {
   ASSERT_TRUE(cursor->seek(key_of(0)));
   for (int row = 1; row < 200; row++) ASSERT_EQ(cursor->next().value()->key, key_of(row));
   EXPECT_TRUE(becomes_resident(260));
+}
+
+TEST_F(PageProbeTest, batches_of_cold_gets_find_present_and_absent_keys) {
+  for (int first = 0; first < 100; first++) {
+    std::vector<std::string> keys{"a", "z"};
+    for (int row = first; row < kRows; row += 1999) keys.insert(keys.end(), {key_of(row), key_of(row) + "x"});
+    reader->fetch(keys);
+    for (const auto& key : keys)
+      ASSERT_EQ(reader->get(Db::records, key).value().value_or(""), std::string(key.ends_with('.') ? 100 : 0, 'v'))
+          << key;
+  }
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
+#include "lib/base/footprint.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/runs/run_format.h"
 
@@ -36,6 +37,7 @@ void PageLoader::add(const model::PartitionId& partition, std::span<const std::s
 
 // Errors are left to the read that follows on the loop.
 void PageLoader::Batch::read(Reader& reader) {
+  for (const auto& key : keys) base::Footprint::prefetch(key.data(), key.size());
   if (only_gets)
     reader.fetch(keys);
   else
@@ -59,11 +61,12 @@ void PageLoader::start_next() {
 }
 
 void PageLoader::start_if_idle() {
-  if (running_ == 0 || running_ < env_.config.read_threads) start_next();
+  if (running_ == 0 || (running_ < env_.config.read_threads && running_keys_ < kLoadBatchKeys)) start_next();
 }
 
 void PageLoader::start(const std::shared_ptr<Batch>& batch) {
   running_++;
+  running_keys_ += batch->keys.size();
   readers_.read_async([this, batch] {
     auto reader = readers_.pooled_reader().value_or(nullptr);
     const auto task = [batch, reader] {
@@ -72,6 +75,7 @@ void PageLoader::start(const std::shared_ptr<Batch>& batch) {
     env_.executor.run(Lane::read, task, env_.lifetime.guard([this, batch, reader] {
       if (reader) readers_.give_back(reader);
       running_--;
+      running_keys_ -= batch->keys.size();
       start_if_idle();
       finish(batch);
     }));

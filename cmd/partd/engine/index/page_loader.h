@@ -15,8 +15,8 @@
 
 namespace cantle::store {
 
-// Keys are loaded in batches: all reads of a batch are started before the first is waited for. While
-// all read threads are busy, a batch keeps growing instead of waiting in their queue.
+// Keys are loaded in batches: all reads of a batch are started before the first is waited for. Each batch has a
+// fixed cost, so the next one keeps growing while all read threads are busy or this many keys are being loaded.
 constexpr size_t kLoadBatchKeys = 16;
 
 class PageLoader {
@@ -47,7 +47,8 @@ class PageLoader {
   Catalog& catalog_;
   Readers& readers_;
   Batch next_;
-  size_t running_ = 0;   // batches
+  size_t running_ = 0;  // batches
+  size_t running_keys_ = 0;
   uint64_t loaded_ = 0;  // keys
 };
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/footprint.h"
 #include "lib/store/index/content.h"
+#include "lib/store/index/runs/run_list.h"
 #include "lib/store/index/scan.h"
 
 namespace cantle::store {
@@ -26,8 +28,13 @@ const Part* part_of(const TenureRow& row, std::string_view key) {
 }  // namespace
 
 bool Readers::use_loaded(LoadedRows& rows) {
+  for (const auto& [key, row] : rows.by_key) {  // another CPU has written them
+    base::Footprint::prefetch(key.data(), key.size());
+    if (row) base::Footprint::prefetch(row->data(), row->size());
+  }
   const auto reader = turn_reader();
   if (!reader || !rows.snapshot || rows.snapshot != (*reader)->snapshot_id()) return false;
+  if (loaded_.empty()) loaded_.swap(rows.by_key);
   loaded_.merge(rows.by_key);
   return true;
 }
@@ -69,9 +76,13 @@ bool Readers::needs_disk(const model::PartitionId& partition, std::string_view k
   const Part* part = log == nullptr || key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), key);
   if (part == nullptr || cache_.contains(part->extent, key)) return false;
   if (const Held held = memtable_.overlay().find(part->extent, key); held.entry != nullptr && held.newest) return false;
+  RecordKey keys(part->extent);
+  // resident() would give the same answer, but needs a snapshot.
+  if (const auto list = turn_open_ ? nullptr : catalog_.index()->runs())
+    for (const auto& run : list->runs)
+      if (run.covers(keys.of(key))) return true;
   const auto reader = turn_reader();
   if (!reader) return false;
-  RecordKey keys(part->extent);
   if (!(*reader)->resident(Db::records, keys.of(key))) return true;
   const auto bytes = (*reader)->get(Db::records, keys.of(key));
   return bytes && *bytes && decode_stored(**bytes).value_or(StoredRow{}).in_pieces;

@@ -62,7 +62,7 @@ bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::s
   copied.reserve(values.size());
   bool any = false;
   for (auto& value : values) {
-    if (seems_resident(value.data())) continue;
+    if (value.empty() || seems_resident(value.data())) continue;
     any = true;
     const auto at = static_cast<uint64_t>(value.data() - map);
     if (at % page_bytes_ + value.size() > page_bytes_ || pages.size() == kDirectPagesMax || admit(at / page_bytes_)) {
@@ -87,7 +87,7 @@ bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::s
 // Threads may lose each other's updates of the score.
 bool DirectIo::seems_resident(const char* address) {
   constexpr int kScoreToSkip = 16, kHitWeight = 4;
-  constexpr uint32_t kCheckOneIn = 16;
+  constexpr uint32_t kCheckOneIn = 64;
   const int score = miss_score_;
   if (score >= kScoreToSkip && ++pages_seen_ % kCheckOneIn != 0) return false;
   const bool resident = PageProbe::resident(address, page_bytes_);

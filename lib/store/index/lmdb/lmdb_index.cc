@@ -26,6 +26,7 @@
 #include "lib/store/index/lmdb/direct_io.h"
 #include "lib/store/index/lmdb/lmdb_audit.h"
 #include "lib/store/index/lmdb/page_probe.h"
+#include "lib/store/index/lmdb/page_search.h"
 #include "lib/store/index/lmdb/prefetcher.h"
 #include "lib/store/index/runs/run_index.h"
 #include "lib/store/index/suspect.h"
@@ -85,7 +86,8 @@ struct Env {
   bool cold() const { return map != nullptr && prefetcher->cold(); }
   void find_map();
   // Of the tree as it was last committed.
-  std::optional<PageProbe> probe(MDB_txn* txn, MDB_dbi db) const;
+  template <class Pages = PageProbe>
+  std::optional<Pages> probe(MDB_txn* txn, MDB_dbi db) const;
   void note_probe(bool missed) const {
     if (missed)
       prefetcher->note_miss();
@@ -128,12 +130,13 @@ void Env::find_map() {
   mdb_txn_abort(txn);
 }
 
-std::optional<PageProbe> Env::probe(MDB_txn* txn, MDB_dbi db) const {
+template <class Pages>
+std::optional<Pages> Env::probe(MDB_txn* txn, MDB_dbi db) const {
   const LmdbCall call(watched);
   MDB_val name = val(kNames[static_cast<size_t>(std::ranges::find(dbi, db) - dbi.begin())]), tree{};
   MDB_envinfo info{};
   if (map == nullptr || mdb_get(txn, kMainDbi, &name, &tree) != 0 || mdb_env_info(env, &info) != 0) return std::nullopt;
-  return PageProbe({map, (info.me_last_pgno + 1) * page}, page, view(tree));
+  return Pages({map, (info.me_last_pgno + 1) * page}, page, view(tree));
 }
 
 void Env::keep_spare() {
@@ -283,7 +286,7 @@ base::Result<std::unique_ptr<Cursor>> cursor_of(const std::shared_ptr<Env>& env,
   return std::make_unique<LmdbCursor>(env.get(), cursor, !writes && env->page <= system_page);
 }
 
-class LmdbReader final : public Reader {
+class LmdbReader final : public Reader, public SearchablePages {
  public:
   explicit LmdbReader(std::shared_ptr<Env> env) : env_(std::move(env)) {}
   ~LmdbReader() override {
@@ -335,6 +338,9 @@ class LmdbReader final : public Reader {
   }
   void prefetch(Db db, std::string_view key) override { env_->prefetch(probe_.of(*env_, txn_, db), key); }
   void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
+  std::optional<PageSearch> page_search(Db db) override {
+    return env_->probe<PageSearch>(txn_, env_->dbi[static_cast<size_t>(db)]);
+  }
   void fetch_values(std::span<std::string_view> values) override {
     if (env_->map != nullptr && !values.empty()) env_->note_probe(env_->direct->fetch(env_->map, values, copies_));
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/testing.h"
+#include "lib/store/index/runs/batch_lookup.h"
 #include "lib/store/index/runs/run_builder.h"
 #include "lib/store/index/runs/run_eraser.h"
 #include "lib/store/index/runs/run_merge.h"
@@ -48,7 +49,7 @@ class RunSnapshot final : public Reader {
       : shared_(std::move(shared)), tree_(shared_->tree().reader()), runs_(*tree_, shared_->tree()) {}
 
   base::Status renew() override {
-    fetched_count_ = 0;
+    fetched_.clear();
     TRY(tree_->renew());
     auto loaded = runs_.load();
     if (!loaded) tree_->reset();
@@ -60,12 +61,9 @@ class RunSnapshot final : public Reader {
   std::optional<uint64_t> snapshot_id() const override { return tree_->snapshot_id(); }
 
   base::Result<std::optional<std::string_view>> get(Db db, std::string_view key) override {
-    if (db != Db::records || runs_.runs().empty()) return tree_->get(db, key);
-    const auto known = find_fetched(key);
-    auto hit = known.block ? runs_.find_in(*known.block, key) : std::nullopt;
-    if (!hit && !known.in_no_run) {
-      TRY_ASSIGN(hit, runs_.find(key));
-    }
+    if (db != Db::records) return tree_->get(db, key);
+    if (const auto* row = fetched_.find(key)) return *row;
+    TRY_ASSIGN(const auto hit, runs_.find(key));
     if (!hit) return tree_->get(db, key);
     auto& integrity = *tree_->integrity();
     if (!hit->block.intact) integrity.note(block_keys(runs_.runs()[hit->run], hit->block));
@@ -79,41 +77,13 @@ class RunSnapshot final : public Reader {
     return !(db == Db::records && runs_.covers(key)) && tree_->resident(db, key);
   }
   void prefetch(Db db, std::string_view key) override { prefetch_with_runs(runs_, db, key); }
-  void fetch(std::span<const std::string> keys) override {
-    fetched_count_ = next_fetched_ = 0;
-    const auto pieces = tree_->cursor(Db::pieces);
-    if (!pieces) return;
-    if (fetched_.size() < keys.size()) fetched_.resize(keys.size());
-    std::vector<std::string_view> values;
-    values.reserve(keys.size());
-    for (const auto& key : keys) {
-      auto& entry = fetched_[fetched_count_++];
-      entry.key = key;
-      entry.location = runs_.locate(**pieces, key);
-      if (entry.location.block) values.push_back(entry.location.block->stored.value);
-    }
-    tree_->fetch_values(values);
-    for (auto value = values.begin(); auto& entry : std::span(fetched_).first(fetched_count_))
-      if (entry.location.block) entry.location.block->stored.value = *value++;
-  }
+  void fetch(std::span<const std::string> keys) override { fetched_.fetch(keys); }
 
  private:
-  struct FetchedKey {
-    std::string key;
-    RunReader::Location location;
-  };
-  // Keys are usually looked up in the order in which they were fetched.
-  RunReader::Location find_fetched(std::string_view key) {
-    for (size_t i = 0; i < fetched_count_; i++)
-      if (const auto& entry = fetched_[next_fetched_++ % fetched_count_]; entry.key == key) return entry.location;
-    return {};
-  }
-
   std::shared_ptr<SharedRuns> shared_;
   std::unique_ptr<Reader> tree_;
   RunReader runs_;
-  std::vector<FetchedKey> fetched_;
-  size_t fetched_count_ = 0, next_fetched_ = 0;  // of the last fetch() in this snapshot
+  BatchLookup fetched_{*tree_, runs_};
   bool published_ = false;
 };
 

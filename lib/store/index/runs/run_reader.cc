@@ -115,29 +115,6 @@ bool RunReader::covers(std::string_view key) const {
   return std::ranges::any_of(runs(), [&](const Run& run) { return run.covers(key); });
 }
 
-std::optional<KeyValue> RunReader::seek_tile(Cursor& pieces, TileKind kind, size_t run, std::string_view key) {
-  const auto prefix = tile_prefix(kind, runs()[run].id);
-  const auto row = pieces.seek(tile_key_.assign(prefix).append(key)).value_or(std::nullopt);
-  return row && row->key.starts_with(prefix) ? row : std::nullopt;
-}
-
-// Errors and damage are left to find().
-RunReader::Location RunReader::locate(Cursor& pieces, std::string_view key) {
-  const auto hash = base::hash128(key);
-  for (size_t i = 0; i < runs().size(); i++) {
-    if (!runs()[i].covers(key)) continue;
-    const auto row = seek_tile(pieces, TileKind::filter, i, key);
-    if (!row || !key_intact(Db::pieces, *row)) return {};
-    const auto filter = decode_tile(*row);
-    if (key <= filter.low || key > filter.high) return {};
-    if (!filter_matches(filter.body, hash)) continue;
-    const auto block = seek_tile(pieces, TileKind::block, i, key);
-    return block ? Location{UncheckedBlock{i, *block}} : Location{};
-  }
-  tree_.prefetch(Db::records, key);
-  return {std::nullopt, true};
-}
-
 // Errors are left to the read that follows.
 std::optional<RunReader::UncheckedBlock> RunReader::locate(std::string_view key) {
   const auto hash = base::hash128(key);
@@ -147,7 +124,7 @@ std::optional<RunReader::UncheckedBlock> RunReader::locate(std::string_view key)
     if (!*likely) continue;
     const auto cursor = tree_.cursor(Db::pieces);
     if (!cursor) return std::nullopt;
-    const auto row = seek_tile(**cursor, TileKind::block, i, key);
+    const auto row = (*cursor)->seek(tile_prefix(TileKind::block, runs()[i].id).append(key)).value_or(std::nullopt);
     if (!row) return std::nullopt;
     return UncheckedBlock{i, *row};
   }

@@ -68,12 +68,6 @@ class RunReader {
   };
   // Does not read the block. If no run has the key, it prefetches the key's page of the tree instead.
   std::optional<UncheckedBlock> locate(std::string_view key);
-  // The same for keys in random order, which gain nothing from cached filters. `pieces` is a cursor of Db::pieces.
-  struct Location {
-    std::optional<UncheckedBlock> block{};
-    bool in_no_run = false;  // proved by intact filters
-  };
-  Location locate(Cursor& pieces, std::string_view key);
   // Starts reading the page that most likely holds the key.
   void prefetch(std::string_view key);
   // The same result as find(), or nothing if the block is damaged or lacks the key.
@@ -86,12 +80,11 @@ class RunReader {
     std::string low, high, bits;
   };
   base::Result<bool> matches(std::vector<Filter>& cache, size_t run, std::string_view key, const base::Hash128& hash);
-  std::optional<KeyValue> seek_tile(Cursor& pieces, TileKind kind, size_t run, std::string_view key);
 
   Source& tree_;
   const Index& index_;
   RunList list_;
-  std::string list_bytes_, tile_key_;
+  std::string list_bytes_;
   std::vector<Filter> filters_, prefetch_filters_;
 };
 
