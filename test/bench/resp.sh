@@ -29,7 +29,7 @@ measure_peer() {
     done
   done
   system=${1##*/} measure_redis "redis://127.0.0.1:$primary" "$requests"
-  { kill -KILL "${servers[@]}" && wait "${servers[@]}" || true; } 2>/dev/null
+  { kill -KILL "${servers[@]}" && wait "${servers[@]}"; } 2>/dev/null || true
   rm -r "$work/peer"
 }
 
