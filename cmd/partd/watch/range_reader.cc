@@ -2,6 +2,7 @@
 
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
+#include "lib/proto/watch/witness.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd::watch {
@@ -24,7 +25,7 @@ uint64_t grace_ms(const Page& page) { return model::number_option(*page.map, "to
 void refuse(WatchResult& result, const base::Error& error) {
   result.error = base::code_name(error.code);
   result.text = error.text;
-  if (model::is_timeline_change(error)) result.detail = error.detail;
+  if (model::is_timeline_change(error) || error.detail == proto::watch::kUnconfirmed) result.detail = error.detail;
 }
 
 base::Error rewritten(const WatchPosition& position) {
@@ -112,6 +113,7 @@ RangeReader::DiskRead RangeReader::advance(Page& page, WatchResult& result) {
     if (!read) refuse(result, read.error());
     return std::move(read).value_or(nullptr);
   }
+  if (position.source) result.detail = proto::watch::witness_detail(rollbacks_.next_point());
   // Any server may supply committed history. The error then sends the client on to the leader.
   DiskRead read;
   if (!is_push(page) && position.lsn && !position.scan)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/proto/watch/witness.h"
+
 namespace cantle::partd::watch {
 namespace {
 
@@ -15,10 +17,11 @@ std::optional<RollbackCheck::Refusal> check_point(const model::WatchPoint& point
   const auto run = std::ranges::find(runs, point.run, &coord::DirRun::id);
   if (run != runs.end() && point.sequence <= run->sequence) return std::nullopt;
   // Another server may have seen a listed process running.
-  const bool open = runs.empty() || runs.back().id == point.run;
-  return RollbackCheck::Refusal{
-      open ? base::Error(base::Code::feed_lost, kServerMissing) : model::timeline_change(kClusterRolledBack),
-      !open && run == runs.end()};
+  if (!runs.empty() && runs.back().id != point.run)
+    return RollbackCheck::Refusal{model::timeline_change(kClusterRolledBack), run == runs.end()};
+  RollbackCheck::Refusal missing{{base::Code::feed_lost, kServerMissing}};
+  missing.error.detail = proto::watch::kUnconfirmed;
+  return missing;
 }
 
 }  // namespace
@@ -41,6 +44,10 @@ void RollbackCheck::stamp(model::WatchSource& source, bool delivered) const {
   std::erase_if(points, [&](const auto& point) { return point.server == own.server; });
   if (points.size() >= model::WatchPoint::kListMax) points.erase(points.begin());
   points.push_back(own);
+}
+
+model::WatchPoint RollbackCheck::next_point() const {
+  return {self_.number, run_.id(), storage_.page().read().durable.sequence + 1};
 }
 
 bool RollbackCheck::witnessed(const model::WatchPoint& point) const {

@@ -42,6 +42,8 @@ class RollbackCheck {
   bool is_own(const model::WatchSource& source) const;
   // Adds this process to a checked position, or advances its point. `delivered`: the reply has changes.
   void stamp(model::WatchSource& source, bool delivered) const;
+  // A point of this process that is later than every position that it has checked.
+  model::WatchPoint next_point() const;
 
   bool wants_read(const std::vector<model::WatchResult>& results) const;
   // Calls back later, with a history that was read after this call.

@@ -7,6 +7,7 @@
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
+#include "lib/proto/watch/witness.h"
 
 namespace cantle::proto::watch {
 
@@ -322,6 +323,12 @@ void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& 
   base::Error error{base::code_from_name(*result.error), result.text.value_or("")};
   error.detail = result.detail.value_or("");
   if (!error_ && error.code == Code::feed_lost && result.final.value_or(false)) error_ = lost(range, error);
+  if (auto& source = range.position.source; source && range.retry.lost && range.retry.lost->detail == kUnconfirmed)
+    if (const auto point = parse_witness(error.detail);
+        point && std::ranges::count(source->points, point->run, &model::WatchPoint::run) == 0) {
+      source->points = {*point};
+      range.retry.lost.reset();
+    }
   failed(range, error, poll);
 }
 

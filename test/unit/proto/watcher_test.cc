@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/proto/watch/cursor.h"
+#include "lib/proto/watch/witness.h"
 
 namespace cantle::proto::watch {
 namespace {
@@ -116,6 +117,32 @@ TEST_F(WatcherTest, a_push_cursor_within_a_reply_has_the_journal_position_of_the
   EXPECT_EQ(next(), Type::put);
   EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.at(0).source.value().points,
             (std::vector<model::WatchPoint>{{{3}, UINT64_MAX, 9}}));
+}
+
+TEST_F(WatcherTest, a_push_watch_takes_the_point_of_a_witness_only_after_an_unconfirmed_position) {
+  const model::WatchPoint followed{{3}, 30, 5}, witness{{2}, UINT64_MAX, 8};
+  for (const std::string detail : {kUnconfirmed, ""}) {
+    model::WatchPosition position;
+    position.keys = {"", "m"};
+    position.lsn = {5};
+    position.source.emplace().server = {"p1"};
+    position.source->points = {followed};
+    Watcher resumed(2, "t", {.from = format_cursor({map->table, "", {position}, {}})});
+    resumed.on_map(map, {{"p1"}, {"p2"}}, now);
+    const auto refuse = [&](base::Code code, const std::string& with) {
+      const auto poll = resumed.step(now).polls.at(0);
+      model::WatchResult result;
+      result.position = poll.request.positions.at(0);
+      result.error = base::code_name(code);
+      result.detail = with;
+      resumed.on_reply(poll.to, model::WatchReply{{result}}, now);
+      EXPECT_TRUE(resumed.next());
+    };
+    refuse(base::Code::feed_lost, detail);
+    refuse(base::Code::stale_route, witness_detail(witness));
+    EXPECT_EQ(parse_cursor(resumed.cursor()).value().positions.at(0).source.value().points,
+              std::vector{detail.empty() ? followed : witness});
+  }
 }
 
 TEST_F(WatcherTest, a_map_with_another_timeline_ends_running_and_resumed_watches) {
