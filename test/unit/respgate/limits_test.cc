@@ -27,14 +27,17 @@ TEST(RespMemoryBudget, OneShareIsExemptAndOrdinaryOnesKeepRoom) {
 
 TEST(RespMemoryBudget, StaysBoundedAndLetsEveryShareFinish) {
   struct Growing {
-    std::unique_ptr<MemoryBudget::Share> share;
+    std::optional<MemoryBudget::Share> share;
     size_t needed = 0, held = 0;
   };
   for (uint64_t seed = 1; seed <= 50; ++seed) {
     base::SeededRandom random(seed);
     MemoryBudget budget(16 * kBudgetMiB);
     std::list<Growing> runs;
-    while (runs.size() < 30) runs.push_back({std::make_unique<MemoryBudget::Share>(budget), 1 + random.below(20)});
+    while (runs.size() < 30) {
+      runs.emplace_back().share.emplace(budget);
+      runs.back().needed = 1 + random.below(20);
+    }
     for (int round = 0; round < 30 * 21; ++round) {
       for (auto& one : runs) {
         one.held = one.share->resize((one.held + 1) * kBudgetMiB) ? one.held + 1 : 0;
