@@ -285,7 +285,10 @@ void Cantle::create(const std::string& table, int replicas) {
 std::vector<Shard> Cantle::create_hashed(const std::string& table, int replicas, uint32_t buckets) {
   cluster_.tool("zkctl table create " + table + " --keyspace hash --replication quorum --replicas " +
                 std::to_string(replicas) + " --buckets " + std::to_string(buckets));
-  cluster_.tool("zkctl wait table:" + table + ":settled");
+  // The load does not follow leaders that move.
+  const auto settled = "routegen table " + table +
+                       R"( --json | jq -es 'length > 0 and all(.leader and .leader == (.preferred_leader // .leader))')";
+  wait_until("the preferred leaders of " + table, kStart, [&] { return cluster_.try_tool(settled).status == 0; });
   model::Metadata map;
   map.keyspace = model::Keyspace::hash;
   std::vector<uint16_t> leaders(buckets);
