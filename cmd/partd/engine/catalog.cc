@@ -88,11 +88,12 @@ Log* Catalog::find_log(const model::PartitionId& partition) const {
   return it == lookup_.end() ? nullptr : it->second;
 }
 
-void Catalog::footprint(const model::PartitionId& partition, base::Footprint& f) const {
+const Log* Catalog::footprint(const model::PartitionId& partition, base::Footprint& f) const {
   const auto it = lookup_.find(partition);
-  if (it == lookup_.end()) return;
+  if (it == lookup_.end()) return nullptr;
   f.add(&*it);
   it->second->footprint(f);
+  return it->second;
 }
 
 void Catalog::update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change) {

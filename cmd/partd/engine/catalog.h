@@ -26,7 +26,8 @@ class Catalog {
   base::Status open_index(RecoveryReport& report);
   base::Status create_meta(bool rebuilding);
   Log* find_log(const model::PartitionId& partition) const;
-  void footprint(const model::PartitionId& partition, base::Footprint& f) const;
+  // Also returns find_log().
+  const Log* footprint(const model::PartitionId& partition, base::Footprint& f) const;
   const TenureRow* find_row(const TenureId& id) const;
   // Like Log::update_metadata(), for a replica in any state. Does nothing if there is none.
   void update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change);

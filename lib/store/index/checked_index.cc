@@ -4,7 +4,6 @@
 #include <mutex>
 #include <utility>
 
-#include "lib/store/index/lmdb/page_search.h"
 #include "lib/store/index/row_checksum.h"
 #include "lib/store/index/rows.h"
 
@@ -308,7 +307,7 @@ base::Result<std::unique_ptr<Cursor>> RowChecker::cursor(Db db) {
   return std::make_unique<CheckedCursor>(*this, db, std::move(*raw));
 }
 
-class CheckedReader final : public Reader, public SearchablePages {
+class CheckedReader final : public Reader {
  public:
   explicit CheckedReader(const std::shared_ptr<DamageLog>& log)
       : raw_(log->raw().reader()), checker_(log, *raw_, false) {}
@@ -330,7 +329,7 @@ class CheckedReader final : public Reader, public SearchablePages {
   void prefetch(Db db, std::string_view key) override { raw_->prefetch(db, key); }
   void prefetch_value(std::string_view value) override { raw_->prefetch_value(value); }
   void fetch_values(std::span<std::string_view> values) override { raw_->fetch_values(values); }
-  std::optional<PageSearch> page_search(Db db) override { return page_search_of(*raw_, db); }
+  const PageSearch* page_search(Db db) override { return raw_->page_search(db); }
   Integrity* integrity() override { return &checker_; }
 
  private:

@@ -44,6 +44,7 @@ constexpr int kDbs = 8;
 constexpr std::chrono::milliseconds kReaderAgeMax{250};
 
 class Integrity;   // checked_index.h
+class PageSearch;  // page_search.h
 struct MergeStep;  // run_list.h
 struct RunList;
 
@@ -116,6 +117,8 @@ class Reader : public Source {
   }
   // Like prefetch_value(), but it may wait and replace values with copies, which last until the next call.
   virtual void fetch_values(std::span<std::string_view> /*values*/) {}
+  // Valid for the current snapshot. Null unless the rows are those of an LMDB tree.
+  virtual const PageSearch* page_search(Db /*db*/) { return nullptr; }
 };
 
 class WriteTxn : public Source {

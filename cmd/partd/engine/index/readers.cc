@@ -78,9 +78,8 @@ bool Readers::needs_disk(const model::PartitionId& partition, std::string_view k
   if (const Held held = memtable_.overlay().find(part->extent, key); held.entry != nullptr && held.newest) return false;
   RecordKey keys(part->extent);
   // resident() would give the same answer, but needs a snapshot.
-  if (const auto list = turn_open_ ? nullptr : catalog_.index()->runs())
-    for (const auto& run : list->runs)
-      if (run.covers(keys.of(key))) return true;
+  if (const auto list = turn_open_ ? nullptr : catalog_.index()->runs(); list && list->covers(keys.of(key)))
+    return true;
   const auto reader = turn_reader();
   if (!reader) return false;
   if (!(*reader)->resident(Db::records, keys.of(key))) return true;

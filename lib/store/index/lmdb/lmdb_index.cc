@@ -286,7 +286,7 @@ base::Result<std::unique_ptr<Cursor>> cursor_of(const std::shared_ptr<Env>& env,
   return std::make_unique<LmdbCursor>(env.get(), cursor, !writes && env->page <= system_page);
 }
 
-class LmdbReader final : public Reader, public SearchablePages {
+class LmdbReader final : public Reader {
  public:
   explicit LmdbReader(std::shared_ptr<Env> env) : env_(std::move(env)) {}
   ~LmdbReader() override {
@@ -338,8 +338,10 @@ class LmdbReader final : public Reader, public SearchablePages {
   }
   void prefetch(Db db, std::string_view key) override { env_->prefetch(probe_.of(*env_, txn_, db), key); }
   void prefetch_value(std::string_view value) override { env_->prefetch_value(value); }
-  std::optional<PageSearch> page_search(Db db) override {
-    return env_->probe<PageSearch>(txn_, env_->dbi[static_cast<size_t>(db)]);
+  const PageSearch* page_search(Db db) override {
+    auto& search = searches_[static_cast<size_t>(db)];
+    search = env_->probe<PageSearch>(txn_, env_->dbi[static_cast<size_t>(db)]);
+    return search ? &*search : nullptr;
   }
   void fetch_values(std::span<std::string_view> values) override {
     if (env_->map != nullptr && !values.empty()) env_->note_probe(env_->direct->fetch(env_->map, values, copies_));
@@ -352,6 +354,7 @@ class LmdbReader final : public Reader, public SearchablePages {
   bool active_ = false;
   std::string copies_;
   CachedProbe probe_;
+  std::array<std::optional<PageSearch>, kDbs> searches_;
 };
 
 class LmdbTxn final : public WriteTxn {

@@ -1,9 +1,10 @@
-// The layout of LMDB's pages, for the code that reads them without LMDB (lmdb_audit.h, page_probe.h).
+// The layout of LMDB's pages, for the code that reads them without LMDB.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string_view>
 
 namespace cantle::store::lmdb_file {
@@ -58,6 +59,52 @@ struct Node {
 
   NodeHead head;
   std::string_view key, value;
+};
+
+// True if the page is of this kind and has at least one node, and the offsets of its nodes are inside it.
+inline bool has_nodes(std::string_view page, uint16_t kind) {
+  if (page.empty()) return false;
+  const auto head = load<PageHead>(page);
+  return head.kind == kind && head.lower >= sizeof head + 2 && head.lower <= page.size();
+}
+
+// Nothing unless the node's head and key are inside the page, which must be empty or pass has_nodes().
+inline std::optional<Node> checked_node(std::string_view page, size_t index) {
+  if (page.empty() || index >= node_count(page)) return std::nullopt;
+  const size_t at = node_offset(page, index), key_at = at + sizeof(NodeHead);
+  if (key_at > page.size() || key_at + load<NodeHead>(page, at).key_size > page.size()) return std::nullopt;
+  return Node(page, index);
+}
+
+// The pages of one database. A page that cannot be found is an empty view.
+class MappedTree {
+ public:
+  // `map`: the file's pages. `tree`: the database's row in LMDB's main database.
+  MappedTree(std::string_view map, size_t page_bytes, std::string_view tree)
+      : map_(map), page_bytes_(page_bytes), page_count_(map.size() / page_bytes) {
+    if (tree.size() != sizeof(Tree)) return;
+    const auto head = load<Tree>(tree);
+    root_ = head.root;
+    depth_ = std::min(head.depth, kDepthMax);
+  }
+
+  size_t page_bytes() const { return page_bytes_; }
+  uint16_t depth() const { return depth_; }
+  // Up to the end of the map.
+  std::string_view from_page(uint64_t number) const {
+    return number < page_count_ ? map_.substr(number * page_bytes_) : std::string_view();
+  }
+  std::string_view root() const { return from_page(root_).substr(0, page_bytes_); }
+  std::string_view child(std::string_view branch, size_t index) const {
+    const auto node = checked_node(branch, index);
+    return from_page(node ? node->child() : kNoPage).substr(0, page_bytes_);
+  }
+
+ private:
+  std::string_view map_;
+  size_t page_bytes_, page_count_;
+  uint64_t root_ = kNoPage;
+  uint16_t depth_ = 0;
 };
 
 }  // namespace cantle::store::lmdb_file

@@ -9,7 +9,6 @@
 
 #include "lib/base/compare.h"
 #include "lib/base/log.h"
-#include "lib/store/index/lmdb/lmdb_pages.h"
 
 namespace cantle::store {
 
@@ -25,23 +24,9 @@ char* system_page_start(const char* address) {
   return page_start(address, page_bytes);
 }
 
-// Nothing if the node is not inside the page.
-std::optional<std::pair<std::string_view, uint64_t>> branch_entry(std::string_view page, size_t index) {
-  const size_t at = lmdb_file::node_offset(page, index);
-  if (at + sizeof(lmdb_file::NodeHead) > page.size()) return std::nullopt;
-  const auto head = lmdb_file::load<lmdb_file::NodeHead>(page, at);
-  return std::pair(page.substr(at + sizeof head, head.key_size), uint64_t{head.flags} << 32 | head.size);
-}
-
 }  // namespace
 
-PageProbe::PageProbe(std::string_view map, size_t page_bytes, std::string_view tree)
-    : map_(map), page_bytes_(page_bytes) {
-  if (tree.size() != sizeof(lmdb_file::Tree)) return;
-  const auto head = lmdb_file::load<lmdb_file::Tree>(tree);
-  root_ = head.root;
-  depth_ = std::min(head.depth, lmdb_file::kDepthMax);
-}
+PageProbe::PageProbe(std::string_view map, size_t page_bytes, std::string_view tree) : tree_(map, page_bytes, tree) {}
 
 const char* PageProbe::map_of(const char* value, size_t page_bytes) {
   const char* page = page_start(value, page_bytes);
@@ -55,8 +40,8 @@ bool PageProbe::available() {
 }
 
 bool PageProbe::known_resident(const char* address) const {
-  auto& known = resident_[reinterpret_cast<uintptr_t>(address) / page_bytes_ % resident_.size()];
-  if (known != address && resident(address, page_bytes_)) known = address;
+  auto& known = resident_[reinterpret_cast<uintptr_t>(address) / tree_.page_bytes() % resident_.size()];
+  if (known != address && resident(address, tree_.page_bytes())) known = address;
   return known == address;
 }
 
@@ -76,34 +61,22 @@ bool PageProbe::prefetch(const char* address, size_t page_bytes) {
   return true;
 }
 
-std::optional<std::string_view> PageProbe::page(uint64_t number) const {
-  if (number >= map_.size() / page_bytes_) return std::nullopt;
-  return map_.substr(number * page_bytes_, page_bytes_);
-}
-
-std::optional<std::string_view> PageProbe::child(const Position& at) const {
-  const auto entry = branch_entry(at.branch, at.index);
-  return entry ? page(entry->second) : std::nullopt;
-}
-
 std::optional<PageProbe::Position> PageProbe::descend(std::string_view key, bool* missing) const {
   std::optional<Position> at;
-  auto next = page(root_);
-  for (uint16_t level = depth_; level > 1 && next; level--) {
-    if (missing != nullptr && (*missing = !known_resident(next->data()))) return std::nullopt;
-    const auto head = lmdb_file::load<lmdb_file::PageHead>(*next);
-    if (head.kind != lmdb_file::kBranch || head.lower < sizeof head + 2 || head.lower > page_bytes_)
-      return std::nullopt;
+  auto page = tree_.root();
+  for (uint16_t level = tree_.depth(); level > 1 && !page.empty(); level--) {
+    if (missing != nullptr && (*missing = !known_resident(page.data()))) return std::nullopt;
+    if (!lmdb_file::has_nodes(page, lmdb_file::kBranch)) return std::nullopt;
     // The last entry whose key is not greater. The first one has no key.
     size_t low = 0;
-    for (size_t high = lmdb_file::node_count(*next); high - low > 1;) {
+    for (size_t high = lmdb_file::node_count(page); high - low > 1;) {
       const size_t middle = (low + high) / 2;
-      const auto entry = branch_entry(*next, middle);
-      if (!entry) return std::nullopt;
-      (base::compare_bytes(entry->first, key) <= 0 ? low : high) = middle;
+      const auto node = lmdb_file::checked_node(page, middle);
+      if (!node) return std::nullopt;
+      (base::compare_bytes(node->key, key) <= 0 ? low : high) = middle;
     }
-    at = Position{*next, low};
-    next = child(*at);
+    at = Position{page, low};
+    page = tree_.child(page, low);
   }
   return at;
 }
@@ -111,16 +84,17 @@ std::optional<PageProbe::Position> PageProbe::descend(std::string_view key, bool
 bool PageProbe::resident(std::string_view key) const {
   bool missing = false;
   const auto at = descend(key, &missing);
-  const auto leaf = at ? child(*at) : depth_ == 1 ? page(root_) : std::nullopt;
-  return !missing && (!leaf || known_resident(leaf->data()));
+  const auto leaf = at ? tree_.child(at->branch, at->index) : tree_.depth() == 1 ? tree_.root() : std::string_view();
+  return !missing && (leaf.empty() || known_resident(leaf.data()));
 }
 
 bool PageProbe::prefetch(std::string_view key, size_t leaves, bool reverse) const {
   auto at = descend(key, nullptr);
   bool any = false;
   for (; at && leaves > 0 && at->index < lmdb_file::node_count(at->branch); leaves--) {
-    const auto leaf = child(*at);
-    if (leaf && std::exchange(prefetched_, leaf->data()) != leaf->data() && prefetch(leaf->data(), page_bytes_))
+    const auto leaf = tree_.child(at->branch, at->index);
+    if (!leaf.empty() && std::exchange(prefetched_, leaf.data()) != leaf.data() &&
+        prefetch(leaf.data(), tree_.page_bytes()))
       any = true;
     at->index = reverse ? at->index - 1 : at->index + 1;  // wraps around below the first
   }

@@ -13,6 +13,8 @@
 #include <optional>
 #include <string_view>
 
+#include "lib/store/index/lmdb/lmdb_pages.h"
+
 namespace cantle::store {
 
 class PageProbe {
@@ -38,16 +40,11 @@ class PageProbe {
     std::string_view branch;
     size_t index = 0;
   };
-  std::optional<std::string_view> page(uint64_t number) const;
-  std::optional<std::string_view> child(const Position& at) const;
   bool known_resident(const char* address) const;
   // The lowest branch above the key. With `missing`, stops at a page that is not in memory and sets it.
   std::optional<Position> descend(std::string_view key, bool* missing) const;
 
-  std::string_view map_;
-  size_t page_bytes_;
-  uint64_t root_ = 0;
-  uint16_t depth_ = 0;
+  lmdb_file::MappedTree tree_;
   mutable std::array<const char*, 32> resident_{};  // by page number, modulo the size
   mutable const char* prefetched_ = nullptr;        // the last leaf
 };

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "lib/base/footprint.h"
-#include "lib/store/index/lmdb/lmdb_pages.h"
 
 namespace cantle::store {
 namespace {
@@ -14,15 +13,6 @@ struct NodeSearch {
   size_t low = 0, high = 0;
   size_t middle_at = 0;  // the offset of the next node to compare
 };
-
-// Nothing unless the node's head and key are inside the page.
-std::optional<lmdb_file::Node> checked_node(std::string_view page, size_t index) {
-  if (page.empty() || index >= lmdb_file::node_count(page)) return std::nullopt;
-  const size_t at = lmdb_file::node_offset(page, index), key_at = at + sizeof(lmdb_file::NodeHead);
-  if (key_at > page.size() || key_at + lmdb_file::load<lmdb_file::NodeHead>(page, at).key_size > page.size())
-    return std::nullopt;
-  return lmdb_file::Node(page, index);
-}
 
 // False if the search has ended.
 inline bool prefetch_middle(NodeSearch& s) {
@@ -56,9 +46,7 @@ std::vector<NodeSearch> search_nodes(std::span<const std::string_view> keys, std
   std::vector<NodeSearch> searches(keys.size());
   bool more = false;
   for (size_t i = 0; i < keys.size(); i++) {
-    if (pages[i].empty()) continue;
-    const auto head = lmdb_file::load<lmdb_file::PageHead>(pages[i]);
-    if (head.kind != kind || head.lower < sizeof head + 2 || head.lower > pages[i].size()) continue;
+    if (!lmdb_file::has_nodes(pages[i], kind)) continue;
     searches[i] = {pages[i], branch ? 1U : 0U, lmdb_file::node_count(pages[i])};  // a branch's first node has no key
     more |= prefetch_middle(searches[i]);
   }
@@ -74,37 +62,21 @@ std::vector<NodeSearch> search_nodes(std::span<const std::string_view> keys, std
 
 }  // namespace
 
-PageSearch::PageSearch(std::string_view map, size_t page_bytes, std::string_view tree)
-    : map_(map), page_bytes_(page_bytes) {
-  if (tree.size() != sizeof(lmdb_file::Tree)) return;
-  const auto head = lmdb_file::load<lmdb_file::Tree>(tree);
-  root_ = head.root;
-  depth_ = std::min(head.depth, lmdb_file::kDepthMax);
-}
-
-// Up to the end of the map.
-std::string_view PageSearch::from_page(uint64_t number) const {
-  return number < map_.size() / page_bytes_ ? map_.substr(number * page_bytes_) : std::string_view();
-}
-
 std::vector<std::string_view> PageSearch::find_leaves(std::span<const std::string_view> keys) const {
-  std::vector pages(keys.size(), from_page(root_).substr(0, page_bytes_));
-  for (uint16_t level = depth_; level > 1; level--) {
+  std::vector pages(keys.size(), tree_.root());
+  for (uint16_t level = tree_.depth(); level > 1; level--) {
     const auto searches = search_nodes(keys, pages, lmdb_file::kBranch);
-    for (size_t i = 0; i < keys.size(); i++) {
-      const auto node = checked_node(searches[i].page, searches[i].low - 1);
-      pages[i] = from_page(node ? node->child() : lmdb_file::kNoPage).substr(0, page_bytes_);
-    }
+    for (size_t i = 0; i < keys.size(); i++) pages[i] = tree_.child(searches[i].page, searches[i].low - 1);
   }
   return pages;
 }
 
 std::optional<KeyValue> PageSearch::row(std::string_view leaf, size_t index) const {
-  const auto node = checked_node(leaf, index);
+  const auto node = lmdb_file::checked_node(leaf, index);
   if (!node || node->head.flags > lmdb_file::kBigValue || node->value.size() != lmdb_file::inline_size(node->head))
     return std::nullopt;
   if (node->head.flags != lmdb_file::kBigValue) return KeyValue{node->key, node->value};
-  const auto pages = from_page(lmdb_file::load<uint64_t>(node->value));
+  const auto pages = tree_.from_page(lmdb_file::load<uint64_t>(node->value));
   if (pages.size() < sizeof(lmdb_file::PageHead) + node->head.size) return std::nullopt;
   return KeyValue{node->key, pages.substr(sizeof(lmdb_file::PageHead), node->head.size)};
 }

@@ -5,20 +5,19 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
 
 #include "lib/store/index/index.h"
+#include "lib/store/index/lmdb/lmdb_pages.h"
 
 namespace cantle::store {
 
 class PageSearch {
  public:
-  // `map`: the file's pages. `tree`: a database's row in LMDB's main database.
-  PageSearch(std::string_view map, size_t page_bytes, std::string_view tree);
+  PageSearch(std::string_view map, size_t page_bytes, std::string_view tree) : tree_(map, page_bytes, tree) {}
 
   // The leaf for each key, or an empty view. The leaves are not read.
   std::vector<std::string_view> find_leaves(std::span<const std::string_view> keys) const;
@@ -32,26 +31,9 @@ class PageSearch {
                                     std::span<const std::string_view> leaves) const;
 
  private:
-  std::string_view from_page(uint64_t number) const;
   std::optional<KeyValue> row(std::string_view leaf, size_t index) const;
 
-  std::string_view map_;
-  size_t page_bytes_;
-  uint64_t root_ = UINT64_MAX;
-  uint16_t depth_ = 0;
+  lmdb_file::MappedTree tree_;
 };
-
-// Implemented by the readers of an index that may be stored in LMDB.
-class SearchablePages {
- public:
-  virtual ~SearchablePages() = default;
-  virtual std::optional<PageSearch> page_search(Db db) = 0;
-};
-
-// Valid for the reader's current snapshot.
-inline std::optional<PageSearch> page_search_of(Reader& reader, Db db) {
-  auto* pages = dynamic_cast<SearchablePages*>(&reader);
-  return pages != nullptr ? pages->page_search(db) : std::nullopt;
-}
 
 }  // namespace cantle::store

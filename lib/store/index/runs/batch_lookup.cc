@@ -20,7 +20,7 @@ void BatchLookup::fetch(std::span<const std::string> keys) {
     item.in_no_run = true;
     item.known = false;
   }
-  pieces_ = page_search_of(tree_, Db::pieces);
+  pieces_ = tree_.page_search(Db::pieces);
   for (size_t run = 0; run < runs_.runs().size(); run++) locate_in_run(run);
   read_pages();
 }
@@ -39,7 +39,7 @@ std::vector<std::optional<KeyValue>> BatchLookup::seek_tiles(const Items& items,
   keys.reserve(items.size());
   for (auto* item : items) keys.emplace_back(item->tile_key.assign(prefix).append(item->key));
   std::vector<PageSearch::Neighbours> found;
-  if (pieces_) found = pieces_->find_rows(keys, pieces_->find_leaves(keys));
+  if (pieces_ != nullptr) found = pieces_->find_rows(keys, pieces_->find_leaves(keys));
   found.resize(keys.size());
   std::vector<std::optional<KeyValue>> tiles(keys.size());
   std::unique_ptr<Cursor> cursor;  // for a tile in the next leaf
@@ -77,11 +77,11 @@ void BatchLookup::locate_in_run(size_t run) {
 
 void BatchLookup::read_pages() {
   const auto& header = tree_.integrity()->header();
-  const auto records = header.checks(Db::records) ? page_search_of(tree_, Db::records) : std::nullopt;
+  const auto* records = header.checks(Db::records) ? tree_.page_search(Db::records) : nullptr;
   Items in_tree;
   std::vector<std::string_view> keys, pages;
   for (auto& item : batch()) {
-    if (!item.in_no_run || !records || !header.covers(Db::records, item.key)) continue;
+    if (!item.in_no_run || records == nullptr || !header.covers(Db::records, item.key)) continue;
     in_tree.push_back(&item);
     keys.emplace_back(item.key);
   }

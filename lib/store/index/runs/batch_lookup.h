@@ -45,7 +45,7 @@ class BatchLookup {
 
   Reader& tree_;
   RunReader& runs_;
-  std::optional<PageSearch> pieces_;
+  const PageSearch* pieces_ = nullptr;
   std::vector<Item> items_;  // those after count_ only keep their buffers
   size_t count_ = 0, next_ = 0;
 };

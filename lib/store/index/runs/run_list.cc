@@ -25,6 +25,10 @@ bool too_much_replaced(const RunList& list, const MergeConditions& now) {
 
 }  // namespace
 
+bool RunList::covers(std::string_view key) const {
+  return std::ranges::any_of(runs, [&](const Run& run) { return run.covers(key); });
+}
+
 bool RunList::merging() const {
   return std::ranges::any_of(runs, [](const Run& run) { return run.into != 0; });
 }

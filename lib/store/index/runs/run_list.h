@@ -40,6 +40,7 @@ struct RunList {
   bool is_output(size_t i) const { return i + 1 < runs.size() && runs[i + 1].into == runs[i].id; }
   bool in_merge(size_t i) const { return runs[i].into != 0 || is_output(i); }
   bool merging() const;
+  bool covers(std::string_view key) const;
 };
 
 std::string encode_run_list(const RunList& list);

@@ -111,9 +111,7 @@ std::optional<RunReader::Hit> RunReader::find_in(const UncheckedBlock& block, st
   return hit_in(block.run, decode_tile(block.stored), key);
 }
 
-bool RunReader::covers(std::string_view key) const {
-  return std::ranges::any_of(runs(), [&](const Run& run) { return run.covers(key); });
-}
+bool RunReader::covers(std::string_view key) const { return list_.covers(key); }
 
 // Errors are left to the read that follows.
 std::optional<RunReader::UncheckedBlock> RunReader::locate(std::string_view key) {
