@@ -85,13 +85,13 @@ void BatchLookup::read_pages() {
     in_tree.push_back(&item);
     keys.emplace_back(item.key);
   }
-  if (!keys.empty()) pages = records->find_leaves(keys);
+  if (records != nullptr && !keys.empty()) pages = records->find_leaves(keys);
   pages.reserve(count_);
   for (const auto& item : batch())
     if (item.block) pages.push_back(item.block->stored.value);
   tree_.fetch_values(pages);
 
-  if (!keys.empty()) {
+  if (records != nullptr && !keys.empty()) {
     const auto found = records->find_rows(keys, std::span(pages).first(keys.size()));
     for (size_t i = 0; i < found.size(); i++) take_tree_row(*in_tree[i], found[i]);
   }
