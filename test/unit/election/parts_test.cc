@@ -69,6 +69,16 @@ TEST_F(ElectionParts, fence_keeps_the_floor_and_the_doubt_after_a_failed_seal) {
   EXPECT_FALSE(fence.in_doubt());
 }
 
+TEST_F(ElectionParts, fence_logs_a_failed_seal_as_an_error_unless_the_replica_is_closed) {
+  EpochFence fence(self, beacons);
+  for (const auto code : {base::Code::read_only, base::Code::unavailable}) {
+    fence.seal({6}, out);
+    EXPECT_EQ(only<Seal>().promised.value, 6U);
+    EXPECT_TRUE(fence.complete(now, {{6}, base::fail(code, "")}, out));
+    EXPECT_EQ(only<Say>().level, code == base::Code::unavailable ? base::Level::info : base::Level::error);
+  }
+}
+
 TEST_F(ElectionParts, fence_logs_a_rollback_once_and_a_slow_read_never) {
   EpochFence fence(self, beacons);
   fence.observe(now, {7});

@@ -47,7 +47,8 @@ bool EpochFence::complete(base::Instant now, const Sealed& in, Outbox& out) {
     if (std::exchange(doubt_, false)) doubted_ = in.promised;
   } else {
     stage_ = Ready{now + kReadAgainMost};
-    out.add(Say{base::Level::error,
+    const bool closed = in.log.error().code == base::Code::unavailable;  // by a shutdown or the replica's removal
+    out.add(Say{closed ? base::Level::info : base::Level::error,
                 "cannot persist the promise for epoch " + to_string(in.promised) + ": " + to_string(in.log.error())});
   }
   return true;
