@@ -138,7 +138,7 @@ void Participant::run(Job&& job) {
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {
   if (job.action != Action::prepare && job.action != Action::decide) return base::ok();
   if (quorum_.router.draining()) return base::fail(Code::unavailable, "the server is shutting down");
-  if (engine_.txn_entries().bytes() > kTxnEntryBytesMax && adds_entries(job))
+  if (engine_.txn_entries().live_bytes_exceed(kTxnEntryBytesMax, loop_.now()) && adds_entries(job))
     return base::fail(Code::overloaded, "unfinished transactions take more than " +
                                             std::to_string(kTxnEntryBytesMax >> 20) +
                                             " MiB on the server; retry later");

@@ -47,6 +47,14 @@ class TxnStore : public QuorumStore {
       return base::ok();
     }));
   }
+  // At "m", into the partitions 2 and 3.
+  void split() {
+    ASSERT_TRUE(engine->build(partition(1), {model::BlockKind::cut, {1}, log().commit}, std::string(16, 'a'), nullptr));
+    run();
+    ASSERT_TRUE(engine->divide_at(partition(1), log().end, attempt, "m", {partition(2), {2}, assignment(2)},
+                                  {partition(3), {3}, assignment(3)}, nullptr));
+    run();
+  }
   HeldKeys locked(uint8_t p = 1) const {
     HeldKeys keys;
     engine->txn_entries().each_lock(partition(p), {},
@@ -124,6 +132,25 @@ TEST(TxnEntries, shared_locks_on_one_key_are_flushed_and_removed_separately) {
   }
 }
 
+TEST(TxnEntries, a_dropped_replica_frees_them_with_its_records) {
+  for (const bool restart : {false, true}) {
+    TxnStore s;
+    s.lead();
+    s.lock("indexed");
+    s.flush();
+    s.lock("logged");
+    s.add(model::txn_put_record("home", {TxnEntryKind::decision, s.attempt}));
+    ASSERT_GT(s.engine->txn_entries().bytes(), 0U);
+    ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+    if (restart) s.lose_power();
+    s.engine->purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
+    s.settle();
+    EXPECT_TRUE(s.engine->txn_entries().empty());
+    EXPECT_EQ(s.engine->txn_entries().bytes(), 0U);
+    EXPECT_EQ(s.indexed(), HeldKeys{});
+  }
+}
+
 TEST(TxnEntries, a_split_divides_them_by_key) {
   TxnStore s;
   s.lead();
@@ -133,12 +160,7 @@ TEST(TxnEntries, a_split_divides_them_by_key) {
   model::TxnEntry decision{TxnEntryKind::decision, s.attempt};
   decision.locks = {{"u", {}, "k", {}}};
   s.add(model::txn_put_record("y", decision));
-  ASSERT_TRUE(
-      s.engine->build(partition(1), {model::BlockKind::cut, {1}, s.log().commit}, std::string(16, 'a'), nullptr));
-  s.run();
-  ASSERT_TRUE(s.engine->divide_at(partition(1), s.log().end, s.attempt, "m", {partition(2), {2}, assignment(2)},
-                                  {partition(3), {3}, assignment(3)}, nullptr));
-  s.run();
+  s.split();
   for (int life = 0; life < 2; life++) {
     EXPECT_EQ(s.locked(2), HeldKeys{"a"});
     EXPECT_EQ(s.locked(3), HeldKeys{"z"});
@@ -147,6 +169,25 @@ TEST(TxnEntries, a_split_divides_them_by_key) {
     ASSERT_NE(kept, nullptr);
     EXPECT_EQ(kept->locks, decision.locks);
     s.flush();
+    s.lose_power();
+  }
+}
+
+TEST(TxnEntries, only_those_of_live_replicas_count_against_the_limit) {
+  TxnStore s;
+  s.lead();
+  s.lock("a");
+  const uint64_t small = s.engine->txn_entries().bytes();
+  s.lock("z", std::string(300, 'v'));
+  s.split();
+  base::Instant now{std::chrono::seconds(1)};
+  EXPECT_TRUE(s.engine->txn_entries().live_bytes_exceed(small, now));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(3, 3), done); }));
+  for (int life = 0; life < 2; life++) {
+    now = now + std::chrono::seconds(1);
+    ASSERT_GT(s.engine->txn_entries().bytes(), small);
+    EXPECT_FALSE(s.engine->txn_entries().live_bytes_exceed(small, now));
+    EXPECT_TRUE(s.engine->txn_entries().live_bytes_exceed(small - 1, now));
     s.lose_power();
   }
 }

@@ -68,6 +68,20 @@ void TxnEntries::each_decision(const model::PartitionId& partition, const Each& 
   });
 }
 
+bool TxnEntries::live_bytes_exceed(uint64_t limit, base::Instant now) const {
+  if (bytes_ > limit && now >= recount_at_) {
+    uint64_t live = 0;
+    const Each add = [&](const std::string& key, const model::TxnEntry& entry) { live += txn_entry_bytes(key, entry); };
+    for (const auto& [partition, log] : catalog_.live()) {
+      each_lock(partition, {}, add);
+      each_decision(partition, add);
+    }
+    removed_bytes_ = bytes_ - std::min(live, bytes_);
+    recount_at_ = now + std::chrono::seconds(1);
+  }
+  return bytes_ > limit + removed_bytes_;
+}
+
 base::Status TxnEntries::load(Source& index) {
   extents_.clear();
   stale_rows_.clear();

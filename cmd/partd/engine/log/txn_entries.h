@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "lib/base/compare.h"
+#include "lib/base/time.h"
 #include "lib/model/interval.h"
 #include "lib/model/txn_state.h"
 
@@ -28,6 +29,9 @@ class TxnEntries {
 
   bool empty() const { return extents_.empty(); }
   uint64_t bytes() const { return bytes_; }
+  // Leaves out the entries of removed replicas, which cannot be resolved and stay until the trash is freed. Those are
+  // counted at most once a second.
+  bool live_bytes_exceed(uint64_t limit, base::Instant now) const;
   std::span<const model::TxnEntry> locks(const model::PartitionId& partition, std::string_view key) const;
   const model::TxnEntry* decision(const model::PartitionId& partition, std::string_view key,
                                   const model::AttemptId& attempt) const;
@@ -72,6 +76,8 @@ class TxnEntries {
   std::map<model::ExtentId, OfExtent> extents_;  // none is empty
   std::vector<std::string> stale_rows_;          // of indexed entries that the log has removed or replaced
   uint64_t bytes_ = 0;
+  mutable uint64_t removed_bytes_ = 0;
+  mutable base::Instant recount_at_{};
 };
 
 }  // namespace cantle::store
