@@ -307,6 +307,23 @@ lost_cursors_fail() {
 }
 
 # bats test_tags=full
+@test "a server that is not a replica confirms a push cursor after all replicas have crashed" {
+  cluster_up --servers 4 --mdservers 1
+  zkctl table create t --replication push
+  mapfile -t replicas < <(zkctl cat t --json | jq -r '.partitions[0].assignments[].server')
+  for i in 0 1 2; do # the cursor follows one of them
+    zkctl wait table:t:settled
+    partc put t "before$i" v --level all --timeout 60s
+    catch_up t --initial --timeout 60s | last_cursor >cursor
+    server kill "${replicas[@]}"
+    server start "${replicas[@]:0:i}" "${replicas[@]:i+1}"
+    partc put t "after$i" v --level majority --timeout 60s
+    assert_regex "$(catch_up t --from @cursor --timeout 60s | changes)" "put:after$i:v"
+    server start "${replicas[i]}"
+  done
+}
+
+# bats test_tags=full
 @test "after a stale directory is accepted, cursors that saw lost writes get FEED_LOST" {
   SERVERS=1
   single
