@@ -140,8 +140,7 @@ base::Status Engine::commit(const model::PartitionId& partition, model::Lsn lsn)
   return impl_->quorum.commit_log(partition, lsn);
 }
 void Engine::footprint(const model::PartitionId& partition, base::Footprint& f) const {
-  impl_->catalog.footprint(partition, f);
-  if (const Log* log = impl_->catalog.find_log(partition)) impl_->memtable.footprint(*log, f);
+  if (const Log* log = impl_->catalog.footprint(partition, f)) impl_->memtable.footprint(*log, f);
 }
 base::Status Engine::seal(const model::PartitionId& partition, model::Epoch promised, Done done) {
   return impl_->quorum.seal_log(partition, promised, std::move(done));
@@ -256,6 +255,10 @@ bool Engine::needs_disk(const model::PartitionId& partition, std::string_view ke
 void Engine::load(const model::PartitionId& partition, std::span<const std::string_view> keys,
                   std::function<void()> done) {
   impl_->loader.load(partition, keys, std::move(done));
+}
+
+void Engine::load_for_get(const model::PartitionId& partition, std::string_view key, std::function<void()> done) {
+  impl_->loader.load_for_get(partition, key, std::move(done));
 }
 
 void Engine::scan_async(const model::PartitionId& partition, const ScanRange& range,

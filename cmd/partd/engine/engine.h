@@ -430,6 +430,8 @@ class Engine {
   bool needs_disk(const model::PartitionId& partition, std::string_view key);
   // Brings the keys' records into memory on a read thread. `done` runs on the loop, never inside the call.
   void load(const model::PartitionId& partition, std::span<const std::string_view> keys, std::function<void()> done);
+  // Cheaper, but only a get() from within `done` is sure not to wait for the disk.
+  void load_for_get(const model::PartitionId& partition, std::string_view key, std::function<void()> done);
   struct ScanRow {
     std::string key;
     Fetched record;

@@ -174,8 +174,10 @@ std::optional<LockWait> Reads::lock_in_page(const model::ScanRequest& request, c
 }
 
 void Reads::get(wire::GetView request, std::string_view params, rpc::Responder responder, base::WallMs as_of) {
+  std::string routing_key;
   if (const auto map = tables_.installed(request.table)) {
-    wire::map_keys(model::key_mapping(*map), request);
+    if (const auto& mapping = model::key_mapping(*map); !mapping.is_identity() && !request.routing_keys)
+      request.key = routing_key = mapping.routing_key(request.key);
     if (!request.has_level) request.level = model::default_read_level(*map, request.level);
   }
   const auto where = tables_.where(request.table, request.key, request.txnseq);
@@ -190,14 +192,27 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
     return;
   responder.set_partition(r->partition);
   Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
-  if (!engine_.needs_disk(r->partition, request.key) && hooks_.get_on_loop())
-    return answer_get(a, r, request.key, params, engine_.get(r->partition, request.key));
+  if (engine_.needs_disk(r->partition, request.key))
+    return get_from_disk(std::move(a), r->partition, request.key, params);
+  if (hooks_.get_on_loop()) return answer_get(a, r, request.key, params, engine_.get(r->partition, request.key));
   engine_.get_async(
       r->partition, request.key,
       lifetime_.guard([this, a = std::move(a), key = std::string(request.key),
                        kept = std::string(params)](const base::Result<std::optional<store::Engine::Fetched>>& found) {
         answer_get(a, replicas_.find(a.replica), key, kept, found);
       }));
+}
+
+void Reads::get_from_disk(Answering&& a, const model::PartitionId& partition, std::string_view key,
+                          std::string_view params) {
+  std::string copies;
+  copies.reserve(key.size() + params.size());
+  copies.append(key).append(params);
+  auto answer = [this, a = std::move(a), partition, copies = std::move(copies), key_size = key.size()] {
+    const std::string_view both = copies, kept_key = both.substr(0, key_size);
+    answer_get(a, replicas_.find(a.replica), kept_key, both.substr(key_size), engine_.get(partition, kept_key));
+  };
+  engine_.load_for_get(partition, key, lifetime_.guard(std::move(answer)));
 }
 
 void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,

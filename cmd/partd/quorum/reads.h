@@ -79,6 +79,7 @@ class Reads {
     rpc::Responder responder;
     base::WallMs as_of = 0;
   };
+  void get_from_disk(Answering&& a, const model::PartitionId& partition, std::string_view key, std::string_view params);
   static void answer_absent(const Answering& a);
   void answer_expired(const Answering& a, const std::string& table, const model::RowVersion& row,
                       std::string_view params, base::WallMs as_of);

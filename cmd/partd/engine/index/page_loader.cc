@@ -37,17 +37,19 @@ void PageLoader::add(const model::PartitionId& partition, std::span<const std::s
 
 // Errors are left to the read that follows on the loop.
 void PageLoader::Batch::read(Reader& reader) {
+  constexpr size_t kTypicalRowBytes = 256;
   for (const auto& key : keys) base::Footprint::prefetch(key.data(), key.size());
   if (only_gets)
     reader.fetch(keys);
   else
     for (const auto& key : keys) reader.prefetch(Db::records, key);
   rows = {reader.snapshot_id(), {}};
+  rows.packed.reserve(keys.size() * kTypicalRowBytes);
   std::string buffer;
   for (const std::string_view key : keys) {
     const auto row = reader.get(Db::records, key);
     if (row && row->value_or("").size() <= kRunRowMax) {
-      rows.by_key.emplace(key, *row);
+      rows.pack(key, *row);
       if (!*row || !decode_stored(**row).value_or(StoredRow{}).in_pieces) continue;
     }
     RecordKey stored(model::ExtentId{base::get_u32_be(key.data())});
@@ -77,7 +79,10 @@ void PageLoader::start(const std::shared_ptr<Batch>& batch) {
       running_--;
       running_keys_ -= batch->keys.size();
       start_if_idle();
-      finish(batch);
+      // Replies leave at the end of the turn anyway, so the turn's new requests may start their reads first. Serving
+      // them is itself deferred, possibly after this call.
+      env_.executor.defer(env_.lifetime.guard(
+          [this, batch] { env_.executor.defer(env_.lifetime.guard([this, batch] { finish(batch); })); }));
     }));
   });
 }

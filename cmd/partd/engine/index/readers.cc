@@ -1,6 +1,7 @@
 #include "cmd/partd/engine/index/readers.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "lib/base/footprint.h"
@@ -19,6 +20,12 @@ namespace {
 constexpr size_t kReadsMax = 64;
 constexpr size_t kPartitionsPerSearch = 256;  // checked for recent deletes in one tick
 
+// In LoadedRows::packed, the key and the row follow.
+struct PackedRowHead {
+  uint32_t key_size, row_size;
+  bool present;
+};
+
 const Part* part_of(const TenureRow& row, std::string_view key) {
   for (const auto& part : row.parts)
     if (part.interval.contains(key)) return &part;
@@ -27,20 +34,29 @@ const Part* part_of(const TenureRow& row, std::string_view key) {
 
 }  // namespace
 
+void LoadedRows::pack(std::string_view key, std::optional<std::string_view> row) {
+  const auto bytes = row.value_or("");
+  const PackedRowHead head{static_cast<uint32_t>(key.size()), static_cast<uint32_t>(bytes.size()), row.has_value()};
+  packed.append(reinterpret_cast<const char*>(&head), sizeof head).append(key).append(bytes);
+}
+
 bool Readers::use_loaded(LoadedRows& rows) {
-  for (const auto& [key, row] : rows.by_key) {  // another CPU has written them
-    base::Footprint::prefetch(key.data(), key.size());
-    if (row) base::Footprint::prefetch(row->data(), row->size());
-  }
+  base::Footprint::prefetch(rows.packed.data(), rows.packed.size());  // another CPU has written them
   const auto reader = turn_reader();
   if (!reader || !rows.snapshot || rows.snapshot != (*reader)->snapshot_id()) return false;
-  if (loaded_.empty()) loaded_.swap(rows.by_key);
-  loaded_.merge(rows.by_key);
+  for (const auto& [key, row] : rows.by_key) rows.pack(key, row);
+  for (std::string_view rest = turn_values_.emplace_back(std::exchange(rows.packed, {})); !rest.empty();) {
+    PackedRowHead head{};
+    std::memcpy(&head, rest.data(), sizeof head);
+    auto& row = loaded_[rest.substr(sizeof head, head.key_size)];
+    if (head.present) row = rest.substr(sizeof head + head.key_size, head.row_size);
+    rest.remove_prefix(sizeof head + head.key_size + head.row_size);
+  }
   return true;
 }
 
 base::Result<std::optional<std::string_view>> Readers::stored_row(Reader& reader, std::string_view key) const {
-  if (const auto row = loaded_.find(key); row != loaded_.end()) return std::optional<std::string_view>(row->second);
+  if (const auto row = loaded_.find(key); row != loaded_.end()) return row->second;
   return reader.get(Db::records, key);
 }
 

@@ -1,6 +1,8 @@
 // Readers: gets and scans: the overlay's newest, then the index; on the loop, or on a read thread.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <deque>
 #include <functional>
 #include <map>
@@ -22,6 +24,8 @@ struct LoadedRows {
   using ByKey = std::map<std::string, std::optional<std::string>, std::less<>>;
   std::optional<uint64_t> snapshot;
   ByKey by_key;
+  std::string packed{};  // more rows, without an allocation for each
+  void pack(std::string_view key, std::optional<std::string_view> row);
 };
 
 class Readers {
@@ -73,7 +77,8 @@ class Readers {
   Memtable& memtable_;
 
   std::unique_ptr<Reader> turn_;
-  LoadedRows::ByKey loaded_;  // in the snapshot of turn_
+  // In the snapshot of turn_. The views point into turn_values_.
+  absl::flat_hash_map<std::string_view, std::optional<std::string_view>> loaded_;
   uint64_t reads_ = 0;
   bool turn_open_ = false;
   bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
