@@ -1,7 +1,8 @@
 #include "lib/store/disk/executor.h"
 
+#include <semaphore.h>
+
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <map>
 #include <mutex>
@@ -17,33 +18,49 @@ struct Work {
   Executor::Fn task, done;
 };
 
+// Waits may end early. std::counting_semaphore spins and yields before it sleeps.
+class Semaphore {
+ public:
+  Semaphore() { ::sem_init(&semaphore_, 0, 0); }
+  ~Semaphore() { ::sem_destroy(&semaphore_); }
+  Semaphore(const Semaphore&) = delete;
+  Semaphore& operator=(const Semaphore&) = delete;
+
+  void post() { ::sem_post(&semaphore_); }
+  void wait_until(Clock::time_point deadline) {
+    if (deadline == Clock::time_point::max()) return (void)::sem_wait(&semaphore_);
+    const auto ns = std::chrono::nanoseconds(deadline.time_since_epoch()).count();
+    const timespec at{ns / std::nano::den, ns % std::nano::den};
+    ::sem_clockwait(&semaphore_, CLOCK_MONOTONIC, &at);
+  }
+
+ private:
+  sem_t semaphore_{};
+};
+
 // Threads that take work from one queue. One thread: in order.
 class Pool {
  public:
   Pool(int threads, const std::function<void(Executor::Fn)>& post) : post_(post) {
-    for (int i = 0; i < threads; i++) threads_.emplace_back([this] { serve(); });
+    for (int i = 0; i < threads; i++) threads_.emplace_back(&Pool::serve, this, std::ref(wakeups_.emplace_back()));
   }
   ~Pool() {
     {
       const std::lock_guard lock(mutex_);
       stop_ = true;
     }
-    some_.notify_all();
+    for (auto& wakeup : wakeups_) wakeup.post();
     for (auto& thread : threads_) thread.join();
   }
   void add(Work work) {
-    {
-      const std::lock_guard lock(mutex_);
-      queue_.push_back(std::move(work));
-    }
-    some_.notify_one();
+    std::unique_lock lock(mutex_);
+    queue_.push_back(std::move(work));
+    wake_one(std::move(lock));
   }
   void at(Clock::time_point when, Executor::Fn fn) {
-    {
-      const std::lock_guard lock(mutex_);
-      later_.emplace(when, std::move(fn));
-    }
-    some_.notify_one();
+    std::unique_lock lock(mutex_);
+    later_.emplace(when, std::move(fn));
+    wake_one(std::move(lock));
   }
   base::Histogram task_times() {
     const std::lock_guard lock(mutex_);
@@ -55,15 +72,25 @@ class Pool {
   }
 
  private:
-  void serve() {
+  // Picks the thread that ran last, whose stack and allocator cache are most likely still in the CPU's cache.
+  void wake_one(std::unique_lock<std::mutex> lock) {
+    if (idle_.empty()) return;
+    auto* wakeup = idle_.back();
+    idle_.pop_back();
+    lock.unlock();
+    wakeup->post();
+  }
+  void serve(Semaphore& wakeup) {
     std::unique_lock lock(mutex_);
     for (;;) {
       const auto due = [this] { return !later_.empty() && later_.begin()->first <= Clock::now(); };
       while (!stop_ && queue_.empty() && !due()) {
-        if (later_.empty())
-          some_.wait(lock);
-        else
-          some_.wait_until(lock, later_.begin()->first);
+        const auto deadline = later_.empty() ? Clock::time_point::max() : later_.begin()->first;
+        idle_.push_back(&wakeup);
+        lock.unlock();
+        wakeup.wait_until(deadline);
+        lock.lock();
+        std::erase(idle_, &wakeup);
       }
       if (stop_) return;
       if (due()) {
@@ -90,7 +117,8 @@ class Pool {
 
   std::function<void(Executor::Fn)> post_;
   std::mutex mutex_;
-  std::condition_variable some_;
+  std::deque<Semaphore> wakeups_;  // one for each thread
+  std::vector<Semaphore*> idle_;
   std::deque<Work> queue_;
   std::multimap<Clock::time_point, Executor::Fn> later_;
   base::Histogram task_times_;

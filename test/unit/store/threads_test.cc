@@ -1,6 +1,7 @@
 // The engine as a daemon runs it: real threads, LMDB, a real disk; a loop in miniature.
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <filesystem>
@@ -87,6 +88,24 @@ TEST(Threads, what_is_to_be_done_later_is_done_on_the_loop_and_not_before) {
   later(3, std::chrono::milliseconds(30));
   ASSERT_TRUE(loop.until([&] { return order.size() == 4; }));
   EXPECT_EQ(order, (std::vector<int>{0, 1, 2, 3}));
+}
+
+TEST(Threads, every_idle_read_thread_can_be_woken) {
+  constexpr int kThreads = 4;
+  std::atomic<int> started = 0;
+  MiniLoop loop;
+  ThreadExecutor lanes(loop.poster(), loop.deferrer(), kThreads);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  for (int round = 0, total = 0, done = 0; round < 100; round++) {
+    const int tasks = 1 + round % kThreads;
+    total += tasks;
+    const auto wait_for_the_others = [&started, total, deadline] {
+      for (started++; started < total; std::this_thread::sleep_for(std::chrono::microseconds(50)))
+        ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    };
+    for (int i = 0; i < tasks; i++) lanes.run(Lane::read, wait_for_the_others, [&] { done++; });
+    ASSERT_TRUE(loop.until([&] { return done == total; }));
+  }
 }
 
 TEST(Threads, more_reads_at_once_than_the_index_has_slots_for_readers) {
