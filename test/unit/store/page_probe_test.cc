@@ -5,8 +5,10 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <set>
 
 #include "lib/store/index/lmdb/lmdb_index.h"
+#include "lib/store/index/lmdb/page_search.h"
 
 #include "lib/store/index/rows.h"
 
@@ -78,6 +80,28 @@ TEST_F(PageProbeTest, batches_of_cold_gets_find_present_and_absent_keys) {
       ASSERT_EQ(reader->get(Db::records, key).value().value_or(""), std::string(key.ends_with('.') ? 100 : 0, 'v'))
           << key;
   }
+}
+
+TEST_F(PageProbeTest, a_batched_seek_agrees_with_a_cursor_and_continues_in_the_next_leaf) {
+  std::vector<std::string> keys{"a", "z"};
+  for (int row = 0; row < kRows; row++)
+    keys.insert(keys.end(), {key_of(row), key_of(row).substr(0, 5 + row % 65), key_of(row).substr(0, 10) + "\xff"});
+  const auto bare = open_lmdb(dir, {}, {Db::records}).value();  // without sorted runs and checksums
+  const auto tree = bare->reader();
+  ASSERT_TRUE(tree->renew());
+  const auto* search = tree->page_search(Db::records);
+  ASSERT_NE(search, nullptr);
+  const auto rows = search->seek(std::vector<std::string_view>(keys.begin(), keys.end()));
+  const auto cursor = reader->cursor(Db::records).value();
+  std::set<std::string> unanswered;
+  for (size_t i = 0; i < keys.size(); i++) {
+    const auto expected = cursor->seek(keys[i]).value().value_or(KeyValue{}).key;
+    if (rows[i])
+      ASSERT_EQ(rows[i]->key, expected) << keys[i];
+    else
+      unanswered.emplace(expected);
+  }
+  EXPECT_LT(unanswered.size(), 50U);  // the first row of each branch, but not of each of the 1,000 leaves
 }
 
 }  // namespace

@@ -19,6 +19,9 @@ class PageSearch {
  public:
   PageSearch(std::string_view map, size_t page_bytes, std::string_view tree) : tree_(map, page_bytes, tree) {}
 
+  // The first row at or after each key, if it is in the key's leaf or in the next leaf of the same branch.
+  std::vector<std::optional<KeyValue>> seek(std::span<const std::string_view> keys) const;
+
   // The leaf for each key, or an empty view. The leaves are not read.
   std::vector<std::string_view> find_leaves(std::span<const std::string_view> keys) const;
 

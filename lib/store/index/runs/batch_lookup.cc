@@ -21,44 +21,46 @@ void BatchLookup::fetch(std::span<const std::string> keys) {
     item.known = false;
   }
   pieces_ = tree_.page_search(Db::pieces);
-  for (size_t run = 0; run < runs_.runs().size(); run++) locate_in_run(run);
+  locate_blocks();
   read_pages();
 }
 
 // Keys are usually asked for in the order of the batch.
 const BatchLookup::Row* BatchLookup::find(std::string_view key) {
-  for (size_t i = 0; i < count_; i++)
-    if (const auto& item = items_[next_++ % count_]; item.key == key)
+  for (size_t i = 0; i < count_; i++) {
+    if (next_ >= count_) next_ = 0;
+    if (const auto& item = items_[next_++]; item.key == key)
       return item.known && !tree_.integrity()->is_quarantined(key) ? &item.row : nullptr;
+  }
   return nullptr;
 }
 
-std::vector<std::optional<KeyValue>> BatchLookup::seek_tiles(const Items& items, TileKind kind, size_t run) {
-  const auto prefix = tile_prefix(kind, runs_.runs()[run].id);
-  std::vector<std::string_view> keys;
-  keys.reserve(items.size());
-  for (auto* item : items) keys.emplace_back(item->tile_key.assign(prefix).append(item->key));
-  std::vector<PageSearch::Neighbours> found;
-  if (pieces_ != nullptr) found = pieces_->find_rows(keys, pieces_->find_leaves(keys));
-  found.resize(keys.size());
-  std::vector<std::optional<KeyValue>> tiles(keys.size());
-  std::unique_ptr<Cursor> cursor;  // for a tile in the next leaf
+std::vector<std::optional<KeyValue>> BatchLookup::seek_tiles(const Items& items) {
+  std::vector<std::string_view> keys(items.size());
+  std::ranges::transform(items, keys.begin(), &Item::tile_key);
+  auto tiles = pieces_ != nullptr ? pieces_->seek(keys) : std::vector<std::optional<KeyValue>>(keys.size());
+  std::unique_ptr<Cursor> cursor;  // for a tile under the next branch
   for (size_t i = 0; i < keys.size(); i++) {
-    auto& tile = found[i].at;
+    auto& tile = tiles[i];
     if (!tile && !cursor) cursor = tree_.cursor(Db::pieces).value_or(nullptr);
     if (!tile && cursor) tile = cursor->seek(keys[i]).value_or(std::nullopt);
-    if (tile && tile->key.starts_with(prefix)) tiles[i] = tile;
+    const auto prefix = keys[i].substr(0, keys[i].size() - items[i]->key.size());
+    if (tile && !tile->key.starts_with(prefix)) tile.reset();
   }
   return tiles;
 }
 
-void BatchLookup::locate_in_run(size_t run) {
-  Items covered, likely;
+void BatchLookup::check_filters(size_t run, Items& matched) {
+  const auto filter_prefix = tile_prefix(TileKind::filter, runs_.runs()[run].id);
+  const auto block_prefix = tile_prefix(TileKind::block, runs_.runs()[run].id);
+  Items covered;
   covered.reserve(count_);
-  likely.reserve(count_);
-  for (auto& item : batch())
-    if (item.in_no_run && runs_.runs()[run].covers(item.key)) covered.push_back(&item);
-  const auto filters = seek_tiles(covered, TileKind::filter, run);
+  for (auto& item : batch()) {
+    if (!item.in_no_run || !runs_.runs()[run].covers(item.key)) continue;
+    item.tile_key.assign(filter_prefix).append(item.key);
+    covered.push_back(&item);
+  }
+  const auto filters = seek_tiles(covered);
   for (const auto& stored : filters)
     if (stored) base::Footprint::prefetch(stored->value.data(), std::min(stored->value.size(), kRunRowMax));
   for (size_t i = 0; i < covered.size(); i++) {
@@ -68,11 +70,20 @@ void BatchLookup::locate_in_run(size_t run) {
     const auto filter = decode_tile(*filters[i]);  // if damaged, it matches every key
     if (item.key <= filter.low || item.key > filter.high) continue;
     item.in_no_run = !filter_matches(filter.body, item.hash);
-    if (!item.in_no_run) likely.push_back(&item);
+    if (item.in_no_run) continue;
+    item.run = run;
+    item.tile_key.assign(block_prefix).append(item.key);
+    matched.push_back(&item);
   }
-  const auto blocks = seek_tiles(likely, TileKind::block, run);
-  for (size_t i = 0; i < likely.size(); i++)
-    if (blocks[i]) likely[i]->block = {run, *blocks[i]};
+}
+
+void BatchLookup::locate_blocks() {
+  Items matched;
+  matched.reserve(count_);
+  for (size_t run = 0; run < runs_.runs().size(); run++) check_filters(run, matched);
+  const auto blocks = seek_tiles(matched);
+  for (size_t i = 0; i < matched.size(); i++)
+    if (blocks[i]) matched[i]->block = {matched[i]->run, *blocks[i]};
 }
 
 void BatchLookup::read_pages() {

@@ -30,6 +30,7 @@ class BatchLookup {
   struct Item {
     std::string key, tile_key;
     base::Hash128 hash;
+    size_t run = 0;  // the newest whose filter matches
     std::optional<RunReader::UncheckedBlock> block;
     bool in_no_run = false;  // of those that were searched
     bool known = false;
@@ -38,8 +39,9 @@ class BatchLookup {
   using Items = std::vector<Item*>;
 
   std::span<Item> batch() { return std::span(items_).first(count_); }
-  std::vector<std::optional<KeyValue>> seek_tiles(const Items& items, TileKind kind, size_t run);
-  void locate_in_run(size_t run);
+  std::vector<std::optional<KeyValue>> seek_tiles(const Items& items);  // by their tile_key
+  void check_filters(size_t run, Items& matched);
+  void locate_blocks();
   void read_pages();
   void take_tree_row(Item& item, const PageSearch::Neighbours& rows);
 
