@@ -21,7 +21,7 @@ BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
   libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
   libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev \
-  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev libboost-context-dev liblzf-dev
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev liburing-dev libboost-context-dev liblzf-dev
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
@@ -56,7 +56,7 @@ export CCACHE_IGNOREOPTIONS := --param=ggc-*
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -lprometheus-cpp-core $(ABSL_LIBS)
+LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -luring -lprometheus-cpp-core $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
@@ -77,9 +77,10 @@ ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 
 # The sources of a module are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
-# links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header.
+# links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
+# or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.

@@ -56,6 +56,11 @@ DirectIo::~DirectIo() {
 }
 
 bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::string& buffer) {
+  return fetch(map, values, buffer, nullptr);
+}
+
+bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::string& buffer,
+                     std::shared_ptr<ReadRing>* ring) {
   std::vector<uint64_t> pages;
   std::vector<std::string_view*> copied;
   pages.reserve(values.size());
@@ -73,9 +78,12 @@ bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::s
     copied.push_back(&value);
   }
   if (pages.empty()) return any;
-  buffer.resize((kDirectPagesMax + 1) * page_bytes_);
-  char* page = buffer.data() + page_bytes_ - reinterpret_cast<uintptr_t>(buffer.data()) % page_bytes_;
-  if (!read(pages, page)) return true;  // the read through the map meets the same error, and reports it
+  if (ring != nullptr) {
+    ring->reset();
+    *ring = ReadRing::acquire(page_bytes_, kDirectPagesMax);
+  }
+  const char* page = ring != nullptr && *ring ? (*ring)->read(fd_, pages) : read(pages, buffer);
+  if (page == nullptr) return true;  // the read through the map meets the same error, and reports it
   for (auto* value : copied) {
     *value = {page + (value->data() - map) % page_bytes_, value->size()};
     page += page_bytes_;
@@ -106,7 +114,9 @@ bool DirectIo::admit(uint64_t page) {
   return false;
 }
 
-bool DirectIo::read(std::span<const uint64_t> pages, char* buffer) const {
+const char* DirectIo::read(std::span<const uint64_t> pages, std::string& storage) const {
+  storage.resize((kDirectPagesMax + 1) * page_bytes_);
+  char* buffer = storage.data() + page_bytes_ - reinterpret_cast<uintptr_t>(storage.data()) % page_bytes_;
   std::array<iocb, kDirectPagesMax> requests{};
   std::array<iocb*, kDirectPagesMax> pointers{};
   for (size_t i = 0; i < pages.size(); i++) {
@@ -123,7 +133,7 @@ bool DirectIo::read(std::span<const uint64_t> pages, char* buffer) const {
     for (const auto& event : std::span(events).first(ended)) intact = intact && event.res == page_bytes_;
     running -= ended;
   }
-  return intact;
+  return intact ? buffer : nullptr;
 }
 
 }  // namespace cantle::store

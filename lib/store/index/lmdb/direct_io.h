@@ -9,11 +9,14 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "lib/store/index/lmdb/read_ring.h"
 
 namespace cantle::store {
 
@@ -30,13 +33,15 @@ class DirectIo {
   // `values` lie in the file's memory map, which starts at `map`. Those that are not in memory are either prefetched,
   // or read in parallel and replaced with copies in `buffer`. True if there were any.
   bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer);
+  // Cheaper. The copies may be in `ring` instead, which the caller should release once it no longer needs them.
+  bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer, std::shared_ptr<ReadRing>* ring);
 
  private:
   bool seems_resident(const char* address);
   // Records a miss. True if the page should go through the page cache, as all do if direct I/O is not available.
   bool admit(uint64_t page);
-  // `buffer` is aligned to a page. False if any read failed.
-  bool read(std::span<const uint64_t> pages, char* buffer) const;
+  // Uses Linux AIO. Returns the pages one after another, or null if any read failed.
+  const char* read(std::span<const uint64_t> pages, std::string& storage) const;
 
   int fd_;
   size_t page_bytes_;

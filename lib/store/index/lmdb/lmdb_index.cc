@@ -308,6 +308,7 @@ class LmdbReader final : public Reader {
   void reset() override {
     if (active_) mdb_txn_reset(txn_);
     probe_.reset();
+    ring_.reset();
     active_ = false;
   }
   bool active() const override { return active_; }
@@ -344,7 +345,8 @@ class LmdbReader final : public Reader {
     return search ? &*search : nullptr;
   }
   void fetch_values(std::span<std::string_view> values) override {
-    if (env_->map != nullptr && !values.empty()) env_->note_probe(env_->direct->fetch(env_->map, values, copies_));
+    if (env_->map != nullptr && !values.empty())
+      env_->note_probe(env_->direct->fetch(env_->map, values, copies_, &ring_));
   }
 
  private:
@@ -353,6 +355,7 @@ class LmdbReader final : public Reader {
   MDB_txn* txn_ = nullptr;
   bool active_ = false;
   std::string copies_;
+  std::shared_ptr<ReadRing> ring_;  // may hold the copies instead
   CachedProbe probe_;
   std::array<std::optional<PageSearch>, kDbs> searches_;
 };
