@@ -101,6 +101,9 @@ class Responder {
   static Responder local_with_result(std::function<void(base::Result<std::string_view>)> done);
   // `result` is an encoded map; empty stands for an empty one.
   void ok(std::string_view result = {}) const;
+  // Like ok(), but if the connection waits for no other answer, sends without waiting for the end of the turn. If that
+  // fails, the connection may close inside the call.
+  void ok_and_flush(std::string_view result) const;
   void fail(const base::Error& error) const;
   // False when the answer would reach nobody: answered, or the connection is gone.
   bool alive() const;

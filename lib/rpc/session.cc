@@ -73,6 +73,12 @@ void Responder::ok(std::string_view result) const {
   std::exchange(pending_->session, nullptr)->answer(pending_->msgid, result);
 }
 
+void Responder::ok_and_flush(std::string_view result) const {
+  const auto session = pending_ ? pending_->session : nullptr;
+  ok(result);
+  if (session) session->flush_if_idle();
+}
+
 void Responder::fail(const base::Error& error) const {
   if (pending_ && pending_->local) return std::exchange(pending_->local, nullptr)(base::fail(error));
   if (!pending_ || !pending_->session) return;
@@ -396,6 +402,10 @@ void Session::answered() {
   }
   core->answered();
   if (eof_ && !consuming_) shut_if_idle();
+}
+
+void Session::flush_if_idle() {
+  if (inflight == 0 && !consuming_ && connected()) conn_->send_now();
 }
 
 void Session::notify(std::string_view method, std::string_view params) {

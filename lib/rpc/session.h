@@ -50,6 +50,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   bool connected() const { return conn_ && !conn_->finishing(); }
   void answer(uint32_t msgid, std::string_view result);
   void answer_error(uint32_t msgid, const base::Error& error);
+  void flush_if_idle();
   void notify(std::string_view method, std::string_view params);
   void sweep(base::Instant now);  // ends it when half a frame, or its answers, took too long
   void finish();                  // answers are sent, then it closes

@@ -100,6 +100,7 @@ void Reads::answer_get(const Answering& a, const Replica* r, std::string_view ke
     w.uint(expires_ms);
   }
   w.flush();
+  if (a.flush) return a.responder.ok_and_flush(answer_);
   a.responder.ok(answer_);
 }
 
@@ -205,6 +206,7 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
 
 void Reads::get_from_disk(Answering&& a, const model::PartitionId& partition, std::string_view key,
                           std::string_view params) {
+  a.flush = true;
   std::string copies;
   copies.reserve(key.size() + params.size());
   copies.append(key).append(params);

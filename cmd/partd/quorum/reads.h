@@ -78,6 +78,7 @@ class Reads {
     std::optional<uint64_t> lag_ms;
     rpc::Responder responder;
     base::WallMs as_of = 0;
+    bool flush = false;  // so that the client can continue while the rest of a batch is answered
   };
   void get_from_disk(Answering&& a, const model::PartitionId& partition, std::string_view key, std::string_view params);
   static void answer_absent(const Answering& a);

@@ -401,5 +401,28 @@ TEST_F(Hostile, unfinished_frames_together_have_a_limit) {
   EXPECT_TRUE(wait([&] { return answers_in(first.got()) == 1; }));
 }
 
+TEST_F(Hostile, only_the_last_outstanding_answer_is_flushed_and_its_client_may_be_gone) {
+  serve();
+  std::vector<Responder> held;
+  server->handle("hold", [&](const Call&, Responder r) { held.push_back(std::move(r)); });
+  std::string requests;
+  for (const uint32_t msgid : {1, 2}) wire::append_request(requests, msgid, "hold", {});
+  {
+    Raw raw(loop, address);
+    ASSERT_TRUE(raw.send(requests) && wait([&] { return held.size() == 2; }));
+    held[0].ok_and_flush({});
+    EXPECT_EQ(raw.got(), "");
+    held[1].ok_and_flush({});
+    for (int i = 0; i < 6000 && raw.got().empty(); i++) usleep(10000);  // without running the loop
+    EXPECT_EQ(answers_in(raw.got()), 2U);
+
+    ASSERT_TRUE(raw.send(requests) && wait([&] { return held.size() == 4; }));
+    held[2].ok();  // closing with unread input resets the connection
+    loop.run_for(10ms, [] { return false; });
+  }
+  held[3].ok_and_flush({});
+  all_gone();
+}
+
 }  // namespace
 }  // namespace cantle::rpc

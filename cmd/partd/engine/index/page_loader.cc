@@ -79,8 +79,8 @@ void PageLoader::start(const std::shared_ptr<Batch>& batch) {
       running_--;
       running_keys_ -= batch->keys.size();
       start_if_idle();
-      // Replies leave at the end of the turn anyway, so the turn's new requests may start their reads first. Serving
-      // them is itself deferred, possibly after this call.
+      // The turn's new requests go first, so that their reads overlap with these answers. Serving them is itself
+      // deferred, possibly after this call.
       env_.executor.defer(env_.lifetime.guard(
           [this, batch] { env_.executor.defer(env_.lifetime.guard([this, batch] { finish(batch); })); }));
     }));
