@@ -65,7 +65,7 @@ measure_cold() {
       --ioengine libaio --iodepth 32 --size $((records * 100)) --runtime 2 --time_based --output-format json |
       jq '.jobs[0].read.iops | round' >>"$work/fio"
   done
-  report "uncached gets / fio at depth 32" "$(median "$work/gets")" "$(median "$work/fio")" min 0.5
+  report "uncached gets / fio at depth 32" "$(median "$work/gets")" "$(median "$work/fio")" min 0.8
   report "p50 of cached gets in us, beside / alone" "$(median "$work/beside")" "$(median "$work/alone")" max 3
   down
 }
