@@ -80,7 +80,7 @@ obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/client/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
@@ -103,8 +103,7 @@ $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-d
 endif
 
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
-UNIT_ROOMS := $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/*.cc))))
-UNIT_ROOMS := $(sort $(UNIT_ROOMS))
+UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
 .PHONY: all programs deps demo-deps peers-deps demo test test-full lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
@@ -183,23 +182,14 @@ programs: $(B)/lib/$(LIBRARY)
 $(B)/bin/cantle-local: cmd/cantle-local/cantle-local
 	@install -D -m 755 $< $@
 
-# One test program per folder of test/unit. It links the program of the same name, and those in TESTED_folder.
-TESTED_client := partc splitter partd mdserver
-TESTED_election := partd
-TESTED_meta := mdserver
-TESTED_proto := splitter
-TESTED_push := partd replpush
-TESTED_quorum := partd
-TESTED_route := routegen
-TESTED_store := partd
-TESTED_zkctl := mdserver
+# One test program per folder of test/unit, named after it. It links the programs whose headers or rigs it includes.
+tested = $(filter $(shell grep -ohP '"(cmd|test/unit)/\K\w+' $(wildcard $(1)/*.cc $(1)/*.h)),$(BINARIES))
 define unit_rules
-$(B)/test/unit_$(1): $(call objects,test/unit/$(1)) $(ALL_ARCHIVES) \
-  $(call archive,test/support $(addprefix cmd/,$(filter $(1),$(BINARIES)) $(TESTED_$(1))))
+$(B)/test/unit_$(notdir $(1)): $(call objects,$(1)) $(ALL_ARCHIVES) $(call archive,test/support $(addprefix cmd/,$(call tested,$(1))))
 	$$(call link,-lgtest_main -lgtest)
 endef
-$(foreach r,$(UNIT_ROOMS),$(eval $(call unit_rules,$(r))))
-UNIT_TESTS := $(foreach r,$(UNIT_ROOMS),$(B)/test/unit_$(r))
+$(foreach d,$(UNIT_DIRS),$(eval $(call unit_rules,$(d))))
+UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) \

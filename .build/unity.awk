@@ -50,8 +50,8 @@ function mentions_private(file, other, names, n) {
 }
 
 function directory(file) {
-  match(file, /^(test\/unit|[^\/]+)\/[^\/]+/)
-  return substr(file, 1, RLENGTH)
+  match(file, /^test\/unit\/.*\/|^[^\/]+\/[^\/]+\//)
+  return substr(file, 1, RLENGTH - 1)
 }
 
 # A file is appended to its group, so it sees only the private names of the files before it.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Input files, output files and terminals. test/unit/client/input_test.cc covers the details of each format.
+# Input files, output files and terminals. test/unit/partc/input_test.cc covers the details of each format.
 # bats file_tags=san
 load ../lib/cluster
 

@@ -6,7 +6,7 @@
 
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
-#include "test/unit/store/mini_loop.h"
+#include "test/unit/partd/engine/mini_loop.h"
 
 namespace cantle::bench {
 

@@ -16,7 +16,7 @@
 #include "lib/store/journal/journal_format.h"
 #include "lib/store/journal/journal_reader.h"
 #include "lib/store/journal/recovery.h"
-#include "test/unit/store/mem_disk.h"
+#include "test/unit/partd/engine/mem_disk.h"
 
 namespace {
 

@@ -20,7 +20,7 @@ namespace cantle::sim {
 namespace {
 
 // What is to catch it: a simulation, by its name; a scenario, a test of this program, as GoogleTest names it; or a unit
-// test, behind the name of its program: "unit_store:Suite.test". For rules whose breach takes two rare events at once.
+// test, behind the name of its program: "unit_engine:Suite.test". For rules whose breach takes two rare events at once.
 struct Mutant {
   const char* name;
   const char* simulation;
@@ -114,7 +114,7 @@ constexpr Mutant kMutants[] = {
      "one broken link stops transactions"},
     {"txn_locks_never_checked", "SimTxnRules.a_repeated_prepare_does_not_apply_the_writes_again",
      "a lock that no coordinator knows stays forever"},
-    {"txn_snapshot_without_locks", "unit_store:TxnEntries.a_snapshot_brings_them_in_parts_and_replaces_the_old_ones",
+    {"txn_snapshot_without_locks", "unit_engine:TxnEntries.a_snapshot_brings_them_in_parts_and_replaces_the_old_ones",
      "a rebuilt replica lacks locks and decisions"},
     {"expiry_by_clock_alone", "quorum_ttl", "a read reports a record as expired without deleting it"},
     {"expiry_with_a_new_version", "SimTtl.an_isolated_push_replica_cannot_expire_a_renewed_record",
@@ -130,7 +130,7 @@ constexpr Mutant kMutants[] = {
      "expiry and versions follow a clock that nobody has confirmed"},
     {"own_pause_is_silence", "unit_partd:HealthMonitor.neither_stopped_peers_nor_its_own_pause_cut_a_server_off",
      "a server that was paused considers itself cut off"},
-    {"trash_loses_history", "unit_store:ChangeLog.a_dropped_quorum_replica_keeps_its_history_until_the_trash_is_purged",
+    {"trash_loses_history", "unit_engine:ChangeLog.a_dropped_quorum_replica_keeps_its_history_until_the_trash_is_purged",
      "the journal of a dropped quorum replica is released at once"},
     {"timeline_by_clock_alone", "unit_proto:Timeline.versions_grow_whatever_the_clock_says",
      "a slow clock makes lock tokens go backwards"},
@@ -281,7 +281,7 @@ constexpr Mutant kMutants[] = {
      "a snapshot's copy does not know what the old one promised"},
     {"install_before_complete", "unit_quorum:Rebuild.pulls_part_after_part_and_installs_only_what_is_complete",
      "a snapshot takes a copy's place before it is complete (S22)"},
-    {"install_over_a_longer_log", "unit_store:QuorumSnapshot.never_takes_the_place_of_a_log_that_goes_further",
+    {"install_over_a_longer_log", "unit_engine:QuorumSnapshot.never_takes_the_place_of_a_log_that_goes_further",
      "a snapshot takes the place of a log that goes further (S5)"},
     {"snapshot_of_a_parked_copy", "QuorumSplitForgets.sim_s43_who_leads_after_a_rebuild_knows_that_its_log_is_cut",
      "a snapshot is given of a log that ends in a cut, and brings none"},

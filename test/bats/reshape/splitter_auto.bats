@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# splitter auto with real servers. test/unit/proto/auto_split_test.cc covers its decisions.
+# splitter auto with real servers. test/unit/splitter/auto_split_test.cc covers its decisions.
 load ../../lib/cluster
 
 setup_file() { cluster_up --servers 4 --mdservers 1; }
