@@ -11,6 +11,7 @@
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 
 namespace {
@@ -626,6 +627,11 @@ int main(int argc, char** argv) {
   add_mirror_verbs(verbs, flags.mirror);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);
+  daemon::group_subcommands(app, "Records", "get put delete batch cas touch append incr txn lock");
+  daemon::group_subcommands(app, "Ranges and files", "scan count watch dump load");
+  daemon::group_subcommands(app, "Checks", "verify repair hash");
+  daemon::group_subcommands(app, "Backups and standbys", "backup restore archive mirror");
+  daemon::group_subcommands(app, "Cluster", "route tables top status bench");
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});

@@ -12,6 +12,7 @@
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 
 namespace {
@@ -145,7 +146,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--dry-run", f.create.dry_run, "Print the placement without creating the table");
   create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
-  create->footer("example: zkctl table create orders --keyspace range --replication push --replicas 3");
+  create->footer("example: zkctl table create orders --replication quorum --replicas 3");
 
   verbs.add(table, "list", "List the tables", f.none, zkctl::table_list)->footer("example: zkctl table list -o name");
 
@@ -162,7 +163,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   set->add_flag("--no-wait,--detach", f.table_set.no_wait, "replicas: return once the change is committed");
   set->add_flag("--progress", f.table_set.progress, "replicas: show progress even if stderr is not a terminal");
   set->add_option("--timeout", f.table_set.timeout, "How long to wait (default 15s; 24h for replicas)");
-  set->footer("example: zkctl table set orders read_level majority");
+  set->footer("example: zkctl table set orders ttl 30d");
 
   auto* drop = verbs.add(table, "drop", "Drop a table and all its records", f.drop, zkctl::table_drop);
   drop->add_option("name", f.drop.name, "Table")->required();
@@ -497,6 +498,12 @@ int main(int argc, char** argv) {
   for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup)})
     sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
+  daemon::group_subcommands(app, "Installation", "init setup upgrade");
+  daemon::group_subcommands(app, "Znodes", "tree ls cat set");
+  daemon::group_subcommands(app, "Tables and servers", "table node arrivals quorum md trash");
+  daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
+  daemon::group_subcommands(app, "Security", "token roles acl cert");
+  daemon::group_subcommands(app, "Health", "wait status jobs fsck explain");
   return daemon::run(app, argc, argv, global, [&] {
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||

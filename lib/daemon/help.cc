@@ -22,17 +22,6 @@ constexpr unsigned kTableListSeconds = 2;
 
 bool is_visible_flag(const CLI::Option* option) { return option->nonpositional() && !option->get_group().empty(); }
 
-class SubcommandFormatter final : public CLI::Formatter {
- public:
-  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode mode) const override {
-    std::vector<const CLI::Option*> inherited;
-    for (const auto* parent = app->get_parent(); parent != nullptr; parent = parent->get_parent())
-      for (const auto* option : parent->get_options(is_visible_flag))
-        if (app->get_option_no_throw(option->get_name()) == nullptr) inherited.push_back(option);
-    return CLI::Formatter::make_subcommands(app, mode) + make_group("Global options", false, inherited);
-  }
-};
-
 // Returns the option called `word` if it takes a value, or null.
 const CLI::Option* option_with_value(const CLI::App* command, const std::string& word) {
   for (; command != nullptr && word.starts_with('-'); command = command->get_parent())
@@ -115,13 +104,6 @@ Completions table_completions(std::vector<std::string> arguments) {
 }
 
 }  // namespace
-
-void show_inherited_options(CLI::App& app) {
-  for (auto* sub : app.get_subcommands(nullptr)) {
-    sub->formatter(std::make_shared<SubcommandFormatter>());
-    show_inherited_options(*sub);
-  }
-}
 
 void print_completions(const CLI::App& app, std::vector<std::string> words) {
   if (words.empty()) return;

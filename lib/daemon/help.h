@@ -1,4 +1,4 @@
-// Help output and shell completion, derived from a program's CLI11 definitions. Internal to lib/daemon.
+// Help output and shell completion, derived from a program's CLI11 definitions.
 #pragma once
 
 #include <string>
@@ -8,8 +8,10 @@
 
 namespace cantle::daemon {
 
-// Makes the --help of every subcommand also list the options that it inherits from the program.
+// Installs the layout of --help, in which a subcommand also lists the options that it inherits.
 void show_inherited_options(CLI::App& app);
+// Lists the space-separated subcommands under `title` in --help.
+void group_subcommands(CLI::App& app, const std::string& title, const std::string& names);
 
 // Prints "WORD<tab>DESCRIPTION" for each completion of the last of `words`, the arguments up to the cursor. Prints
 // nothing where any text is valid. The scripts in etc/completion run this as `PROGRAM __complete WORDS...`.
