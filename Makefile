@@ -15,7 +15,7 @@ SHELL := /bin/bash
 .SUFFIXES:
 JOBS ?= $(shell nproc)
 # Builds in parallel, after the prerequisites of the calling target have installed the packages.
-BUILD = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
+BUILD = .build/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
 
 # --- what it needs (Debian 12) ---------------------------------------------------------------
 BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
@@ -45,7 +45,7 @@ export CCACHE_NOHASHDIR := 1
 export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
-VERSION := 0.5.0
+VERSION := 0.7.0
 OPT := $(if $(DEBUG),-O0,$(if $(SAN),-O1 -g1,-O2 -g1))
 CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
@@ -75,12 +75,13 @@ BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
 archive = $(patsubst %,$(B)/obj/%.a,$(1))
 ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
+MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 
 # The sources of a module are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
@@ -95,8 +96,8 @@ objects = $(call obj,$(UNITS_$(1)))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
-$(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ test/drill/ cmd/partd/main cmd/partc/main \
-  cmd/replpush/main cmd/httpgate/main cmd/respgate/main): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
+$(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/ cmd/mdserver/ lib/meta/ test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
+$(MAINS): private OPT := -Og -g1 -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og$(if $(SAN), -g1) -Wno-maybe-uninitialized
 # Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
@@ -142,12 +143,14 @@ peers-deps: deps
 PCH := $(B)/common.h
 # With it, g++ 12 reports false array-bounds errors inside std::string in these files.
 $(call objects_under,test/models/): private PCH :=
-$(PCH).gch: .build/common.h
-	@install -D -m 644 $< $(PCH)
-	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -x c++-header -c $(PCH) -o $@.$$$$ && mv $@.$$$$ $@
+$(MAINS): private PCH := $(B)/cli.h
+$(MAINS): | $(B)/cli.h.gch
+$(B)/common.h.gch $(B)/cli.h.gch: $(B)/%.gch: .build/% .build/common.h
+	@install -D -m 644 $< $(B)/$*
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
 $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
 	@mkdir -p $(@D)
-	@echo "  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
+	@echo "$${BUILD_DONE:+[$$({ flock 8; echo >&8; wc -l <$$BUILD_DONE; } 8>>$$BUILD_DONE)/$$BUILD_TOTAL]}  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
 	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
 define archive_rules
@@ -161,7 +164,8 @@ moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/mo
 $(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(d) $(call moved_from,$(d)))))
 programs: $(MODULES:lib/%=$(B)/lib%.a)
 
-link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
+# main.o comes last, so that the linker keeps the optimised copy of each inline function.
+link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter-out $(MAINS),$(filter %.o,$^)) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(filter $(MAINS),$^) $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
 define binary_rules
 $(B)/bin/$(1): $(call objects,cmd/$(1)) $(ALL_ARCHIVES)
@@ -192,7 +196,7 @@ $(foreach d,$(UNIT_DIRS),$(eval $(call unit_rules,$(d))))
 UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/tls.cc) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out %/io.a %/coord.a,$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
@@ -222,7 +226,7 @@ KEEP ?= 0
 demo-deps:
 	$(call install,$(BUILD_DEPS) $(RUN_DEPS) $(if $(filter zk,$(COORD)),$(ZK_DEPS)))
 demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
-	+@$(BUILD) programs
+	+@$(BUILD) $(addprefix $(B)/bin/,$(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS))
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
 
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------

@@ -5,9 +5,9 @@
 #
 # Writes DIR/<first file of the group>, only if its contents change, and prints `UNITS_<module> += ...` for make.
 #
-# Grouping must not change what a name means. Two files share a group only if they have the same using-directives and
-# the same namespace below cantle, and neither mentions a name that is private to the other. Private names are found by
-# layout: clang-format puts namespace-scope declarations in column 0. Headers are not read: a file whose private name
+# Grouping must not change what a name means. Within one namespace below cantle, a file may follow another only if it
+# has the other's using-directives and mentions none of its private names. Private names are found by layout:
+# clang-format puts namespace-scope declarations in column 0. Headers are not read: a file whose private name
 # collides with a name in a header fails to compile, and needs another name or a place in `alone`.
 
 FNR == 1 { files[++count] = FILENAME; anonymous = 0 }
@@ -15,7 +15,7 @@ FNR == 1 { files[++count] = FILENAME; anonymous = 0 }
 /^\}  \/\/ namespace$/ { anonymous = 0 }
 /^namespace cantle::/ && !(FILENAME in space) { split($2, parts, "::"); space[FILENAME] = parts[2] }
 /^using namespace / { if ($0 !~ /literals/) directives[FILENAME] = directives[FILENAME] $3; next }
-/^int main\(/ || /^#include <CLI\// || /^#define / { single[FILENAME] = 1 }
+/^int main\(/ || /^#define / { single[FILENAME] = 1 }
 {
   line = $0
   gsub(/"([^"\\]|\\.)*"/, "", line)
@@ -54,13 +54,24 @@ function directory(file) {
   return substr(file, 1, RLENGTH - 1)
 }
 
-# A file is appended to its group, so it sees only the private names of the files before it.
+# A file is appended to its group, so it sees only the private names of the files before it. Tests use directives
+# and global names too freely to mix.
+function may_follow(file, other) {
+  if (file ~ /^test\// && (space[file] != space[other] || directives[file] != directives[other])) return 0
+  if (space[file] != space[other]) return space[file] != "" && space[other] != ""
+  return (directives[other] == "" || directives[other] == directives[file]) && !mentions_private(file, other)
+}
+
+function place(file, g) {
+  for (g = 1; g in groups && !fits(file, groups[g]); g++) continue
+  groups[g] = groups[g] " " file
+}
+
 function fits(file, group, members, n) {
   n = split(group, members, " ")
-  if (n >= limit || directory(file) != directory(members[1]) || directives[file] != directives[members[1]]) return 0
-  if (space[file] != space[members[1]] || file in single || members[1] in single) return 0
+  if (n >= limit || directory(file) != directory(members[1]) || file in single || members[1] in single) return 0
   for (; n > 0; n--)
-    if (mentions_private(file, members[n])) return 0
+    if (!may_follow(file, members[n])) return 0
   return 1
 }
 
@@ -80,9 +91,7 @@ function emit(group, members, n, i, path, text, old, row) {
 
 END {
   for (f = split(alone, listed, " "); f > 0; f--) single[listed[f]] = 1
-  for (f = 1; f <= count; f++) {
-    for (g = 1; g in groups && !fits(files[f], groups[g]); g++) continue
-    groups[g] = groups[g] " " files[f]
-  }
+  for (f = 1; f <= count; f++) if (directives[files[f]] == "") place(files[f])
+  for (f = 1; f <= count; f++) if (directives[files[f]] != "") place(files[f])
   for (g = 1; g in groups; g++) emit(groups[g])
 }

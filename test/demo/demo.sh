@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `make demo`: loads this machine's Debian package index into a hash table, then goes from three servers to five to
-# four under load. One server is killed while replicas are moving. At the end every record is verified on every replica.
-# Meanwhile, transactions move money between accounts in a second table, and their total must not change.
+# four under load. One server is killed while replicas are moving, and a partition is split. At the end every record is
+# verified on every replica. Meanwhile, transactions move money between accounts, and their total must not change.
 set -euo pipefail
 
 COORD=${COORD:-file}               # file (embedded) or zk (a private ZooKeeper ensemble)
@@ -43,6 +43,8 @@ rebalance_under_load() {
   TELLER=$!
   step "Apply the plan, and kill p1 while replicas are moving"
   apply_with_crash
+  step "Split a partition"
+  split_partition
   step "Remove p2"
   remove_server
   step "Stop writing and verify every record on every replica"
@@ -163,6 +165,11 @@ apply_with_crash() {
   quietly routegen status pkgs --wait --timeout 10m
   GROW_SECONDS=$((SECONDS - began))
   say "$(replica_counts)"
+}
+
+split_partition() {
+  quietly splitter split pkgs 1 --timeout 120s
+  say "the table now has $(routegen table pkgs --json | jq -s length) partitions"
 }
 
 remove_server() {
