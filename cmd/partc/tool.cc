@@ -89,8 +89,9 @@ base::Status Tool::connect() {
 base::Status Tool::connect_endpoints() {
   auto endpoints = std::make_unique<client::Endpoints>(parts_->loop, parts_->addresses, parts_->identity);
   const auto begun = parts_->loop.refresh_now();
-  TRY(client::await<base::Nothing>(parts_->loop, client::kMapTimeout + kSlack,
-                                   [&](auto done) { endpoints->discover(std::move(done)); }));
+  constexpr base::Duration kLimit = std::chrono::seconds(15);  // the resolver waits 5 s for each silent name server
+  TRY(client::await<base::Nothing>(parts_->loop, kLimit + kSlack,
+                                   [&](auto done) { endpoints->connect(kLimit, std::move(done)); }));
   if (!parts_->expected_cluster.empty() && endpoints->cluster_name() != parts_->expected_cluster)
     return base::fail(Code::identity, "the endpoints belong to cluster " + endpoints->cluster_name() + ", not " +
                                           parts_->expected_cluster + "; check --endpoints and --cluster");

@@ -52,7 +52,8 @@ Session::Session(io::Loop& loop, std::vector<io::Address> addresses, const Clien
       client_(loop, endpoints_, endpoints_, {.identity = identity_, .retry = {}}) {}
 
 void Session::connect(Callback<std::monostate> done) {
-  endpoints_.discover(converting(std::move(done), [](base::Nothing) { return std::monostate(); }));
+  endpoints_.connect(to_internal(timeout_),
+                     converting(std::move(done), [](base::Nothing) { return std::monostate(); }));
 }
 
 void Session::with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send) {

@@ -12,12 +12,16 @@
 #include <set>
 #include <system_error>
 #include <thread>
+#include <utility>
 
 #include "lib/base/check.h"
 #include "lib/io/loop.h"
 
 namespace cantle::io {
 namespace {
+
+constexpr base::Duration kSlowLookup = std::chrono::milliseconds(100);
+constexpr size_t kAnswersKept = 4096;
 
 Resolved unresolved(const std::string& host, const std::string& why) {
   return base::fail(base::Code::unavailable, "cannot resolve host name " + host + ": " + why);
@@ -58,6 +62,7 @@ sockaddr_storage ip_socket_address(const std::string& ip, uint16_t port) {
 struct Lookup::Pending {
   std::mutex mutex;
   std::map<std::string, std::set<const Lookup*>> waiting;  // one entry for each running thread
+  std::map<std::string, std::vector<std::string>> answers;
 
   // Never destroyed, because a global client may need it at exit. A forked child has none of the threads, so it
   // starts with a new one.
@@ -73,8 +78,12 @@ struct Lookup::Pending {
   }
 
   void resolve(const std::string& host) {
-    const auto result = resolve_host(host);
+    auto result = resolve_host(host);
     const std::lock_guard lock(mutex);
+    const auto last = answers.extract(host);
+    if (last && !result && result.error().text.ends_with(gai_strerror(EAI_AGAIN))) result = last.mapped();
+    if (answers.size() == kAnswersKept) answers.erase(answers.begin());
+    if (result) answers[host] = *result;
     for (const auto* lookup : waiting[host]) lookup->post(result);
     waiting.erase(host);
   }
@@ -86,6 +95,8 @@ Lookup::Lookup(Loop& loop, std::string host, std::function<void(const Resolved&)
       done_(std::make_shared<std::function<void(const Resolved&)>>(std::move(done))),
       pending_(Pending::instance()) {
   const std::lock_guard lock(pending_->mutex);
+  if (const auto last = pending_->answers.find(host_); last != pending_->answers.end())
+    fallback_.emplace(loop, [this, ips = last->second] { post(ips); }).start(kSlowLookup);
   const bool running = pending_->waiting.contains(host_);
   if (!running && pending_->waiting.size() >= kLookupsMax) {
     post(unresolved(host_, "too many lookups in progress (limit " + std::to_string(kLookupsMax) + ")"));
@@ -104,9 +115,15 @@ Lookup::~Lookup() {
   if (const auto found = pending_->waiting.find(host_); found != pending_->waiting.end()) found->second.erase(this);
 }
 
+bool Lookup::in_progress(const std::string& host) {
+  const auto pending = Pending::instance();
+  const std::lock_guard lock(pending->mutex);
+  return pending->waiting.contains(host);
+}
+
 void Lookup::post(const Resolved& result) const {
   loop_.post([weak = std::weak_ptr(done_), result] {
-    if (const auto done = weak.lock()) (*done)(result);
+    if (const auto done = weak.lock(); done && *done) std::exchange(*done, nullptr)(result);
   });
 }
 

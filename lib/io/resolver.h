@@ -1,15 +1,17 @@
-// Host name resolution through getaddrinfo(3). Nothing is cached. Internal to lib/io.
+// Host name resolution through getaddrinfo(3).
 #pragma once
 
 #include <sys/socket.h>
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "lib/base/result.h"
 #include "lib/io/address.h"
+#include "lib/io/timer.h"
 
 namespace cantle::io {
 
@@ -26,6 +28,7 @@ constexpr size_t kLookupsMax = 256;  // names being resolved at once in a proces
 
 // Resolves a name on another thread and calls `done` from the loop, unless the Lookup is destroyed first.
 //
+// Every lookup asks the resolver. If that is slow or unreachable, the process's last answer for the name is used.
 // Concurrent lookups of a name share one thread, so a retry after a timeout still gets a slow answer. libuv's pool is
 // not used: two slow names would hold up all others, and a loop could not be destroyed until they were resolved.
 class Lookup {
@@ -35,6 +38,8 @@ class Lookup {
   Lookup(const Lookup&) = delete;
   Lookup& operator=(const Lookup&) = delete;
 
+  static bool in_progress(const std::string& host);
+
  private:
   struct Pending;
   void post(const Resolved& result) const;
@@ -43,6 +48,7 @@ class Lookup {
   const std::string host_;
   const std::shared_ptr<std::function<void(const Resolved&)>> done_;
   const std::shared_ptr<Pending> pending_;
+  std::optional<Timer> fallback_;
 };
 
 }  // namespace cantle::io

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/io/loop.h"
+#include "lib/io/resolver.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
@@ -61,6 +62,20 @@ void Endpoints::discover(Done<base::Nothing> done) {
     next_discovery_ = loop_.now() + kServersRefreshMin;
     if (!known_.empty()) periodic_.start(kDiscoverEvery);
     for (auto& waiter : std::exchange(waiting_, {})) waiter(reply ? base::ok() : base::fail(reply.error()));
+  });
+}
+
+void Endpoints::connect(base::Duration limit, Done<base::Nothing> done) {
+  rediscover(loop_.now() + limit, false, std::move(done));
+}
+
+void Endpoints::rediscover(base::Instant deadline, bool slow_names, Done<base::Nothing> done) {
+  discover([this, deadline, slow_names, done = std::move(done)](const base::Status& status) {
+    const auto resolving = [](const io::Address& seed) { return io::Lookup::in_progress(seed.host); };
+    if (status || status.error().code != Code::unavailable || loop_.now() + kMapTimeout > deadline ||
+        !(slow_names || std::ranges::any_of(seeds_, resolving)))
+      return done(status);
+    timers_.after(kServersRefreshMin, [this, deadline, done] { rediscover(deadline, true, done); });
   });
 }
 

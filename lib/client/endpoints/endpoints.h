@@ -36,11 +36,14 @@ class Endpoints final : public Servers, public MapSource {
 
   // As refresh(), but reports a failure.
   void discover(Done<base::Nothing> done);
+  // Repeats discover() for up to `limit` if it fails while the name of an endpoint is still being resolved.
+  void connect(base::Duration limit, Done<base::Nothing> done);
   // The servers that are live or hold a replica.
   void members(Done<std::vector<model::ServerId>> done);
   const std::string& cluster_name() const { return cluster_name_; }
 
  private:
+  void rediscover(base::Instant deadline, bool slow_names, Done<base::Nothing> done);
   void list(const model::ServersRequest& request, Done<model::ServersReply> done);
   void learn(const model::ServersReply& reply);
 

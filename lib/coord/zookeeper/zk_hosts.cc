@@ -1,14 +1,13 @@
 #include "lib/coord/zookeeper/zk_hosts.h"
 
-#include <arpa/inet.h>
-#include <netdb.h>
-#include <uv.h>
-
 #include <algorithm>
 #include <charconv>
+#include <list>
 
+#include "lib/base/lifetime.h"
 #include "lib/coord/path.h"
 #include "lib/io/loop.h"
+#include "lib/io/resolver.h"
 
 namespace cantle::coord::zk {
 
@@ -37,76 +36,44 @@ base::Result<std::pair<std::string, std::string>> parse_server(std::string_view 
   return std::pair(host, port);
 }
 
-// The addresses of one getaddrinfo answer, as the client wants them written.
-void collect(const addrinfo* list, const std::string& port, std::vector<std::string>* out) {
-  for (; list; list = list->ai_next) {
-    char text[INET6_ADDRSTRLEN] = {};
-    if (list->ai_family == AF_INET)
-      uv_ip4_name(reinterpret_cast<const sockaddr_in*>(list->ai_addr), text, sizeof text);
-    else if (list->ai_family == AF_INET6)
-      uv_ip6_name(reinterpret_cast<const sockaddr_in6*>(list->ai_addr), text, sizeof text);
-    else
-      continue;
-    out->push_back(std::string(text) + ":" + port);
+// Once there is an address, the remaining names get this long. The name of a lost host may never resolve.
+constexpr base::Duration kLateNames = std::chrono::seconds(1);
+
+class Resolution {
+ public:
+  Resolution(io::Loop& loop, const Target& target, std::function<void(base::Result<std::string>)> done)
+      : done_(std::move(done)), outstanding_(target.servers.size()), timer_(loop, [this] { finish(); }) {
+    for (const auto& server : target.servers) {
+      const auto found = [this, port = server.second](const io::Resolved& ips) { add(ips, port); };
+      if (io::is_numeric_host(server.first))
+        loop.defer(lifetime_.guard([found, ip = server.first] { found(std::vector{ip}); }));
+      else
+        lookups_.emplace_back(loop, server.first, found);
+    }
   }
-}
 
-bool is_numeric(const std::string& host) {
-  in6_addr any{};
-  return inet_pton(AF_INET, host.c_str(), &any) == 1 || inet_pton(AF_INET6, host.c_str(), &any) == 1;
-}
-
-// One resolution: as many look-ups as there are names.
-struct Resolution : std::enable_shared_from_this<Resolution> {
-  std::function<void(base::Result<std::string>)> done;
-  std::vector<std::string> addresses;
-  std::string last_error;
-  size_t outstanding = 0;
-
-  void finish_one() {
-    if (--outstanding > 0) return;
-    if (addresses.empty()) return done(fail(Code::unavailable, "zk://: " + last_error));
-    done(odd_list(addresses));
+ private:
+  void add(const io::Resolved& ips, const std::string& port) {
+    if (!ips) last_error_ = ips.error().text;
+    if (ips && addresses_.empty()) timer_.start(kLateNames);
+    for (const auto& ip : ips.value_or(std::vector<std::string>{})) addresses_.push_back(ip + ":" + port);
+    if (--outstanding_ == 0) finish();
   }
+  void finish() {
+    const auto done = std::exchange(done_, nullptr);
+    if (!done) return;
+    if (addresses_.empty()) return done(fail(Code::unavailable, "zk://: " + last_error_));
+    done(odd_list(addresses_));
+  }
+
+  std::function<void(base::Result<std::string>)> done_;
+  size_t outstanding_;
+  std::vector<std::string> addresses_;
+  std::string last_error_;
+  std::list<io::Lookup> lookups_;
+  io::Timer timer_;
+  base::Lifetime lifetime_;
 };
-
-struct Lookup {
-  uv_getaddrinfo_t request{};
-  std::weak_ptr<Resolution> resolution;
-  std::string host, port;
-};
-
-void looked_up(uv_getaddrinfo_t* request, int status, addrinfo* list) {
-  const std::unique_ptr<Lookup> lookup(static_cast<Lookup*>(request->data));
-  if (auto resolution = lookup->resolution.lock()) {
-    if (status == 0)
-      collect(list, lookup->port, &resolution->addresses);
-    else
-      resolution->last_error = lookup->host + ": " + uv_strerror(status);
-    resolution->finish_one();
-  }
-  uv_freeaddrinfo(list);
-}
-
-void look_up(io::Loop& loop, const std::shared_ptr<Resolution>& resolution, const std::string& host,
-             const std::string& port) {
-  auto lookup = std::make_unique<Lookup>();
-  lookup->request.data = lookup.get();
-  lookup->resolution = resolution;
-  lookup->host = host;
-  lookup->port = port;
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  resolution->outstanding++;
-  if (const int rc = uv_getaddrinfo(loop.raw(), &lookup->request, looked_up, host.c_str(), nullptr, &hints)) {
-    resolution->last_error = host + ": " + uv_strerror(rc);
-    loop.defer([weak = std::weak_ptr(resolution)] {
-      if (auto r = weak.lock()) r->finish_one();
-    });
-    return;
-  }
-  static_cast<void>(lookup.release());  // looked_up() takes it back
-}
 
 }  // namespace
 
@@ -138,19 +105,7 @@ std::string odd_list(std::vector<std::string> addresses) {
 
 std::shared_ptr<void> resolve(io::Loop& loop, const Target& target,
                               std::function<void(base::Result<std::string>)> done) {
-  auto resolution = std::make_shared<Resolution>();
-  resolution->done = std::move(done);
-  resolution->outstanding = 1;  // ours, so that nothing ends before all have begun
-  for (const auto& [host, port] : target.servers) {
-    if (is_numeric(host))
-      resolution->addresses.push_back(host + ":" + port);
-    else
-      look_up(loop, resolution, host, port);
-  }
-  loop.defer([weak = std::weak_ptr(resolution)] {
-    if (auto r = weak.lock()) r->finish_one();
-  });
-  return resolution;
+  return std::make_shared<Resolution>(loop, target, std::move(done));
 }
 
 }  // namespace cantle::coord::zk

@@ -126,6 +126,7 @@ void ZkSession::resolve_and_start(bool resume) {
   resolving_ = resolve(loop_, target_, [this, resume](Result<std::string> list) {
     const bool started = list && link_.start(*list, timeout_, resume && identity_ ? &*identity_ : nullptr);
     if (started) {
+      offline_since_ = loop_.now();
       // The library sends these first on every connection. A wrong password shows only as ZNOAUTH later.
       for (const auto& secret : credentials_)
         zoo_add_auth(link_.handle(), "digest", secret.data(), static_cast<int>(secret.size()), nullptr, nullptr);
