@@ -290,6 +290,28 @@ TEST(Ensemble, a_name_is_resolved_and_its_addresses_are_tried) {
   EXPECT_FALSE(loop.run_for(300ms, [&] { return (*nobody)->connected(); }));
 }
 
+// With this session timeout, the library alone would wait 40 s for the silent server.
+TEST(Ensemble, sessions_leave_a_silent_server_and_survive) {
+  const auto& there = servers(Kind::ensemble);
+  if (!there.missing.empty()) GTEST_SKIP() << there.missing;
+  const coord::Options options{.url = shell("zk_url " + there.dir), .session_timeout = 60s, .operation_timeout = 10s};
+  io::Loop loop;
+  std::map<uint64_t, std::unique_ptr<SyncSession>> sessions;
+  for (int i = 0; i < 12; i++) {
+    auto session = SyncSession::open(loop, options).value();
+    const auto id = session->session().session_id();
+    sessions[id] = std::move(session);
+  }
+  const auto signal_follower = "zk_kill " + there.dir + (shell("zk_leader " + there.dir) == "1" ? " 2 " : " 1 ");
+  shell(signal_follower + "STOP");
+  for (const auto& [id, session] : sessions) {
+    EXPECT_TRUE(session->sync("/"));
+    EXPECT_EQ(session->session().session_id(), id);
+    EXPECT_TRUE(SyncSession::open(loop, options));
+  }
+  shell(signal_follower + "CONT");
+}
+
 // Compare-and-swaps of several sessions on one counter, while the leader is killed and comes back twice.
 TEST(Ensemble, no_acknowledged_change_is_lost_with_the_leader) {
   const auto& there = servers(Kind::ensemble);

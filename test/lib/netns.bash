@@ -157,7 +157,7 @@ net_zookeeper() { # NAME
   mkdir -p "$dir/data"
   echo "${1#zk}" >"$dir/data/myid"
   {
-    printf '%s\n' tickTime=200 initLimit=50 syncLimit=25 "dataDir=$dir/data" clientPort=2181 \
+    printf '%s\n' tickTime=250 initLimit=120 syncLimit=10 "dataDir=$dir/data" clientPort=2181 \
       "clientPortAddress=$(net_ip "$1")" admin.enableServer=false maxClientCnxns=0 maxSessionTimeout=60000
     for peer in zk1 zk2 zk3; do echo "server.${peer#zk}=$(net_ip "$peer"):2888:3888"; done
   } >"$dir/zoo.cfg"

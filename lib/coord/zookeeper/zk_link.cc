@@ -79,6 +79,7 @@ bool Link::start(const std::string& addresses, base::Duration timeout, const cli
                             ZOO_NO_LOG_CLIENTENV, log_line);
   if (!handle_) return false;
   zoo_set_servers_resolution_delay(handle_, -1);  // or each call opens a socket and reads /etc/hosts
+  watchdog_.set_servers(addresses);
   kick();
   return true;
 }
@@ -116,6 +117,7 @@ void Link::kick() {
   if (std::exchange(kicked_, true)) return;
   loop_.defer(lifetime_.guard([this] {
     kicked_ = false;
+    if (connected()) watchdog_.expect(zoo_get_current_server(handle_), true);
     pump();
   }));
 }
@@ -149,12 +151,20 @@ void Link::watch_socket(int fd, int interest) {
     poll_->data = this;
     poll_fd_ = fd;
   }
+  if (!connected()) watchdog_.expect(zoo_get_current_server(handle_), false);
   uv_poll_start(poll_, to_uv(interest), [](uv_poll_t* handle, int status, int events) {
     if (handle->data) static_cast<Link*>(handle->data)->ready(status, events);
   });
 }
 
+// The library sees a broken connection and takes the session and its watches to the next server.
+void Link::leave_server() {
+  base::log(Level::notice, "coord.silent", {{"server", zoo_get_current_server(handle_)}});
+  if (poll_fd_ >= 0) ::shutdown(poll_fd_, SHUT_RDWR);
+}
+
 void Link::drop_poll() {
+  watchdog_.reset();
   if (!poll_) return;
   poll_->data = nullptr;
   uv_poll_stop(poll_);
@@ -165,6 +175,7 @@ void Link::drop_poll() {
 
 void Link::ready(int status, int events) {
   if (!handle_ || in_library_) return;
+  if ((events & UV_READABLE) != 0) watchdog_.reset();
   // A refused connection comes as an error of the poll; the library finds out by trying.
   process(status < 0 ? ZOOKEEPER_READ | ZOOKEEPER_WRITE : from_uv(events));
 }

@@ -17,6 +17,7 @@
 
 #include "lib/base/lifetime.h"
 #include "lib/base/time.h"
+#include "lib/coord/zookeeper/zk_watchdog.h"
 #include "lib/io/timer.h"
 
 struct uv_poll_s;
@@ -74,6 +75,7 @@ class Link {
   void ready(int status, int events);
   void process(int events);
   void tell_owner();
+  void leave_server();
   void drop_poll();
   void watch_socket(int fd, int interest);
 
@@ -86,6 +88,7 @@ class Link {
   bool kicked_ = false;
   std::vector<Change> changes_;  // seen inside the library, not yet told
   io::Timer timer_;
+  Watchdog watchdog_{loop_, [this] { leave_server(); }};
   base::Lifetime lifetime_;
 };
 

@@ -1,0 +1,78 @@
+#include "lib/coord/zookeeper/zk_watchdog.h"
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+namespace cantle::coord::zk {
+namespace {
+
+constexpr base::Duration kEstablishedTick = std::chrono::milliseconds(100);
+constexpr base::Duration kConnectingTick = std::chrono::milliseconds(40);
+constexpr unsigned kProbeTick = 2, kGraceTicks = 2, kRoundTicks = 20;
+
+// The library writes an IPv6 address with or without brackets.
+io::Address server_address(std::string text) {
+  std::erase_if(text, [](char c) { return c == '[' || c == ']'; });
+  const auto colon = text.rfind(':');
+  return {.kind = io::Address::Kind::tcp,
+          .host = text.substr(0, colon),
+          .port = static_cast<uint16_t>(std::strtoul(text.substr(colon + 1).c_str(), nullptr, 10)),
+          .path = {}};
+}
+
+}  // namespace
+
+Watchdog::Watchdog(io::Loop& loop, std::function<void()> silent)
+    : loop_(loop), silent_(std::move(silent)), timer_(loop, [this] { tick(); }) {}
+
+void Watchdog::set_servers(const std::string& list) {
+  servers_.clear();
+  std::istringstream items(list);
+  for (std::string item; std::getline(items, item, ',');)
+    if (auto address = server_address(item); std::ranges::count(servers_, address) == 0)
+      servers_.push_back(std::move(address));
+}
+
+void Watchdog::expect(const char* server, bool established) {
+  if (servers_.size() < 2 || timer_.active()) return;
+  current_ = server;
+  const auto interval = established ? kEstablishedTick : kConnectingTick;
+  timer_.start(interval, interval);
+}
+
+void Watchdog::reset() {
+  timer_.stop();
+  probes_.clear();
+  ticks_ = silent_at_ = 0;
+}
+
+void Watchdog::tick() {
+  if (++ticks_ == silent_at_ && !responded_) {
+    reset();
+    return silent_();
+  }
+  if (ticks_ >= std::max(kRoundTicks, silent_at_)) ticks_ = silent_at_ = 0;
+  if (ticks_ != kProbeTick) return;
+  probes_.clear();
+  silent_at_ = 0;
+  responded_ = false;
+  current_probe_ = nullptr;
+  for (const auto& server : servers_) {
+    probes_.push_back(io::Conn::connect(loop_, server, *this, nullptr));
+    if (server == server_address(current_)) current_probe_ = probes_.back().get();
+  }
+}
+
+// The server in use gets twice the time that the fastest other one took.
+void Watchdog::on_bytes(io::Conn& conn, std::string_view) {
+  if (&conn == current_probe_) responded_ = true;
+  if (silent_at_ == 0 && ticks_ >= kProbeTick) silent_at_ = 2 * ticks_ + kGraceTicks;
+}
+
+// A server at its connection limit accepts and closes.
+void Watchdog::on_closed(io::Conn& conn, const base::Error&) {
+  if (&conn == current_probe_ && conn.bytes_out() != 0) responded_ = true;
+}
+
+}  // namespace cantle::coord::zk

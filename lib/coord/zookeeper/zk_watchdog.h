@@ -1,0 +1,46 @@
+// Watchdog: notices that the ZooKeeper server in use is silent while another one responds.
+//
+// The client library waits two thirds of the session timeout for each silent server, which can cost the session.
+// A late reply is no evidence, because a session's replies queue behind the ensemble's disks. So the watchdog sends
+// `srvr` to every server on a new connection. A running server answers that at once, even if the word is disabled.
+#pragma once
+
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "lib/io/conn.h"
+#include "lib/io/timer.h"
+
+namespace cantle::coord::zk {
+
+class Watchdog final : private io::ConnHandler {
+ public:
+  Watchdog(io::Loop& loop, std::function<void()> silent);
+
+  void set_servers(const std::string& list);  // "ip:port,ip:port"
+  // Input from `server` is due. Unless `established`, leaving it loses nothing, so it gets less time.
+  void expect(const char* server, bool established);
+  void reset();  // input has arrived, or the connection has ended
+
+ private:
+  void on_connected(io::Conn& conn) override { conn.write("srvr"); }
+  void on_bytes(io::Conn& conn, std::string_view) override;
+  void on_closed(io::Conn& conn, const base::Error&) override;
+  void tick();
+
+  io::Loop& loop_;
+  std::function<void()> silent_;
+  std::vector<io::Address> servers_;
+  std::string current_;
+  std::list<std::unique_ptr<io::Conn>> probes_;
+  const io::Conn* current_probe_ = nullptr;
+  // Ticks rather than time, so that a pause of this process is not mistaken for silence.
+  unsigned ticks_ = 0, silent_at_ = 0;
+  bool responded_ = false;
+  io::Timer timer_;
+};
+
+}  // namespace cantle::coord::zk
