@@ -42,7 +42,7 @@ class TxnFlow final : public NumberedFlow {
       request_.fail_fast = true;
       attempts_.fail_fast(writes_);
     }
-    attempts_.repeatable();
+    writes_ ? attempts_.repeatable() : attempts_.read_only();
     // An attempt that times out wastes its work, and the next one waits for its locks.
     extend_attempts(kTimePerOperation * static_cast<int64_t>(request_.ops.size()));
   }

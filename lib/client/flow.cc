@@ -44,7 +44,7 @@ Flow::Flow(Client& client, std::string table, Purpose purpose, base::Duration ti
       attempts_({.deadline = timeout.count() > 0 ? timeout : client.options_.retry.deadline,
                  .repeat_unknown = client.options_.retry.repeat_unknown},
                 client.loop_.now()) {
-  if (purpose == Purpose::read) attempts_.repeatable();
+  if (purpose == Purpose::read) attempts_.read_only();
 }
 
 // A snapshot ends with its last page, so a reply that is given up early may be lost for good.
@@ -90,6 +90,7 @@ void Flow::attempt(const MapPtr& map) {
   parents_ = {partition->parent};
   if (partition->made_by_merge()) parents_.push_back(partition->parent_high);
   of_quorum_ = map->replication == model::Replication::quorum;
+  replicated_ = partition->assignments.size() > 1;
   lane_ = partition_.hash() + (!has_send_window(method()) ? 0 : purpose_ == Purpose::read ? 1 : 2);
   client_.connections().throttle().try_start(lane_) ? route(*partition) : wait_for_turn(*partition);
 }
@@ -135,7 +136,7 @@ std::optional<std::vector<model::ServerId>> Flow::rank_servers(const model::Part
   auto order = candidates(partition, purpose_, spread(), client_.health_, now);
   const auto unfit = std::stable_partition(order.begin(), order.end(), [&](const auto& s) {
     const auto* entry = client_.servers_.find(s);
-    return !entry || suits_clients(*entry);
+    return !entry || (entry->live && suits_clients(*entry));
   });
   if (unfit != order.end()) connections.review_servers();
   const auto avoided = std::find_if(order.begin(), unfit, [&](const auto& s) { return client_.health_.avoided(s, now); });
@@ -175,6 +176,11 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const bool bulk = bytes >= kBulkRequestBytes || large_reply();
   rpc::CallOptions options{.timeout = limit + kAnswerGrace, .read_only = purpose_ == Purpose::read};
   if (bulk || method() == "scan") options.stall = std::exchange(options.timeout, left + kAnswerGrace);
+  // A request that was sent is abandoned only once, and only if repeating it is cheap and safe: the silence may be
+  // that of a slow link.
+  const bool may_repeat = (of_quorum_ || options.read_only) && bytes < kBulkRequestBytes && !attempts_.maybe_happened();
+  if (replicated_ && snapshot_server_.name.empty())
+    options.abandon = may_repeat ? rpc::Abandon::always : rpc::Abandon::if_unsent;
   client_.connections().throttle().sent(lane_);
   client_.connections().call(
       server, {std::string(method()), std::move(params), options, bulk ? Channel::bulk : Channel::small, key_hashes()},

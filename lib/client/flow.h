@@ -97,7 +97,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
   model::PartitionId partition_;
   absl::InlinedVector<model::PartitionId, 2> parents_;  // two: it was merged from them
   uint64_t gap_ = 0;                         // of the partition when the last attempt was sent
-  bool of_quorum_ = false, of_leader_ = false;
+  bool of_quorum_ = false, of_leader_ = false, replicated_ = false;
   std::set<model::ServerId> tried_;  // since the last delay
 };
 

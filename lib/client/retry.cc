@@ -4,6 +4,7 @@
 
 #include "lib/base/backoff.h"
 #include "lib/base/bytes.h"
+#include "lib/base/retryable.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/limit_messages.h"
 #include "lib/model/txn_failure.h"
@@ -89,6 +90,7 @@ Duration Attempts::backoff(base::Random& random) {
 base::Error Attempts::answer(const base::Error& ending) const {
   const auto& last = hides_cause(ending, last_) ? last_ : ending;
   if (!maybe_happened_ || last.code == Code::outcome_unknown) return last;
+  if (read_only_ && !base::is_retryable(last.code)) return last;
   if (repeatable_ && (last.code == Code::condition_failed || model::is_operation_error(last))) return last;
   base::Error unknown(Code::outcome_unknown,
                       "an earlier attempt may have succeeded; the last attempt failed with " + to_string(last));

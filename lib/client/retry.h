@@ -9,7 +9,7 @@
 //   else            answer attempts.answer()
 //
 // Invariants
-//   * Once an attempt may have happened, the answer is a success or OUTCOME_UNKNOWN, never "it did not happen":
+//   * Once a write may have happened, the answer is a success or OUTCOME_UNKNOWN, never "it did not happen":
 //     a later refusal says nothing about the earlier attempt (S27). But that a numbered one's condition did not hold
 //     is remembered with its number (lib/model/series.h): that is so of every attempt.
 //   * A write whose version is known is only ever repeated with that version, and a numbered one with its number
@@ -55,6 +55,8 @@ class Attempts {
 
   // To repeat it is the same request from now on: it reads, or is sent with a number.
   void repeatable() { repeatable_ = true; }
+  // The request changes nothing, so a definite answer holds whatever became of earlier attempts.
+  void read_only() { repeatable_ = read_only_ = true; }
   // Do not wait for a partition that is unavailable or read-only, except to learn the outcome of a write.
   void fail_fast(bool writes) {
     fail_fast_ = true;
@@ -77,7 +79,7 @@ class Attempts {
   RetryOptions options_;
   base::Instant deadline_;
   uint32_t failures_ = 0, waits_ = 0, named_ = 0;
-  bool maybe_happened_ = false, repeatable_ = false;
+  bool maybe_happened_ = false, repeatable_ = false, read_only_ = false;
   bool fail_fast_ = false, needs_outcome_ = true;
   std::optional<model::Version> version_;
   base::Error last_;

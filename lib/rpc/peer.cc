@@ -34,6 +34,7 @@ struct Waiting {
   base::Instant deadline;
   uint64_t begins = 0;   // where it begins in the stream of this connection's bytes
   bool written = false;  // to the connection; until then it stands in the queue alone
+  Abandon abandon = Abandon::never;
   // Transfers only. `ends` and `delivered` are positions as in Peer::written().
   base::Duration stall{};
   base::Instant limit{};
@@ -100,6 +101,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   size_t queue_bytes = 0, queued_notifications = 0;
   uint64_t stream = 0;  // bytes written to this connection
   uint64_t earlier_bytes = 0;  // written to earlier connections, or dropped from the queue
+  uint64_t received = 0;
   base::Instant partial_at{};  // when input last ended inside a frame
   std::optional<base::Instant> frame_begun;
   base::Instant slow_frame_at{};  // when a frame older than kSlowFrame last grew
@@ -153,6 +155,7 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   auto& entry = waiting[msgid];
   entry.done = std::move(done);
   entry.deadline = deadline;
+  entry.abandon = how.abandon;
   arm(deadline);
   if (can_send()) {
     entry.begins = stream;
@@ -313,6 +316,7 @@ void Peer::Core::on_bytes(io::Conn&, std::string_view bytes) {
     if (text != last_failure) base::log(base::Level::warn, "tls-failed", {{"error", text}});
     return lost({base::Code::denied, text});
   }
+  received += bytes.size();
   trim_later();
   if (pending.empty()) {
     const auto ours = connection;
@@ -544,6 +548,16 @@ void Peer::disconnect(std::string_view why) {
   if (core_->conn) core_->lost(not_sent(why));
 }
 
+void Peer::abandon() {
+  const auto now = core_->loop.now();
+  for (auto& [msgid, entry] : core_->waiting) {
+    if (entry.abandon == Abandon::never || (entry.abandon == Abandon::if_unsent && entry.written)) continue;
+    entry.deadline = now;
+    entry.stall = {};
+    core_->arm(now);
+  }
+}
+
 bool Peer::receiving() const {
   return connected() && !core_->pending.empty() && core_->loop.now() - core_->partial_at < std::chrono::seconds(1);
 }
@@ -551,6 +565,7 @@ bool Peer::receiving() const {
 bool Peer::backing_off() const { return core_->state == Core::State::backoff; }
 uint64_t Peer::written() const { return core_->written(); }
 uint64_t Peer::delivered() const { return core_->delivered(); }
+uint64_t Peer::received() const { return core_->received; }
 bool Peer::connected() const { return core_->state == Core::State::ready; }
 const io::Address& Peer::address() const { return core_->address; }
 size_t Peer::inflight() const { return core_->waiting.size(); }

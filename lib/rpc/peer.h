@@ -51,12 +51,16 @@ struct PeerOptions {
   size_t notifications_max = 64;  // kept while connecting
 };
 
+// Whether Peer::abandon() ends a call.
+enum class Abandon : uint8_t { never, if_unsent, always };
+
 struct CallOptions {
   base::Duration timeout{};
   // If not 0, the call also times out after this long without progress. Progress is delivery of the request or of
   // output before it, a reply to an earlier such call, or part of a large reply.
   base::Duration stall{};
   bool read_only = false;  // may follow hello without waiting for its reply; calls stay in order
+  Abandon abandon = Abandon::never;
 };
 
 class Peer {
@@ -88,6 +92,7 @@ class Peer {
   // Another address for the next connection; the present one ends, its calls as if it had broken.
   void move_to(io::Address address);
   void disconnect(std::string_view why);  // as if the connection had broken
+  void abandon();                         // the calls that allow it time out now
   bool connected() const;
   bool receiving() const;    // part of a reply has arrived within the last second
   bool backing_off() const;  // calls fail at once
@@ -97,6 +102,7 @@ class Peer {
   // Positions in the output of all connections so far. Bytes that were lost with a connection count as delivered.
   uint64_t written() const;
   uint64_t delivered() const;  // makes a system call
+  uint64_t received() const;   // bytes of input on all connections so far
 
  private:
   struct Core;

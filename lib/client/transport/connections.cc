@@ -13,6 +13,7 @@ namespace cantle::client {
 namespace {
 
 constexpr size_t kHeldCallsMax = 8192;  // per server
+constexpr base::Duration kSilenceProbeTimeout = std::chrono::seconds(1);
 constexpr base::Duration kReviewPauseMin = std::chrono::seconds(2), kReviewPauseMax = std::chrono::seconds(6);
 
 }  // namespace
@@ -67,9 +68,16 @@ bool Connections::has_pending(const model::ServerId& server, uint64_t key) const
 }
 
 void Connections::call(const model::ServerId& server, Call request, rpc::Peer::Done done) {
-  if (request.keys.empty()) return send(server, std::move(request), std::move(done));
   const auto at = links_.try_emplace(server).first;
   auto& link = at->second;
+  if (request.options.abandon != rpc::Abandon::never) {
+    if (!silence_timer_.active()) silence_timer_.start(Silence::kTick);
+    if (link.silence.silent() && std::ranges::none_of(request.keys, [&](auto key) { return has_pending(server, key); }))
+      return loop_.defer(lifetime_.guard([server, done = std::move(done)] {
+        done(base::fail(base::Code::unavailable, "server " + server.name + " is not responding"));
+      }));
+  }
+  if (request.keys.empty()) return send(server, std::move(request), std::move(done));
   const auto channel = link.held.empty() ? link.order.begin(request.keys, request.channel) : std::nullopt;
   if (!channel) return hold(server, std::move(request), std::move(done));
   send_ordered(at, *channel, std::move(request), std::move(done));
@@ -143,6 +151,39 @@ void Connections::send_held(Links::iterator at) {
     wire::replace_deadline(next.request.params, less_wait(wire::peek_deadline(next.request.params)));
     send_ordered(at, *channel, std::move(next.request), std::move(next.done));
   }
+}
+
+void Connections::check_silence() {
+  for (auto& [server, link] : links_) {
+    uint64_t calls = 0, received = 0;
+    for (const auto& connection : link.peers)
+      if (connection) calls += connection->inflight(), received += connection->received();
+    const auto action = link.silence.tick(calls != 0, received);
+    if (action == Silence::Action::probe) probe(server, link);
+    for (const auto& connection : link.peers)
+      if (connection && action == Silence::Action::abandon_calls) connection->abandon();
+    if (calls != 0 || link.silence.silent())
+      silence_timer_.start(Silence::kTick);
+    else
+      link.probe.reset();
+  }
+}
+
+// A busy server may have stopped reading the usual connection, and a full one accepts no other, so both are tried.
+void Connections::probe(const model::ServerId& server, Link& link) {
+  if (link.silence.silent()) review_servers();  // it may return at another address
+  const auto usual = peer(server, Channel::small);
+  if (!usual) return;
+  const auto address = servers_.find(server)->address();
+  if (!link.probe || !link.probe->connected() || link.silence.silent())
+    link.probe = std::make_unique<rpc::Peer>(loop_, address.value_or((*usual)->address()),
+                                             rpc::PeerOptions{.identity = identity()});
+  for (auto* connection : {*usual, link.probe.get()})
+    connection->request("hello", wire::encode(rpc::hello_of(identity())),
+                        {.timeout = kSilenceProbeTimeout, .read_only = true},
+                        [&link](const base::Result<std::string_view>& reply) {
+                          if (reply || reply.error().code == base::Code::denied) link.silence.heard();
+                        });
 }
 
 // Every release answers a repeated hello at once, whatever the caller's role.

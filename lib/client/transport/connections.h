@@ -4,6 +4,7 @@
 //
 // Invariants
 //   * Calls that share a key reach their server in the order in which they were made.
+//   * While a server is silent, calls that may be abandoned fail at once, as if its process had ended.
 // Threads: the loop's. Ownership: no callback runs after destruction.
 #pragma once
 
@@ -20,6 +21,7 @@
 #include "lib/client/servers.h"
 #include "lib/client/transport/logic/distances.h"
 #include "lib/client/transport/logic/key_order.h"
+#include "lib/client/transport/logic/silence.h"
 #include "lib/client/transport/throttle.h"
 #include "lib/coord/timers.h"
 #include "lib/rpc/peer.h"
@@ -65,6 +67,8 @@ class Connections {
     std::array<std::unique_ptr<rpc::Peer>, 2> peers;  // by channel
     KeyOrder order;
     std::map<uint64_t, Held> held;  // in order; the first has keys in flight on both channels
+    Silence silence;
+    std::unique_ptr<rpc::Peer> probe;
   };
   using Links = std::map<model::ServerId, Link>;
   // A call with keys, in flight. Keeping it here saves an allocation for its callback.
@@ -85,6 +89,8 @@ class Connections {
   void end_ordered(size_t slot, base::Result<std::string_view>&& reply);
   void hold(const model::ServerId& server, Call request, rpc::Peer::Done done);
   void send_held(Links::iterator at);
+  void check_silence();
+  void probe(const model::ServerId& server, Link& link);
   void wake_waiters();
   const rpc::Identity& identity();
 
@@ -101,6 +107,7 @@ class Connections {
   base::Backoff review_pause_;
   base::Instant review_at_;
   coord::LoopTimers timers_{loop_};
+  io::Timer silence_timer_{loop_, [this] { check_silence(); }};
   base::Lifetime lifetime_;
 };
 

@@ -136,6 +136,16 @@ TEST(Attempts, a_failed_operation_of_a_numbered_transaction_settles_an_unknown_o
   EXPECT_EQ(t.attempts.answer(invalid).code, Code::invalid);
 }
 
+TEST(Attempts, a_definite_answer_to_a_read_holds_after_a_lost_attempt) {
+  for (const auto code : {Code::not_found, Code::no_such_table, Code::denied, Code::invalid}) {
+    Try read;
+    read.attempts.read_only();
+    EXPECT_TRUE(read.failed(error(Code::outcome_unknown)).retry);
+    EXPECT_FALSE(read.failed(error(code)).retry);
+    EXPECT_EQ(read.attempts.answer().code, code);
+  }
+}
+
 TEST(Attempts, waits_as_long_as_it_was_told) {
   for (const Code code : {Code::no_quorum, Code::overloaded}) {
     Try t;

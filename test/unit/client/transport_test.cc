@@ -52,6 +52,24 @@ TEST(Distances, near_servers_keep_their_order_and_a_lasting_change_is_followed) 
   EXPECT_EQ(sorted(), (Names{{"a"}, {"far"}, {"b"}, {"silent"}}));
 }
 
+TEST(Silence, needs_an_unanswered_probe_and_ends_with_any_input) {
+  Silence silence;
+  const auto ticks = [&](int count, bool waiting, uint64_t received) {
+    std::string actions;
+    while (count-- > 0) actions += ".PA"[static_cast<size_t>(silence.tick(waiting, received))];
+    return actions;
+  };
+  EXPECT_EQ(ticks(8, false, 0), "........");
+  EXPECT_EQ(ticks(5, true, 0), ".P...");
+  silence.heard();
+  EXPECT_EQ(ticks(6, true, 0), ".P...A");
+  EXPECT_EQ(ticks(16, false, 0), ".....P.........P");
+  EXPECT_TRUE(silence.silent());
+  EXPECT_EQ(ticks(7, true, 1), "..P...A");
+  ticks(6000, false, 1);
+  EXPECT_FALSE(silence.silent());
+}
+
 struct SteppedTimers final : coord::Timers {
   base::Instant now() override { return {}; }
   void after(base::Duration, std::function<void()> fn) override { due.push_back(std::move(fn)); }
@@ -141,6 +159,15 @@ TEST_F(TransportTest, a_small_write_overtakes_large_ones_unless_they_share_a_key
   EXPECT_EQ(cluster.records["e"].size(), 1U);
   EXPECT_TRUE(cluster.records["f"] == "batch");
   EXPECT_EQ(cluster.records["small"], "vv");
+}
+
+TEST_F(TransportTest, a_request_is_not_repeated_while_its_server_answers_probes) {
+  cluster.maps = {quorum_map_of(1, {""})};
+  cluster.reply_after = 2;
+  Client patient{loop, cluster, cluster, {.identity = {}, .retry = {}, .attempt = 10s}};
+  patient.put("t", "a", "v", {}, [](const auto&) {});
+  EXPECT_FALSE(loop.run_for(1200ms, [&] { return cluster.log.size() > 1; }));
+  EXPECT_EQ(cluster.log.size(), 1U);
 }
 
 TEST_F(TransportTest, a_slow_server_is_used_only_as_the_last_resort) {
