@@ -50,6 +50,16 @@ bash_completes() { # LINE
   json_error 3 NO_SUCH_TABLE zkctl table show t
 }
 
+@test "help lists subcommands first and shows no internal type names" {
+  for program in "${PROGRAMS[@]}"; do
+    run -0 "$program" --help
+    assert_output --regexp 'Subcommands:.*Options:'
+    refute_output --regexp 'UINT|TEXT'
+  done
+  run -0 zkctl table create --help
+  assert_line --regexp '--replicas N .*1 to 9; default: 3'
+}
+
 @test "help SUBCOMMAND prints what --help prints" {
   assert_equal "$(partc help)" "$(partc --help)"
   assert_equal "$(partc help lock)" "$(partc lock --help)"

@@ -20,7 +20,7 @@ setup() {
 
 teardown() {
   load_abort
-  if [ -n "${WRITER:-}" ]; then : >"$WORK/stop" && { wait "$WRITER" || true; }; fi
+  if [ -n "${WRITER:-}" ]; then : >"$WORK/stop"; { wait "$WRITER" || true; }; fi
   if [ -n "${WORK:-}" ]; then tail "$WORK/commands.log" || true; fi
   net_diagnose
   net_down
@@ -261,4 +261,26 @@ set_addresses() { # MACHINE IP...
     logged "$name" advertise-guessed
     logged "$name" plaintext-listener
   done
+}
+
+@test "servers start and clients connect although every lookup waits for a silent name server" {
+  plaintext_up
+  cd "$BATS_TEST_TMPDIR"
+  gcc -shared -fPIC -o slow.so -x c - <<'END'
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <string.h>
+#include <unistd.h>
+int getaddrinfo(const char* host, void* service, void* hints, void* list) {
+  if (host && strstr(host, ".test")) sleep(5);
+  return ((int (*)())dlsym(RTLD_NEXT, "getaddrinfo"))(host, service, hints, list);
+}
+END
+  net_start m1
+  LD_PRELOAD=$PWD/slow.so net_start p1
+  net_ready p1
+  LD_PRELOAD=$PWD/slow.so zkctl wait node:m1:active --timeout 60s
+  zkctl table create t --replication quorum --replicas 1
+  LD_PRELOAD=$PWD/slow.so partc --endpoints p1.test:7410 put t k v
+  assert_equal "$(partc get t k)" v
 }
