@@ -1,11 +1,12 @@
 #!/bin/bash
 # Tests upgrades from every release to the programs in CANTLE_BIN. Arguments go to Bats.
-# The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0), COMPAT_040_BIN or COMPAT_050_BIN names
+# The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0) or COMPAT_0N0_BIN (0.N.0) names
 # the bin directory of a build. With --print-040, only prints the directory of 0.4.0.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-readonly RELEASE=a00a156 RELEASE_040=54c9351 RELEASE_050=c9be29a
+# shellcheck source=test/compat/releases.bash
+source test/compat/releases.bash
 
 # use_release VARIABLE COMMIT: sets the variable to the directory with that release's programs.
 use_release() {
@@ -40,6 +41,10 @@ if [ "${1:-}" = --print-040 ]; then
 fi
 use_release COMPAT_BIN "$RELEASE"
 use_release COMPAT_050_BIN "$RELEASE_050"
+use_release COMPAT_060_BIN "$RELEASE_060"
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
-export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN CANTLE_BIN RELEASE RELEASE_040 RELEASE_050
-exec bats --timing "$@" test/compat
+export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN CANTLE_BIN
+status=0
+OLD_VERSION=0.5.0 OLD_COMMIT=$RELEASE_050 OLD_BIN=$COMPAT_050_BIN bats --timing "$@" test/compat || status=$?
+OLD_VERSION=0.6.0 OLD_COMMIT=$RELEASE_060 OLD_BIN=$COMPAT_060_BIN bats --timing "$@" test/compat/upgrade_recent.bats
+exit "$status"

@@ -33,7 +33,7 @@ increment_all() {
   old zkctl table create t --replication quorum --keyspace hash --buckets 16
   local sum=0
   for daemons in 'm1 p1 r1' 'p2 r2' 'p3 r3'; do
-    for name in $daemons; do server stop "$name" && server start "$name"; done
+    for name in $daemons; do server stop "$name"; server start "$name"; done
     increment_all $((sum += 12))
   done
   zkctl upgrade

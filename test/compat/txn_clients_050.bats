@@ -45,7 +45,7 @@ new_features_are_refused() {
   for daemons in 'm1 p1 r1' 'p2 r2 p3 r3' ''; do
     old_features_work
     new_features_are_refused
-    for name in $daemons; do server stop "$name" && server start "$name"; done
+    for name in $daemons; do server stop "$name"; server start "$name"; done
   done
   assert_equal "$(partc get resp n)" 9
   zkctl upgrade

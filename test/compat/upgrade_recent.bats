@@ -1,10 +1,11 @@
 #!/usr/bin/env bats
-# A rolling upgrade from release 0.5.0. The tests are consecutive stages on one cluster; run.sh starts them.
+# A rolling upgrade from release 0.5.0 or later: run.sh runs this file for each, with OLD_VERSION, OLD_COMMIT and OLD_BIN.
+# The tests are consecutive stages on one cluster.
 load ../lib/cluster
 load ../lib/recovery
 load ../lib/resp
 
-old() { "$COMPAT_050_BIN/$1" "${@:2}"; }
+old() { "$OLD_BIN/$1" "${@:2}"; }
 standby() { CANTLE_COORD=$STANDBY "$@"; }
 
 setup_file() {
@@ -68,7 +69,7 @@ END
   wait_for 60 old zkctl status -x
 }
 
-@test "a server can be downgraded to 0.5.0 and upgraded again" {
+@test "a server can be downgraded to $OLD_VERSION and upgraded again" {
   server stop r1 p1 m1
   old cantle-local start m1 p1 r1
   works downgraded
@@ -78,7 +79,7 @@ END
   works upgraded
 }
 
-@test "backups of 0.5.0 restore and continue, and its watch cursors resume" {
+@test "backups of $OLD_VERSION restore and continue, and its watch cursors resume" {
   for kind in push quorum; do
     partc restore "$kind.backup" --as "old-$kind"
     partc verify "old-$kind" --against input --format tsv
@@ -91,7 +92,7 @@ END
   done
 }
 
-@test "an archive of 0.5.0 continues, and restores old and new instants" {
+@test "an archive of $OLD_VERSION continues, and restores old and new instants" {
   partc archive archive quorum --once
   partc restore archive --at "$(<instant)" --as earlier
   assert_equal "$(contents earlier | sort)" "$(sort at-instant)"
@@ -99,7 +100,7 @@ END
   assert_equal "$(contents latest | sort)" "$(contents quorum | sort)"
 }
 
-@test "a mirror of 0.5.0 continues and switches over" {
+@test "a mirror of $OLD_VERSION continues and switches over" {
   cantle-local --dir standby stop r1 p1 m1
   cantle-local --dir standby start m1 p1 r1
   standby partc mirror run mirror quorum --from "$CANTLE_COORD" --once
@@ -109,10 +110,10 @@ END
   run -75 partc put quorum demoted v
 }
 
-@test "a program built against libcantle 0.5.0 runs with either library" {
-  git -C "$BATS_TEST_DIRNAME/../.." archive "$RELEASE_050" lib/api/cantle test/library/api_test.cc | tar -x
-  g++ -std=c++20 -Ilib/api test/library/api_test.cc "$COMPAT_050_BIN/../lib/libcantle.so.0" -lgtest_main -lgtest -o api_test
-  for bin in "$CANTLE_BIN" "$COMPAT_050_BIN"; do
+@test "a program built against libcantle $OLD_VERSION runs with either library" {
+  git -C "$BATS_TEST_DIRNAME/../.." archive "$OLD_COMMIT" lib/api/cantle test/library/api_test.cc | tar -x
+  g++ -std=c++20 -Ilib/api test/library/api_test.cc "$OLD_BIN/../lib/libcantle.so.0" -lgtest_main -lgtest -o api_test
+  for bin in "$CANTLE_BIN" "$OLD_BIN"; do
     drop_tables
     zkctl table create orders --replication quorum
     zkctl table create pushed --replication push
