@@ -25,7 +25,7 @@ BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper
 ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
-  netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
+  netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck shfmt clang clang-format clang-tidy \
   libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
   redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq util-linux-extra systemd
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
@@ -106,7 +106,7 @@ endif
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-full lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -246,6 +246,16 @@ test: deps ## unit tests, a few seeds of each simulation, and process tests of e
 test-full: deps ## the same with more seeds and all process tests but the slow ones
 	+@$(BUILD) test-build
 	@SUITE_TIMEOUT=7200 test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) beside=conformance unit processes:'!slow,!timed' timed
+test-slice: deps ## a tenth of the files with full tests, chosen by the commit hash (SLICE=0..9)
+	+@$(BUILD) programs $(TEST_TOOLS)
+	@SLICE=$(or $(SLICE),$$((16#$$(git rev-parse --short=7 HEAD) % 10))) test/run.sh $(B) processes:'!slow,!timed' timed
+RELEASE_STAGES := lint test-full test-compat test-deb test-drill test-mutants fuzz,FUZZ_SECONDS=60 test-asan test-tsan
+release-check: deps ## every check that a release must pass; resumes after an interruption (needs root)
+	+@test/release.sh $(RELEASE_STAGES)
+test-asan:
+	+@$(MAKE) --no-print-directory test-san SAN=address,undefined
+test-tsan:
+	+@$(MAKE) --no-print-directory test-san SAN=thread
 test-unit: deps ## unit tests alone
 	+@$(BUILD) $(UNIT_TESTS)
 	@test/run.sh $(B) unit
@@ -279,17 +289,20 @@ test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)
 	@SUITE_TIMEOUT=14400 test/run.sh $(SAN_SUITES)
-# Sorts of sanitizers, and what is run with each: the simulation has one thread, so that a few seeds will do for `thread`.
+# Sorts of sanitizers, and what is run with each: the simulation has one thread, so that one seed will do for `thread`.
 SANS := $(or $(SAN),address$(comma)undefined thread)
+SAN_SEEDS := $(QUICK_SEEDS)
+test-long: SAN_SEEDS := $(TEST_SEEDS)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
-SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),20,100) 'bats:san,!timed' timed:san)
+SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),1,$(SAN_SEEDS)) 'bats:san,!timed' timed:san)
 bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
 	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery remote_storage overload; do \
 	  CANTLE_BIN=$(B)/bin test/bench/$$script.sh || status=$$?; done; exit $$status
 bench-peers: peers-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
-	@export CANTLE_BIN=$(B)/bin; test/bench/costs/counted.sh test/bench/resp.sh && test/bench/costs/counted.sh $(B)/test/peers
+	@export CANTLE_BIN=$(B)/bin; status=0; test/peers/silent_host.sh || status=$$?; \
+	  test/bench/costs/counted.sh test/bench/resp.sh && test/bench/costs/counted.sh $(B)/test/peers && exit $$status
 
 # --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
 FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
@@ -307,20 +320,27 @@ FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/pubsub/messa
 FUZZ_SOURCES += $(wildcard cmd/respgate/tree/*.cc) $(addprefix cmd/respgate/data/,value.cc collection.cc members.cc sorted_set.cc long_string.cc stream.cc)
 FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/rdb/*.cc) $(addprefix cmd/respgate/,data/hyperloglog.cc transfer/reply_reader.cc)
+ifneq ($(findstring fuzz,$(MAKECMDGOALS)),)
+FUZZ_UNITS := $(shell awk -v out=build/fuzz/unity -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(sort $(FUZZ_SOURCES)) | cut -d' ' -f3)
+endif
 FUZZ_OBJ := build/fuzz/obj
 .PRECIOUS: $(FUZZ_OBJ)/%.o
 $(FUZZ_OBJ)/%.o: %.cc
 	@mkdir -p $(@D)
 	@echo "  FUZZ  $<"
-	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
-build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_SOURCES))
+	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
+build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_UNITS))
 	@mkdir -p $(@D)
-	@clang++ -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
+	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
 fuzz: deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
-	@for f in $(FUZZERS); do mkdir -p build/fuzz/new/$$f; echo "  RUN   $$f"; \
-	  build/fuzz/bin/$$f -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1 build/fuzz/new/$$f test/fuzz/corpus/$${f#fuzz_} 2>build/fuzz/$$f.log \
-	    || { tail -40 build/fuzz/$$f.log; exit 1; }; grep -E 'number_of_executed_units' build/fuzz/$$f.log; done; echo "fuzz: ok"
+	+@$(BUILD) -k $(FUZZERS:%=run-%)
+	@echo "fuzz: ok"
+run-fuzz_%: build/fuzz/bin/fuzz_%
+	@mkdir -p build/fuzz/new/$(<F)
+	@$< -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1 -artifact_prefix=build/fuzz/$*- build/fuzz/new/$(<F) test/fuzz/corpus/$* \
+	  2>build/fuzz/$(<F).log || { tail -40 build/fuzz/$(<F).log; exit 1; }
+	@echo "$(<F): $$(grep number_of_executed_units build/fuzz/$(<F).log)"
 
 # --- quality ---------------------------------------------------------------------------------------
 # Files that were in the first release, moved or not, are exempt.
@@ -337,6 +357,8 @@ lint: deps ## check new files with clang-format, clang-tidy, shellcheck, flake8,
 	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py .build/%.py)
 	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
+	@test/lint/ignored_failures.py $$(git ls-files 'test/*.bats' 'test/lib/*.bash')
+	@test/lint/version.sh $(VERSION)
 	@test/mutants/tree.sh check
 	+@$(MAKE) --no-print-directory -j1 -k tidy typecheck
 	@echo "lint: ok"

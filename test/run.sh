@@ -16,6 +16,7 @@
 #   timed[:FILTER]  the process tests tagged timed, one at a time and with nothing beside them
 # beside=SUITE runs a GoogleTest suite in the background while the next suites run. Models and simulations then use
 # only idle CPU time (SCHED_IDLE). Unit and conformance tests have real deadlines, so they keep ordinary priority.
+# SLICE=n (0 to 9) limits the process tests to every tenth file that has tests tagged full.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
 #
 # What a sanitizer says goes to files below DIR/test/log/reports, whoever started the program and whatever becomes of its
@@ -138,10 +139,17 @@ bats_files() {
     }' {} + | sort | cut -d' ' -f2-
 }
 
+in_slice() {
+  if [ -z "${SLICE:-}" ]; then cat; else
+    grep -xFf <(LC_ALL=C bats_files 'full,!slow' test/faults test/bats | awk -v n="$SLICE" 'NR % 10 == n')
+  fi
+}
+
 bats_dir() {
   local name=$1 filter=$2 out=$log/$1.tap start=$SECONDS
   local args=(-F tap -T) files
-  mapfile -t files < <(bats_files "$filter" "${@:3}")
+  mapfile -t files < <(bats_files "$filter" "${@:3}" | in_slice)
+  [[ -z ${SLICE:-} || ${#files[@]} != 0 ]] || return 0
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
   local jobs=${TEST_JOBS:-$((2 * $(nproc)))}
   if ((jobs > 1)) && command -v parallel >/dev/null; then args+=(--jobs "$jobs" --no-parallelize-within-files); fi
