@@ -51,7 +51,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   printf 'last\tC:\\temp\n' >>large
   run -1 partc load "$T" large
   assert_output --partial 'line 30001'
-  { seq -f '{"id":"%0200g"}' 10000 && printf '{"id":"K\xf6ln"}\n'; } >latin1
+  { seq -f '{"id":"%0200g"}' 10000; printf '{"id":"K\xf6ln"}\n'; } >latin1
   run -1 partc load "$T" --key-field id <latin1
   assert_output --regexp 'line 10001: .*--encoding'
   holds ""

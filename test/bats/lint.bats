@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# .build/lint_cxx.py skips only the sources that cannot have a new finding.
+# The project's own linters and its release check.
 load ../lib/cluster
 
 setup() {
@@ -10,8 +10,11 @@ setup() {
   echo '#include "inner.h"' >outer.h
   touch inner.h b.cc .clang-tidy
   git init -q
+  commit
+}
+commit() {
   git add .
-  git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -qm base
+  git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit --allow-empty -qm base
 }
 
 # lint BASE [FLAG...]
@@ -39,4 +42,54 @@ lint() { "$BATS_TEST_DIRNAME/../../.build/lint_cxx.py" --base "$1" --files "$(ls
   echo 'Checks: "*"' >.clang-tidy
   run -0 lint HEAD
   assert_output --partial '2 of 2'
+}
+
+@test "lint finds each kind of check that Bats would ignore" {
+  cat >sample.bats <<'END'
+probe() {
+  [ -e ignored ]
+  [ -e a ] || return
+  [ -e a ] && [ -e b ]
+}
+helper() {
+  [ -e a ]
+  [ -e ignored ] && [ -e b ]
+  ! grep ignored a
+  for n in 1 2; do cmp ignored a && cmp a b; done
+  if [ -e a ] && ! cmp a b; then wait_for 1 probe; fi
+  [ -e a ] && return
+  ! cmp a b
+}
+END
+  run -1 "$TEST_LIB/../lint/ignored_failures.py" sample.bats
+  assert_equal "$(cut -d: -f2 <<<"$output" | sort -n)" "$(grep -n ignored sample.bats | cut -d: -f1)"
+}
+
+@test "a new format needs a version after the last release's" {
+  mkdir -p lib test/compat
+  echo 'LAST_VERSION=0.6.0 LAST_RELEASE=HEAD' >test/compat/releases.bash
+  echo 'constexpr uint32_t kFormatMin = 1, kFormatMax = 6;' >lib/format.h
+  commit
+  "$TEST_LIB/../lint/version.sh" 0.6.0
+  sed -i s/6/7/ lib/format.h
+  run -1 "$TEST_LIB/../lint/version.sh" 0.6.0
+  assert_line 'kFormatMax = 7'
+  "$TEST_LIB/../lint/version.sh" 0.10.0
+}
+
+@test "the release check repeats only the stages that have not passed on this commit" {
+  release() { env -u MAKEFLAGS "$TEST_LIB/../release.sh" first second,NEEDS=build/fixed third; }
+  echo build >.gitignore
+  # shellcheck disable=SC2016  # for make
+  printf '%s\n' 'first second third:' $'\t''echo $@ >>build/ran; ls $(NEEDS)' >Makefile
+  run -1 release
+  assert_output --partial 'commit your changes'
+  commit
+  run -1 release
+  touch build/fixed
+  release
+  assert_equal "$(xargs <build/ran)" 'first second third second'
+  commit
+  release
+  assert_equal "$(wc -l <build/ran)" 7
 }

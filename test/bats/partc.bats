@@ -151,7 +151,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_line --regexp '^rejected +250'
   assert_line --regexp '^longest_gap_end_unix_ms +-$'
   # One that can be read, and it is the input that is bad, not the format.
-  { echo '{"key":"good","value":"1"}' && cat "$BATS_TEST_TMPDIR/in"; } >"$BATS_TEST_TMPDIR/mixed"
+  { echo '{"key":"good","value":"1"}'; cat "$BATS_TEST_TMPDIR/in"; } >"$BATS_TEST_TMPDIR/mixed"
   run -1 partc load t "$BATS_TEST_TMPDIR/mixed" --show-rejected 1
   assert_line --regexp '^records +1$'
   assert_line --regexp '^rejected +250'

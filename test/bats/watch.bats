@@ -242,7 +242,7 @@ roll_back() {
     catch_up $mode --initial | last_cursor >$mode.lost
   done
   server down
-  for dir in "$@"; do rm -r "${CLUSTER_DIR:?}/$dir" && mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
+  for dir in "$@"; do rm -r "${CLUSTER_DIR:?}/$dir"; mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
 }
 # The new log grows to the cursor's LSN and then past it.
 lost_cursors_fail() {
@@ -295,7 +295,7 @@ lost_cursors_fail() {
   catch_up t --from @lost
 
   server down
-  for dir in coord m1 p1 p2 p3; do rm -r "${CLUSTER_DIR:?}/$dir" && mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
+  for dir in coord m1 p1 p2 p3; do rm -r "${CLUSTER_DIR:?}/$dir"; mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
   server up
   for n in 1 2; do # the new journals grow past the cursor's position
     run -1 catch_up t --from @lost

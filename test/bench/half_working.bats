@@ -48,7 +48,8 @@ free_disk() { rm "$CLUSTER_DIR/$1/filler"; }
   quorum_up
   for p in p1 p2 p3; do
     server stop "r${p#p}" "$p"
-    mv "$CLUSTER_DIR/$p" "$p" && mkdir "$CLUSTER_DIR/$p"
+    mv "$CLUSTER_DIR/$p" "$p"
+    mkdir "$CLUSTER_DIR/$p"
     mount -t tmpfs -o size=200m tmpfs "$CLUSTER_DIR/$p" || skip "cannot mount a tmpfs here"
     MOUNTED+=("$CLUSTER_DIR/$p")
     cp -a "$p/." "$CLUSTER_DIR/$p"

@@ -356,7 +356,7 @@ has_come_to_a_cut() { # POINT
   until_tail
   server kill p1
   server start p2 p3
-  wait_for 30 led_by_another
+  wait_for 30 led_by_another || return
   arm p1 "$1"
   wait_for 20 not_running p1
 }

@@ -53,7 +53,7 @@ fill_disk() {
 }
 isolate() {
   local peer
-  for peer in "${SERVERS[@]}"; do [ "$peer" = "$1" ] || { lose "$1" "$peer" && lose "$peer" "$1"; }; done
+  for peer in "${SERVERS[@]}"; do [ "$peer" = "$1" ] || { lose "$1" "$peer"; lose "$peer" "$1"; }; done
 }
 repair() {
   heal
@@ -128,16 +128,16 @@ round() { # FAULT
   echo "--- $(date +%T) $1 on $victim (peer $peer)"
   RESHAPES=$RANDOM
   reshape
-  if ((RANDOM % 2)); then echo "kill $peer" && restart "$peer" && net_ready "$peer"; fi
+  if ((RANDOM % 2)); then echo "kill $peer"; restart "$peer"; net_ready "$peer"; fi
   case $1 in
-    clock) set_clock $((RANDOM % 2 ? 86400 : -86400)) "$victim" && kinds=clock ;;
-    disk) wait_for 30 fill_disk "$victim" && kinds=disk-full ;;
-    isolation) isolate "$victim" && kinds=cut-off ;;
-    link) lose "$victim" "$peer" && kinds=broken-link ;;
+    clock) set_clock $((RANDOM % 2 ? 86400 : -86400)) "$victim"; kinds=clock ;;
+    disk) wait_for 30 fill_disk "$victim"; kinds=disk-full ;;
+    isolation) isolate "$victim"; kinds=cut-off ;;
+    link) lose "$victim" "$peer"; kinds=broken-link ;;
   esac
   began=$SECONDS
   reshape
-  if ((RANDOM % 2)); then echo "kill $victim" && restart "$victim"; fi
+  if ((RANDOM % 2)); then echo "kill $victim"; restart "$victim"; fi
   while ((SECONDS - began < NOTICE_SECONDS)); do sleep 0.2; done
   for _ in 1 2 3; do
     reports "$kinds" "$victim" || fail "status misses the fault: $(jq .problems status.json)"

@@ -64,7 +64,8 @@ rounds() { # N
   echo "acknowledged=$acked transactions=$((after - before)) answers_lost=$(wc -l <"$lost") done_and_lost=$(grep -c ' 0$' "$lost")"
   # Each acknowledged change is a transaction of its own, and none is there twice but for changes whose outcome was not
   # told; most were acknowledged although every third answer was lost.
-  [ "$after" -ge $((before + acked)) ] && [ "$after" -le $((before + 2 * $1)) ]
+  [ "$after" -ge $((before + acked)) ]
+  [ "$after" -le $((before + 2 * $1)) ]
   [ "$acked" -ge "$1" ]
   [ "$(grep -c 'multi 0$' "$lost")" -ge $(($1 / 4)) ]
   run -0 zkctl wait table:t:settled --timeout 60s

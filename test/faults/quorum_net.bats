@@ -63,7 +63,8 @@ settle() {
   acknowledged=$(grep '^{' "$BATS_TEST_TMPDIR/count.log" | jq '.acknowledged')
   unknown=$(grep '^{' "$BATS_TEST_TMPDIR/count.log" | jq '.unknown + .failed')
   echo "sum $sum acknowledged $acknowledged unknown $unknown"
-  [ "$sum" -ge "$acknowledged" ] && [ "$sum" -le $((acknowledged + unknown)) ]
+  [ "$sum" -ge "$acknowledged" ]
+  [ "$sum" -le $((acknowledged + unknown)) ]
   run -0 zkctl fsck
 }
 epoch_of() { zkctl cat "distribution/1_$1/regions/1/government" | sed -n 's/^epoch: //p'; }

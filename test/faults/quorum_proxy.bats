@@ -142,7 +142,8 @@ snapshots_survive() { # MIB PERCENT…
   acknowledged=$(said counts .acknowledged)
   unknown=$(said counts '.unknown + .failed')
   echo "sum $sum, acknowledged $acknowledged, unknown $unknown"
-  [ "$sum" -ge "$acknowledged" ] && [ "$sum" -le $((acknowledged + unknown)) ]
+  [ "$sum" -ge "$acknowledged" ]
+  [ "$sum" -le $((acknowledged + unknown)) ]
   net_start "$victim" "r${victim#p}"
   net_ready p1 p2 p3
   equal
@@ -239,7 +240,8 @@ repeats_do_nothing() { # SECONDS
   acknowledged=$(said bench .acknowledged)
   unknown=$(said bench '.unknown + .failed')
   echo "sum $sum, acknowledged $acknowledged, unknown $unknown"
-  [ "$sum" -ge "$acknowledged" ] && [ "$sum" -le $((acknowledged + unknown)) ]
+  [ "$sum" -ge "$acknowledged" ]
+  [ "$sum" -le $((acknowledged + unknown)) ]
   assert_equal "$(jq -s '[.[] | select(.outcome == "ok")] | group_by(.key) | map(map(.result) | unique | length) | add' "$BATS_TEST_TMPDIR/h")" "$acknowledged"
   run -0 lincheck "$BATS_TEST_TMPDIR/h"
 

@@ -212,7 +212,7 @@ refuses_for_space() {
       zero_meta) dd if=/dev/zero of="$data" bs=4096 count=1 conv=notrunc status=none ;;
       zero_both) dd if=/dev/zero of="$data" bs=4096 count=2 conv=notrunc status=none ;;
       delete) rm -f "$data" ;;
-      stale) rm -rf "$CLUSTER_DIR/p2/index" && cp -a "$BATS_TEST_TMPDIR/stale" "$CLUSTER_DIR/p2/index" ;;
+      stale) rm -rf "$CLUSTER_DIR/p2/index"; cp -a "$BATS_TEST_TMPDIR/stale" "$CLUSTER_DIR/p2/index" ;;
     esac
     server start p2
     run -0 partc verify t --against "$INPUT" --format tsv --timeout 60s

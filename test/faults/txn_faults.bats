@@ -142,7 +142,7 @@ lock_undecided() {
     running p2 || server start p2
     get t z && server kill --signal STOP p4 || return
     spawn log partc txn transfer --timeout 10s
-    wait_for 10 locked && server kill p2
+    if wait_for 10 locked; then server kill p2; fi
     server kill --signal CONT p4
     wait "$SPAWN_PID" && not_running p2
   }

@@ -96,7 +96,8 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   full=$(await_leader)
   zkctl table create other --replication quorum --keyspace hash --buckets 8
   server stop "r${full#p}" "$full"
-  mv "$CLUSTER_DIR/$full" old && mkdir "$CLUSTER_DIR/$full"
+  mv "$CLUSTER_DIR/$full" old
+  mkdir "$CLUSTER_DIR/$full"
   mount -t tmpfs -o size=300m tmpfs "$CLUSTER_DIR/$full" || skip "cannot mount a tmpfs here"
   MOUNTED=$CLUSTER_DIR/$full
   cp -a old/. "$MOUNTED"
@@ -107,7 +108,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   fallocate -l "$(($(df -k --output=avail "$MOUNTED" | tail -1) - 1024))K" "$MOUNTED/filler"
   wait_for 20 registered "$full" 'disk: full'
   wait_for 20 leads_none
-  for key in {1..16}; do partc put other "$key" v && partc put t "$key" v; done
+  for key in {1..16}; do partc put other "$key" v; partc put t "$key" v; done
   zkctl table create alone --replicas 1
   for child in --low --high; do
     run -4 splitter split alone 1 --at m $child "$full"
@@ -125,7 +126,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   zkctl table create alone --replicas 1 --servers p3
   partc put alone k v
   # Each watch picks a replica at random.
-  for n in {1..8}; do client "watch$n" "$CANTLE_BIN/partc" watch t --json --timeout 120s && WATCHES+=("$SPAWN_PID"); done
+  for n in {1..8}; do client "watch$n" "$CANTLE_BIN/partc" watch t --json --timeout 120s; WATCHES+=("$SPAWN_PID"); done
   for n in {1..8}; do wait_for 60 grep -q '"synced"' "watch$n"; done
   for peer in p1 p2; do lose p3 $peer; done
   wait_for 20 registered p3 'peers: unreachable'

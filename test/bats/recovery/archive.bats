@@ -107,7 +107,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   local damage first
   fill t --replication quorum
   first=$(checkpoint)
-  for damage in 1 2; do partc put t k "$damage" && checkpoint; done
+  for damage in 1 2; do partc put t k "$damage"; checkpoint; done
   mv dir good
   for damage in 'printf damage | dd of=000002.segment bs=1 seek=20 conv=notrunc' 'truncate -s -1 000002.segment' \
     'rm 000002.segment' 'cp 000003.segment 000002.segment' 'rm 000003.segment && echo >>000002.segment'; do
@@ -131,7 +131,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
 @test "pruning keeps the newest state restorable, and a full target harms nothing" {
   local n
   fill t --replication quorum
-  for n in 1 2 3; do partc put t k "$n" && checkpoint --backup-every 0s --keep 0s; done
+  for n in 1 2 3; do partc put t k "$n"; checkpoint --backup-every 0s --keep 0s; done
   assert_not_exists dir/000001.segment
   head -c 100000 /dev/urandom | partc put t big -
   run -1 bash -c "trap '' XFSZ; ulimit -f 8; partc archive dir --once"
@@ -187,7 +187,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   fill a --replication quorum --group g
   fill p --replication push
   assert_equal "$(partc backup --all dir --json | jq -sc 'map(.consistent)')" '[true,true,false]'
-  definitions() { for table in a b p; do zkctl cat "distribution/1_$table/config" | grep -E '^(replica|option)' && contents "$table"; done; }
+  definitions() { for table in a b p; do zkctl cat "distribution/1_$table/config" | grep -E '^(replica|option)'; contents "$table"; done; }
   definitions >expected
   drop_tables
   partc restore dir --verify

@@ -90,7 +90,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   local seeds=$BATS_TEST_DIRNAME/../../fuzz/corpus/backup
   mkdir dir
   cp "$seeds/data" dir/000001.zst
-  { cat "$seeds/manifest" && echo "sha256: $(sha256sum <"$seeds/manifest" | cut -d ' ' -f 1)"; } >dir/000001.manifest
+  { cat "$seeds/manifest"; echo "sha256: $(sha256sum <"$seeds/manifest" | cut -d ' ' -f 1)"; } >dir/000001.manifest
   partc restore dir --as "$T" --verify
   assert_equal "$(partc dump "$T" --format tsv | xargs)" 'a va b vb c vc'
   zkctl table show "$T" --json | jq -e '.partitions | length == 3'

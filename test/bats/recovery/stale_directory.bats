@@ -8,7 +8,7 @@ setup() {
   quorum_up
   zkctl table create t --keyspace range --replication push --replicas 3
   zkctl table set t write_level all
-  for table in t q; do partc put "$table" gone 1 && partc put "$table" old 1; done
+  for table in t q; do partc put "$table" gone 1; partc put "$table" old 1; done
 }
 teardown() { own_cluster_down; }
 

@@ -48,7 +48,7 @@ roll_back() {
   server stop r1 p1
   cp -a --sparse=always c/p1 copy
   server start p1 r1
-  for mode in quorum push; do fill "$mode" && save_cursor "$mode"; done
+  for mode in quorum push; do fill "$mode"; save_cursor "$mode"; done
   token_grows quorum
   server stop r1 p1 m1
   rm -r c/p1
@@ -59,9 +59,9 @@ roll_back() {
   cluster_up --servers 3 --mdservers 1
   for mode in quorum push; do zkctl table create "$mode" --replication "$mode"; done
   zkctl table create intact --replication quorum --replicas 1 --servers p1
-  for table in quorum push intact; do partc put "$table" first v && verified "$table"; done
+  for table in quorum push intact; do partc put "$table" first v; verified "$table"; done
   server stop r1 p1
-  for mode in quorum push; do fill "$mode" && save_cursor "$mode"; done
+  for mode in quorum push; do fill "$mode"; save_cursor "$mode"; done
   token_grows quorum
   partc archive archive quorum --once --job nightly
   spawn watch.log partc watch quorum --json --timeout 120s

@@ -17,7 +17,8 @@ setup() {
   wait_for 60 redis-cli -e -s redis.sock ping
 }
 teardown() {
-  kill "$REDIS_PID" && wait "$REDIS_PID"
+  kill "$REDIS_PID"
+  wait "$REDIS_PID"
   resp_down
   cluster_diagnose
 }

@@ -167,7 +167,7 @@ systems_are() { [ "$(zkctl ls "distribution/1_$1/regions/1/systems" -o name | xa
   server up
   splitter split q key:m --at m --high p2
   server down
-  for dir in coord m1 p1; do rm -r "${CLUSTER_DIR:?}/$dir" && mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
+  for dir in coord m1 p1; do rm -r "${CLUSTER_DIR:?}/$dir"; mv "copy/$dir" "$CLUSTER_DIR/$dir"; done
   server start m1 p1 r1 --no-wait
   for n in {1..15}; do wait_for 30 zkctl table set q move_copies "$n"; done # p2 ignores a map older than its own
   server start p2 r2
