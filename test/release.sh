@@ -20,7 +20,7 @@ trap 'exit 130' INT
 status=0
 for stage in "$@"; do
   IFS=, read -ra arguments <<<"$stage"
-  record=$results/$stage
+  record=$results/${arguments[0]}
   if ! grep -qs '^passed' "$record"; then
     echo "$stage: running; see $record.log"
     began=$SECONDS result=passed
