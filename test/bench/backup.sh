@@ -5,6 +5,9 @@
 #
 # Prints the wall time and peak memory of each command, and the size of the backup. etcd has one member, which
 # corresponds to the table with one replica. Needs `make peers-deps`.
+#
+# A restore writes every replica, while etcd restores one member offline. A push backup merges a majority of the
+# replicas. The target is to be as fast as etcd, in at most 200 MiB.
 set -euo pipefail
 PATH=${CANTLE_BIN:-$(cd "$(dirname "$0")/../.." && pwd)/build/release/bin}:$PATH
 records=${1:-500000}

@@ -1,7 +1,17 @@
 #!/bin/bash
-# Measures scattered loads and gets on an index that is not in memory. See README.md.
+# Measures scattered loads and gets on an index that is not in memory.
 #
 #   [CANTLE_BIN=build/release/bin] [RECORDS=10000000] test/bench/beyond_memory.sh [load] [cold] [small] [huge]
+#
+# `cold` and `small` report medians of five alternating rounds.
+# * `load` fills a hash table and counts the device's writes until merges end, so nothing else may write to that disk.
+#   The baseline is three concurrent `db_bench filluniquerandom`, with synced batches and no compression.
+# * `cold` gets random records for 5 s, 64 at a time, from one server with `--cache-mib=16`, while another client
+#   briefly gets 1,000 cached ones. fio makes direct 4 KiB reads of the index at depth 32. The gets are CPU-bound, so a
+#   faster disk lowers the ratio.
+# * `small` uses 100,000 records.
+# * `huge` loads 1,000-byte values into one server until its index exceeds memory, which needs that much disk space. It
+#   then runs YCSB A and C with uniform keys, a restart and a split.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 . "$(dirname "$0")/lib.bash"

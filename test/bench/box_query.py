@@ -1,5 +1,10 @@
 #!/usr/bin/python3
-"""Box queries against Redis GEOSEARCH BYBOX. Needs the cantle programs on PATH; see README.md for the method."""
+"""Box queries against Redis GEOSEARCH BYBOX. Needs the cantle programs on PATH.
+
+It queries 500 boxes of 0.1% of the area three times, among 1,000,000 uniform points within 10 degrees of 0,0. Times are
+medians up to the last byte, on one connection. cantle's linearizable scan returns names, points and versions;
+`GEOSEARCH BYBOX`, on one Redis server, returns only names.
+"""
 import argparse
 import contextlib
 import json

@@ -1,4 +1,6 @@
 // partc as scripts use it: the load rate of each input format, and reads of a key list.
+//
+// It times whole partc processes on 200,000 records of about 200 bytes, and reports medians.
 #include <fstream>
 #include <string>
 #include <vector>

@@ -1,4 +1,10 @@
-// Replaces one of three servers, with the same records in 4, 1,024 and 4,096 partitions (README.md, "Moves").
+// Replaces one of three servers, with the same records in 4, 1,024 and 4,096 partitions.
+//
+// `bench cluster.rebalance` times `zkctl node replace` for 500,000 scattered records of 512 bytes, with `move_rate` 0.
+// The baseline is `redis-cli --cluster reshard` between two Redis 7.0 primaries with `appendfsync always`. With four
+// partitions, a quorum move only copies the log; with many, it builds the index from snapshots, and installing maps and
+// journaling replica lists become major costs. Latency is for 2,000 puts per second on 1,024 partitions at the default
+// `move_rate`, which is too high to protect two cores. Idle figures are for 4,096 partitions.
 #include <unistd.h>
 
 #include <cstdio>

@@ -1,11 +1,21 @@
 #!/bin/bash
-# Compares the throughput and costs of several builds in one run. See "Comparing releases" in README.md.
+# Compares the throughput and costs of several builds in one run.
 #
 #   [ROUNDS=5] [DURATION=5s] [TESTS='quorum push quorum:16 quorum:256 resp:1 resp:16 cold'] \
 #     test/bench/compare.sh BASELINE_BIN_DIR BIN_DIR...
 #
 # A number is the count of buckets; without one, the table has one range. The baseline's partc drives all builds;
 # with OWN_CLIENT=1, each build's own does.
+#
+# Results are medians of alternating rounds.
+# * Puts and gets run for 5 s each at 16x16, on a new cluster that has just loaded 100,000 records. A shorter run can
+#   miss the memtable flush. Use DURATION=10s for 16 and 256 buckets.
+# * The Redis commands are those of `resp.sh`, on one bucket and on 16.
+# * Cold gets run at 16x4 on 5 million records, on one restarted server with `--cache-mib=16`. A second client reads
+#   1,000 cached records throughout, and its costs count as theirs. The clients and the kernel take most of the CPU.
+#   With five rounds the ratio varies by about 0.1, so use ROUNDS=21.
+# * To measure the cost of index checksums, use a baseline whose zkctl predates format 3, which creates a cluster
+#   without them. The cost is smaller than the noise, so confirm it with a profile.
 set -euo pipefail
 CANTLE_BIN=${1:?usage: compare.sh BASELINE_BIN_DIR BIN_DIR...}
 # shellcheck source=test/bench/rounds.bash

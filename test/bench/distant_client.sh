@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # Round trips of partc commands from a client that is 80 ms from the cluster. Needs root and ZooKeeper.
+#
+# It counts the round trips of `partc get`, `count` and `backup`: the time that 80 ms between the client and the cluster
+# adds, divided by 80 ms. It uses ZooKeeper, no TLS, and 200 records in 256 buckets.
 load ../lib/cluster
 load ../lib/slow_links
 

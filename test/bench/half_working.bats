@@ -4,6 +4,8 @@
 #   bats test/bench/half_working.bats      as root; ROUNDS (default 5) and CANTLE_BIN apply
 #
 # One client writes sequentially while the fault begins. Its slowest write, retries included, is the pause.
+#
+# The client sends 200 puts per second, and the slowest should take at most 2 s.
 load ../lib/cluster
 load ../lib/netns
 

@@ -1,7 +1,11 @@
 #!/bin/bash
-# Compares httpgate with etcd's JSON gateway under wrk. See "HTTP gateway" in README.md. Needs `make peers-deps`.
+# Compares httpgate with etcd's JSON gateway under wrk. Needs `make peers-deps`.
 #
 #   test/bench/http.sh [SECONDS [CONNECTIONS [KEYS]]]     default: 10 64 10000
+#
+# wrk, with one thread and 64 connections, sends durable puts and linearizable gets for 10 s each, uniformly over 10,000
+# keys, to one httpgate or to the JSON gateway of etcd's leader. Any error fails the run. The targets are three times
+# the rates of etcd, in at most 100 MiB.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=test/bench/etcd.bash

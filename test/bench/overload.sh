@@ -1,7 +1,15 @@
 #!/bin/bash
-# Overload, a small table beside a bulk load, and many connections. See "Overload" in README.md.
+# Overload, a small table beside a bulk load, and many connections.
 #
 #   [DURATION=15] test/bench/overload.sh [goodput] [bulk] [connections] [etcd]     default: all
+#
+# Memory is the highest RssAnon of one server.
+# * `goodput` counts logged puts for 15 s (`DURATION`) at 128x800, which is 100 times 64x16, with the default 10 s
+#   timeout. The peak is the better of 64x16 and 64x64.
+# * `bulk` sends 200 puts per second to a small table, alone and while `partc load` fills another table.
+# * `connections` holds 10,000 plaintext connections, each after one request.
+# * `etcd` uses wrk and the JSON gateway, with one request per connection. Its overload is 12,800 connections against
+#   128. Its load is 32 connections of 64-put transactions, beside one connection of unpaced puts.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 source "$(dirname "$0")/lib.bash"

@@ -1,7 +1,11 @@
 #!/bin/bash
-# Measures what archives and mirrors cost their source, their lag and their memory. See README.md.
+# Measures what archives and mirrors cost their source, their lag and their memory.
 #
 #   [CANTLE_BIN=build/release/bin] test/bench/recovery.sh
+#
+# It uses 100,000 records and archives an instant every second; rates are medians of five alternating 3 s rounds. The
+# pause is for 1,000 puts per second on 1,024 partitions, and includes stalls of the machine. Lag is sampled five times
+# a second during 20 s of 10,000 puts per second, with the standby on the same CPUs.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 . "$(dirname "$0")/lib.bash"

@@ -1,10 +1,13 @@
 #!/bin/bash
 # Measures a backup to an rclone remote, and the delay of instants while a large archive is listed and pruned.
-# See README.md.
 #
 #   [MIB=1024] [SEGMENTS=60000] [KINDS='local remote'] test/bench/remote_storage.sh
 #
 # The remote is an rclone server on loopback. To use another, set RCLONE_CONFIG and REMOTE=NAME:PATH, an empty folder.
+#
+# It backs up 1 GiB of random data to rclone's WebDAV server on loopback; memory is the sum for partc and rclone. It
+# then archives an instant every 2 s while 60,000 generated segments are listed and pruned, locally and on rclone's SFTP
+# server, and reports the longest time between two instants.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 . "$(dirname "$0")/lib.bash"

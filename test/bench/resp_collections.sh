@@ -1,7 +1,20 @@
 #!/bin/bash
-# Compares respgate with Kvrocks on large collections. See "Redis collections" in README.md.
+# Compares respgate with Kvrocks on large collections.
 #
 #   [KVROCKS=kvrocks] test/bench/resp_collections.sh [ELEMENTS [ROUND_SECONDS]]     default: 1000000 1.5
+#
+# respgate serves the default table of `cantle-local up --resp`, which has 16 buckets and three replicas. Kvrocks is one
+# server with `rocksdb.write_options.sync yes`. Each holds a hash, a list, a sorted set and a stream of a million
+# elements. The load is not measured; it sends members in the order of respgate's pages.
+# * Rates come from redis-benchmark at 64x1 on one key. They are medians of three alternating rounds of about 1.5 s,
+#   after a warm-up. HSET, HGET and ZADD choose existing members uniformly, and ZRANGE reads the top ten with their
+#   scores.
+# * The cost of an element is the mean latency of 100 requests at 1x1, on a million elements and on a thousand. It is
+#   the median of three alternating rounds.
+# * Wake-up time runs from sending a push to one gateway until a client blocked on another has the element, so it
+#   includes both commits. There are 100 samples each for BLPOP and XREADGROUP.
+# * Memory is the gateway's peak RSS. `test/bats/redis/large.bats` prints it for three collections of 2 million
+#   elements.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 source "$(dirname "$0")/lib.bash"

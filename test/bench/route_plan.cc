@@ -1,4 +1,6 @@
 // Planning one arrival in a cluster of 1,000 servers, as timed by `routegen simulate`.
+//
+// The result is the planner's median time for 20 arrivals, with 20 racks and without I/O.
 #include <cstdlib>
 #include <filesystem>
 

@@ -1,6 +1,13 @@
 #!/usr/bin/env bats
-# One slow server, and a move over narrow links, beside etcd. See "Slow hardware" in README.md.
+# One slow server, and a move over narrow links, beside etcd.
 # Needs root and `make peers-deps`. It takes the flags of bats, such as -f PATTERN. A missed target is a failed test.
+#
+# Each server has its own network namespace.
+# * One slow server: puts at 16x1 on 16 partitions, from 12 to 15 s after one server's syncs begin to take 300 ms,
+#   relative to the 3 s before. etcd's puts go through its leader's JSON gateway; strace delays its syncs, and also
+#   slows its other system calls.
+# * Narrow move: `zkctl node replace` for 3,000 random values of 8 KiB in four partitions, over 10 Mbit/s links. Link
+#   use counts only the values. Bytes sent include packet headers and heartbeats. etcd adds a learner.
 load ../lib/cluster
 load ../lib/slow_links
 

@@ -1,7 +1,11 @@
 #!/bin/bash
-# Measures tail latency, a large table against a small one, and TLS against plaintext. See README.md.
+# Measures tail latency, a large table against a small one, and TLS against plaintext.
 #
 #   [CANTLE_BIN=build/release/bin] [RECORDS=10000000] test/bench/steady.sh [tail] [large] [tls]
+#
+# It runs `partc bench` at 16x16 on 100,000 and on 10 million records. The large table starts cold, after a restart. TLS
+# figures are medians of three alternating rounds with every link on TCP. The shared disk causes part of the tail
+# latency.
 set -euo pipefail
 PATH=$(realpath "${CANTLE_BIN:-build/release/bin}"):$PATH
 records=${RECORDS:-10000000}

@@ -1,5 +1,13 @@
 // Each action follows its procedure in cantle-operations(7), and tells the model of the losses that the commands
 // report. It returns false if it does not apply or was refused for a good reason.
+//
+// To extend the drill:
+// * An action is a function and a row of `kActions` in `test/drill/actions.cc`. Run its commands with `Shell::perform`,
+//   which injects the faults. Call `Model::lose` only for a loss that the command printed or had the operator confirm.
+// * A workload goes in `test/drill/workload.cc`. Register its writes with the model, and decode them in
+//   `Workload::decode`.
+// * A fault of the environment is a method of `World` that an action calls, such as `set_sync_time`. Implement it in
+//   `test/sim/drill/drill_test.cc` and in `test/drill/main.cc`.
 #include "test/drill/actions.h"
 
 #include <absl/strings/escaping.h>

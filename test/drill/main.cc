@@ -1,6 +1,9 @@
 // The operator drill on real processes. Each site has the certificates and roles that zkctl setup writes.
 //
 // Environment: SEED, SEEDS, FIRST, DRILL_JOBS, CANTLE_BIN, and the variables in runner.h.
+//
+// DRILL_JOBS is the number of seeds that run at a time. A seed's directory is in TMPDIR or /dev/shm, and the processes
+// log to its `logs` folder.
 #include <absl/strings/str_split.h>
 #include <fcntl.h>
 #include <sched.h>

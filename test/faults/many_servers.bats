@@ -1,5 +1,8 @@
 #!/usr/bin/env bats
 # An idle daemon's load on ZooKeeper does not depend on the size of the cluster. Needs 7 GiB for the journals.
+#
+# The test counts each session's requests for 10 s, with one table of one partition. The rate per server includes its
+# share of one mdserver, `routegen watch` and `splitter auto`, so it falls as servers are added.
 # bats file_tags=slow
 load ../lib/cluster
 load ../lib/zk.sh

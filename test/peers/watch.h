@@ -1,4 +1,9 @@
-// Watch latency beside etcd's, and the cost of idle watchers. test/bench/README.md has the method.
+// Watch latency beside etcd's, and the cost of idle watchers.
+//
+// Run `peers --only watch --rounds 4 --seconds 4`. One connection sends 200 puts per second and another watches the
+// leader. Latency runs from sending a put to decoding its event, so it includes the syncs. Each idle watcher has its
+// own connection and a prefix between the keys that 64 connections write. Watchers renew every 3 s, so a round must be
+// longer.
 #pragma once
 
 #include <string>

@@ -1,4 +1,7 @@
 // The operator drill (test/drill) on simulated clusters. Backups and mirror directories are real files.
+//
+// It runs the production mdserver and the main() of partc, zkctl and splitter. With TRACE=1, SERVER_LOGS=1 adds the
+// servers' logs.
 #include <absl/strings/str_split.h>
 #include <gtest/gtest.h>
 

@@ -3,6 +3,10 @@
 //
 // Environment: SERVERS and PARTITIONS set the size, and PLACEMENT=ring the tables' option. A rack has up to 10 servers
 // and a table up to 1,000 partitions. One table uses push replication.
+//
+// `test/run.sh build/release large` simulates 300 servers and 30,000 partitions, and silences one rack of 10. Each
+// partition gets two records, and repair starts right after the writes. Computation takes no simulated time. Every
+// server fetches the maps, but they share one decoded copy of each.
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 

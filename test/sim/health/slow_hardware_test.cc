@@ -3,6 +3,8 @@
 // If all servers are slow, no leader record changes, no server becomes unfit, and every request succeeds.
 // If one is slow, then within 15 s it reports that, leads nothing and gets no client's writes. It later recovers.
 // If a majority has slow disks, marks and transactions both make progress.
+//
+// Syncs take up to 2 s, and links are as narrow as 10 Mbit/s. A mark must succeed within 30 s.
 #include <gtest/gtest.h>
 
 #include <deque>

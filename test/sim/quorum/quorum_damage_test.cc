@@ -1,5 +1,8 @@
 // Index damage and data directory rollback on one server, in addition to the faults of QuorumWorld. The world checks
 // that no wrong value is returned and that the replicas end equal.
+//
+// Here, and in the journal and push storage simulations, a third of the seeds keep all records in sorted runs. Half of
+// those cluster runs also treat the index as uncached, so that reads go through the read threads.
 #include <gtest/gtest.h>
 
 #include "lib/coord/dir_marker.h"

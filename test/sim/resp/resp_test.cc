@@ -2,6 +2,10 @@
 //
 // RespWorkload checks the replies. After the faults, every head must have its owner and pages, and the sweeper must
 // delete all other owners and pages. RespPipelines is a second workload for the same world.
+//
+// The first workload uses paged collections, staged writes, scripts, MULTI and blocking moves. It checks strict
+// serializability and that no job is lost. The second checks that readers see each merged pipeline in order. 60% of the
+// seeds have all faults, and the rest have splits and merges.
 #include <gtest/gtest.h>
 
 #include <deque>

@@ -1,4 +1,6 @@
 // Watches under faults and repartitioning: the production state machine against production servers.
+//
+// Consumers are prompt, filtering or slow. Replaying each watch must reproduce the table.
 #include <gtest/gtest.h>
 
 #include "lib/proto/watch/watcher.h"

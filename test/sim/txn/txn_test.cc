@@ -1,6 +1,10 @@
 // Transactions on a range table and a hash table, under every fault of QuorumWorld and with half-working servers.
 //
 // When the faults end, the clients disappear. The servers must then remove every lock and decision by themselves.
+//
+// Clients use every operation, including scans and reservations. Histories must be strictly serializable, with a mean
+// of at least 200 commits across partitions per seed. While one server has a full disk, a wrong clock or a cut link, a
+// transaction on all partitions must commit.
 #include <gtest/gtest.h>
 #include <sys/mman.h>
 
