@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/check.h"
+
 namespace cantle::proto::quorum {
 
 using base::Code;
@@ -60,6 +62,7 @@ void Follower::answer_when_quiet(Effects& out) {
   reply.commit = log_.commit();
   reply.epochs = log_.epochs();
   reply.faulted = faulted_;
+  CHECK(leader_.has_value());  // leave() answers a pending open
   out.emplace_back(AnswerOpen{*std::exchange(opening_, std::nullopt), std::move(reply)});
 }
 
@@ -88,6 +91,7 @@ void Follower::cut(Instant, CallId call, const model::PipeCut& m, Effects& out) 
 // What is cut is committed nowhere: the one that lends has a block of a later epoch, so that what had been committed
 // before that epoch is in its log, and what of it was not will never be, as this replica has promised more since.
 void Follower::lent(const Lent& what, Effects& out) {
+  CHECK(leader_ || (early_.empty() && !opening_));
   const bool ours = !leader_ && !opening_ && !cutting_ && log_.quiet() && what.keep.lsn <= log_.end().lsn &&
                     model::token_of(what.end) > model::token_of(log_.end());
   if (ours && what.keep.lsn < log_.commit()) {
@@ -160,6 +164,7 @@ void Follower::block(Instant now, CallId call, const BlockHeader& h, const model
 }
 
 void Follower::take(const Early& b, Effects& out) {
+  CHECK(!opening_ && !cutting_);  // the answer to an open or a truncation must describe the whole log
   const LogPoint before = before_of(b.header);
   if (before != log_.end()) {
     out.emplace_back(Release{b.call});
@@ -219,12 +224,15 @@ void Follower::commit(Instant now, const model::PipeCommit& m, Effects& out) {
 }
 
 void Follower::learn(Effects& out) {
+  CHECK(leader_ && !opening_ && !cutting_ && !faulted_);
+  CHECK(agreed_ <= std::max(log_.end().lsn, log_.commit()));
   const Lsn commit = std::min({told_commit_, agreed_, log_.durable().lsn});
   if (log_.commit(commit)) out.emplace_back(Commit{commit});
 }
 
 void Follower::ack(uint64_t generation, const LogPoint& at, bool missing, std::string error, Effects& out) {
   if (!leader_) return;
+  CHECK(at.lsn <= log_.durable().lsn && at.lsn <= agreed_);
   out.emplace_back(SendAck{.to = *leader_,
                            .epoch = epoch_,
                            .generation = generation,

@@ -10,6 +10,8 @@
 //   if (auto may = replica.may_read(now); !may) refuse…;   read;   may_read(now) again, then answer (S7)
 // Effects are performed in the order in which they come; what reaches the store reaches it in that order.
 //
+// It routes each input to its parts in replica/; each uses only parts that are declared before it.
+//
 // Invariants
 //   * Whoever seals or leads follows nobody; whoever obeys a leader of a higher epoch leads no more: all within one
 //   call.
@@ -28,46 +30,12 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "cmd/partd/election/logic/election.h"
-#include "cmd/partd/quorum/logic/quorum_borrow.h"
 #include "cmd/partd/quorum/logic/quorum_cut.h"
-#include "cmd/partd/quorum/logic/quorum_follower.h"
-#include "cmd/partd/quorum/logic/quorum_leader.h"
-#include "cmd/partd/quorum/logic/quorum_mend.h"
-#include "cmd/partd/quorum/logic/quorum_rebuild.h"
+#include "cmd/partd/quorum/logic/replica/client_gate.h"
 
 namespace cantle::proto {
 
 namespace quorum {
-
-constexpr base::Duration kReformEvery = std::chrono::milliseconds(100);
-// The wait before a leadership transfer doubles after each failed one, up to this many times.
-constexpr unsigned kTransferDoublings = 6;
-constexpr base::Duration kDiskStill = std::chrono::seconds(1);  // something waits for the disk so long: it stands still
-
-// As the store found it.
-struct ReplicaSelf {
-  election::Self who;  // `token` is that of `end`
-  model::LogPoint end;
-  model::Lsn commit;
-  std::vector<model::EpochStart> epochs;
-  std::vector<model::CutMark> cuts{};
-  Pipeline pipeline = Pipeline::chain;
-  // Something in the log cannot be read (who.hole): what, as far as another replica may have it.
-  std::optional<model::LogGap> gap{};
-  model::SnapshotPlace snapshot{};  // how far one has come that is to take the copy's place
-  KeptRoom* kept_room = nullptr;    // of the server's; outlives the replica
-  const PeerDelays* delays = nullptr;  // likewise
-};
-
-using ReplicaEffect =
-    std::variant<election::ReadGovernment, election::SwapGovernment, election::Seal, election::PutVote,
-                 election::RemoveVote, election::ReadVotes, election::AskSuspect, election::SendRelease, Build, Take,
-                 Truncate, Commit, SendOpen, SendCut, SendBlock, ForgetBlocks, SendCommit, SendOld, FindPoint,
-                 AnswerOpen, SendAck, Forward, Release, SendOutside, PullSnapshot, FetchBlocks, BorrowBlocks,
-                 InstallSnapshot, MarkWhole, Reply, ReadReshape, AskAbort, Faulted, Say>;
-using ReplicaEffects = std::vector<ReplicaEffect>;
 
 struct ReplicaStatus {
   std::string_view role;   // leader, follower, voter (no leader is known), learner (no voter), faulted
@@ -82,9 +50,6 @@ struct ReplicaStatus {
   std::vector<Leader::PeerStatus> peers;  // a leader's
   bool rebuild = false;                   // a snapshot is to take the copy's place
 };
-
-// Returns the most up-to-date joined follower that votes now and stays a voter in `members`; none if there is none.
-model::AssignmentId successor_of(const std::vector<Leader::PeerStatus>& peers, const Members& members);
 
 }  // namespace quorum
 
@@ -114,11 +79,13 @@ class QuorumReplica {
 
   // --- answers
   void built(base::Instant now, quorum::BatchId batch, model::Epoch epoch,
-             const base::Result<quorum::Leader::Placed>& placed, Out& out);
+             const base::Result<quorum::Leader::Placed>& placed, Out& out) {
+    role_.built(now, batch, epoch, placed, out);
+  }
   void take_failed(base::Instant now, const model::LogPoint& end, const base::Error& error, Out& out);
   // The log is durable through there: what a leader gathered meanwhile goes to the disk. Then, in the same turn,
   // durable(): what that means to anybody else.
-  void synced(base::Instant now, const model::LogPoint& point, Out& out);
+  void synced(base::Instant now, const model::LogPoint& point, Out& out) { role_.synced(now, point, out); }
   void durable(base::Instant now, Out& out);
   void truncated(base::Instant now, const base::Status& status, Out& out);
   void opened(base::Instant now, const model::Hop& peer, model::Epoch epoch, uint64_t generation,
@@ -129,19 +96,11 @@ class QuorumReplica {
                 const base::Result<std::vector<model::LogPoint>>& sent, Out& out);
   void snapshot_pulled(base::Instant now, uint64_t number, const base::Result<model::SnapshotPlace>& place, Out& out);
   // The log as it is then, or why it is as it was.
-  struct Rebuilt {
-    model::LogPoint end;
-    model::Lsn commit;
-    std::vector<model::EpochStart> epochs;
-    std::vector<model::CutMark> cuts{};
-  };
+  using Rebuilt = quorum::RebuiltLog;
   void snapshot_installed(base::Instant now, base::Result<Rebuilt> log, Out& out);
   void marked_whole(base::Instant now, const base::Status& status, Out& out);
   // What is missing next, and the log as it is then; or why the blocks did not come.
-  struct Mended {
-    std::optional<model::LogGap> next;
-    Rebuilt log;
-  };
+  using Mended = quorum::MendedLog;
   void mended(base::Instant now, uint64_t number, base::Result<Mended> log, Out& out);
   void lent(base::Instant now, uint64_t number, const base::Result<quorum::Lent>& lent, Out& out);
 
@@ -151,54 +110,58 @@ class QuorumReplica {
   void reshape_read(base::Instant now, uint64_t number, const base::Result<quorum::ReshapeSeen>& seen, Out& out);
   // The log ends in a cut that is committed: it answers no linearizable reads, and others only up to there.
   std::optional<model::CutMark> cut() const { return log_.committed_cut(); }
-  bool parked() const { return leader_ && !leader_->stopped() && (leader_->parked() || cut()); }
+  bool parked() const { return role_.leader() && role_.leader()->parked(); }
 
   // What is behind that LSN is what the other one lacks. unavailable: no election with that promise is under way here,
   // so that the log may change.
-  base::Result<model::Lsn> may_lend(const model::QuorumLend& message) const;
+  base::Result<model::Lsn> may_lend(const model::QuorumLend& message) const {
+    return repair_.may_lend(message, role_.leader() != nullptr);
+  }
 
   // The last LSN that this replica may send on the leader's behalf: committed here, and verified by that leader.
-  base::Result<model::Lsn> may_relay(const model::PipeRelay& message) const;
+  base::Result<model::Lsn> may_relay(const model::PipeRelay& message) const { return repair_.may_relay(message); }
 
   // --- clients
   // not_leader (detail: the leader's server, if one is known): it did not happen.
-  base::Status may_write() const;
+  base::Status may_write() const { return gate_.may_write(); }
   std::optional<quorum::WriteSlot> admit_write(base::Instant now, quorum::RequestId request, size_t bytes,
                                                base::Instant deadline, Out& out);
   std::optional<quorum::WriteSlot> admit_waiting(base::Instant now, Out& out);
   void place(base::Instant now, const quorum::WriteSlot& slot, const quorum::Judged& judged, Out& out);
   void throttle(bool on) {
-    if (auto* leader = leading()) leader->throttle(on);
+    if (auto* leader = role_.leader()) leader->throttle(on);
   }
   // admit_write() and place() in one call. Requires a Gatherer.
   void write(base::Instant now, quorum::RequestId request, size_t bytes, base::Instant deadline, Out& out);
   void flush(base::Instant now, Out& out) { flush(now, 0, out); }
   void flush(base::Instant now, uint32_t min_records, Out& out);
-  bool has_batch() const { return leader_ && leader_->has_batch(); }
-  bool has_waiting() const { return leader_ && leader_->has_waiting(); }
+  bool has_batch() const { return role_.leader() && role_.leader()->has_batch(); }
+  bool has_waiting() const { return role_.leader() && role_.leader()->has_waiting(); }
   // ok: what is committed here now is all there is.
-  base::Status may_read(base::Instant now) const;
-  model::AssignmentId successor() const;  // see successor_of()
+  base::Status may_read(base::Instant now) const { return gate_.may_read(now); }
+  model::AssignmentId successor() const { return planner_.successor(role_.leader()); }  // see successor_of()
   // Hands over to this voter, or to whoever is elected.
   void resign(base::Instant now, const model::AssignmentId& successor, std::string why, Out& out);
   void members(base::Instant now, quorum::Members members, Out& out);
 
   // It leads, and its epoch start is committed.
-  bool serving() const { return leader_ && !leader_->stopped() && leader_->serving() && !before_timeline(); }
-  bool starts_closed() const { return members_ && members_->starts_closed; }
+  bool serving() const { return role_.serving(); }
+  bool starts_closed() const { return planner_.starts_closed(); }
   // When its leader last said how far the log is committed; of a leader with a lease: now.
-  base::Instant word_at(base::Instant now) const { return may_read(now) ? now : word_at_; }
+  base::Instant word_at(base::Instant now) const { return gate_.current_at(now); }
   // How far this copy shows its log, whose store shows it that far: behind a cut there are only starts of epochs, and
   // their LSNs are others in what comes of it.
-  model::Lsn shown(model::Lsn visible) const;
+  model::Lsn shown(model::Lsn visible) const { return gate_.shown(visible); }
   // To a client that need not see everything. catching_up: not here, not yet.
-  base::Status may_read_any(model::Lsn shown) const;
+  base::Status may_read_any(model::Lsn shown) const { return gate_.may_read_any(shown); }
   // `seen`: the LSN in this log, or in the one that it goes on from, up to which the client has seen it.
-  base::Status may_read_session(base::Instant now, model::Lsn shown, model::Lsn seen) const;
+  base::Status may_read_session(base::Instant now, model::Lsn shown, model::Lsn seen) const {
+    return gate_.may_read_session(now, shown, seen);
+  }
   // How much longer than usual a commit of this leader may take, because of slow disks or full links.
   base::Duration commit_allowance(base::Instant now) const;
   uint64_t catch_up_rate(base::Instant now, const model::Hop& replica) const {
-    return leader_ ? leader_->catch_up_rate(now, replica) : 0;
+    return role_.leader() ? role_.leader()->catch_up_rate(now, replica) : 0;
   }
   base::Instant next_tick() const;
   void footprint(base::Footprint& f) const;  // of the steps that replicate a block
@@ -207,61 +170,21 @@ class QuorumReplica {
   quorum::ReplicaStatus status() const;
 
  private:
-  base::Error not_leader() const;
-  base::Result<model::PipeOpenReply> refused() const;
-  bool admit(base::Instant now, const model::Envelope& envelope, model::Epoch epoch, Out& out);
-  void refuse(const model::Envelope& from, model::Epoch epoch, uint64_t generation, Out& out);
-  void join(base::Instant now, election::Effects effects, Out& out);
-  void pass(base::Instant now, quorum::Effects& effects, Out& out);
-  void lead(base::Instant now, const election::Lead& e, Out& out);
-  void stop_leading(base::Instant now, const std::string& why, Out& out);
-  base::Instant election_due() const;
-  void watch_disk(base::Instant now);
-  void tell_log(base::Instant now, Out& out);
-  void heal(Out& out);
-  void borrow(const election::Borrow& e, base::Instant now, Out& out);
-  void log_whole(base::Instant now, Out& out);
-  std::vector<model::Hop> others() const;
-  bool reform_wanted() const;
   void reform_if_due(base::Instant now, Out& out);
-  model::AssignmentId fit_successor() const;
-  void yield_if_unfit(base::Instant now, Out& out);
   void transfer_if_due(base::Instant now, Out& out);
-  void leave(base::Instant now, const model::Voter& instead, const model::Voters& voters, Out& out);
   void think_of_cut(base::Instant now, Out& out);
-  // What is for the one who leads now, at that epoch if one is named: an answer may be a former one's.
-  template <class Act>
-  void at_leader(base::Instant now, Out& out, Act act, std::optional<model::Epoch> epoch = std::nullopt);
-  bool before_timeline() const { return members_ && model::is_before(leader_->epoch(), members_->timeline); }
-  quorum::Leader* leading() { return leader_ && !leader_->stopped() ? leader_.get() : nullptr; }
 
   model::PartitionId partition_;
-  model::Hop self_;
-  model::Incarnation incarnation_;
+  model::AssignmentId assignment_;
   Beacons& beacons_;
-  quorum::Gatherer* gatherer_ = nullptr;
   quorum::Log log_;
   quorum::Follower follower_{log_};
-  quorum::Rebuild rebuild_;
-  quorum::Mend mend_;
-  quorum::Borrow borrow_;
-  std::unique_ptr<quorum::Leader> leader_;
-  std::vector<std::unique_ptr<quorum::Leader>> former_;  // whose last Build is not answered yet
   Election election_;
   quorum::Cut cut_;
-  quorum::Pipeline pipeline_;
-  quorum::KeptRoom* kept_room_;
-  const PeerDelays* delays_;
-  std::optional<quorum::Members> members_;
-  election::LogState told_;
-  bool known_ = true;  // what it promised, and where its log ended, when it started
-  bool hole_ = false, marking_ = false;
-  std::optional<base::Instant> busy_since_;  // the disk: it has something to do, and has done nothing since
-  base::Instant elect_at_{}, election_ticked_at_{}, led_from_{}, disk_checked_at_{};
-  // Grows with each attempt to transfer leadership to the preferred leader since it last led.
-  base::Backoff transfer_wait_{election::kRest, election::kRest * (1 << quorum::kTransferDoublings)};
-  base::Instant word_at_{};  // of a leader, in this life
-  model::Lsn told_commit_;   // the highest that one has named
+  quorum::MemberPlanner planner_;
+  quorum::LogRepair repair_;
+  quorum::RoleSwitch role_;
+  quorum::ClientGate gate_;
 };
 
 }  // namespace cantle::proto

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/check.h"
 #include "lib/base/retryable.h"
 #include "lib/model/txn_failure.h"
 
@@ -38,6 +39,9 @@ Coordinator::Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::
 }
 
 Next Coordinator::send(Step step, size_t first, size_t end, bool holds_locks) {
+  CHECK(awaited_ == 0 && first < end && end <= parts_.size());
+  CHECK(!at_home(step) || end == 1);
+  CHECK(step != Step::commit || (writes_ && !failure_ && !error_));
   step_ = step;
   awaited_ = end - first;
   Next next;
@@ -117,6 +121,7 @@ void Coordinator::compare_stamps(size_t part, const std::vector<model::Version>&
 }
 
 Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) {
+  CHECK(awaited_ > 0 && part < parts_.size());
   if (at_home(step_) && step_ != Step::read_locked) return home_replied(reply);
   if (step_ == Step::read_again && reply) {
     const bool by_position = std::exchange(replies_[part].position, std::nullopt).has_value();
@@ -148,6 +153,7 @@ Next Coordinator::round_ended() {
 }
 
 Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
+  awaited_--;
   if (!reply && reply.error().code == Code::outcome_unknown) {
     locks_.clear();
     home_locks_.clear();
@@ -165,6 +171,7 @@ Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
   // The home has not recorded this error: it does not know the operation's index in the whole request.
   if (!reply && step_ == Step::commit && options_.resent) return round_ended();
   if (failure_) return end(*failure_);
+  CHECK(step_ == Step::commit && reply && reply->result.committed);
   auto decided = std::exchange(locks_, {});
   if (home_locks_.empty()) replies_[0].result = reply->result;
   home_locks_.clear();
@@ -174,6 +181,7 @@ Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {
 }
 
 Next Coordinator::end(base::Result<model::TxnReply> answer) {
+  CHECK(awaited_ == 0);  // a later reply could bring locks that are never released
   Next next;
   next.release = take_locks();
   next.retry = !answer && allows_new_attempt(answer.error().code);

@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "lib/base/check.h"
 #include "lib/base/compare.h"
 #include "lib/model/expiry.h"
 #include "lib/model/read_stamp.h"
@@ -202,11 +203,15 @@ class PartEvaluator {
   bool passed() const { return out_.reply && out_.reply->result.committed; }
   Evaluation& out() { return out_; }
   const std::vector<PartKey>& keys() const { return keys_; }
-  model::Record& write_of(const PartKey& key) { return writes_[key.write]; }
+  model::Record& write_of(const PartKey& key) {
+    CHECK(key.write < writes_.size());
+    return writes_[key.write];
+  }
 
   // Appends records, after the deletes of the expired records that counted as absent: a leader with a slower clock
   // must not find them again.
   Evaluation finish(std::vector<model::Record> all) {
+    CHECK(!out_.blocker && !out_.conflict);
     auto next = all.insert(all.begin(), expired_.size(), model::Record());
     for (const auto& [key, expires_ms] : expired_) *next++ = {Op::del, std::string(key), {}, {}, 0, 0, 0, expires_ms};
     if (const auto fits = check_block_size(all, request_); !fits) {
@@ -264,7 +269,9 @@ class PartEvaluator {
     writes_.reserve(keys_.size());
     for (const auto& op : request_.ops) {
       if (!model::is_write(op.op)) continue;
-      auto& index = std::ranges::lower_bound(keys_, std::string_view(op.key), base::BytesLess(), &PartKey::key)->write;
+      const auto key = std::ranges::lower_bound(keys_, std::string_view(op.key), base::BytesLess(), &PartKey::key);
+      CHECK(key != keys_.end() && key->exclusive);
+      auto& index = key->write;
       const bool first = index == UINT32_MAX;
       if (first) {
         index = static_cast<uint32_t>(writes_.size());
