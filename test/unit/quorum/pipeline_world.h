@@ -19,6 +19,7 @@
 #include "lib/base/random.h"
 #include "cmd/partd/quorum/logic/quorum_follower.h"
 #include "cmd/partd/quorum/logic/quorum_leader.h"
+#include "test/unit/quorum/write_path.h"
 
 namespace cantle::proto::quorum {
 
@@ -124,14 +125,16 @@ class PipelineWorld {
     model::BlockHeader header;
     std::vector<uint64_t> writes;  // one a record; 0: an epoch start
   };
-  struct Node final : Gatherer {
+  struct Node {
     // Every seventh request puts nothing into the log: what it was judged by is all that is in the log before it.
-    Judged gather(RequestId request, BatchId batch, model::Epoch epoch, model::Lsn first) override {
+    Judged judge(const WriteSlot& slot) {
+      const auto& [request, batch, epoch, first, deadline] = slot;
       if (performed_commit < started) early = true;
       if (request % 7 == 0) return {0, 0, judged[request] = model::Lsn{first.value - 1}, request % 2 == 0};
       batches[{epoch, batch}].push_back(request);
       return {1, 100, {}, true};
     }
+    WritePath path{[this](const WriteSlot& slot) { return judge(slot); }};
     std::map<RequestId, model::Lsn> judged;
     model::Lsn started, performed_commit;  // its newest epoch start; what the store was told
     bool early = false;
@@ -161,13 +164,13 @@ class PipelineWorld {
     const auto id = ++last_write_;
     waiting_[id] = done;
     Effects out;
-    n.leader->write(now_, id, 100, now_ + 300ms, out);
-    if (random_.chance(0.7)) n.leader->flush(now_, out);
+    n.path.write(*n.leader, now_, id, 100, now_ + 300ms, out);
+    if (random_.chance(0.7)) n.path.flush(*n.leader, now_, out);
     perform(n, out);
     if (done == nullptr && random_.chance(0.1)) return;  // until the next one: a leader may be deposed in between
     if (n.alive && n.leader) {
       Effects rest;
-      n.leader->flush(now_, rest);
+      n.path.flush(*n.leader, now_, rest);
       perform(n, rest);
     }
   }
@@ -238,7 +241,7 @@ class PipelineWorld {
   void tick(Node& n) {
     if (n.leader && !n.leader->stopped()) {
       Effects out;
-      n.leader->tick(now_, out);
+      n.path.tick(*n.leader, now_, out);
       perform(n, out);
     }
     if (n.alive) on(n, 2ms, [this, &n] { tick(n); });
@@ -286,7 +289,7 @@ class PipelineWorld {
   void lead(Node& n) {
     stop_leading(n);
     n.promise = std::max(n.promise, model::Epoch{epoch_});
-    n.leader = std::make_unique<Leader>(n.hop, model::Epoch{epoch_}, voters_, *n.state, n, options_.pipeline);
+    n.leader = std::make_unique<Leader>(n.hop, model::Epoch{epoch_}, voters_, *n.state, nullptr, options_.pipeline);
     Effects out;
     n.leader->begin(now_, out);
     perform(n, out);

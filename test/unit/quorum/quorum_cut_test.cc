@@ -6,6 +6,7 @@
 
 #include "lib/base/random.h"
 #include "cmd/partd/quorum/logic/quorum_cut.h"
+#include "test/unit/quorum/write_path.h"
 
 namespace cantle::proto::quorum {
 namespace {
@@ -16,11 +17,9 @@ using model::BlockKind;
 using model::CutReport;
 using model::Lsn;
 
-class CutRig : public testing::Test, public Gatherer {
+class CutRig : public testing::Test {
  protected:
   CutRig() { self.server.name = "p1"; }
-
-  Judged gather(RequestId, BatchId, model::Epoch, Lsn) override { return {1, 10, {}, true}; }
 
   // What the store would do: append, sync.
   void perform() {
@@ -49,7 +48,7 @@ class CutRig : public testing::Test, public Gatherer {
   }
   void lead(uint64_t epoch) {
     leader = std::make_unique<Leader>(self, model::Epoch{epoch}, model::Voters{{0, self.server, self.assignment}}, log,
-                                      *this, Pipeline::star);
+                                      nullptr, Pipeline::star);
     leader->begin(now, out);
     perform();
   }
@@ -84,6 +83,7 @@ class CutRig : public testing::Test, public Gatherer {
   Log log{{}, {}, {}};
   Effects out;
   std::unique_ptr<Leader> leader;
+  WritePath path;
   Cut cut;
   std::optional<CutReport> government, said;
   std::optional<uint64_t> asked;
@@ -141,14 +141,14 @@ TEST_F(CutRig, reports_a_cut_when_it_is_committed) {
 TEST_F(CutRig, writes_wait_behind_a_cut_and_go_on_behind_the_uncut) {
   lead(1);
   make_cut();
-  leader->write(now, 7, 10, now + 60s, out);
-  leader->flush(now, out);
+  path.write(*leader, now, 7, 10, now + 60s, out);
+  path.flush(*leader, now, out);
   perform();
   EXPECT_TRUE(replies.empty());
   answer(none());
   EXPECT_FALSE(log.open_cut());
   EXPECT_EQ(kinds.back(), BlockKind::uncut);
-  leader->tick(now, out);
+  path.tick(*leader, now, out);
   perform();
   ASSERT_EQ(replies.size(), 1U);
   EXPECT_TRUE(replies[0].result.has_value());
@@ -190,7 +190,7 @@ TEST_F(CutRig, who_leads_with_a_cut_in_its_log_is_parked_from_its_first_moment) 
   leader->stop({Code::not_leader, "another"}, out);
   lead(2);
   EXPECT_TRUE(leader->parked());
-  leader->write(now, 8, 10, now + 60s, out);
+  path.write(*leader, now, 8, 10, now + 60s, out);
   perform();
   EXPECT_TRUE(replies.empty());
   EXPECT_EQ(kinds.back(), BlockKind::epoch_start);
@@ -214,7 +214,7 @@ class MergeCutRig : public CutRig {
         {0, self.server, self.assignment}, {1, second.server, second.assignment}, {2, third.server, third.assignment}};
   }
   void lead_three(uint64_t epoch) {
-    leader = std::make_unique<Leader>(self, model::Epoch{epoch}, three(), log, *this, Pipeline::star);
+    leader = std::make_unique<Leader>(self, model::Epoch{epoch}, three(), log, nullptr, Pipeline::star);
     leader->begin(now, out);
     perform();
     ASSERT_NO_FATAL_FAILURE(join(second));

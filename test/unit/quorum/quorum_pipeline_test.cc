@@ -214,19 +214,18 @@ TEST(Follower, WhatCameTooEarlyIsTakenInItsTurn) {
 }
 
 // A leader that is its own majority; every write becomes one record.
-struct AloneRig final : Gatherer {
-  Judged gather(RequestId, BatchId, Epoch, Lsn) override { return {1, bytes, {}, true}; }
-
+struct AloneRig {
+  WritePath path{[this](const WriteSlot&) { return Judged{1, bytes, {}, true}; }};
   base::Instant now{100s};
   size_t bytes = 100;
   Log log{at(1, 9), Lsn{9}, table({{1, 1}})};
-  Leader leader{{model::ServerId{"p1"}, {}}, Epoch{2}, {{0, model::ServerId{"p1"}, {}}}, log, *this, Pipeline::chain};
+  Leader leader{{model::ServerId{"p1"}, {}}, Epoch{2}, {{0, model::ServerId{"p1"}, {}}}, log, nullptr, Pipeline::chain};
   Effects out;
   RequestId requests = 0;
 
   void write() {
-    leader.write(now, ++requests, bytes, now + 5s, out);
-    leader.flush(now, out);
+    path.write(leader, now, ++requests, bytes, now + 5s, out);
+    path.flush(leader, now, out);
   }
   // Blocks that it asks for since the last call; they are appended.
   size_t built() {
@@ -263,14 +262,14 @@ TEST(Follower, whom_the_majority_does_not_need_may_wait_with_its_sync) {
 }
 
 // A leader of some, all of whom have what it has; every write becomes one record.
-struct ChainRig final : Gatherer {
+struct ChainRig {
   explicit ChainRig(size_t others, Pipeline pipeline = Pipeline::chain, KeptRoom* room = nullptr) {
     model::Voters voters{{0, model::ServerId{"p1"}, {}}};
     for (uint8_t i = 1; i <= others; i++) {
       hops.push_back({model::ServerId{"p" + std::to_string(i + 1)}, model::AssignmentId::draw(random)});
       voters.push_back({i, hops.back().server, hops.back().assignment});
     }
-    leader.emplace(model::Hop{model::ServerId{"p1"}, {}}, Epoch{2}, voters, log, *this, pipeline, room);
+    leader.emplace(model::Hop{model::ServerId{"p1"}, {}}, Epoch{2}, voters, log, nullptr, pipeline, room);
     leader->begin(now, out);
     const auto begun = std::exchange(out, {});
     for (const auto& e : begun)
@@ -285,7 +284,6 @@ struct ChainRig final : Gatherer {
     }
     for (const auto& hop : hops) acked(hop, 10);
   }
-  Judged gather(RequestId, BatchId, Epoch, Lsn) override { return {1, 100, {}, true}; }
   void place(const Build& b) {
     end = b.first;
     leader->built(now, b.batch, Leader::Placed{b.first, at(2, b.first.value), 100}, out);
@@ -306,8 +304,8 @@ struct ChainRig final : Gatherer {
   std::vector<std::pair<std::string, size_t>> write(size_t slow = 100, base::Duration after = 1ms,
                                                     base::Duration others = 1ms) {
     out.clear();
-    leader->write(now, ++requests, 100, now + 5s, out);
-    leader->flush(now, out);
+    path.write(*leader, now, ++requests, 100, now + 5s, out);
+    path.flush(*leader, now, out);
     for (const auto& e : std::exchange(out, {}))
       if (const auto* b = std::get_if<Build>(&e)) place(*b);
     std::vector<std::pair<std::string, size_t>> sent;
@@ -326,6 +324,7 @@ struct ChainRig final : Gatherer {
   Log log{at(1, 9), Lsn{9}, table({{1, 1}})};
   std::vector<model::Hop> hops;
   std::optional<Leader> leader;
+  WritePath path;
   Effects out;
   Lsn end;
   RequestId requests = 0;
@@ -368,7 +367,7 @@ TEST(Leader, keeps_for_who_trails_what_its_server_has_room_for) {
   for (int i = 0; i < 3; i++) EXPECT_EQ(write(), 0U);
   r.now = r.now + 1s;
   r.out.clear();
-  r.leader->tick(r.now, r.out);
+  r.path.tick(*r.leader, r.now, r.out);
   uint64_t generation = 0;
   for (const auto& e : std::exchange(r.out, {}))
     if (const auto* o = std::get_if<SendOpen>(&e)) generation = o->generation;
@@ -380,8 +379,8 @@ TEST(Leader, keeps_for_who_trails_what_its_server_has_room_for) {
   r.leader->point_found(r.now, r.hops[1], generation, at(1, 5), r.out);
   const auto trails = [&] {
     r.out.clear();
-    r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
-    r.leader->flush(r.now, r.out);
+    r.path.write(*r.leader, r.now, ++r.requests, 100, r.now + 5s, r.out);
+    r.path.flush(*r.leader, r.now, r.out);
     for (const auto& e : std::exchange(r.out, {}))
       if (const auto* b = std::get_if<Build>(&e)) r.place(*b);
     r.acked(r.hops[0], r.end.value);
@@ -419,7 +418,7 @@ TEST(Leader, gathers_while_its_disk_is_busy_and_no_longer) {
   EXPECT_EQ(r.built(), 0U);
   EXPECT_LE(r.leader.next_tick(), r.now + kHoldMost);
   r.now = r.now + kHoldMost;
-  r.leader.tick(r.now, r.out);
+  r.path.tick(r.leader, r.now, r.out);
   EXPECT_EQ(r.built(), 1U);
   // Nor does one that has much to write.
   r.bytes = kHoldBytes;
@@ -430,8 +429,8 @@ TEST(Leader, gathers_while_its_disk_is_busy_and_no_longer) {
 // Adds a write and flushes. True if the batch stays open.
 bool write_is_delayed(ChainRig& r, uint32_t min_records) {
   r.out.clear();
-  r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
-  r.leader->flush(r.now, min_records, r.out);
+  r.path.write(*r.leader, r.now, ++r.requests, 100, r.now + 5s, r.out);
+  r.path.flush(*r.leader, r.now, r.out, min_records);
   for (const auto& e : std::exchange(r.out, {}))
     if (const auto* b = std::get_if<Build>(&e)) r.place(*b);
   return r.leader->has_batch();
@@ -444,10 +443,10 @@ TEST(Leader, a_small_batch_waits_for_a_commit_more_records_a_plain_flush_or_the_
     ASSERT_TRUE(write_is_delayed(r, 2));
     EXPECT_LE(r.leader->next_tick(), r.now + kHoldMost);
     if (cause == 0) r.acked(r.hops[0], r.end.value);
-    if (cause == 1) r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
-    if (cause <= 1) r.leader->flush(r.now, 2, r.out);
-    if (cause == 2) r.leader->flush(r.now, r.out);
-    if (cause == 3) r.leader->tick(r.now + kHoldMost, r.out);
+    if (cause == 1) r.path.write(*r.leader, r.now, ++r.requests, 100, r.now + 5s, r.out);
+    if (cause <= 1) r.path.flush(*r.leader, r.now, r.out, 2);
+    if (cause == 2) r.path.flush(*r.leader, r.now, r.out);
+    if (cause == 3) r.path.tick(*r.leader, r.now + kHoldMost, r.out);
     EXPECT_FALSE(r.leader->has_batch()) << cause;
   }
 }
@@ -467,13 +466,13 @@ TEST(Leader, throttled_writes_wait_outside_the_log_until_their_deadline) {
   EXPECT_TRUE(r.out.empty());
   r.now = r.now + 5s;
   r.write();
-  r.leader.tick(r.now, r.out);
+  r.path.tick(r.leader, r.now, r.out);
   ASSERT_EQ(r.out.size(), 1U);
   EXPECT_EQ(std::get<Reply>(r.out[0]).request, 1U);
   EXPECT_EQ(std::get<Reply>(r.out[0]).result.error().code, base::Code::overloaded);
   r.leader.throttle(false);
   EXPECT_EQ(r.leader.next_tick(), r.now);
-  r.leader.tick(r.now, r.out);
+  r.path.tick(r.leader, r.now, r.out);
   EXPECT_EQ(r.built(), 1U);
 }
 
@@ -483,7 +482,7 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
   r.leader->link_lost(r.now, lagging.server, r.out);
   r.now = r.now + 1s;
   r.write(1, 0ms, 0ms);
-  r.leader->tick(r.now, r.out);
+  r.path.tick(*r.leader, r.now, r.out);
   uint64_t generation = 0, sent = 1;
   for (const auto& e : std::exchange(r.out, {}))
     if (const auto* open = std::get_if<SendOpen>(&e)) generation = open->generation;
@@ -493,7 +492,7 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
   r.leader->opened(r.now, lagging, generation, reply, r.out);
   r.leader->point_found(r.now, lagging, generation, reply.end, r.out);
   const auto next_part = [&]() -> size_t {
-    r.leader->tick(r.now, r.out);
+    r.path.tick(*r.leader, r.now, r.out);
     for (const auto& e : std::exchange(r.out, {}))
       if (const auto* old = std::get_if<SendOld>(&e)) {
         r.leader->old_sent(r.now, lagging, generation, std::vector{at(1, ++sent)}, r.out);
@@ -513,14 +512,14 @@ TEST(Leader, paces_catch_up_only_while_writes_commit_without_the_follower) {
   r.now = r.now + CatchUpPacer::kInterval;
   EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
   // A write that takes long to commit still counts.
-  r.leader->write(r.now, ++r.requests, 100, r.now + 5s, r.out);
-  r.leader->flush(r.now, r.out);
+  r.path.write(*r.leader, r.now, ++r.requests, 100, r.now + 5s, r.out);
+  r.path.flush(*r.leader, r.now, r.out);
   for (const auto& e : std::exchange(r.out, {}))
     if (const auto* build = std::get_if<Build>(&e)) r.place(*build);
   r.now = r.now + 2 * CatchUpPacer::kIdleAfter;
   EXPECT_EQ(next_part(), CatchUpPacer::kPartBytes);
   r.leader->link_lost(r.now, r.hops[0].server, r.out);
-  r.leader->tick(r.now, r.out);
+  r.path.tick(*r.leader, r.now, r.out);
   r.leader->point_found(r.now, lagging, generation, at(1, sent), r.out);
   EXPECT_EQ(next_part(), kOldBytes);
 }
@@ -545,8 +544,8 @@ TEST(CatchUpPacer, allows_a_multiple_of_the_bytes_written_and_anything_when_idle
 }
 
 // Of two, the other of which misses most of the log.
-struct TrailingRig final : Gatherer {
-  Judged gather(RequestId, BatchId, Epoch, Lsn first) override { return {1, 100, first}; }
+struct TrailingRig {
+  WritePath path;
   base::Instant now{1s};
   Log log{at(1, 1000), Lsn{1000}, table({{1, 1}})};
   base::SeededRandom random{1};
@@ -555,7 +554,7 @@ struct TrailingRig final : Gatherer {
                 Epoch{2},
                 {{0, model::ServerId{"p1"}, {}}, {1, other.server, other.assignment}},
                 log,
-                *this,
+                nullptr,
                 Pipeline::chain};
   Effects out;
   uint64_t generation = 0;
@@ -635,7 +634,7 @@ TEST(Leader, who_is_sent_what_it_missed_hears_of_commits_with_that_and_by_a_noti
   r.begin(9);
   const auto notices = [&] {
     r.now = r.now + 10ms;
-    r.leader.tick(r.now, r.out);
+    r.path.tick(r.leader, r.now, r.out);
     return std::count_if(r.out.begin(), r.out.end(),
                          [](const auto& e) { return std::holds_alternative<SendCommit>(e); });
   };
@@ -659,7 +658,7 @@ TEST(Leader, a_notice_asks_for_an_answer_only_when_no_acknowledgement_confirmed_
   const auto notice = [&](base::Duration later) -> std::optional<bool> {  // was it quiet?
     r.out.clear();
     r.now = r.now + later;
-    r.leader.tick(r.now, r.out);
+    r.path.tick(r.leader, r.now, r.out);
     for (const auto& e : r.out)
       if (const auto* n = std::get_if<SendCommit>(&e)) return n->quiet;
     return std::nullopt;
