@@ -27,7 +27,7 @@ RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
   libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
-  redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq util-linux-extra systemd
+  redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq python3-clang util-linux-extra systemd
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
@@ -160,7 +160,7 @@ $(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill,$(eval $(call
 # The released archives, $(B)/libMODULE.a, also hold the programs that some of the module's headers have moved to.
 moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/moved-headers))
 $(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(d) $(call moved_from,$(d)))))
-programs: $(MODULES:lib/%=$(B)/lib%.a)
+programs: $(MODULES:lib/%=$(B)/lib%.a) $(B)/libapi.a
 
 link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 

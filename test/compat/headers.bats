@@ -1,20 +1,41 @@
 #!/usr/bin/env bats
 # Programs that use a release's library headers and archives still build.
 
-setup() { cd "$BATS_TEST_DIRNAME/../.." || return; }
-
-@test "every released header compiles under its released path" {
-  git ls-tree -r --name-only "$RELEASE" lib | sed -n 's/.*\.h$/#include "&"/p' >"$BATS_TEST_TMPDIR/all.cc"
-  grep -q lib/store/engine.h "$BATS_TEST_TMPDIR/all.cc"
-  g++ -std=c++20 -DMSGPACK_NO_BOOST -I. -Ibuild/include -fsyntax-only "$BATS_TEST_TMPDIR/all.cc"
+setup_file() {
+  cd "$BATS_TEST_DIRNAME/../.." || return
+  test/compat/header_uses.py "$RELEASE" "$RELEASE_040" "$RELEASE_050" "$RELEASE_060" >"$BATS_FILE_TMPDIR/all.cc"
+  sed -n 's,^[^#].*,// &$,p' test/compat/header_exceptions >"$BATS_FILE_TMPDIR/exceptions"
 }
 
-@test "no header of a later release has been removed" {
-  for commit in "$RELEASE_040" "$RELEASE_050"; do
-    git ls-tree -r --name-only "$commit" lib | sed -n 's/.*\.h$/#include "&"/p' >"$BATS_TEST_TMPDIR/all.cc"
-    grep -q /engine.h "$BATS_TEST_TMPDIR/all.cc"
-    g++ -std=c++20 -DMSGPACK_NO_BOOST -I. -Ibuild/include -E -o /dev/null "$BATS_TEST_TMPDIR/all.cc"
+setup() {
+  cd "$BATS_TEST_DIRNAME/../.." || return
+  all=$BATS_FILE_TMPDIR/all.cc exceptions=$BATS_FILE_TMPDIR/exceptions program=$BATS_TEST_TMPDIR/uses
+}
+
+compile() { g++ -std=c++20 -DMSGPACK_NO_BOOST -I. -Ibuild/include -Ilib/api "$@"; }
+
+@test "uses of the released declarations compile and link" {
+  grep -vEf "$exceptions" "$all" >"$program.cc"
+  for commit in "$RELEASE" "$RELEASE_040" "$RELEASE_050" "$RELEASE_060"; do
+    [ "$(grep -c "// $commit " "$program.cc")" -gt 500 ]
   done
+  archives=()
+  for module in lib/*/; do archives+=("$CANTLE_BIN/../lib$(basename "$module").a"); done
+  # shellcheck disable=SC2016 # make expands it
+  read -ra libraries < <(make -s --no-print-directory --eval 'libraries: ; @echo $(LDLIBS)' libraries)
+  compile -fuse-ld=lld -o "$program" "$program.cc" "${archives[@]}" "${libraries[@]}"
+}
+
+@test "each exception covers a use that does not compile" {
+  {
+    grep -v '^namespace ' "$all"
+    grep -Ef "$exceptions" "$all"
+  } >"$program.cc"
+  compile -fsyntax-only "$program.cc" 2>"$program.errors" || true
+  while read -r pattern; do
+    echo "$pattern"
+    grep -qE "$pattern" "$program.errors"
+  done <"$exceptions"
 }
 
 @test "the released archives still hold the code that has moved to a program" {

@@ -139,6 +139,7 @@ base::Result<std::pair<uint64_t, OpenSnapshot*>> Snapshots::find_snapshot(const 
     TRY_ASSIGN(auto opened, open_snapshot(partition));
     number =
         (uint64_t{env_.identity.number.value} << kServerShift) + (env_.epoch.value << kNumberBits) + ++last_snapshot_;
+    opened.opened = env_.clock.now();
     snapshots_[number] = std::move(opened);
     // A move reads thousands of small snapshots; their last parts must not all stay in memory.
     if (const auto old = snapshots_.find(number - kLastPartsKept); old != snapshots_.end()) old->second.last.reset();

@@ -30,6 +30,7 @@ struct OpenSnapshot {
   // When all of it was read, the reader goes; the last part stays, for one whose answer was lost.
   std::optional<std::pair<model::SnapshotPlace, model::QuorumSnapshotPart>> last;
   std::optional<uint64_t> fence;  // at `at`
+  base::Instant opened{};
 };
 
 class Snapshots {

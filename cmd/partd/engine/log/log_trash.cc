@@ -18,11 +18,6 @@ namespace {
 constexpr std::string_view kCutPrefix = "cut-", kCutEnd = ".blocks";
 constexpr base::Duration kExpireEvery = std::chrono::minutes(1);
 
-std::string cut_path(const model::PartitionId& partition, const Frame& truncate) {
-  return std::string(kTrashDir) + "/" + std::string(kCutPrefix) + model::to_string(partition) + "-" +
-         std::to_string(truncate.at.sequence) + "-" + std::to_string(truncate.header.leader_ms) + std::string(kCutEnd);
-}
-
 base::Status write_blocks(Disk& disk, const std::string& path, const std::vector<TailBlock>& blocks) {
   CRASH_POINT("trash.before_write");
   TRY(disk.make_dir(kTrashDir));
@@ -82,6 +77,11 @@ void LogTrash::write_file(const model::PartitionId& partition, const std::string
 }
 
 // They lie there for the trash time; how old one is its name tells.
+std::string cut_path(const model::PartitionId& partition, const Frame& truncate) {
+  return std::string(kTrashDir) + "/" + std::string(kCutPrefix) + model::to_string(partition) + "-" +
+         std::to_string(truncate.at.sequence) + "-" + std::to_string(truncate.header.leader_ms) + std::string(kCutEnd);
+}
+
 bool is_log_trash(std::string_view file_name) {
   return (file_name.starts_with(kCutPrefix) && file_name.ends_with(kCutEnd)) ||
          (file_name.starts_with(kLostPrefix) && file_name.ends_with(kLostEnd));

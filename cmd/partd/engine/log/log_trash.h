@@ -10,6 +10,8 @@
 
 namespace cantle::store {
 
+// The file for the blocks that this truncation removes.
+std::string cut_path(const model::PartitionId& partition, const Frame& truncate);
 bool is_log_trash(std::string_view file_name);
 
 class LogTrash {

@@ -16,6 +16,13 @@ inline JournalPosition earliest_needed(const JournalPosition& a, const JournalPo
   return b.sequence != 0 && (a.sequence == 0 || b < a) ? b : a;
 }
 
+// The blocks that one truncation removed.
+struct CutOff {
+  std::string path;
+  std::vector<TailBlock> blocks;
+  bool writing = false;
+};
+
 class TrashQueue {
  public:
   void add(std::string path, std::vector<TailBlock> blocks) {
@@ -30,7 +37,7 @@ class TrashQueue {
   }
   // Ends a write. True if this removed the file from the queue.
   bool end_write(const std::string& path, bool retry) {
-    const auto file = std::find_if(files_.begin(), files_.end(), [&](const Entry& e) { return e.path == path; });
+    const auto file = std::find_if(files_.begin(), files_.end(), [&](const CutOff& e) { return e.path == path; });
     if (file == files_.end()) return false;
     file->writing = false;
     if (!retry) files_.erase(file);
@@ -45,12 +52,7 @@ class TrashQueue {
   }
 
  private:
-  struct Entry {
-    std::string path;
-    std::vector<TailBlock> blocks;
-    bool writing = false;
-  };
-  std::vector<Entry> files_;
+  std::vector<CutOff> files_;
 };
 
 }  // namespace cantle::store

@@ -16,6 +16,12 @@
 
 namespace cantle::store {
 
+// An appended block that is not durable yet.
+struct Flying {
+  model::LogPoint end;
+  uint32_t bytes = 0;
+};
+
 class UnsyncedWrites {
  public:
   using Waiter = std::function<void(base::Result<model::LogPoint>)>;
@@ -40,11 +46,7 @@ class UnsyncedWrites {
   void footprint(base::Footprint& f) const { f.add_tail(appends_); }
 
  private:
-  struct Append {
-    model::LogPoint end;
-    uint32_t bytes = 0;
-  };
-  Fifo<Append> appends_;
+  Fifo<Flying> appends_;
   Fifo<model::LogPoint> truncations_;
   std::vector<std::pair<model::LogPoint, Waiter>> waiters_;
   uint64_t bytes_ = 0;

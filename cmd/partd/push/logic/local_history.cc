@@ -8,8 +8,6 @@ namespace cantle::proto::push {
 
 namespace {
 
-bool came_with_the_table(const model::Assignment& a) { return a.source.none() && a.since.value == 1; }
-
 // Whether `source` or one of its ancestors certainly held data here. One that ended during its backfill may never have
 // been created (full disk, server down). Nor may an initial replica, if this server never applied a map of the table.
 bool ancestor_had_data(const model::Metadata& map, AssignmentId source, bool applied) {

@@ -9,6 +9,8 @@
 
 namespace cantle::proto::push {
 
+inline bool came_with_the_table(const model::Assignment& a) { return a.source.none() && a.since.value == 1; }
+
 class LocalHistory {
  public:
   LocalHistory(const Context& ctx, const Self& self)

@@ -23,6 +23,8 @@
 
 namespace cantle::proto::push {
 
+using ParentReplica = std::pair<PartitionId, const model::Assignment*>;
+
 class Recovery {
  public:
   // Where the replica's data can come from.
@@ -32,7 +34,7 @@ class Recovery {
     const ServerId& self;
     const Reachability& reach;
   };
-  using Source = std::pair<PartitionId, const model::Assignment*>;
+  using Source = ParentReplica;
   struct Progress {
     enum class Outcome : uint8_t { waiting, caught_up, timed_out } outcome = Outcome::waiting;
     std::vector<Source> ask;  // send AskEpochs to these

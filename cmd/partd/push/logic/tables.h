@@ -86,6 +86,10 @@ class Table {
   std::vector<Served> served_;
 };
 
+struct NameHash : std::hash<std::string_view> {
+  using is_transparent = void;
+};
+
 class Tables {
  public:
   explicit Tables(const Context& ctx) : ctx_(ctx) {}
@@ -99,10 +103,6 @@ class Tables {
   std::set<ServerId> servers() const;  // of the partitions served here, including their split children
 
  private:
-  struct NameHash : std::hash<std::string_view> {
-    using is_transparent = void;
-  };
-
   const Context& ctx_;
   std::map<TableUuid, std::unique_ptr<Table>> by_uuid_;
   std::unordered_map<std::string, Table*, NameHash, std::equal_to<>> by_name_;
