@@ -125,7 +125,7 @@ class Mover {
   std::set<StreamId> joining_;                                 // may wait for the logs joined into theirs
   // Copies with a proof: all; those that this step concerned; those comparing; those waiting to compare.
   std::set<model::AssignmentId> unloading_, to_prove_, proving_, proof_queue_;
-  std::map<model::AssignmentId, base::Instant> retiring_;  // copies whose slot is being removed; when to report next
+  std::map<model::AssignmentId, base::Instant> retiring_;  // copies that a slot removal awaits; when to report next
   std::map<MarkKey, base::Instant> unneeded_;              // since when
   std::set<MarkKey> known_marks_;
   std::set<std::string> holds_;

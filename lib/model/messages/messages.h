@@ -213,7 +213,9 @@ struct Epochs {
 struct EpochsReply {
   Incarnation incarnation;
   LogPoint end;
-  CANTLE_FIELDS(incarnation, end)
+  // The slot removal for which this replica has sent its records to a majority of the remaining replicas.
+  std::optional<AttemptId> handed_over{};
+  CANTLE_FIELDS(incarnation, end, handed_over)
 };
 
 // map.changed: a notification; the receiver fetches the map.

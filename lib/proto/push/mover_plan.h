@@ -41,7 +41,7 @@ struct Target {
   std::vector<model::ServerId> others;  // servers that push to this target as well
   std::vector<MarkKey> marks;           // where its position may stand: its own first, then those it goes on from
   bool source_filling = false;          // the source is being bootstrapped
-  bool retiring = false;                // the source's slot is being removed, and the barrier has passed
+  bool retiring = false;                // a slot removal waits for the target to have the source's records
   bool unloading = false;               // the source takes no more writes
   // Then only the log is sent: a snapshot would be incomplete.
   bool both_filling() const { return source_filling && !answers_reads(state); }

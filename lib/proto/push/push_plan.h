@@ -80,6 +80,9 @@ bool continues_here(const model::Partition& partition, const model::Assignment& 
 bool adds_slot(const model::Partition& partition, const model::AssignmentId& id);
 // The move that removes the assignment's slot; null if there is none.
 const model::Move* slot_removal(const model::Partition& partition, const model::AssignmentId& id);
+// The partition's slot removal, if it is past its barrier and the remaining replicas must exchange their records
+// because the removed one is dead or incomplete. Otherwise null.
+const model::Move* survivor_handover(const model::Partition& partition);
 
 // Slots of k that must have been heard so that every write that reached a majority is among them.
 constexpr size_t read_quorum(size_t k) { return (k + 1) / 2; }

@@ -140,6 +140,7 @@ class PushServer {
   std::vector<model::HeldPartition> held() const;  // for mover.view
   std::set<model::TableUuid> held_tables() const;
   model::BulkEndReply end_reply(const model::PartitionId& log) const;
+  std::optional<model::AttemptId> handed_over(const model::PartitionId& log) const;  // see model::EpochsReply
   std::vector<push::CopyStatus> copies() const;
   // For bulk.begin's answer: not 0 while records may be missing in this copy.
   uint64_t heal(const model::PartitionId& log) const;

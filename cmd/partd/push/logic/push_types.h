@@ -48,6 +48,7 @@ struct Held {
   model::Lsn end;        // durable end of its log
   bool whole = true;     // false: records may be missing, it has to be compared with every replica (store.md, damage)
   bool emptied = false;  // it replaces a stale replica, so it must not serve until all other replicas have refilled it
+  bool unverified = false;  // see model::TombstoneState
 };
 // A copy that was begun as the child of a split on a server that does not hold the parent.
 struct ChildOf {
@@ -311,7 +312,7 @@ struct MarkAvailable {  // md.change; asked again until the map shows it
   model::AssignmentId assignment;
   bool more = false;  // other replicas of the table are still being filled here
 };
-struct FinishRemoval {  // md.change: FINALIZE_MOVE of the move that removes this replica's slot
+struct FinishRemoval {  // md.change: FINALIZE_MOVE of the move that removes a slot
   std::string table;
   model::PartitionId partition;
   model::AssignmentId assignment;

@@ -40,6 +40,8 @@ class Recovery {
   };
 
   void begin_repair(uint64_t id);
+  // The replica may hold deleted records, so its catch-up also waits for replicas that are down.
+  void mark_unverified() { unverified_ = true; }
   void begin_catch_up(base::Instant now) { catch_up_ = CatchingUp{now + kCatchUpMost}; }
   // After a split or merge: takes over the predecessor's unfinished catch-up and repair, but not their progress.
   void inherit(const Recovery& predecessor);
@@ -84,9 +86,11 @@ class Recovery {
 
   std::vector<Source> awaited_ancestors(const Sources& sources) const;
   bool refilled(const Sources& sources) const;
+  bool awaits_verification(const Sources& sources) const;
 
   std::variant<CaughtUp, CatchingUp> catch_up_;
   std::variant<Intact, Repairing> repair_;
+  bool unverified_ = false;
   std::map<AssignmentId, model::LogPoint> ends_;  // bulk.end of each source
   std::set<AssignmentId> partial_ends_;           // sources that sent it during their own backfill
   base::Instant next_announcement_;
