@@ -24,6 +24,7 @@ push::Self Serving::push_self() const {
     const auto end = aside ? std::nullopt : engine_.durable(t.id.partition);
     self.held.push_back({t.id.partition, t.id.assignment, t.region, t.table, t.interval, aside,
                          end ? end->lsn : model::Lsn{}, t.whole});
+    self.held.back().unverified = !aside && !t.whole && engine_.tombstone_state(t.id.partition).unverified;
     if (aside || !storage_.state().restored) continue;
     // Even an accepted replica may lack records that it once confirmed.
     self.held.back().whole = false;

@@ -157,8 +157,8 @@ replace_p3_and_collect() {
   wait_for 60 holds 10 0 p1 p2 p3
 }
 
-# bats test_tags=full
-@test "two rebuilt indexes wait for the intact replica and do not bring back a key" {
+# Leaves all servers down. p1 and p2 will rebuild their indexes with the deleted key `gone`.
+lose_tombstone() {
   create
   insert 1 10 --level all
   partc put t gone v --level all
@@ -169,6 +169,23 @@ replace_p3_and_collect() {
   wait_for 60 holds 10 0 p1 p2 p3
   server stop p1 p2 p3
   rm -r "$CLUSTER_DIR"/p[12]/index
+}
+
+# bats test_tags=full
+@test "a rebuilt index that starts alone serves no reads until an intact replica returns" {
+  local get='{"table":"t","key":"gone","level":1}'
+  lose_tombstone
+  server start p1 r1 --no-wait
+  wait_for 60 holds 11 0 p1
+  run ! wait_for 3 rpc p1 get "$get"
+  fails_with CATCHING_UP rpc p1 get "$get"
+  server start p3 r3 --no-wait
+  wait_for 60 fails_with NOT_FOUND rpc p1 get "$get"
+}
+
+# bats test_tags=full
+@test "two rebuilt indexes wait for the intact replica and do not bring back a key" {
+  lose_tombstone
   server start p1 p2 r1 r2 --no-wait
   wait_for 60 refused r1
   wait_for 60 refused r2

@@ -252,8 +252,8 @@ void PeerRequests::serve_epochs(const rpc::Call& call, rpc::Responder responder)
   auto message = decode<model::Epochs>(call, responder);
   if (!message) return;
   admitted(message, push::Purpose::epochs, responder, [this, responder](const model::PartitionId& log) {
-    responder.ok(
-        wire::encode(model::EpochsReply{identity_.incarnation, engine_.durable(log).value_or(model::LogPoint{})}));
+    const auto end = engine_.durable(log).value_or(model::LogPoint{});
+    responder.ok(wire::encode(model::EpochsReply{identity_.incarnation, end, push_.machine().handed_over(log)}));
   });
 }
 

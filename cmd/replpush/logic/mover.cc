@@ -222,7 +222,7 @@ void Mover::plan_streams(Copy& copy, Instant now, Effects& out) {
         wanted[{log.assignment, t.id.target}] = joined_target(t, log, *it->second, shared_.self);
     }
   }
-  if (!copy.targets.empty() && copy.targets.front().retiring)
+  if (std::ranges::any_of(copy.targets, &Target::retiring))
     retiring_.try_emplace(copy.held.assignment);
   else
     retiring_.erase(copy.held.assignment);
@@ -384,14 +384,15 @@ void Mover::prove(const model::AssignmentId& own, Instant now, Effects& out) {
   if (copy.proof->comparing()) proving_.insert(own);
 }
 
-// A write that counted this replica must be on a majority of the others before the slot is removed.
+// A write that counted this replica must be on a majority of the remaining replicas before a slot is removed.
 void Mover::retire(Instant now, Effects& out) {
   for (auto& [own, due] : retiring_) {
     if (shared_.paused || now < due) continue;
     const Copy& copy = copies_.at(own);
-    const auto done =
-        std::ranges::count_if(copy.targets, [&](const Target& t) { return streams_.at(t.id)->handed_over(); });
-    if (static_cast<size_t>(done) < push::write_majority(copy.targets.size())) continue;
+    const bool remains = !std::ranges::all_of(copy.targets, &Target::retiring);  // one of the targets is removed
+    const auto done = std::ranges::count_if(
+        copy.targets, [&](const Target& t) { return t.retiring && streams_.at(t.id)->handed_over(); });
+    if (static_cast<size_t>(done) + (remains ? 1 : 0) < push::write_majority(copy.targets.size())) continue;
     due = now + kProofRetry;
     out.emplace_back(Drop{own, ++shared_.tickets, copy.held.table, copy.held.table_uuid, copy.held.partition,
                           txnseq_of(copy), end_of(copy)});

@@ -120,6 +120,15 @@ const model::Move* slot_removal(const model::Partition& partition, const model::
   return move != nullptr && move->from == id ? move : nullptr;
 }
 
+const model::Move* survivor_handover(const model::Partition& partition) {
+  const auto* move = move_to(partition, {});
+  // A majority of an even number of slots, less one, is still a majority of the rest.
+  if (move == nullptr || model::slot_count(partition) % 2 == 0) return nullptr;
+  const auto state = model::find_assignment(partition, move->from)->state;
+  const bool dead = move->from_dead && state == model::AssignmentState::leaving;
+  return dead || state == model::AssignmentState::initializing ? move : nullptr;
+}
+
 bool continues_here(const model::Partition& partition, const model::Assignment& assignment) {
   // A replacement's source is another server's; a child's, if it has one, is the parent's on the same server.
   return !partition.parent.none() && !assignment.source.none() && move_to(partition, assignment.id) == nullptr;

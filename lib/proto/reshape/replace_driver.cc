@@ -121,6 +121,13 @@ MoveStep move_step(const World& world, const model::Partition& partition, const 
   if (quorum) return keep_survivor(world, partition, move, voter_change_step(world, partition, move, changing));
   if (move.removes() && !move.from_dead && changing.state == model::AssignmentState::leaving)
     return driver::Waiting{"the removed replica is sending its records to the others", {changing.server}};
+  // The remaining replicas finalize the move themselves; see push::survivor_handover().
+  if (world.cluster_format >= model::kFormatSafeRemoval && move.removes() && model::slot_count(partition) % 2 == 1) {
+    driver::Waiting waiting{"the remaining replicas are exchanging their records", {}};
+    for (const auto& a : partition.assignments)
+      if (a.id != move.from) waiting.for_whom.push_back(a.server);
+    return waiting;
+  }
   if (!move.removes() && changing.state == model::AssignmentState::initializing)
     return driver::Waiting{"the new replica is being backfilled", {changing.server}};
   return keep_survivor(world, partition, move, model::ops::FinalizeMove{partition.id, move.attempt});

@@ -96,6 +96,22 @@ change_replicas() {
 @test "quorum: the replica count changes under load" { change_replicas quorum; }
 @test "push: the replica count changes under load" { change_replicas push; }
 
+@test "push: a dead server's slot stays until the other replicas have exchanged their records" {
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create t --keyspace range --replication push
+  server stop r1 p2
+  partc put t k v
+  server kill p3 r3
+  server start p2 --no-wait
+  zkctl wait node:p3:gone --timeout 60s
+  zkctl node dead p3 --mark-only
+  wait_for 60 zkctl table set t replicas 2 --no-wait
+  run ! wait_for 5 settled_on 'p1=1 p2=1'
+  server start r1
+  wait_for 60 settled_on 'p1=1 p2=1'
+  rpc p2 get '{"table":"t","key":"k","level":1}'
+}
+
 @test "a server that is down is removed only with --force" {
   cluster_up --servers 4 --mdservers 1
   start_load push

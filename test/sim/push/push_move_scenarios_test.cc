@@ -60,6 +60,54 @@ TEST(SimPushMoves, a_merged_replica_that_moves_away_and_back_still_replicates_it
   s.settle();
 }
 
+// The write is on p1 and the dead p3. If the slot went at once, p4 could be bootstrapped from p2 alone.
+TEST(SimPushMoves, a_majority_read_sees_every_write_after_a_dead_slot_is_removed_and_another_added) {
+  Moves s(1);
+  auto& cluster = s.world.cluster();
+  auto& random = cluster.scheduler.random();
+  s.kill("p2");
+  cluster.kill_push(s.world.host("p1"));
+  const auto written = s.write("p1", "k");
+  ASSERT_TRUE(written);
+  s.kill("p3");
+  s.start("p2");
+  const auto p = s.partition();
+  const auto dead = model::find_assignment(p, model::ServerId{"p3"})->id;
+  s.commit(model::ops::SetGoals{2, {{p.id, {{"p1"}, {"p2"}}}}});
+  s.commit(model::ops::StartMove{p.id, model::AttemptId::draw(random), dead, {}, true});
+  if (!s.moved_from("p3", 60s)) cluster.start_push(s.world.host("p1"));
+  ASSERT_TRUE(s.moved_from("p3")) << s.world.describe();
+
+  s.commit(model::ops::SetGoals{3, {{p.id, {{"p1"}, {"p2"}, {"p4"}}}}});
+  s.commit(
+      model::ops::StartMove{p.id, model::AttemptId::draw(random), {}, {{"p4"}, model::AssignmentId::draw(random)}});
+  ASSERT_TRUE(s.world.wait([&] { return s.partition().moves.empty(); }, 60s)) << s.world.describe();
+  s.kill("p1");
+  s.run(1s);
+  const auto read = s.read("p2", "k");
+  ASSERT_TRUE(read) << to_string(read.error());
+  EXPECT_EQ(read->version, written->version);
+}
+
+TEST(SimPushMoves, removing_a_dead_slot_of_five_needs_three_survivors) {
+  Moves s(1, 5, 5);
+  auto& cluster = s.world.cluster();
+  for (const auto* name : {"p1", "p2"}) s.kill(name);
+  cluster.kill_push(s.world.host("p3"));
+  const auto written = s.write("p3", "k");
+  ASSERT_TRUE(written);
+  for (const auto* name : {"p4", "p5"}) s.kill(name);
+  for (const auto* name : {"p1", "p2"}) s.start(name);
+  const auto p = s.partition();
+  const auto dead = model::find_assignment(p, model::ServerId{"p5"})->id;
+  s.commit(model::ops::SetGoals{4, {{p.id, {{"p1"}, {"p2"}, {"p3"}, {"p4"}}}}});
+  s.commit(model::ops::StartMove{p.id, model::AttemptId::draw(cluster.scheduler.random()), dead, {}, true});
+  EXPECT_FALSE(s.moved_from("p5", 60s));
+  cluster.start_push(s.world.host("p3"));
+  ASSERT_TRUE(s.moved_from("p5")) << s.world.describe();
+  for (const auto* name : {"p1", "p2"}) EXPECT_EQ(s.held(name, "k"), written->version);
+}
+
 TEST(SimPushMoves, a_new_replica_is_sent_one_copy) {
   Moves s(2);
   s.fill(kRecords, kValueBytes);

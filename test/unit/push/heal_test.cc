@@ -343,6 +343,28 @@ TEST_F(Damaged, an_end_that_was_not_asked_for_in_this_life_does_not_count) {
   EXPECT_EQ(r.count<push::MarkWhole>(), 0u);
 }
 
+TEST_F(Damaged, an_unverified_replica_waits_until_a_peer_returns_or_all_are_marked_dead) {
+  for (const bool returns : {true, false}) {
+    auto unverified = self();
+    unverified.held.front().unverified = true;
+    test::PushRig r(w, "p1", unverified);
+    r.install();
+    live(r, {{"p1"}});
+    push::HealthChanged health;
+    health.written_off.insert(model::ServerId{"p3"});
+    r.feed(health);
+    r.pass(2 * push::kCatchUpMost);
+    EXPECT_EQ(r.server.where("t", "a", {}, false).error.code, base::Code::catching_up);
+    health.written_off.insert(model::ServerId{"p2"});
+    if (returns)
+      end(r, "p2", kLife);
+    else
+      r.feed(health);
+    r.pass(100ms);
+    EXPECT_TRUE(r.server.caught_up());
+  }
+}
+
 TEST_F(Damaged, no_time_makes_it_answer) {
   test::PushRig r(w, "p1", self());
   r.install();

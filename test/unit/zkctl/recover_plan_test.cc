@@ -4,6 +4,7 @@
 
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/zkctl/recover/plan.h"
+#include "lib/proto/push/push_plan.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::recovery {
@@ -97,7 +98,7 @@ class LossWorld : public proto::test::DriverWorld {
   std::set<ServerId> dead;
 
  private:
-  // A push server finishes the removal of its own slot, once it has handed over its records.
+  // Push servers finish the removal of a slot, once they have handed over their records.
   void push_servers_work() {
     servers_act();
     if (only().moves.empty()) return;
@@ -105,7 +106,10 @@ class LossWorld : public proto::test::DriverWorld {
     if (!move.removes() || move.cancelled.value != 0) return;
     const auto* from = find_assignment(only(), move.from);
     const auto up = [&](const auto& a) { return live.contains(a.server); };
-    if (from->state == model::AssignmentState::leaving && std::ranges::all_of(only().assignments, up))
+    const size_t survivors = std::ranges::count_if(only().assignments, up) - (up(*from) ? 1 : 0);
+    if (proto::push::survivor_handover(only()) != nullptr
+            ? survivors >= proto::majority_of(only().assignments.size() - 1)
+            : from->state == model::AssignmentState::leaving && std::ranges::all_of(only().assignments, up))
       must(model::ops::FinalizeMove{only().id, move.attempt});
   }
 

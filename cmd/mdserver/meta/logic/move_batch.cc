@@ -76,8 +76,11 @@ class MoveBatch {
         return model::ops::StartMove{p.id, model::AttemptId::draw(random_), move.from, {}, true};
       // A dead replica of a push table cannot hand over its records.
       if (move.removes() && map_.replication == model::Replication::push &&
-          from->state == model::AssignmentState::leaving)
-        return model::ops::FinalizeMove{p.id, move.attempt};
+          from->state == model::AssignmentState::leaving) {
+        if (view_.world.cluster_format < model::kFormatSafeRemoval) return model::ops::FinalizeMove{p.id, move.attempt};
+        // The removal starts again with `from_dead`, which tells the remaining replicas to take over.
+        if (!move.from_dead) return model::ops::CancelMove{p.id, move.attempt};
+      }
     }
     return move_step(view_.world, p, move, abandoned(p, move));
   }

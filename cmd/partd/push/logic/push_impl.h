@@ -5,6 +5,7 @@
 #include "cmd/partd/push/logic/receiver.h"
 #include "cmd/partd/push/logic/reconciler.h"
 #include "cmd/partd/push/logic/request_router.h"
+#include "cmd/partd/push/logic/slot_removals.h"
 #include "cmd/partd/push/logic/write_batches.h"
 
 namespace cantle::proto {
@@ -31,6 +32,7 @@ struct Parts {
   RecoveryMonitor monitor{ctx, reach, replicas, history};
   StoreOps ops{ctx, tables, replicas, history, reporter, monitor};
   Reconciler reconciler{ctx, tables, peers, replicas, history, monitor, ops};
+  SlotRemovals removals{ctx, tables};
   // Requests.
   RequestRouter router{ctx, reach, tables, replicas};
   WriteBatches writes{ctx, gate, stamper, peers, replicas, reporter};

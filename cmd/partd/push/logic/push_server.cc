@@ -58,6 +58,7 @@ struct PushServer::Impl : push::Parts {
         drop_table(*t);
       }
     }
+    removals.forget_ended();
     writes.tick();
     peers.send_beacons();
     replicas.publish_marks();
@@ -93,9 +94,14 @@ struct PushServer::Impl : push::Parts {
   }
   void on(const push::DeliveryTold& in) { receiver.on(in); }
   void on(const push::FillSeen& in) { monitor.on(in); }
-  void on(const push::EpochsAnswered& in) { monitor.on(in); }
+  void on(const push::EpochsAnswered& in) {
+    monitor.on(in);
+    removals.on(in);
+  }
   void on(const push::PushedTo& in) { replicas.on(in); }
-  void on(const push::DropAsked& in) { ops.on(in); }
+  void on(const push::DropAsked& in) {
+    if (!removals.take_report(in)) ops.on(in);
+  }
 
   // The store.
   void on(const push::ReceivedAppended& in) { receiver.on(in); }
@@ -226,6 +232,10 @@ model::BulkEndReply PushServer::end_reply(const model::PartitionId& log) const {
   const auto* r = impl_->replicas.live(log);
   return {r != nullptr && r->role() == push::Role::serving && r->answers_reads() && r->recovery().caught_up() &&
           !r->recovery().damaged()};
+}
+
+std::optional<model::AttemptId> PushServer::handed_over(const model::PartitionId& log) const {
+  return impl_->removals.handed_over(log);
 }
 
 std::vector<model::Delivered> PushServer::delivered(const model::PartitionId& log) const {

@@ -15,6 +15,7 @@ void Recovery::inherit(const Recovery& predecessor) {
   // All replicas of a table begin their catch-up together, so two predecessors have the same deadline.
   if (const auto* stage = std::get_if<CatchingUp>(&predecessor.catch_up_)) catch_up_ = CatchingUp{stage->deadline};
   begin_repair(predecessor.repair_id());
+  unverified_ = unverified_ || (predecessor.unverified_ && !predecessor.caught_up());
 }
 
 void Recovery::log_end_reported(const AssignmentId& source, model::Lsn end) {
@@ -58,6 +59,7 @@ Recovery::Progress Recovery::check_catch_up(const Sources& sources, bool emptied
   }
   if (ask) stage.next_ask = now + kAskEvery;
   if (emptied && damaged() && !refilled(sources)) return progress;
+  if (awaits_verification(sources)) return progress;
   const bool complete = progress.missing.empty() && sources.reach.registrations_known();
   if (!complete && (now < stage.deadline || !may_time_out)) return progress;
   progress.outcome = complete ? Progress::Outcome::caught_up : Progress::Outcome::timed_out;
@@ -81,6 +83,21 @@ bool Recovery::refilled(const Sources& sources) const {
       return false;
   }
   return any;
+}
+
+// The first stream from a serving peer discards the deleted records (tombstones/logic/opening.h). If all peers are
+// marked dead, this is the last copy and is served as it is.
+bool Recovery::awaits_verification(const Sources& sources) const {
+  if (!unverified_) return false;
+  bool peer_may_return = false;
+  for (const auto& a : sources.partition.assignments) {
+    if (a.server == sources.self || !model::answers_reads(a.state)) continue;
+    if (!needs_repair_from(a.id)) return false;
+    const auto dead = [&](const model::Move& move) { return move.from == a.id && move.from_dead; };
+    if (!sources.reach.written_off(a.server) && std::ranges::none_of(sources.partition.moves, dead))
+      peer_may_return = true;
+  }
+  return peer_may_return;
 }
 
 // After a split, a replica of the parent may hold the only other copy of a record that a damaged child has lost. The

@@ -101,6 +101,7 @@ Replicas::Replicas(const Context& ctx, const Tables& tables, const std::vector<H
   for (const auto& found : stored) {
     Replica& r = insert(found);
     if (!found.whole && !found.aside) r.recovery().begin_repair(ctx.incarnation().value);
+    if (found.unverified) r.recovery().mark_unverified();
   }
 }
 
