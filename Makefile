@@ -26,7 +26,7 @@ ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
 RUN_DEPS := apt-utils procps util-linux jq openssl curl
 TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
   netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck clang clang-format clang-tidy \
-  libclang-rt-dev flake8 mypy git patch zsh prometheus nginx openapi-specification python3-jsonschema \
+  libclang-rt-dev flake8 mypy git patch zsh prometheus nginx haproxy openapi-specification python3-jsonschema \
   redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq util-linux-extra systemd
 ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
@@ -392,6 +392,7 @@ install-programs:
 	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/prometheus etc/prometheus/*.yml
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/grafana etc/grafana/*.json
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/haproxy etc/haproxy/haproxy.cfg
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 

@@ -25,6 +25,7 @@ base::Result<GatewayOptions> gateway_options(const Flags& flags) {
   TRY_ASSIGN(options.timeout, positive_duration("--timeout", flags.timeout));
   TRY_ASSIGN(options.http.read_timeout, positive_duration("--read-timeout", flags.read_timeout));
   TRY_ASSIGN(options.http.idle_timeout, positive_duration("--idle-timeout", flags.idle_timeout));
+  TRY_ASSIGN(options.drain_delay, gateway::drain_delay(flags.drain_delay, flags.drain_seconds));
 
   options.hosts = flags.allow_host;
   for (const auto& host : options.hosts)

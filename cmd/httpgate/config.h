@@ -18,6 +18,7 @@ struct Flags {
   size_t max_output_mib = http::Options().unsent_bytes_max >> 20;
   size_t max_tokens = GatewayOptions().tokens_max;
   uint32_t drain_seconds = 30;
+  std::string drain_delay = "3s";
 };
 
 base::Result<std::vector<io::Address>> listen_addresses(const Flags& flags);

@@ -31,21 +31,27 @@ http::Options server_options(const GatewayOptions& options) {
 Gateway::Gateway(io::Loop& loop, Discovery discovery, GatewayOptions options)
     : loop_(loop),
       options_(std::move(options)),
-      sessions_(loop, std::move(discovery), options_.tokens_max),
+      sessions_(loop, discovery, options_.tokens_max),
+      readiness_(loop, std::move(discovery)),
       server_(loop, server_options(options_), [this](const http::ExchangePtr& exchange) { handle(exchange); }) {}
 
 void Gateway::drain(std::function<void()> done) {
-  watches_.stop_all({base::Code::unavailable, "the gateway is shutting down; resume from the last cursor"});
-  server_.drain(std::move(done));
+  readiness_.shut_down(options_.drain_delay, [this, done = std::move(done)] {
+    watches_.stop_all({base::Code::unavailable, "the gateway is shutting down; resume from the last cursor"});
+    server_.drain(done);
+  });
 }
 
 void Gateway::handle(const http::ExchangePtr& exchange) {
   const auto call = std::make_shared<Call>(loop_, exchange, options_.observe);
-  const auto& request = exchange->request();
+  auto& request = exchange->request();
+  // Closing a busy connection later, without notice, could lose its next request.
+  if (readiness_.shutting_down()) request.keep_alive = false;
   if (const auto allowed = check_not_from_web_page(request, options_.hosts); !allowed)
     return call->fail(allowed.error());
   if (const auto admitted = admit(call); !admitted) return call->fail(admitted.error());
   if (call->command.operation == Operation::health) return report_health(*call);
+  if (call->command.operation == Operation::ready) return report_readiness(call);
   if (call->command.operation == Operation::openapi) return call->respond({.body = openapi_description()});
   if (call->command.operation == Operation::tables) return list_tables(call);
   if (call->command.operation == Operation::txn) {
@@ -96,6 +102,12 @@ void Gateway::report_health(Call& call) const {
   daemon::Json json;
   json.object().member("status", "ok").member("connections", connections()).member("tokens", tokens());
   call.respond({.body = json.member("watches", watches()).end().str() + "\n"});
+}
+
+void Gateway::report_readiness(const CallPtr& call) {
+  readiness_.check([call](const base::Status& ready) {
+    ready ? call->respond({.body = "{\"status\":\"ready\"}\n"}) : call->fail(ready.error());
+  });
 }
 
 }  // namespace cantle::httpgate

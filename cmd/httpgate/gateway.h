@@ -7,6 +7,7 @@
 #include "cmd/httpgate/call.h"
 #include "cmd/httpgate/sessions.h"
 #include "cmd/httpgate/watches.h"
+#include "lib/client/gateway/readiness.h"
 #include "lib/coord/timers.h"
 #include "lib/http/server.h"
 
@@ -18,6 +19,7 @@ struct GatewayOptions {
   size_t tokens_max = 64;
   base::Duration timeout = std::chrono::seconds(10);  // of one cluster request, retries included
   Observer observe{};
+  base::Duration drain_delay{};
 };
 
 class Gateway {
@@ -36,10 +38,12 @@ class Gateway {
   void find_map(const CallPtr& call, base::Instant deadline);
   base::Status execute(const CallPtr& call);
   void report_health(Call& call) const;
+  void report_readiness(const CallPtr& call);
 
   io::Loop& loop_;
   const GatewayOptions options_;
   Sessions sessions_;
+  gateway::Readiness readiness_;
   Watches watches_;
   coord::LoopTimers timers_{loop_};
   http::Server server_;

@@ -86,6 +86,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
       ->check(CLI::Range(16, 1 << 20));
   setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(CLI::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for requests in progress on shutdown");
+  setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
 }
 
 }  // namespace

@@ -119,6 +119,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "type": "object", "properties": {"status": {"type": "string"},
       "connections": {"type": "integer", "format": "int64"},
       "tokens": {"type": "integer", "format": "int64"}, "watches": {"type": "integer", "format": "int64"}}}}}},
+  "Ready": {"description": "The gateway reaches the cluster and is not shutting down.", "content": {
+    "application/json": {"schema": {"type": "object", "properties": {"status": {"type": "string"}}}}}},
   "Description": {"description": "This document.", "content": {"application/json": {"schema": {"type": "object"}}}}
 },
 "schemas": {

@@ -24,7 +24,8 @@ enum class Operation : uint8_t {
   delete_prefix,
   tables,
   health,
-  openapi
+  openapi,
+  ready
 };
 
 // The writes that are one request to the cluster, and so can carry a sequence number.
@@ -32,7 +33,9 @@ constexpr bool is_write(Operation op) { return op >= Operation::put && op <= Ope
 constexpr bool takes_condition(Operation op) {
   return op == Operation::put || op == Operation::del || op == Operation::touch;
 }
-constexpr bool needs_cluster(Operation op) { return op != Operation::health && op != Operation::openapi; }
+constexpr bool needs_cluster(Operation op) {
+  return op != Operation::health && op != Operation::openapi && op != Operation::ready;
+}
 
 struct Route {
   std::string_view method;
@@ -49,7 +52,7 @@ struct Route {
 
 constexpr std::string_view kScanParameters =
     "prefix begin end after cursor point box limit reverse keys_only consistent level timeout";
-inline constexpr std::array<Route, 18> kRoutes{{
+inline constexpr std::array<Route, 19> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
      "Write a record"},
@@ -73,6 +76,7 @@ inline constexpr std::array<Route, 18> kRoutes{{
     {"GET", "/v1/tables", Operation::tables, "tables", "timeout", "", "Tables", "List the tables"},
     {"GET", "/v1/health", Operation::health, "health", "", "", "Health", "Check the gateway"},
     {"GET", "/v1/openapi.json", Operation::openapi, "openapi", "", "", "Description", "Get this description"},
+    {"GET", "/v1/ready", Operation::ready, "ready", "", "", "Ready", "Check that the gateway can serve requests"},
 }};
 
 // Removes the text up to and including the next separator, and returns it without the separator.

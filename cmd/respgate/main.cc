@@ -24,6 +24,7 @@ struct Flags {
   std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m";
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
+  std::string drain_delay = "3s";
 };
 
 base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
@@ -70,6 +71,7 @@ void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
 
 base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(auto options, server_options(flags));
+  TRY_ASSIGN(const auto drain_delay, gateway::drain_delay(flags.drain_delay, flags.drain_seconds));
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
   TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
   TRY_ASSIGN(const auto tls, io::Tls::load(settings));
@@ -96,7 +98,9 @@ base::Result<int> serve(const Flags& flags) {
 
   daemon::Life about;
   about.name = "respgate";
-  about.drain = [&](std::function<void()> done) { connections.drain(std::move(done)); };
+  about.drain = [&](std::function<void()> done) {
+    server.state().readiness.shut_down(drain_delay, [&, done = std::move(done)] { connections.drain(done); });
+  };
   about.reload = [&]() -> base::Status {
     TRY(reload(flags, tls.get()));
     set_slow_threshold();
@@ -138,6 +142,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--max-tokens", f.options.tokens_max, "Maximum number of different tokens in use")
       ->check(CLI::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for commands in progress on shutdown");
+  setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
 }
 
 void add_transfer_flags(CLI::App& sub, transfer::Flags& f) {

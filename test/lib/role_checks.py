@@ -15,6 +15,7 @@ from rpc import answers, connect, plain
 PRINCIPALS = ["anonymous", "reader", "writer", "other", "operator", "server"]
 # Deliberately independent of lib/model/access/rules.cc.
 ALLOWED = {
+    "anonymous reader writer other operator server": "gateway.ready",
     "reader writer server": "get scan watch",
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
     "server writer": "txn",

@@ -26,7 +26,13 @@ std::string names_of(const std::vector<model::ServerId>& servers) {
 
 }  // namespace
 
-void Health::add_handlers(rpc::Server& server) { server.handle("health", std::bind_front(&Health::serve_probe, this)); }
+void Health::add_handlers(rpc::Server& server) {
+  server.handle("health", std::bind_front(&Health::serve_probe, this));
+  server.handle("gateway.ready", [this](const rpc::Call&, const rpc::Responder& responder) {
+    if (!parts_.run.verdict().cut_off) return responder.ok();
+    responder.fail({base::Code::unavailable, "this server is cut off from the others"});
+  });
+}
 
 void Health::serve_probe(const rpc::Call& call, const rpc::Responder& responder) {
   const auto request = wire::decode<model::HealthProbe>(call.params);

@@ -52,6 +52,12 @@ void auth(const std::shared_ptr<Caller>& caller, const Args& args, const Respond
   args.size() > 3 ? done(syntax_error()) : log_in(caller, args.back(), done);
 }
 
+void check_readiness(const std::shared_ptr<Caller>& caller, const Args&, const Respond& done) {
+  caller->gateway.readiness.check([done](const base::Status& ready) {
+    done(ready ? Reply::ok() : Reply::error("TRYAGAIN " + ready.error().text));
+  });
+}
+
 struct Greeting {
   std::optional<bool> resp3{};
   std::optional<std::string> token{}, name{};
@@ -106,6 +112,7 @@ Commands connection_commands() {
       {"hello", -1, Command::no_auth, kNoKeys, hello},
       {"ping", -1, 0, kNoKeys, ping},
       {"quit", -1, Command::no_auth | Command::unqueued, kNoKeys, quit},
+      {"ready", 1, Command::no_auth, kNoKeys, check_readiness},
       {"reset", 1, Command::no_auth | Command::unqueued, kNoKeys, reset},
       {"select", 2, 0, kNoKeys, select_db},
   };

@@ -14,7 +14,8 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
       options(std::move(settings)),
       started(loop.now()),
       sessions(loop, discovery, options.tokens_max),
-      sweeper(loop, discovery, {options.table, options.timeout, options.sweep_interval}) {
+      sweeper(loop, discovery, {options.table, options.timeout, options.sweep_interval}),
+      readiness(loop, discovery) {
   while (run_id.size() < kRunIdBytes) base::put_u64_be(run_id, loop.random().u64());
   run_id = base::to_hex(run_id.substr(0, kRunIdBytes));
   executor.resources.staging_bytes = options.staging_bytes;

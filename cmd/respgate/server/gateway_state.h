@@ -8,6 +8,7 @@
 #include "cmd/respgate/stats/key_counter.h"
 #include "cmd/respgate/stats/statistics.h"
 #include "cmd/respgate/sweep/sweeper.h"
+#include "lib/client/gateway/readiness.h"
 
 namespace cantle::respgate {
 
@@ -51,6 +52,7 @@ struct GatewayState {
   Broker broker;
   KeyCounter key_counter;
   Sweeper sweeper;
+  gateway::Readiness readiness;
 };
 
 }  // namespace cantle::respgate

@@ -1,5 +1,7 @@
 #include "lib/client/gateway/setup.h"
 
+#include <algorithm>
+
 #include "lib/base/log.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/daemon/duration.h"
@@ -33,6 +35,12 @@ base::Result<base::Duration> positive_duration(const std::string& flag, const st
   if (!duration) return base::fail(std::move(duration).error().wrap(flag));
   if (duration->count() == 0) return base::fail(base::Code::usage, flag + " must be greater than 0");
   return duration;
+}
+
+base::Result<base::Duration> drain_delay(const std::string& text, uint32_t drain_seconds) {
+  auto delay = daemon::parse_duration(text);
+  if (!delay) return base::fail(std::move(delay).error().wrap("--drain-delay"));
+  return std::min(*delay, base::Duration(std::chrono::seconds(drain_seconds)) / 2);
 }
 
 base::Result<std::vector<io::Address>> listen_addresses(const std::vector<std::string>& texts) {

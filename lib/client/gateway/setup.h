@@ -19,6 +19,8 @@ base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& gl
                                    const std::vector<std::string>& endpoints);
 
 base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text);
+// --drain-delay, limited so that half of --drain-seconds is left for the requests in progress.
+base::Result<base::Duration> drain_delay(const std::string& text, uint32_t drain_seconds);
 base::Result<std::vector<io::Address>> listen_addresses(const std::vector<std::string>& texts);
 
 // The flags that give the gateway's own certificate for its clients: --PREFIX-cert and --PREFIX-key.

@@ -42,6 +42,7 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   const auto rule =
       is_reserving_scan(call) ? access::Rule{access::kWriter | access::kServer} : access::rule_for(call.method);
   if (access::allows_all_tables(who, rule)) return {};
+  if (call.method == "gateway.ready") return {};  // a gateway has no token of its own
   // During a rolling upgrade, servers and tools rely on the "unknown method" error.
   if (!registered && (who.is_server || who.is_operator)) return {};
   if (rule.roles == 0) return "no role may call " + base::excerpt(call.method);
