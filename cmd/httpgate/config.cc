@@ -18,6 +18,7 @@ base::Result<io::TlsSettings> https_settings(const Flags& flags) {
 
 base::Result<GatewayOptions> gateway_options(const Flags& flags) {
   GatewayOptions options;
+  options.ignore_accept = flags.ignore_accept;
   options.tokens_max = flags.max_tokens;
   options.http.connections_max = flags.max_connections;
   options.http.body_bytes_max = flags.max_body_kib << 10;

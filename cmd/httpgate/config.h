@@ -19,6 +19,7 @@ struct Flags {
   size_t max_tokens = GatewayOptions().tokens_max;
   uint32_t drain_seconds = 30;
   std::string drain_delay = "3s";
+  bool ignore_accept = false;
 };
 
 base::Result<std::vector<io::Address>> listen_addresses(const Flags& flags);

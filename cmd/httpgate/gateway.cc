@@ -77,6 +77,9 @@ base::Status Gateway::admit(const CallPtr& call) {
   const auto& request = call->exchange().request();
   auto& command = call->command;
   TRY_ASSIGN(command, parse_command(request));
+  if (options_.ignore_accept && !command.cursor.empty())
+    return base::fail(base::Code::invalid, "a gateway with --ignore-accept takes no cursor; resume with after");
+  if (options_.ignore_accept) command.one_object = false;
   if (!needs_cluster(command.operation)) return base::ok();
   if (command.timeout.count() == 0 && command.operation != Operation::watch) command.timeout = options_.timeout;
   TRY_ASSIGN(const auto token, bearer_token(request));

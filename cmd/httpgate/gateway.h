@@ -20,6 +20,7 @@ struct GatewayOptions {
   base::Duration timeout = std::chrono::seconds(10);  // of one cluster request, retries included
   Observer observe{};
   base::Duration drain_delay{};
+  bool ignore_accept = false;
 };
 
 class Gateway {

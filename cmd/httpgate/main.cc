@@ -87,6 +87,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(CLI::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for requests in progress on shutdown");
   setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
+  app.add_flag("--ignore-accept", f.ignore_accept, "Return records as JSON lines even for Accept: application/json");
 }
 
 }  // namespace

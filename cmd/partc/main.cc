@@ -253,6 +253,8 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
 
   auto* txn = verbs.add("txn", "Run a transaction across partitions and tables (quorum tables)", f.txn, run_txn);
   txn->add_option("file", f.txn.file, "Operations as JSON objects or an array; - for stdin")->capture_default_str();
+  txn->add_flag("--keep-space", f.txn.keep_space, "Keep white space in JSON values when the input is an array")
+      ->envname("CANTLE_KEEP_SPACE");
   add_timeout(txn, f.txn, "10s");
   txn->footer(
       "The operations are check, put, delete, incr, append, get, scan and stamp; see cantle-txn(7).\n"

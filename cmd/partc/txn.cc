@@ -18,13 +18,13 @@ namespace {
 // JSON may need six characters for one byte.
 constexpr size_t kTxnInputMax = 8 * model::kTxnBytesMax;
 
-base::Result<client::TxnInput> read_txn(const std::string& path) {
+base::Result<client::TxnInput> read_txn(const std::string& path, bool keep_space) {
   auto text = daemon::read_text(path, kTxnInputMax);
   // Exit status 3 is for a missing table.
   if (!text && text.error().code == base::Code::not_found) text.error().code = base::Code::io_error;
   if (!text) return base::fail(text.error());
   auto input = client::parse_txn_json(*text, "start each JSON object on a new line, or write a JSON array",
-                                      client::ArraySpace::drop);
+                                      keep_space ? client::ArraySpace::keep : client::ArraySpace::drop);
   if (!input) return base::fail(std::move(input).error().wrap(daemon::input_name(path)));
   return input;
 }
@@ -63,7 +63,7 @@ void print_txn_reads(daemon::Format format, const client::TxnInput& input, const
 
 base::Result<int> run_txn(Tool& tool, const TxnFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto input, read_txn(flags.file));
+  TRY_ASSIGN(const auto input, read_txn(flags.file, flags.keep_space));
   const auto format = tool.flags().format;
   if (input.wants_stamp && format != daemon::Format::json)
     return base::fail(base::Code::usage, "the operation stamp needs --json");

@@ -9,6 +9,7 @@ namespace cantle::partc {
 
 struct TxnFlags : CommonFlags {
   std::string file = "-";
+  bool keep_space = false;
 };
 base::Result<int> run_txn(Tool& tool, const TxnFlags& flags);
 

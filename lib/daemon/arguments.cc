@@ -1,12 +1,16 @@
 #include "lib/daemon/arguments.h"
 
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
+#include <filesystem>
 #include <span>
+#include <sstream>
 
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
@@ -111,6 +115,25 @@ std::pair<const CLI::Option*, size_t> split_option(const CLI::App* app, const st
   }
 }
 
+// Whether execvp() would find a program of this name.
+bool names_program(const std::string& word) {
+  const auto executable = [](const std::filesystem::path& file) {
+    std::error_code missing;
+    return std::filesystem::is_regular_file(file, missing) && ::access(file.c_str(), X_OK) == 0;
+  };
+  if (word.find('/') != std::string::npos) return executable(word);
+  const char* path = std::getenv("PATH");
+  std::istringstream directories(std::string(path != nullptr ? path : "/bin:/usr/bin") + ":");
+  for (std::string directory; std::getline(directories, directory, ':');)
+    if (executable(std::filesystem::path(directory) / word)) return true;
+  return false;
+}
+
+// Whether the words after "--" start with `missing` operands and not with the command.
+bool starts_with_operands(std::span<const std::string> words, size_t missing) {
+  return words.size() > missing && !names_program(words.front());
+}
+
 // Refuses arguments of `app` that leave any doubt about where its command starts or whose flags follow.
 void check_command_start(const CLI::App& app, std::span<const std::string> words) {
   const auto operands = app.get_options([](const CLI::Option* option) { return option->get_positional(); });
@@ -128,7 +151,8 @@ void check_command_start(const CLI::App& app, std::span<const std::string> words
     if (word == "--") {
       // Before all operands, or before a word that cannot name a program, "--" only ends the options.
       if (given.empty() || (i + 1 < words.size() && words[i + 1].starts_with('-'))) return;
-      if (given.size() < own) refuse("the " + operands[given.size()]->get_name() + " is missing before --");
+      if (given.size() < own && !starts_with_operands(words.subspan(i + 1), own - given.size()))
+        refuse("the " + operands[given.size()]->get_name() + " is missing before --");
       if (given.size() > own) refuse("unexpected " + base::excerpt(given[own]) + " before --");
       return;
     }

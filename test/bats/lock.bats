@@ -46,6 +46,12 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   assert_not_exists ran
 }
 
+@test "-- may precede a key that is not a command" {
+  run -0 partc lock locks -- nightly-job partc get locks nightly-job
+  run -64 partc lock locks -- /usr/bin/env true
+  run -64 partc lock locks -- nightly-job
+}
+
 @test "an ambiguous command line runs nothing" {
   run -64 partc lock locks -- env touch ran
   assert_output --partial "the key is missing before --"

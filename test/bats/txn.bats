@@ -307,3 +307,13 @@ assert_absent() { run -3 partc get "$@"; }
     assert_equal "$(partc get q k)" 1
   )
 }
+
+@test "--keep-space stores the JSON values of an array as they are written" {
+  echo '[{"put": {"table": "a", "key": "spaced", "value": {"n": 1}}}]' >array
+  partc txn array --keep-space
+  assert_equal "$(partc get a spaced)" '{"n": 1}'
+  partc txn array
+  assert_equal "$(partc get a spaced)" '{"n":1}'
+  CANTLE_KEEP_SPACE=true partc txn array
+  assert_equal "$(partc get a spaced)" '{"n": 1}'
+}

@@ -1,24 +1,42 @@
 #include "cmd/partc/storage/location.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <string_view>
+
+#include "cmd/partc/storage/rclone_process.h"
+#include "lib/io/loop.h"
 
 namespace cantle::storage {
 namespace {
 
 constexpr std::string_view kRclonePrefix = "rclone:";
 
-// Also true for HOST:PATH, but not for a name with a time of day or for a directory that exists.
+// A common storage scheme, or a remote in rclone's configuration.
+bool names_remote(const std::string& name) {
+  constexpr std::array kSchemes{"azure", "b2", "gcs", "gs", "s3", "sftp"};
+  if (std::ranges::count(kSchemes, name) != 0) return true;
+  io::Loop loop;
+  const auto remotes = open_descriptor("/dev/null", O_RDONLY).and_then([&](const Descriptor& nothing) {
+    return run_rclone({"listremotes"}, nothing, {loop, std::chrono::seconds(10), {}}, base::ok);
+  });
+  return remotes && ("\n" + remotes->read(0, remotes->size).value_or("")).find("\n" + name + ":") != std::string::npos;
+}
+
+// Also true for REMOTE:PATH, HOST:/PATH and USER@HOST:PATH, but not for a name with a time of day or for a directory
+// that exists.
 bool looks_remote(const std::string& text) {
   const auto colon = text.find(':');
   if (colon >= text.find('/')) return false;
   if (text.compare(colon, 3, "://") == 0) return true;
   const auto digit = [&](size_t at) { return std::isdigit(static_cast<unsigned char>(text[at])) != 0; };
   if (colon >= 2 && digit(colon - 2) && digit(colon - 1) && digit(colon + 1)) return false;
-  return ::access(text.substr(0, text.find('/')).c_str(), F_OK) != 0;
+  if (::access(text.substr(0, text.find('/')).c_str(), F_OK) == 0) return false;
+  return text[colon + 1] == '/' || text.find('@') < colon || names_remote(text.substr(0, colon));
 }
 
 }  // namespace

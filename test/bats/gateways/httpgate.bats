@@ -421,3 +421,16 @@ takes_default_ttl() {
   run -0 bash -eu examples.sh
   assert_output --regexp '"value":1,.*"pears".*"plums"'
 }
+
+@test "--ignore-accept returns JSON lines to a client that asks for one object" {
+  local accept='Accept: application/json'
+  table
+  partc put "$NAME" k v
+  request 200 GET "$CANTLE_HTTP/v1/tables/$NAME/records" -H "$accept"
+  assert_json '.records[].key' k
+  gateway_up --ignore-accept
+  request 200 GET "$GATEWAY_URL/v1/tables/$NAME/records" -H "$accept"
+  assert_json '.key // empty' k
+  request 200 POST "$GATEWAY_URL/v1/tables/$NAME/get" -d '["k"]' -H "$accept"
+  assert_json .key k
+}

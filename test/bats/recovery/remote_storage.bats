@@ -48,6 +48,11 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
   assert_equal "$(ls -A scratch)" ''
 }
 
+@test "a name with a colon is a local directory unless it starts with a remote" {
+  partc backup orders orders:daily
+  assert_file_exists orders:daily/000001.manifest
+}
+
 @test "other URLs, unknown remotes and a missing rclone are refused" {
   local command url
   for command in 'backup orders' 'backup --all' 'backup --verify' 'archive' 'archive --list' restore 'mirror status'; do
