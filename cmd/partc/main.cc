@@ -521,7 +521,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   save->add_flag("--progress", f.backup.progress, "Show progress even if stderr is not a terminal");
   add_timeout(save, f.backup, "60s");
   save->footer(
-      "--timeout applies to the retries of each partition, and to a remote that makes no progress.\n"
+      "--timeout applies to the retries of each partition, and to a remote that fails or makes no progress.\n"
       "example: partc backup orders /backup/orders --verify");
 
   auto* restore = verbs.add("restore", "Restore a backup or an archived time into new or empty tables", f.restore, backup::run_restore);

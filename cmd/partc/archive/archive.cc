@@ -81,7 +81,9 @@ base::Result<std::optional<Archive>> Archive::find(const StoragePtr& root) {
 
 base::Result<Archive> Archive::open(const StoragePtr& root) {
   TRY_ASSIGN(auto archive, find(root));
-  if (!archive) return base::fail(base::Code::not_found, "no archive in " + root->path() + ": it has no segment");
+  if (!archive)
+    return base::fail(base::Code::not_found,
+                      "no archive in " + root->path() + ": it has no segment" + wrong_password_hint(*root));
   return std::move(*archive);
 }
 

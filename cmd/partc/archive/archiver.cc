@@ -38,8 +38,9 @@ struct PeriodicTask {
 class Archiver final : public Destination {
  public:
   // `failure` ended the previous session. It stays the job's problem until an instant is stored.
-  Archiver(partc::Tool& tool, Archive& archive, partc::Job& job, const ArchiveTimes& times, base::Status failure)
-      : tool_(tool), archive_(archive), job_(job), times_(times), failure_(std::move(failure)) {}
+  Archiver(partc::Tool& tool, Archive& archive, Audit& audit, partc::Job& job, const ArchiveTimes& times,
+           base::Status failure)
+      : tool_(tool), archive_(archive), audit_(audit), job_(job), times_(times), failure_(std::move(failure)) {}
 
   uint64_t next_number() const override { return archive_.newest() + 1; }
   base::Status problem() const override { return failure_; }
@@ -156,10 +157,10 @@ class Archiver final : public Destination {
 
   partc::Tool& tool_;
   Archive& archive_;
+  Audit& audit_;
   partc::Job& job_;
   ArchiveTimes times_;
   base::Status failure_;
-  Audit audit_{archive_};
   PeriodicTask auditing_, pruning_;
   std::map<std::string, KnownBase> bases_;  // by table
   uint64_t cluster_time_ms_ = archive_.newest_time_ms();
@@ -195,13 +196,14 @@ base::Status archive_once(partc::Tool& tool, const Archive& archive, Archiver& a
 }
 
 base::Status archive_session(partc::Tool& tool, const ArchiveFlags& flags, partc::Job& job,
-                             const base::Status& previous) {
+                             const base::Status& previous, Audit::Progress& audited) {
   TRY_ASSIGN(const auto times, archive_times(flags));
   TRY_ASSIGN(const auto folder, open_storage(tool, flags.directory, flags.timeout));
   TRY(tool.require_coordination("archive"));
   TRY_ASSIGN(auto* client, tool.client());
   TRY_ASSIGN(auto archive, Archive::open_for_writing(folder, tool.cluster_uuid()));
-  Archiver archiver(tool, archive, job, times, previous);
+  Audit audit(archive, audited);
+  Archiver archiver(tool, archive, audit, job, times, previous);
   const auto poll = [&]() -> base::Status {
     job.report_if_due({&tool});
     TRY(job.check());
@@ -216,6 +218,7 @@ base::Status archive_session(partc::Tool& tool, const ArchiveFlags& flags, partc
     job.gap();
   }
   auto status = flags.once ? archive_once(tool, archive, archiver, follower) : follower.run();
+  audited = audit.progress();
   if (status || status.error().code != base::Code::no_space) return status;
   // A segment may be stored although its write failed, and pruning must not take its base.
   TRY_ASSIGN(const auto stored, Archive::find(folder));
@@ -246,7 +249,8 @@ base::Result<int> run_archive(partc::Tool& tool, const ArchiveFlags& flags) {
   TRY_ASSIGN(auto job, partc::Job::open(flags.job, "archive"));
   auto status = check_arguments(tool, flags);
   if (!status) TRY(job.finish(tool, status));
-  const auto session = [&] { return status = job.finish(tool, archive_session(tool, flags, job, status)); };
+  Audit::Progress audited;
+  const auto session = [&] { return status = job.finish(tool, archive_session(tool, flags, job, status, audited)); };
   TRY(flags.once ? session() : keep_running(tool, session));
   return daemon::kExitDone;
 }

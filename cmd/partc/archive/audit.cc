@@ -4,6 +4,12 @@
 
 namespace cantle::backup {
 
+Audit::Audit(const Archive& archive, Progress earlier) : archive_(archive), tables_(std::move(earlier)) {
+  // What looked like damage may have been the outage, and the numbers of lost segments are used again.
+  std::erase_if(tables_,
+                [&](const auto& table) { return !table.second.status || table.second.through > archive.newest(); });
+}
+
 base::Status Audit::run() {
   TRY_ASSIGN(const auto last, archive_.last());
   std::erase_if(tables_, [&](const auto& known) {

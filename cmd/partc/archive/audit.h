@@ -9,7 +9,17 @@ namespace cantle::backup {
 
 class Audit {
  public:
-  explicit Audit(const Archive& archive) : archive_(archive) {}
+  struct Checked {
+    std::string base_id{};
+    std::vector<uint64_t> chain{};  // empty: not read yet
+    uint64_t through = 0;           // the last segment that was read
+    base::Status status = base::ok();
+  };
+  using Progress = std::map<std::string, Checked>;  // by table
+
+  // `earlier` is from before the archive was opened again.
+  explicit Audit(const Archive& archive, Progress earlier = {});
+  const Progress& progress() const { return tables_; }
 
   // Fails as long as the newest segment has a damaged table.
   base::Status run();
@@ -21,16 +31,10 @@ class Audit {
   void forget(const std::string& table) { tables_.erase(table); }
 
  private:
-  struct Checked {
-    std::string base_id{};
-    std::vector<uint64_t> chain{};  // empty: not read yet
-    uint64_t through = 0;           // the last segment that was read
-    base::Status status = base::ok();
-  };
   base::Status check_base(const SegmentTable& table, Checked& checked) const;
 
   const Archive& archive_;
-  std::map<std::string, Checked> tables_;
+  Progress tables_;
 };
 
 }  // namespace cantle::backup

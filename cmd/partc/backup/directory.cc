@@ -17,7 +17,8 @@ base::Result<Directory> Directory::open(const StoragePtr& folder) {
   if (!directory.backups_.empty()) return directory;
   return base::fail(base::Code::not_found,
                     "no complete backup in " + folder->path() +
-                        (names.empty() ? ": it is empty or does not exist" : ": it has no manifest"));
+                        (names.empty() ? ": it is empty or does not exist" : ": it has no manifest") +
+                        wrong_password_hint(*folder));
 }
 
 base::Result<Directory> Directory::open_for_writing(const StoragePtr& folder) {

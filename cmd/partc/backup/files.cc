@@ -17,6 +17,10 @@ base::Result<StoragePtr> open_storage(partc::Tool& tool, const std::string& loca
   return storage::open_remote(parsed.path, {tool.loop(), limit, notify});
 }
 
+const char* wrong_password_hint(const storage::Storage& folder) {
+  return folder.remote() ? "; if the remote is encrypted, check its password, because a wrong one hides all files" : "";
+}
+
 std::string numbered_name(uint64_t number, std::string_view suffix) {
   const auto digits = std::to_string(number);
   return std::string(6 - std::min<size_t>(6, digits.size()), '0').append(digits).append(suffix);

@@ -29,6 +29,8 @@ using storage::StoragePtr;
 
 // For the DIR and --timeout arguments. It does not access the storage yet.
 base::Result<StoragePtr> open_storage(partc::Tool& tool, const std::string& location, const std::string& timeout);
+// For an error about a folder in which nothing was found. Empty for a local one.
+const char* wrong_password_hint(const storage::Storage& folder);
 
 // Such as "000012.zst".
 std::string numbered_name(uint64_t number, std::string_view suffix);

@@ -4,6 +4,7 @@
 
 #include "cmd/partc/backup/logic/omission.h"
 #include "lib/base/backoff.h"
+#include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -48,7 +49,19 @@ base::Status Follower::resume(const Segment& last) {
   return base::ok();
 }
 
+// Not an error, because dropping one table must not stop the job for the others.
+void Follower::warn_of_absent_tables() {
+  for (const auto& name : options_.tables) {
+    if (capture_.listed().contains(name))
+      absent_.erase(name);
+    else if (absent_.insert(name).second)
+      source_.report(Code::no_such_table, "warning: table " + base::excerpt(name) +
+                                              " does not exist and is not copied; correct the list of tables");
+  }
+}
+
 base::Status Follower::copy_tables() {
+  warn_of_absent_tables();
   failed_.clear();
   base::Status all = base::ok();
   auto wanted = capture_.listed();  // a copy, because cuts change the list

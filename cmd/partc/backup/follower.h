@@ -55,6 +55,7 @@ class Follower {
   std::vector<client::MapPtr> tables() const { return capture_.included_maps(); }
 
  private:
+  void warn_of_absent_tables();
   base::Status copy_tables();
   base::Status copy(const client::MapPtr& map);
   bool held();
@@ -74,6 +75,7 @@ class Follower {
   std::set<model::TableUuid> stored_;             // the followed tables in the last stored segment
   std::map<model::TableUuid, base::Error> lost_;  // why feeds ended
   std::set<std::string> failed_;                  // in the last round of copies
+  std::set<std::string> absent_;                  // selected tables that do not exist
   std::optional<base::Instant> held_since_;       // instants are waiting for a copy
   base::Instant cut_at_{}, poll_at_{};
 };

@@ -1,6 +1,7 @@
 #include "cmd/partc/storage/rclone_log.h"
 
 #include <algorithm>
+#include <array>
 
 #include "lib/base/printable.h"
 
@@ -27,6 +28,13 @@ std::string rclone_message(std::string_view log) {
     text.replace(at, url.size(), query < host ? "" : url.substr(host, query - host));
   }
   return base::printable(base::first_characters(text, kMessageCharacters));
+}
+
+bool is_refusal(std::string_view message) {
+  constexpr std::array kRefusals{
+      "Unauthorized",          "Forbidden",    "AccessDenied",      "InvalidAccessKeyId",
+      "SignatureDoesNotMatch", "NoSuchBucket", "permission denied", "unable to authenticate"};
+  return std::ranges::any_of(kRefusals, [&](const char* text) { return message.find(text) != std::string_view::npos; });
 }
 
 }  // namespace cantle::storage

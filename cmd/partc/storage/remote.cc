@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "cmd/partc/storage/lease.h"
+#include "cmd/partc/storage/rclone_log.h"
 #include "cmd/partc/storage/rclone_process.h"
 #include "lib/base/backoff.h"
 #include "lib/io/loop.h"
@@ -19,7 +20,7 @@
 namespace cantle::storage {
 namespace {
 
-constexpr uint64_t kRcloneRetries = 2;
+constexpr uint64_t kRcloneRetriesMin = 2;
 constexpr size_t kListingBytesMax = size_t{64} << 20;
 constexpr const char* kFetchPrefix = "cantle-fetch-";
 
@@ -87,6 +88,8 @@ class RemoteUpload final : public Upload {
 // Shared by all folders of a storage.
 struct RemoteSession {
   RemoteOptions options;
+  base::Duration retry_for{};
+  int processes = 0;  // running; a tick can start another
   std::weak_ptr<Lease> lease{};
   std::optional<bool> has_rename{};
 };
@@ -160,18 +163,22 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
     if (Lock held = session_->lease.lock()) return held;
     const auto& options = session_->options;
     auto* loop = &options.loop;
+    // Its own requests fail quickly, so that it notices in time when it expires.
     const auto lease = std::make_shared<Lease>(
-        open_remote(target(".locks"), options),
+        std::make_shared<RemoteStorage>(path_of(".locks"), nullptr,
+                                        std::make_shared<RemoteSession>(RemoteSession{options})),
         Lease::Options{lease_holder(), path(), [loop] { return loop->refresh_now(); },
                        [loop](base::Duration pause) { loop->run_for(pause, [] { return false; }); }, options.notify});
-    TRY(lease->acquire());
+    TRY(retry([&] { return lease->acquire(); }, base::ok));
     session_->lease = lease;
     return Lock(lease);
   }
 
   base::Status renew_lock() override {
     const auto lease = session_->lease.lock();
-    return lease ? lease->hold() : base::ok();
+    if (!lease) return base::ok();
+    // An upload must not continue while this waits without the lease.
+    return session_->processes > 0 ? lease->hold() : retry([&] { return lease->hold(); }, base::ok);
   }
 
   bool remote() const override { return true; }
@@ -215,12 +222,36 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
   }
 
   base::Result<Object> run(const Names& arguments, const Descriptor& input) {
-    for (base::Backoff backoff(std::chrono::milliseconds(200), std::chrono::seconds(1));;) {
-      auto output = run_rclone(arguments, input, session_->options, [this] { return tick(); });
-      if (output || output.error().code != base::Code::io_error || backoff.failures() == kRcloneRetries) return output;
-      session_->options.loop.run_for(backoff.next(), [] { return false; });
-      TRY(tick());
+    const Tick ticker = [this] { return tick(); };
+    Object output;
+    const auto attempt = [&]() -> base::Status {
+      ++session_->processes;
+      auto result = run_rclone(arguments, input, session_->options, ticker);
+      --session_->processes;
+      TRY_ASSIGN(output, std::move(result));
+      return base::ok();
+    };
+    TRY(retry(attempt, ticker));
+    return output;
+  }
+
+  // The time limit counts from the first failure, because a transfer can take longer than that.
+  base::Status retry(const std::function<base::Status()>& attempt, const Tick& before_retry) {
+    auto status = attempt();
+    if (status) return status;
+    auto& loop = session_->options.loop;
+    const auto deadline = loop.refresh_now() + session_->retry_for;
+    base::Backoff backoff(std::chrono::milliseconds(200), std::chrono::seconds(5));
+    while (!status && status.error().code == base::Code::io_error) {
+      const bool futile = loop.refresh_now() >= deadline || is_refusal(status.error().text);
+      if (futile && backoff.failures() >= kRcloneRetriesMin) break;
+      if (backoff.failures() == kRcloneRetriesMin)
+        session_->options.notify("warning: " + path() + ": " + status.error().text + "; retrying until --timeout");
+      loop.run_for(backoff.next(), [] { return false; });
+      TRY(before_retry());
+      status = attempt();
     }
+    return status;
   }
 
   std::shared_ptr<RemoteSession> session_;
@@ -231,7 +262,7 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
 
 StoragePtr open_remote(const std::string& path, const RemoteOptions& options) {
   return std::make_shared<RemoteStorage>("rclone:" + path, nullptr,
-                                         std::make_shared<RemoteSession>(RemoteSession{options}));
+                                         std::make_shared<RemoteSession>(RemoteSession{options, options.timeout}));
 }
 
 }  // namespace cantle::storage

@@ -306,3 +306,14 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   assert_output --partial 'table events is not promoted: it is a push table'
   assert_output --partial 'table extra is not promoted: the standby has no complete copy'
 }
+
+# bats test_tags=full
+@test "a mirror or archive that is restarted with a misspelt table warns of it" {
+  table orders
+  once
+  run -0 west partc mirror run dir orders ordres --once
+  assert_output --partial "table 'ordres' does not exist"
+  partc archive log orders --once
+  run -0 partc archive log orders ordres --once
+  assert_output --partial "table 'ordres' does not exist"
+}

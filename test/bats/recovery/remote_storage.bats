@@ -28,13 +28,20 @@ teardown() {
   drop_tables
 }
 
-# Puts an rclone on PATH that records its arguments in `calls`.
+# Puts an rclone on PATH that records its arguments in `calls`. It fails if they match a pattern in `outage`.
 record_calls() {
   mkdir bin
-  printf '#!/bin/sh\necho "$*" >>%q\nexec %q "$@"\n' "$PWD/calls" "$(command -v rclone)" >bin/rclone
+  cat >bin/rclone <<END
+#!/bin/sh
+echo "\$*" >>"$PWD/calls"
+if echo "\$*" | grep -qf "$PWD/outage"; then echo '503 SlowDown' >&2; exit 1; fi
+exec "$(command -v rclone)" "\$@"
+END
+  touch outage
   chmod +x bin/rclone
   PATH=$PWD/bin:$PATH
 }
+own_remote() { serve_remote "$PWD" "$1" && STARTED+=("$REMOTE_PID"); }
 has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
 
 @test "an encrypted remote backup restores, and leaves no name, password or temporary file" {
@@ -46,6 +53,8 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
   run -1 grep -rE 'orders|first' "$OBJECTS/encrypted" <(find "$OBJECTS/encrypted")
   run -1 grep "$REMOTE_PASSWORD" calls
   assert_equal "$(ls -A scratch)" ''
+  RCLONE_CONFIG_SECRET_PASSWORD=$(rclone obscure mistyped) run -3 partc restore rclone:secret:daily --as never
+  assert_output --partial 'check its password'
 }
 
 @test "a name with a colon is a local directory unless it starts with a remote" {
@@ -123,11 +132,44 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
 @test "listing and restoring over SFTP do not start a process for each segment" {
   partc archive objects/many orders --once
   "$TEST_LIB/segments.py" extend objects/many 300
-  serve_remote "$PWD" sftp
-  STARTED+=("$REMOTE_PID")
+  own_remote sftp
   record_calls
   partc archive rclone:store:many --list --json | jq -es 'length == 1 and .[0].instants == 300'
   partc restore rclone:store:many --as copy --at '5m ago'
   assert_equal "$(partc get copy k)" first
   (($(wc -l <calls) < 30))
+}
+
+# bats test_tags=full
+@test "a failing remote is retried until --timeout" {
+  local pattern
+  record_calls
+  for pattern in '\.locks' '^copyto.*\.cantle-'; do
+    echo "$pattern" >outage
+    run -1 partc backup orders rclone:store:busy --timeout 3s
+    assert_output --partial SlowDown
+    background backup.log partc backup orders rclone:store:busy --timeout 5m
+    wait_for 60 grep 'retrying until' backup.log
+    : >outage
+    wait "$SPAWN_PID"
+    rm backup.log
+  done
+}
+
+# bats test_tags=full
+@test "an archiver does not download its base again after an outage" {
+  local before
+  base_downloads() { grep -c 'blip/orders/000001.zst: GET' webdav.log; }
+  more_segments() { wait_for 120 has_segments objects/blip $(($(find objects/blip -name '*.segment' | wc -l) + 12)); }
+  RCLONE_VERBOSE=1 own_remote webdav
+  record_calls
+  background archive.log partc archive rclone:store:blip orders --interval 1s --timeout 5s
+  wait_for 120 base_downloads
+  more_segments
+  before=$(base_downloads)
+  echo '^copyto' >outage
+  wait_for 60 grep 'cannot write.*; retrying$' archive.log
+  : >outage
+  more_segments
+  assert_equal "$(base_downloads)" "$before"
 }
