@@ -209,3 +209,28 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   gone child
   assert_file_contains holder.log "could not be renewed"
 }
+
+@test "on a terminal, the command gets SIGINT once from Ctrl-C and once from kill" {
+  cat >command.py <<'END'
+import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+print("started")
+while signal.sigtimedwait([signal.SIGINT], 20).si_pid != os.getppid():
+    print("repeated" if signal.sigtimedwait([signal.SIGINT], 0.3) else "terminal")
+print("forwarded")
+END
+  run -0 /usr/bin/python3 - <<'END'
+import os, pty, signal
+pid, terminal = pty.fork()
+if pid == 0:
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    os.execvp("partc", "partc lock locks tty -- /usr/bin/python3 command.py".split())
+lines = open(terminal)
+assert "started" in next(lines)
+os.write(terminal, b"\x03")
+assert "terminal" in next(lines)
+os.kill(pid, signal.SIGINT)
+assert "forwarded" in next(lines)
+assert os.waitpid(pid, 0)[1] == 0
+END
+}

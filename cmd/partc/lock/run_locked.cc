@@ -1,8 +1,7 @@
 #include "cmd/partc/lock/run_locked.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
+#include <array>
+#include <atomic>
 #include <csignal>
 #include <cstdlib>
 #include <list>
@@ -45,14 +44,28 @@ bool is_ignored(int number) {
   return ::sigaction(number, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
+// libuv does not report who sent a signal, so its handler is wrapped. Indexed by signal number.
+struct SignalOrigin {
+  void (*loop_handler)(int) = nullptr;
+  std::atomic<bool> from_process = false;
+};
+std::array<SignalOrigin, NSIG> signal_origins;
+
+void record_origin_of(int number) {
+  struct sigaction action {};
+  if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler == SIG_IGN) return;
+  signal_origins[number].loop_handler = action.sa_handler;
+  action.sa_flags |= SA_SIGINFO;
+  action.sa_sigaction = [](int received, siginfo_t* info, void*) {
+    if (info->si_code != SI_KERNEL) signal_origins[received].from_process = true;
+    signal_origins[received].loop_handler(received);
+  };
+  ::sigaction(number, &action, nullptr);
+}
+
 // The terminal sends these signals to the whole foreground process group, which includes the command.
 bool came_from_terminal(int number) {
-  if (number != SIGINT && number != SIGQUIT) return false;
-  const int terminal = ::open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  if (terminal < 0) return false;
-  const bool foreground = ::tcgetpgrp(terminal) == ::getpgrp();
-  ::close(terminal);
-  return foreground;
+  return (number == SIGINT || number == SIGQUIT) && !signal_origins[number].from_process.exchange(false);
 }
 
 // Returns false if a process survives, for example because it belongs to another user.
@@ -109,6 +122,7 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client
         interrupted = true;
         if (!came_from_terminal(number)) tree.signal_all(number);
       });
+  for (const int number : {SIGINT, SIGQUIT}) record_origin_of(number);
   for (const int number : application_signals())
     if (!is_ignored(number))
       handlers.emplace_back(loop, number, [&, number] {
