@@ -3,6 +3,7 @@
 
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
+#include "lib/client/gateway/expiry_reporter.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/supervisor.h"
@@ -58,6 +59,8 @@ base::Result<int> serve(const Flags& flags) {
   about.drain_limit = std::chrono::seconds(flags.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
   TRY(listen_all(gateway.server(), flags, https));
+  gateway::ExpiryReporter expiry(loop, cluster.discovery, "httpgate " + flags.listen.front(), "--https-cert",
+                                 flags.https_cert.empty() ? nullptr : https.get());
   life.ready();
   TRY(life.run());
   return daemon::kExitDone;

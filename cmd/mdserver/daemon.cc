@@ -41,6 +41,7 @@ Daemon::~Daemon() {
   timer_.stop();
   registration_.reset();
   monitor_.reset();
+  tolerance_.reset();
   server_.reset();
   service_.reset();
   world_.reset();
@@ -178,6 +179,7 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
   const std::set<std::string_view> slow_methods{"md.change", "md.store", "md.get", "md.find"};
   monitor_ = std::make_unique<metrics::RpcMonitor>(*server_, slow_methods);
   monitor_->set_slow_ms(config_.monitoring.slow_request_ms);
+  if (!config_.monitoring.listen.empty()) tolerance_.emplace(loop_, *session_, config_.coord);
   serve_methods(*server_, *service_, [this] { return status(); });
   TRY_ASSIGN(listening_, daemon::listen_all(*server_, config_.own, "mdserver", daemon::kPortMdserver));
   base::log(Level::notice, "started",
@@ -271,6 +273,7 @@ void Daemon::collect(metrics::Scrape& scrape) {
   monitor_->collect(scrape);
   scrape.add("cantle_index_write_duration_seconds", executor_->task_times(store::Lane::apply));
   collect_tables(scrape, *service_, world_->node_watch().view());
+  if (tolerance_) tolerance_->collect(scrape, *service_, world_->node_watch());
   if (config_.own.guard) scrape.add("cantle_roles_checksum", config_.own.guard->checksum_number());
 }
 

@@ -11,6 +11,7 @@
 #include "cmd/mdserver/config.h"
 #include "cmd/mdserver/meta/service.h"
 #include "cmd/mdserver/reserve.h"
+#include "cmd/mdserver/tolerance_metrics.h"
 #include "cmd/mdserver/world.h"
 #include "lib/base/lifetime.h"
 #include "lib/client/clone_check.h"
@@ -69,6 +70,7 @@ class Daemon {
   std::unique_ptr<meta::Service> service_;
   std::unique_ptr<rpc::Server> server_;
   std::unique_ptr<metrics::RpcMonitor> monitor_;
+  std::optional<ToleranceMetrics> tolerance_;
   daemon::Listening listening_;
   base::SystemRandom random_;
   coord::LoopTimers timers_;

@@ -3,6 +3,7 @@
 
 #include "cmd/respgate/server/server.h"
 #include "cmd/respgate/transfer/transfer.h"
+#include "lib/client/gateway/expiry_reporter.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
@@ -110,6 +111,8 @@ base::Result<int> serve(const Flags& flags) {
     if (server.state().tcp_port == 0) server.state().tcp_port = bound.port;
     gateway::log_listener(bound, tls.get(), "redis", "resp");
   }
+  gateway::ExpiryReporter expiry(loop, cluster.discovery, "respgate " + flags.listen.front(), "--resp-cert",
+                                 flags.certificate.cert.empty() ? nullptr : tls.get());
   life.ready();
   TRY(life.run());
   return daemon::kExitDone;

@@ -433,7 +433,11 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
 
 void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
-  wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below")->required();
+  wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below");
+  wait->add_option_function<std::string>(
+          "--can-stop", [&f](const std::string& host) { f.wait.can_stop = host; },
+          "Wait until every partition, map and ZooKeeper has a caught-up majority without this host")
+      ->type_name("HOST");
   add_timeout(wait, f.wait.timeout);
   wait->add_flag("--progress", f.wait.progress, "Show progress even if stderr is not a terminal");
   wait->footer(

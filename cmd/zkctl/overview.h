@@ -6,7 +6,10 @@
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/world.h"
+#include "lib/client/hosts/ensemble.h"
+#include "lib/client/hosts/server_hosts.h"
 #include "lib/model/job.h"
+#include "lib/model/messages/process_messages.h"
 #include "lib/rpc/access/guard.h"
 
 namespace cantle::zkctl {
@@ -26,6 +29,8 @@ struct TableSummary {
   std::set<model::ServerId> cut_off;         // with a replica
   bool fenced = false;                       // a partition refuses the writes of clients
   bool standby = false;                      // fenced, and a mirror job writes to it
+  // From the leader records of the quorum partitions that are being moved.
+  std::map<model::PartitionId, std::vector<model::ServerId>> voters{};
 };
 
 // A problem that a server reports about itself or its data. Unlike the others, it sets the exit status without -x too.
@@ -34,12 +39,19 @@ struct DataCondition {
   model::StatusProblem problem;
 };
 
-// The text, JSON and HTML outputs all print the same list of these.
+// JSON lists these; text and HTML group them by host (hosts/host_groups.h).
 struct Problem {
   std::string kind;                                                      // a stable name, listed in zkctl(8)
   std::string server, table;                                             // empty if it does not concern one
   std::string text, fix;                                                 // one line each
+  std::string host{};                                                    // empty if it does not concern one
   bool text_has_fix() const { return text.ends_with("; fix: " + fix); }  // true for conditions
+};
+
+// How many hosts may fail, whichever they are.
+struct Tolerance {
+  size_t tolerated = 0, designed = 0;
+  std::string limit{};  // what tolerates the fewest, and why
 };
 
 struct Overview {
@@ -56,7 +68,14 @@ struct Overview {
   std::vector<model::Job> jobs;
   std::vector<DataCondition> conditions;
   std::vector<Problem> problems;
+  std::map<model::ServerId, base::Result<model::ProcessesReply>> processes{};
+  hosts::Ensemble ensemble{};
+  hosts::ServerHosts server_hosts{};
+  Tolerance tolerance{};
 };
+
+// Asks all servers at once, and waits up to `timeout` for them.
+base::Result<Overview> collect_overview(Tool& tool, base::Duration timeout);
 
 // The states listed in zkctl(8).
 const char* table_state(const TableSummary& t);

@@ -12,7 +12,6 @@ namespace cantle::zkctl {
 namespace {
 
 constexpr int64_t kSecondsPerDay = 86400;
-constexpr int64_t kExpiryWarningSeconds = 14 * kSecondsPerDay;  // as in the alert CantleCertificateExpiring
 constexpr const char* kRecoverAdvice =
     "; if they are permanently lost, run zkctl recover to see what may be lost, then zkctl recover --accept-loss";
 
@@ -22,6 +21,7 @@ std::string server_names(const std::set<model::ServerId>& ids) { return join({id
 void report(Overview& o, Problem problem) {
   problem.text = base::printable(problem.text);
   problem.fix = base::printable(problem.fix);
+  if (!problem.server.empty()) problem.host = o.server_hosts.of({problem.server});
   o.problems.push_back(std::move(problem));
 }
 
@@ -142,13 +142,45 @@ void check_links(Overview& o) {
                "check the routes, firewalls and certificates between these servers, in both directions"});
 }
 
-void check_expiry(Overview& o, const std::string& name, const char* flag, std::optional<int64_t> expiry) {
+// `gateway_host` is empty for a server.
+void check_expiry(Overview& o, const std::string& name, const std::string& flag, std::optional<int64_t> expiry,
+                  const std::string& gateway_host = "") {
   if (!expiry) return;
   const int64_t left = *expiry - static_cast<int64_t>(o.now / 1000);
-  if (left >= kExpiryWarningSeconds) return;
+  if (left >= model::kCertificateWarning.count()) return;
   const auto when = left <= 0 ? "has expired" : "expires within " + count_text(left / kSecondsPerDay + 1, "day");
-  report(o, {"certificate", name, "", name + ": a certificate in " + flag + " " + when,
-             "renew it, replace the file and send SIGHUP to the daemons that use it; see cantle-security(7)"});
+  report(o, {"certificate", gateway_host.empty() ? name : "", "", name + ": a certificate in " + flag + " " + when,
+             "renew it, replace the file and send SIGHUP to the daemons that use it; see cantle-security(7)",
+             gateway_host});
+}
+
+void check_gateways(Overview& o) {
+  std::set<std::string> seen;
+  for (const auto& [id, reply] : o.processes) {
+    if (!reply) continue;
+    for (const auto& gateway : reply->gateways) {
+      const auto name = gateway.name + " on " + gateway.host;
+      if (!seen.insert(name).second) continue;
+      for (const auto& [flag, expiry] : gateway.certificates)
+        check_expiry(o, name, flag, expiry, o.server_hosts.of_system(gateway.host));
+    }
+  }
+}
+
+void check_ensemble(Overview& o) {
+  for (const auto& server : o.ensemble.servers)
+    if (server.mode.empty())
+      report(o, {"zookeeper-down", "", "", server.name() + " " + server.error,
+                 "start it, or check its log and network; --coord should list exactly the ensemble's servers",
+                 server.address.host});
+}
+
+// A server that is only down has its own problem.
+void check_role_present(Overview& o, bool partd) {
+  for (const auto& [id, node] : o.nodes)
+    if (is_partd(node) == partd && (node.live() || (node.info && !node.info->dead))) return;
+  const std::string program = partd ? "partd" : "mdserver";
+  report(o, {"no-servers", "", "", "the cluster has no " + program, "start " + program + "; see cantle-install(7)"});
 }
 
 void check_access(Overview& o) {
@@ -291,6 +323,9 @@ void find_problems(Overview& o) {
     status ? check_mdserver(o, id.name, *status) : report_silent(o, id.name, status.error());
   check_links(o);
   check_access(o);
+  check_gateways(o);
+  check_ensemble(o);
+  for (const bool partd : {true, false}) check_role_present(o, partd);
   if (o.routegen_stopped)
     report(o, {"routegen-stopped", "", "", "routegen watch has stopped: lost servers are not replaced automatically",
                "start routegen watch; if it is no longer wanted, run zkctl set tasks ''"});

@@ -1,13 +1,18 @@
 // status: the cluster at a glance, and what is wrong with it.
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 
 #include "cmd/zkctl/fences.h"
+#include "cmd/zkctl/hosts/host_groups.h"
+#include "cmd/zkctl/hosts/tolerance.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/page/status_page.h"
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/problems.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
+#include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/restore_marker.h"
@@ -41,6 +46,27 @@ void look_at_partitions(Tool& tool, TableSummary& t, const Nodes& nodes, const P
   }
 }
 
+// During a move, only the leader record says which replicas vote.
+base::Status read_voters(Tool& tool, TableSummary& t) {
+  if (t.map->replication != model::Replication::quorum) return base::ok();
+  TRY_ASSIGN(auto* session, tool.coord());
+  for (const auto& p : t.map->partitions) {
+    if (p.moves.empty()) continue;
+    const auto node = session->get(tool.at().government(t.entry.distribution, p.region));
+    if (!node && node.error().code != base::Code::not_found) return base::fail(node.error());
+    if (const auto record = coord::parse_government(node ? node->value : ""))
+      for (const auto& voter : record->voters) t.voters[p.id].push_back(voter.server);
+  }
+  return base::ok();
+}
+
+base::Result<hosts::Ensemble> read_ensemble(Tool& tool) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto config = session->get(hosts::kEnsembleConfigPath);
+  if (!config && config.error().code == base::Code::unavailable) return base::fail(config.error());
+  return hosts::find_ensemble(tool.flags().coord, config ? config->value : "");
+}
+
 // routegen watch records in the value of the tasks directory that it has run.
 base::Result<bool> routegen_stopped(Tool& tool) {
   TRY_ASSIGN(auto* session, tool.coord());
@@ -61,6 +87,7 @@ void ask_servers(Tool& tool, Overview& o, base::Duration timeout, bool sizes) {
     else
       poll.ask(node, "status", "", o.mdservers);
     poll.ask(node, "access.status", "", o.access);
+    if (is_partd(node)) poll.ask(node, "processes", "", o.processes);
   }
   poll.wait();
 }
@@ -100,9 +127,13 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   TRY(tool.coord(true, timeout));
   TRY_ASSIGN(o.format, tool.cluster());
   TRY_ASSIGN(o.nodes, tool.nodes());
+  TRY_ASSIGN(auto ensemble, read_ensemble(tool));
   TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
+  // A silent host's servers soon lose their registration, but its ZooKeeper server delays every later call.
+  const hosts::EnsembleProbe probe(tool.loop(), std::move(ensemble), timeout / 2);
   ask_servers(tool, o, timeout, sizes);
-  tool.loop().run_for(timeout, [&] { return requests->pending == 0; });
+  tool.loop().run_for(timeout, [&] { return requests->pending == 0 && probe.done(); });
+  o.ensemble = probe.result();
   // Without any server's answer, healthy tables would be reported as unavailable.
   const auto denied = [](const auto& p) { return !p.second && p.second.error().code == base::Code::denied; };
   if (!o.partds.empty() && std::all_of(o.partds.begin(), o.partds.end(), denied))
@@ -117,6 +148,7 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   for (auto& t : o.tables) {
     if (!t.map) continue;
     look_at_partitions(tool, t, o.nodes, o.partds);
+    TRY(read_voters(tool, t));
     t.fenced = is_fenced(fences, *t.map);
     maps.push_back(t.map);
   }
@@ -125,14 +157,18 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   TRY_ASSIGN(o.routegen_stopped, routegen_stopped(tool));
   TRY_ASSIGN(o.jobs, read_jobs(tool));
   o.now = tool.loop().wall_ms();
+  locate_servers(o);
   find_problems(o);
   find_recovery_problems(o);
+  find_tolerance(o);
   return o;
 }
 
 // Reports a partition's trouble at once if a server explains it, and otherwise only if it lasts.
 base::Result<Overview> look_until_steady(Tool& tool, base::Duration timeout, bool sizes) {
-  const auto may_pass = [](const Problem& p) { return p.kind == "unavailable" || p.kind == "no-majority"; };
+  const auto may_pass = [](const Problem& p) {
+    return p.kind == "unavailable" || p.kind == "no-majority" || p.kind == "host-tolerance";
+  };
   for (int rechecks = 0;; ++rechecks) {
     TRY_ASSIGN(auto o, look(tool, timeout, sizes));
     if (rechecks == kRechecks || o.problems.empty() || !std::all_of(o.problems.begin(), o.problems.end(), may_pass))
@@ -142,10 +178,38 @@ base::Result<Overview> look_until_steady(Tool& tool, base::Duration timeout, boo
 }
 
 void print_problems(const Overview& o, const std::string& indent) {
-  for (const auto& p : o.problems) {
-    daemon::print_line(indent + p.text);
-    if (!p.text_has_fix()) daemon::print_line(indent + "  fix: " + p.fix);
+  for (const auto& [host, causes] : group_problems(o)) {
+    if (!host.empty() && causes.front().problem.kind != "host-down")
+      daemon::print_line(indent + "on host " + base::printable(host) + ":");
+    for (const auto& [p, effects] : causes) {
+      daemon::print_line(indent + p.text);
+      for (const auto& effect : effects) daemon::print_line(indent + "  " + effect);
+      if (!p.text_has_fix()) daemon::print_line(indent + "  fix: " + p.fix);
+    }
   }
+}
+
+void print_hosts(const Overview& o) {
+  daemon::print_line("hosts");
+  daemon::Printer out(daemon::Format::table, {"  host", "state", "processes"});
+  for (const auto& [name, host] : summarize_hosts(o))
+    out.row({"  " + name, host.state(), absl::StrJoin(host.processes, ", ")});
+}
+
+void add_hosts(daemon::Json& j, const Overview& o) {
+  j.member("host_failures_tolerated", o.tolerance.tolerated)
+      .member("host_failures_designed", o.tolerance.designed)
+      .member("host_failures_limit", o.tolerance.limit);
+  j.key("hosts").array();
+  for (const auto& [name, host] : summarize_hosts(o)) {
+    j.object().member("host", name).member("state", host.state()).key("processes").array();
+    for (const auto& process : host.processes) j.text(process);
+    j.end().end();
+  }
+  j.end().key("zookeeper").array();
+  for (const auto& server : o.ensemble.servers)
+    j.object().member("address", to_string(server.address)).member("mode", server.mode).end();
+  j.end();
 }
 
 void print_tables(const Overview& o) {
@@ -185,6 +249,7 @@ void print_json(const Overview& o, const std::string& cluster) {
       .member("cluster", cluster)
       .member("uuid", to_string(o.format.cluster))
       .member("healthy", o.problems.empty());
+  add_hosts(j, o);
   j.key("problems").array();
   for (const auto& p : o.problems) j.text(p.text);
   j.end().key("findings").array();
@@ -192,6 +257,7 @@ void print_json(const Overview& o, const std::string& cluster) {
     j.object()
         .member("kind", p.kind)
         .member("server", p.server)
+        .member("host", p.host)
         .member("table", p.table)
         .member("text", p.text)
         .member("fix", p.fix)
@@ -209,6 +275,7 @@ void print_json(const Overview& o, const std::string& cluster) {
   j.end().key("nodes").array();
   for (const auto& [id, n] : o.nodes) {
     j.object().member("id", id.name).member("live", n.live()).member("state", server_state(o, n));
+    j.member("host", o.server_hosts.of(id));
     if (const auto it = o.partds.find(id); it != o.partds.end()) {
       j.member("answers", it->second.has_value());
       if (it->second)
@@ -247,6 +314,8 @@ void print_json(const Overview& o, const std::string& cluster) {
 }
 
 }  // namespace
+
+base::Result<Overview> collect_overview(Tool& tool, base::Duration timeout) { return look(tool, timeout, false); }
 
 const char* table_state(const TableSummary& t) {
   if (!t.entry.config) return "damaged";
@@ -289,12 +358,16 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;
   if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, o.now)), exit;
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
+  const bool several_hosts = summarize_hosts(o).size() > 1;
+  const auto tolerance = "the cluster " + tolerance_text(o.tolerance);
   if (flags.problems_only) {
+    if (several_hosts && !o.problems.empty()) daemon::print_line(tolerance);
     print_problems(o, "");
     if (o.problems.empty()) daemon::print_line("all is well");
     return exit;
   }
   daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster));
+  if (several_hosts) print_hosts(o);
   print_nodes(o);
   print_tables(o);
   if (!o.jobs.empty()) daemon::print_line("jobs");
@@ -303,6 +376,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   for (const auto& op : o.operations)
     daemon::print_line("  " + op.what + " " + op.table + " region " + to_string(op.region) + " " + op.detail + "  " +
                        op.phase + "  " + to_string(op.attempt) + (op.driver.empty() ? "" : "  run by " + op.driver));
+  if (several_hosts) daemon::print_line(tolerance);
   daemon::print_line(o.problems.empty() ? "all is well" : "problems");
   print_problems(o, "  ");
   return exit;

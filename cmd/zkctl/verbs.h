@@ -38,6 +38,7 @@ struct WaitFlags {
   std::vector<std::string> conditions;
   std::string timeout = "60s";
   bool progress = false;
+  std::optional<std::string> can_stop{};  // a host
 };
 struct StatusFlags {
   bool problems_only = false;

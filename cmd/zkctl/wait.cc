@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "cmd/zkctl/hosts/can_stop.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 
@@ -23,6 +24,7 @@ using base::fail;
 namespace {
 
 constexpr base::Duration kLookEvery = std::chrono::milliseconds(100);
+constexpr base::Duration kAskAllServersEvery = std::chrono::milliseconds(500);
 
 struct Condition {
   std::string kind, name, state;
@@ -124,6 +126,8 @@ Missing missing(Tool& tool, const Condition& c) {
 
 base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  if (flags.conditions.empty() && !flags.can_stop)
+    return fail(Code::usage, "a condition is required: KIND:NAME:STATE or --can-stop HOST");
   std::vector<Condition> open;
   for (const auto& word : flags.conditions) {
     TRY_ASSIGN(auto condition, parse_condition(word));
@@ -139,13 +143,19 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
       why = lacking ? *lacking : to_string(lacking.error());  // a service that is away may come back
       if (!why.empty()) break;
     }
+    if (why.empty() && flags.can_stop) {
+      const auto needed = why_host_is_needed(tool, *flags.can_stop);
+      if (!needed && (needed.error().code == Code::not_found || needed.error().code == Code::denied))
+        return fail(needed.error());
+      why = needed ? *needed : to_string(needed.error());
+    }
     if (why.empty()) return daemon::kExitDone;
     if (tool.loop().refresh_now() >= deadline)
       return fail(Code::cancelled, "timed out after " + flags.timeout + ": " + why);
     daemon::set_interrupt_note("still waiting: " + why);
     if (std::exchange(shown, why) != why && (flags.progress || ::isatty(STDERR_FILENO) == 1))
       std::fprintf(stderr, "zkctl: waiting: %s\n", base::printable(why).c_str());
-    tool.loop().run_for(kLookEvery, [] { return false; });
+    tool.loop().run_for(flags.can_stop ? kAskAllServersEvery : kLookEvery, [] { return false; });
   }
 }
 

@@ -74,6 +74,14 @@ groups:
           summary: "The partition map of {{ $labels.table }} has lost a copy"
           description: "Start or replace the mdserver that zkctl status -x names."
 
+      - alert: CantleHostToleranceReduced
+        expr: min by (job) (cantle_host_failures_tolerated < cantle_host_failures_designed)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Host failures tolerated: {{ $value }}, fewer than the cluster was designed for"
+          description: "Run zkctl status -x for the cause, and zkctl wait --can-stop HOST before stopping a host."
+
       - alert: CantleRolesDiffer
         expr: max by (job) (cantle_roles_checksum) != min by (job) (cantle_roles_checksum)
         for: 10m

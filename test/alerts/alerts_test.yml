@@ -120,6 +120,28 @@ tests:
               summary: The partition map of bad has lost a copy
               description: Start or replace the mdserver that zkctl status -x names.
 
+  # One alert for each cluster. A table with one replica neither raises nor hides it, and a restart is too short.
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_host_failures_tolerated{job="bad",kind="zookeeper"}', values: 1x90}
+      - {series: 'cantle_host_failures_designed{job="bad",kind="zookeeper"}', values: 2x90}
+      - {series: 'cantle_host_failures_tolerated{job="bad",kind="map",table="t"}', values: 1x90}
+      - {series: 'cantle_host_failures_designed{job="bad",kind="map",table="t"}', values: 2x90}
+      - {series: 'cantle_host_failures_tolerated{job="bad",kind="partitions",table="single"}', values: 0x90}
+      - {series: 'cantle_host_failures_designed{job="bad",kind="partitions",table="single"}', values: 0x90}
+      - {series: 'cantle_host_failures_tolerated{job="good",kind="partitions",table="single"}', values: 0x90}
+      - {series: 'cantle_host_failures_designed{job="good",kind="partitions",table="single"}', values: 0x90}
+      - {series: 'cantle_host_failures_tolerated{job="good",kind="zookeeper"}', values: 1x30 0x3 1x50}
+      - {series: 'cantle_host_failures_designed{job="good",kind="zookeeper"}', values: 1x90}
+    alert_rule_test:
+      - alertname: CantleHostToleranceReduced
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "Host failures tolerated: 1, fewer than the cluster was designed for"
+              description: Run zkctl status -x for the cause, and zkctl wait --can-stop HOST before stopping a host.
+
   - interval: 1m
     input_series:
       - {series: 'cantle_roles_checksum{job="bad",instance="p1"}', values: 0x90}

@@ -8,7 +8,10 @@ setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c CANTLE_METRICS_LISTEN=127.0.0.1:0
   cd "$BATS_TEST_TMPDIR" || return
 }
-teardown() { own_cluster_down; }
+teardown() {
+  kill_jobs TERM
+  own_cluster_down
+}
 
 kinds() { zkctl status --json | jq -r '[.findings[].kind] | unique | join(" ")'; }
 kinds_are() { [ "$(kinds)" = "$1" ]; }
@@ -163,4 +166,25 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   run wait_for 20 reported
   server kill m1 --signal CONT
   assert_success
+}
+
+# bats test_tags=full
+@test "a gateway's expiring certificate is reported until it is renewed or the gateway stops" {
+  cluster_up --servers 1 --mdservers 1 --roles --tls
+  zkctl cert ca --dir certs
+  zkctl cert issue gate --host 127.0.0.1 --dir certs --valid 60h
+  spawn resp.log respgate run --listen 127.0.0.1:0 --resp-cert certs/gate.pem --resp-key certs/gate.key
+  resp=$SPAWN_PID
+  spawn http.log httpgate run --listen 127.0.0.1:0 --https-cert certs/gate.pem --https-key certs/gate.key \
+    --endpoints "$(zkctl cat nodes/active/p1 | grep -oP '^tcp: \K.*')"
+  http=$SPAWN_PID
+  problems_are() { zkctl status --json | jq -e ".problems | length == $1"; }
+  wait_for 30 problems_are 2
+  run -2 zkctl status -x
+  assert_line "respgate 127.0.0.1:0 on $HOSTNAME: a certificate in --resp-cert expires within 3 days"
+  assert_line "httpgate 127.0.0.1:0 on $HOSTNAME: a certificate in --https-cert expires within 3 days"
+  zkctl cert renew gate --dir certs --valid 90d
+  kill -HUP "$resp"
+  kill "$http"
+  wait_for 60 problems_are 0
 }

@@ -212,7 +212,10 @@ using ServerIds = std::vector<std::string>;
 
 void start_servers(Drill& d, Site site, const ServerIds& ids) {
   log(d.now(), "  start " + absl::StrJoin(ids, " "));
-  for (const auto& id : ids) d.world.start_server(site, id);
+  for (const auto& id : ids) {
+    const auto& by_host = id.starts_with('m') ? d.sites[site].mdservers : d.sites[site].servers;
+    d.world.start_server(site, std::ranges::find(by_host, id) - by_host.begin(), id);
+  }
 }
 
 void kill_servers(Drill& d, const ServerIds& ids) {
@@ -228,7 +231,7 @@ void wait_for_servers(Drill& d, Site site, const ServerIds& ids, const std::stri
 
 ServerIds all_servers(Drill& d, Site site) {
   auto ids = d.sites[site].servers;
-  ids.push_back(d.sites[site].mdserver);
+  ids.insert(ids.end(), d.sites[site].mdservers.begin(), d.sites[site].mdservers.end());
   return ids;
 }
 
@@ -254,6 +257,54 @@ bool move_replicas(Drill& d) {
   kill_servers(d, {from});
   wait_for_servers(d, site, {from}, "gone");
   d.shell.run({site, "zkctl node remove --force " + from});
+  return true;
+}
+
+bool may_lose_host(Drill& d, Site site, size_t host) {
+  if (d.shell.run({site, "zkctl status"}, {0, kExitFindings}).last()["host_failures_tolerated"] != "0") return true;
+  const auto wait = d.world.start({site, "zkctl wait --timeout 1s --can-stop " + d.world.host_name(host)});
+  require(d.world.loop().run_for(60s, [&] { return wait->exit_status().has_value(); }), "zkctl wait does not end");
+  return wait->exit_status() == 0;
+}
+
+void check_writes_and_map_changes(Drill& d, Site site, const std::set<std::string>& tables) {
+  for (const auto& table : tables) {
+    for (const auto began = d.now(); !d.clients(site).takes_writes(table); d.wait_up_to(1s))
+      require(d.now() < began + 10'000 + 20 * base::to_ms(d.slowness.sync),
+              "zkctl said that the host may fail, but " + table + " takes no writes");
+    d.model.forget_description(site, table, d.now());
+    d.shell.run({site, "zkctl table set " + table + " " + kAlteredOption + " " +
+                           std::to_string(10000 + d.random.below(10000))});
+  }
+  count("checked: tolerated host losses");
+}
+
+// A host loses power without closing its connections. Often another server is down or has only just restarted.
+bool silence_host(Drill& d) {
+  const Site site = d.primary();
+  auto writable = d.sites[site].tables;
+  std::erase_if(writable, [&](const auto& table) { return !d.clients(site).takes_writes(table); });
+  ServerIds down;
+  if (d.random.chance(0.5)) {
+    down = {d.pick(all_servers(d, site))};
+    kill_servers(d, down);
+    d.wait_up_to(2s);
+    if (d.random.chance(0.5)) start_servers(d, site, std::exchange(down, {}));
+  }
+  const size_t host = d.random.below(kHosts);
+  const bool tolerated = may_lose_host(d, site, host);
+  ServerIds silent{d.sites[site].mdservers[host], d.sites[site].servers[host]};
+  for (const auto& id : down) std::erase(silent, id);
+  log(d.now(), "  silence " + absl::StrJoin(silent, " ") + (tolerated ? ", which zkctl allows" : ""));
+  for (const auto& id : silent) d.world.silence_server(site, id);
+  if (tolerated) check_writes_and_map_changes(d, site, writable);
+  const auto status = d.shell.run({site, "zkctl status -x"}, {kExitFindings}).last();
+  require(status["host_failures_tolerated"] == "0" || d.sites[site].tables.empty(),
+          "zkctl status allows the loss of a second host");
+  kill_servers(d, silent);
+  down.insert(down.end(), silent.begin(), silent.end());
+  start_servers(d, site, down);
+  wait_for_servers(d, site, all_servers(d, site), "ready");
   return true;
 }
 
@@ -601,7 +652,7 @@ const std::vector<Action> kActions{
     {"switchover", 4, switchover}, {"failover", 3, failover},
     {"failback", 10, failback},    {"restart", 3, restart_service},
     {"status", 4, read_status},    {"tune", 3, tune},
-    {"slow", 5, slow_down},
+    {"slow", 5, slow_down},        {"silence", 5, silence_host},
 };
 
 bool step(Drill& d, const std::string& name) {
@@ -624,8 +675,10 @@ void set_up(Drill& d) {
   std::filesystem::create_directory("store");
   for (const Site site : {0, 1}) {
     d.shell.run({site, "zkctl init"});
-    d.sites[site].mdserver = "m" + std::to_string(site + 1);
-    d.sites[site].servers = {new_server_id(d), new_server_id(d), new_server_id(d)};
+    for (size_t host = 0; host < kHosts; host++) {
+      d.sites[site].servers.push_back(new_server_id(d));
+      d.sites[site].mdservers.push_back("m" + std::to_string(d.servers_started));
+    }
     start_site(d, site);
     d.sites[site].clients.emplace(d.world, site, d.model, d.random.u64());
   }

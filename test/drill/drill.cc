@@ -7,8 +7,8 @@
 namespace cantle::drill {
 
 Drill::Drill(World& sites_world, uint64_t seed) : world(sites_world), random(seed), shell(world, random.u64()) {
-  for (const char* name :
-       {"writes in tables", "writes in backups", "writes in promoted tables", "all is well", "ok jobs"})
+  for (const char* name : {"writes in tables", "writes in backups", "writes in promoted tables", "all is well",
+                           "ok jobs", "tolerated host losses"})
     count(std::string("checked: ") + name, 0);
 }
 

@@ -13,8 +13,7 @@ struct DroppedTable {
 };
 
 struct SiteState {
-  std::string mdserver;
-  std::vector<std::string> servers;
+  std::vector<std::string> mdservers, servers;  // by host
   std::optional<Workload> clients;
   std::set<std::string> tables;  // at the last check
   std::vector<DroppedTable> trash;

@@ -51,6 +51,12 @@ class Child final : public Program {
     if (!status_) ::kill(pid_, SIGKILL);
     wait(0);
   }
+  void freeze() {
+    if (status_) return;
+    ::kill(pid_, SIGSTOP);
+    siginfo_t info{};
+    waitid(P_PID, pid_, &info, WSTOPPED | WEXITED | WNOWAIT);
+  }
   std::optional<int> wait(int options) {
     if (int raw = 0; !status_ && waitpid(pid_, &raw, options) == pid_)
       status_ = WIFEXITED(raw) ? WEXITSTATUS(raw) : 128 + WTERMSIG(raw);
@@ -82,6 +88,7 @@ class RealWorld final : public World {
                       path(site, "/hosts/" + host_),
                   "logs/setup");
       if (setup.wait(0) != 0) throw Violation("zkctl setup fails: " + setup.printed(2));
+      certify_all_hosts(site);
     }
     poll_.start(5ms, 5ms);
   }
@@ -119,13 +126,28 @@ class RealWorld final : public World {
     return std::make_shared<Child>(bin_, line, "logs/command" + std::to_string(++commands_), variables);
   }
 
-  void start_server(Site site, const std::string& id) override {
-    const auto address = host_ + ":" + std::to_string(ports_.try_emplace(id, 3000 + ports_.size()).first->second);
+  void start_server(Site site, size_t host, const std::string& id) override {
+    const auto address =
+        host_name(host) + ":" + std::to_string(ports_.try_emplace(id, 3000 + ports_.size()).first->second);
     const auto line = (id.starts_with('m') ? "mdserver run" : "partd run --rack " + id) + " --config " +
                       host_config(site) + " --id " + id + " --data-dir " + id + " --socket " +
                       fs::absolute(id + ".sock").string() + " --tcp-only --listen " + address + " --advertise " +
                       address;
     servers_[id] = std::make_unique<Child>(bin_, line, "logs/" + id, std::vector{preload("slow_sync.so")});
+  }
+  // Loopback addresses that no other drill uses, so that a stopped server keeps its port.
+  std::string host_name(size_t host) const override {
+    return "127." + std::to_string(64 * (host + 1) + (getpid() >> 16)) + "." + std::to_string((getpid() >> 8) % 256) +
+           "." + std::to_string(getpid() % 256);
+  }
+  // The hosts share an embedded coordination service, so the server must not stop while it has the writer lock.
+  void silence_server(Site site, const std::string& id) override {
+    const int writer = open(path(site, "-coord/writer").c_str(), O_RDWR | O_CLOEXEC);
+    struct flock lock {};
+    lock.l_type = F_WRLCK;
+    CHECK(fcntl(writer, F_OFD_SETLKW, &lock) == 0);
+    servers_.at(id)->freeze();
+    close(writer);
   }
   void kill_server(const std::string& id) override { servers_.erase(id); }
   void copy_data(const std::string& id) override {
@@ -148,6 +170,18 @@ class RealWorld final : public World {
   }
 
  private:
+  // With embedded coordination, zkctl setup takes one host. The others use its files.
+  void certify_all_hosts(Site site) const {
+    const auto issued = path(site, "/certs/" + host_);
+    for (const char* suffix : {".pem", ".key"}) fs::remove(issued + suffix);
+    auto line = "zkctl cert issue " + host_ + " --config /dev/null --dir " + path(site, "/certs");
+    for (size_t host = 0; host < kHosts; host++) line += " --host " + host_name(host);
+    if (Child issue(bin_, line, "logs/setup"); issue.wait(0) != 0)
+      throw Violation(line + " fails: " + issue.printed(2));
+    for (const char* suffix : {".pem", ".key"})
+      fs::copy_file(issued + suffix, path(site, "/hosts/" + host_ + "/host" + suffix),
+                    fs::copy_options::overwrite_existing);
+  }
   static void configure_network(const std::string& line) {
     Child command("/sbin", line, "logs/network");
     if (command.wait(0) != 0) throw Violation(line + " fails: " + command.printed(2));
@@ -163,9 +197,7 @@ class RealWorld final : public World {
 
   fs::path bin_;
   const bool own_network_ = unshare(CLONE_NEWNET) == 0;  // needs root
-  // A loopback address that no other drill uses, so that a stopped server keeps its port.
-  std::string host_ = "127." + std::to_string(128 + (getpid() >> 16)) + "." + std::to_string((getpid() >> 8) % 256) +
-                      "." + std::to_string(getpid() % 256);
+  std::string host_ = host_name(0);
   io::Loop loop_;
   io::Timer poll_{loop_, [] {}};  // wakes the loop to look for commands that have ended
   std::map<std::string, size_t> ports_;

@@ -20,6 +20,8 @@ using namespace std::chrono_literals;
 using Site = size_t;
 inline const std::array<std::string, 2> kSiteNames{"east", "west"};
 
+constexpr size_t kHosts = 3;  // of each site
+
 // Ends the drill. Never thrown from a callback.
 struct Violation : std::runtime_error {
   using std::runtime_error::runtime_error;
@@ -54,7 +56,10 @@ class World {
 
   // IDs are unique across the sites. One that starts with 'm' is an mdserver's, and any other a partd's.
   // Each partd is in a rack named like its ID.
-  virtual void start_server(Site site, const std::string& id) = 0;
+  virtual void start_server(Site site, size_t host, const std::string& id) = 0;
+  virtual std::string host_name(size_t host) const = 0;  // as its servers advertise it
+  // The server does nothing until it is killed, and its connections stay open.
+  virtual void silence_server(Site site, const std::string& id) = 0;
   virtual void kill_server(const std::string& id) = 0;
   // These need a stopped partd.
   virtual void copy_data(const std::string& id) = 0;

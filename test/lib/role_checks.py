@@ -19,9 +19,9 @@ ALLOWED = {
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
     "server writer": "txn",
     "reader writer operator server": "route hash md.get md.fetch md.find table.access",
-    "reader writer other operator server": "servers tables",
+    "reader writer other operator server": "servers tables gateway.report",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
-        md.change md.outcome md.discover list wake fence.list""",
+        md.change md.outcome md.discover list wake fence.list processes""",
     "reader writer": "trash.read scan.keep",
     "writer": "batch.fenced",
     "reader writer other operator": "mark",

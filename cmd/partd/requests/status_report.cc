@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/partd/monitoring/process_list.h"
 #include "lib/model/server_list.h"
 #include "lib/rpc/access/guard.h"
 #include "lib/wire/codec.h"
@@ -11,6 +12,7 @@ namespace cantle::partd {
 void StatusReport::add_handlers(rpc::Server& server) {
   server.handle("status", std::bind_front(&StatusReport::serve_status, this));
   server.handle("servers", std::bind_front(&StatusReport::serve_servers, this));
+  serve_process_list(loop_, server, peers_.servers());
 }
 
 void StatusReport::serve_servers(const rpc::Call& call, const rpc::Responder& responder) {

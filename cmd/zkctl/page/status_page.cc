@@ -1,11 +1,15 @@
 #include "cmd/zkctl/page/status_page.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
 #include <ctime>
 #include <set>
 
+#include "cmd/zkctl/hosts/host_groups.h"
+#include "cmd/zkctl/hosts/tolerance.h"
 #include "cmd/zkctl/page/html.h"
 #include "cmd/zkctl/page/style.h"
 #include "lib/model/key_mapping.h"
@@ -126,11 +130,29 @@ Html servers_section(const Overview& o) {
 }
 
 Html problems_section(const Overview& o) {
-  Html items;
-  for (const auto& problem : o.problems)
-    items += tag(
-        "li", problem.text_has_fix() ? Html(problem.text) : tag("p", problem.text) + tag("p", "fix: " + problem.fix));
-  return o.problems.empty() ? Html() : section("Problems", tag("ul", items));
+  Html sections;
+  for (const auto& [host, causes] : group_problems(o)) {
+    Html items;
+    for (const auto& [problem, effects] : causes) {
+      auto lines = tag("p", problem.text);
+      for (const auto& effect : effects) lines += tag("p", effect);
+      items += tag("li", problem.text_has_fix() ? Html(problem.text) : lines + tag("p", "fix: " + problem.fix));
+    }
+    sections += section(host.empty() ? "Problems" : "Problems on host " + host, tag("ul", items));
+  }
+  return sections;
+}
+
+Html hosts_section(const Overview& o) {
+  const auto all = summarize_hosts(o);
+  if (all.size() < 2) return {};
+  Grid grid({"Host", "State", "Processes"});
+  for (const auto& [name, host] : all) {
+    const std::string state = host.state();
+    const auto tone = state == "up" ? Tone::good : state == "down" ? Tone::bad : Tone::warn;
+    grid.row({tag("b", name), badge(tone, state), absl::StrJoin(host.processes, ", ")});
+  }
+  return section("Hosts", tag("p", "The cluster " + tolerance_text(o.tolerance) + ".") + grid.finish(all.size()));
 }
 
 Html conditions_section(const Overview& o) {
@@ -261,6 +283,7 @@ Html totals(const Overview& o, const Reports& reports) {
   const auto tile = [](const char* name, const Html& value) { return tag("div", tag("dt", name) + tag("dd", value)); };
   return tag("dl",
              tile("Servers live", number_text(live) + " of " + number_text(o.nodes.size())) +
+                 tile("Host failures tolerated", number_text(o.tolerance.tolerated)) +
                  tile("Tables", number_text(o.tables.size())) +
                  tile("Partitions with a majority", number_text(with_majority) + " of " + number_text(partitions)) +
                  tile("Largest lag (entries)", number_text(reports.lag)) +
@@ -271,13 +294,14 @@ Html totals(const Overview& o, const Reports& reports) {
 
 std::string status_page(const Overview& overview, const std::string& cluster, base::WallMs now) {
   const Reports reports(overview);
-  const size_t problems = overview.problems.size();
+  size_t problems = 0;
+  for (const auto& [host, causes] : group_problems(overview)) problems += causes.size();
   const auto verdict = problems == 0 ? "healthy" : number_text(problems) + (problems == 1 ? " problem" : " problems");
   const auto header = tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
                       tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) +
                                    " · " + to_string(overview.format.cluster));
   auto content = totals(overview, reports) + problems_section(overview) + conditions_section(overview) +
-                 operations_section(overview) + servers_section(overview);
+                 operations_section(overview) + hosts_section(overview) + servers_section(overview);
   for (const auto& table : overview.tables) content += table_section(table, reports);
   if (overview.tables.empty()) content += section("Tables", tag("p", "No tables. Create one with zkctl table create."));
   const auto page = tag("title", cluster + ": " + verdict) + tag("body", tag("header", header) + tag("main", content));

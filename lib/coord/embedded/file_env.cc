@@ -60,7 +60,17 @@ base::Result<int> open_fd(const std::string& path) {
   return fd;
 }
 
+// A store is identified by its writer file, because its directory can be emptied and used again.
 using Key = std::pair<dev_t, ino_t>;
+Key file_key(const std::string& path) {
+  struct stat st {};
+  return ::stat(path.c_str(), &st) == 0 ? Key{st.st_dev, st.st_ino} : Key{};
+}
+Key file_key(int fd) {
+  struct stat st {};
+  return ::fstat(fd, &st) == 0 ? Key{st.st_dev, st.st_ino} : Key{};
+}
+
 struct Registry {
   std::mutex mutex;
   std::condition_variable closed;
@@ -90,16 +100,15 @@ base::Error lmdb_error(std::string_view what, int rc) {
 base::Result<std::shared_ptr<Env>> Env::open(const std::string& dir) {
   base::create_inheriting_directories(dir + "/sessions");  // stat reports a failure
   struct stat st {};
-  if (::stat((dir + "/sessions").c_str(), &st) != 0 || ::stat(dir.c_str(), &st) != 0)
+  if (::stat((dir + "/sessions").c_str(), &st) != 0)
     return fail(base::errno_error("coordination directory " + dir, errno));
   TRY(refuse_network(dir));
 
   auto& known = registry();
-  const Key key{st.st_dev, st.st_ino};
   std::shared_ptr<Env> shared;
   std::unique_lock lock(known.mutex);  // held over the opening: two threads must not open it at once
   known.closed.wait(lock, [&] {        // its last owner may let it go at any moment: hence one look, which keeps it
-    const auto it = known.open.find(key);
+    const auto it = known.open.find(file_key(dir + "/writer"));
     if (it != known.open.end()) shared = it->second.lock();
     return it == known.open.end() || shared != nullptr;
   });
@@ -107,10 +116,12 @@ base::Result<std::shared_ptr<Env>> Env::open(const std::string& dir) {
   std::unique_ptr<Env> made(new Env);
   auto opened = made->open_files(dir);
   if (!opened) return fail(std::move(opened).error().wrap("coordination directory " + dir));
+  const auto key = file_key(made->writer_fd_);
   std::shared_ptr<Env> env(made.release(), [key](Env* e) {
     delete e;  // waits for its writer thread
     const std::lock_guard closing(registry().mutex);
-    registry().open.erase(key);
+    // A new store may already have the inode number of a deleted one.
+    if (registry().open[key].expired()) registry().open.erase(key);
     registry().closed.notify_all();
   });
   known.open[key] = env;
@@ -177,6 +188,11 @@ base::Status Env::open_tables() {
     TRY(find_tables(change, MDB_CREATE));
     return prepare_tree(*this, change);
   });
+}
+
+bool Env::replaced() const {
+  const auto current = file_key(dir_ + "/writer");
+  return current != Key{} && current != file_key(writer_fd_);
 }
 
 void Env::ring() {

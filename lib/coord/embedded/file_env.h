@@ -46,6 +46,8 @@ class Env {
   std::string sessions_dir() const { return dir_ + "/sessions"; }
   std::string bell_path() const { return dir_ + "/bell"; }
   int writer_fd() const { return writer_fd_; }
+  // The directory now holds another store, as after zkctl rebuild.
+  bool replaced() const;
   void ring();  // the bell: after a commit
   Writer& writer() { return *writer_; }
 

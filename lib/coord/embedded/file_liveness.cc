@@ -5,6 +5,8 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
+#include <filesystem>
 
 #include "lib/base/ownership.h"
 
@@ -72,6 +74,13 @@ std::vector<uint64_t> dead_sessions(const Reader& reader, const std::string& ses
   for (const auto& session : reader.sessions())
     if (is_dead(sessions_dir, session, now)) dead.push_back(session.id);
   return dead;
+}
+
+bool has_live_session(const std::string& sessions_dir) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(sessions_dir, error), end; !error && it != end; it.increment(error))
+    if (!is_dead(sessions_dir, {std::strtoull(it->path().filename().c_str(), nullptr, 16), INT64_MAX}, {})) return true;
+  return false;
 }
 
 base::Status sweep(Editor& editor, const std::string& sessions_dir, base::Instant now) {

@@ -42,6 +42,8 @@ class SessionFile {
 // Its process is gone, or has not beaten for its timeout.
 bool is_dead(const std::string& sessions_dir, const SessionRecord& session, base::Instant now);
 std::vector<uint64_t> dead_sessions(const Reader& reader, const std::string& sessions_dir, base::Instant now);
+// Whether any running process has a session. Does not read the tree.
+bool has_live_session(const std::string& sessions_dir);
 // Ends the dead ones with their ephemerals, and removes their files.
 base::Status sweep(Editor& editor, const std::string& sessions_dir, base::Instant now);
 

@@ -148,7 +148,31 @@ void FileSession::observe() {
   pump();
 }
 
+// The open files of a deleted store would show its last state forever. As with a new ZooKeeper ensemble, the session
+// expires and a new one begins. A store that nobody uses yet may be an unfinished copy, so it is not opened.
+void FileSession::follow_replacement() {
+  if (!submitted_.empty() || !env_->replaced() || !has_live_session(env_->sessions_dir())) return;
+  auto env = Env::open(env_->dir());
+  if (!env) return;  // the next heartbeat tries again
+  log(Level::warn, "coord.replaced", {{"dir", env_->dir()}});
+  env_ = std::move(*env);
+  seen_zxid_ = 0;
+  sweeping_ = false;
+  if (read_only_) {
+    connected_ = false;
+    last_id_ = 0;
+    emit(Event::expired);
+    for (auto& entry : std::exchange(watches_, {})) deliver(std::move(entry.fire));
+    return;
+  }
+  stop_listening();
+  if (const auto listening = start_listening(); !listening)  // heartbeats still check the watches
+    log(Level::warn, "coord.session", {{"dir", env_->dir()}, {"error", listening.error().text}});
+  expire();
+}
+
 void FileSession::beat() {
+  follow_replacement();
   if (read_only_) return observe();
   look_for_dead();
   const auto now = loop_.refresh_now();
@@ -213,6 +237,8 @@ void FileSession::stop_listening() {
     uv_close(reinterpret_cast<uv_handle_t*>(poll_), [](uv_handle_t* h) { delete reinterpret_cast<uv_poll_t*>(h); });
   }
   if (inotify_ >= 0) ::close(inotify_);
+  poll_ = nullptr;
+  inotify_ = -1;
 }
 
 void FileSession::hear() {

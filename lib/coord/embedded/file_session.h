@@ -81,6 +81,7 @@ class FileSession final : public Session {
   void observe();  // the heartbeat of a read-only session
   void began(uint64_t id, std::optional<base::Error> failed);
   void expire();
+  void follow_replacement();
   void beat();
   void hear();  // the bell, or a death
   void look_for_dead();

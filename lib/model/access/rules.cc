@@ -24,10 +24,10 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({.roles = kOperator, .audited = true}, {"fence"});
   add({kServer}, {"mark.step", "table.size", "activity"});
   add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find", "table.access"});
-  add({kAnyReader | kOperator | kServer}, {"servers", "tables"});
+  add({kAnyReader | kOperator | kServer}, {"servers", "tables", "gateway.report"});
 
   add({kOperator | kServer}, {"status", "access.status", "partition.load", "sample", "storage.usage", "quorum.report",
-                              "list", "wake", "md.outcome", "md.discover", "fence.list"});
+                              "list", "wake", "md.outcome", "md.discover", "fence.list", "processes"});
   add({.roles = kOperator | kServer, .audited = true}, {"md.change", "repair.check"});
   add({.roles = kOperator, .audited = true},
       {"drain", "storage.purge", "storage.compact", "md.join", "md.leave", "hold", "release", "requeue"});

@@ -6,7 +6,10 @@ setup() {
   cd "$BATS_TEST_TMPDIR" || return
   export CLUSTER_DIR=$PWD/c
 }
-teardown() { own_cluster_down; }
+teardown() {
+  kill_jobs KILL
+  own_cluster_down
+}
 
 up() {
   local mode
@@ -101,6 +104,27 @@ recovers() {
   zkctl node dead p3
   zkctl wait table:{push,quorum}:settled --timeout 60s
   serves_everything
+}
+
+# bats test_tags=full
+@test "an archiver and a controller that run through a rebuild continue" {
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create t --replication quorum --replicas 1
+  spawn archive.log partc archive store --interval 500ms --job log
+  spawn routegen.log routegen watch
+  wait_for 30 partc archive store --list
+  wait_for 30 zkctl cat tasks/routegen-watch
+  lose_coordination
+  wait_for 60 zkctl rebuild c/m1 c/p1
+  server up
+  partc put t k v
+  written=$(date -u +%FT%T.%3NZ)
+  archived() { [[ $(partc archive store --list --json | jq -rs last.to) > $written ]]; }
+  wait_for 60 archived
+  wait_for 30 zkctl cat jobs/log
+  wait_for 30 zkctl cat tasks/routegen-watch
+  partc restore store --table t --as copy
+  assert_equal "$(partc get copy k)" v
 }
 
 # bats test_tags=full

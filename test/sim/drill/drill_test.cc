@@ -66,7 +66,10 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
     return started;
   }
 
-  void start_server(Site site, const std::string& id) override {
+  std::string host_name(size_t host) const override { return "db" + std::to_string(host + 1); }
+  void silence_server(Site, const std::string& id) override { machines_.at(id).process.pause(24h); }
+
+  void start_server(Site site, size_t host, const std::string& id) override {
     auto& machine = machines_.try_emplace(id, scheduler, id).first->second;
     machine.process.restart();
     network.set_speed(id, link_speed_);
@@ -77,12 +80,16 @@ class DrillWorld final : public drill::World, DrillParts, ClusterUser {
       drill::log(loop_.wall_ms(), line);
     });
     const HostParts parts{machine.process, network, clusters.at(url(site)), times_, machine.medium, machine.index};
+    // The simulated network routes by port alone.
+    auto advertised = network.address_of(machine.process.name());
+    advertised.replace(0, advertised.find(':'), host_name(host));
     if (id.starts_with('m')) {
-      machine.node = std::make_shared<MdserverNode>(parts);
+      machine.node = std::make_shared<MdserverNode>(parts, advertised);
       return;
     }
     partd::Config config;
     config.rack = id;
+    config.own.advertise = advertised;
     config.engine.emplace().segment_bytes = 512 << 10;  // holds a full batch of a restore
     config.engine->overlay_bytes = config.engine->reserve_bytes = 256 << 10;
     config.engine->retention_bytes = 64 << 20;

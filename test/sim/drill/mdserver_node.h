@@ -10,7 +10,7 @@ namespace cantle::sim {
 
 class MdserverNode {
  public:
-  explicit MdserverNode(const HostParts& parts)
+  explicit MdserverNode(const HostParts& parts, const std::string& advertised = "")
       : host_(parts),
         self_{{parts.process.host()}, {parts.process.life()}, identity(parts)},
         session_(parts.coord.open(parts.process)),
@@ -35,6 +35,7 @@ class MdserverNode {
     });
     mdserver::serve_methods(server_, service_, [this] { return status(); });
     server_.listen(io::parse_address(active.tcp).value()).value();
+    if (!advertised.empty()) active.tcp = advertised;
     world_.node_watch().start();
     world_.format_gate().start([](const coord::Format&) {});
     service_.start();

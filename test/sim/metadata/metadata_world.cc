@@ -486,7 +486,13 @@ void MdWorld::disturb() {
       network_.heal();
       coord_.heal();
     } else if (what == 11 && options_.crashes && victim.process.alive()) {
-      victim.process.pause(std::chrono::milliseconds(random_.below(3000)));
+      const std::chrono::milliseconds silence(random_.below(3000));
+      victim.process.pause(silence + 1ms);
+      // A host that loses power resets no connection until it is back.
+      if (random_.chance(0.5))
+        scheduler_.after(silence, [this, &victim] {
+          if (disturbing_) kill(victim);
+        });
     } else if (options_.membership) {
       const auto to = any_server();
       if (random_.chance(0.5))

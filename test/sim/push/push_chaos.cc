@@ -92,6 +92,18 @@ std::vector<Fn> PushWorld::strikes() {
     revive(h, d + 500ms);
     revive_push(h, d + 500ms);
   });
+  // A host that loses power resets no connection until it is back.
+  add(chaos_.power && chaos_.pause, [&, this] {
+    Host& h = any_host();
+    const Duration silence = s.between(500ms, 4s);
+    for (Process* p : {&h.partd, &h.push}) p->pause(silence + 1ms);
+    s.after(silence, [this, &h] {
+      if (calm_) return;
+      cluster_.power_cut(h);
+      revive(h, 10ms);
+      revive_push(h, 10ms);
+    });
+  });
   add(chaos_.crash_at_effect, [&, this] {
     Host& h = any_host();
     Process& p = random.chance(0.75) ? h.partd : h.push;

@@ -400,6 +400,17 @@ void QuorumWorld::strike() {
         }
       });
   }
+  // A host that loses power resets no connection until it is back.
+  if (chaos_.power && chaos_.pause)
+    strikes.emplace_back([&] {
+      const auto silence = some(3s);
+      victim->process.pause(silence + 1ms);
+      scheduler.after(silence, [this, victim] {
+        if (!striking_ || !victim->process.paused()) return;
+        power_cut(*victim);
+        scheduler.after(1ms, [this, victim] { start(*victim); });
+      });
+    });
   if (chaos_.crash_at_effect)
     strikes.emplace_back([&] {
       victim->process.arm_crash(1 + random_.below(40));

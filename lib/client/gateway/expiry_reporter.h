@@ -1,0 +1,38 @@
+// ExpiryReporter: tells a few partition servers, for zkctl status, while a certificate of the gateway expires soon.
+// It authenticates with the gateway's own certificate or Unix user, on connections that carry nothing else.
+#pragma once
+
+#include <list>
+
+#include "lib/base/lifetime.h"
+#include "lib/client/gateway/sessions.h"
+#include "lib/io/timer.h"
+#include "lib/io/tls.h"
+#include "lib/model/messages/process_messages.h"
+#include "lib/rpc/peer.h"
+
+namespace cantle::gateway {
+
+class ExpiryReporter {
+ public:
+  // `listener` is the certificate of `flag`. It may be null, and outlives the reporter.
+  ExpiryReporter(io::Loop& loop, Discovery discovery, std::string name, std::string flag, const io::Tls* listener);
+
+ private:
+  std::vector<model::CertificateExpiry> expiring() const;
+  std::vector<io::Address> recipients() const;
+  void check();
+  void send();
+
+  io::Loop& loop_;
+  Discovery discovery_;
+  model::GatewayReport report_;
+  std::string flag_;
+  const io::Tls* listener_;
+  bool warned_ = false;
+  std::list<rpc::Peer> peers_;
+  io::Timer timer_{loop_, [this] { check(); }};
+  base::Lifetime lifetime_;
+};
+
+}  // namespace cantle::gateway

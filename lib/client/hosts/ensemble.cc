@@ -1,0 +1,111 @@
+#include "lib/client/hosts/ensemble.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include "lib/client/hosts/server_hosts.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/io/conn.h"
+
+namespace cantle::hosts {
+namespace {
+
+constexpr size_t kSrvrReplyMax = 4096;
+
+void add_server(std::vector<EnsembleServer>& servers, const std::string& host, uint16_t port) {
+  io::Address address;
+  address.host = canonical_name(host);
+  address.port = port;
+  if (std::ranges::count(servers, address, &EnsembleServer::address) == 0) servers.push_back({address});
+}
+
+// A voter's line is server.N=HOST:PORT:PORT:participant[;CLIENT-ADDRESS].
+Ensemble configured_voters(std::string_view config, uint16_t default_port) {
+  Ensemble ensemble;
+  std::istringstream lines{std::string(config)};
+  for (std::string line; std::getline(lines, line);) {
+    if (!line.starts_with("server.") || line.find(":participant") == std::string::npos) continue;
+    ++ensemble.voters;
+    const auto value = line.substr(line.find('=') + 1);
+    const auto host = value.substr(0, value.find(':', value.starts_with('[') ? value.find(']') : 0));
+    const size_t semicolon = value.find(';');
+    const auto client = io::parse_address(semicolon == std::string::npos ? "" : value.substr(semicolon + 1));
+    add_server(ensemble.servers, client && !io::is_wildcard(*client) ? client->host : host,
+               client ? client->port : default_port);
+  }
+  return ensemble;
+}
+
+}  // namespace
+
+Ensemble find_ensemble(std::string_view url, std::string_view config) {
+  constexpr std::string_view kScheme = "zk://";
+  if (!url.starts_with(kScheme)) return {};
+  const auto target = coord::zk::parse_target(url.substr(kScheme.size()));
+  if (!target) return {};
+  std::vector<EnsembleServer> listed;
+  for (const auto& [host, port] : target->servers) add_server(listed, host, static_cast<uint16_t>(std::stoul(port)));
+  auto ensemble = configured_voters(config, listed.front().address.port);
+  if (ensemble.servers.size() <= listed.size()) ensemble.servers = std::move(listed);
+  return ensemble;
+}
+
+route::HostQuorum ensemble_quorum(const Ensemble& ensemble) {
+  route::HostQuorum quorum;
+  std::set<std::string> names;
+  for (const auto& server : ensemble.servers) {
+    if (server.mode == "observer") continue;
+    names.insert(server.address.host);
+    quorum.members.push_back({{server.address.host}, server.mode.empty() ? server.name() + " " + server.error : ""});
+  }
+  const size_t voters = ensemble.voters != 0 ? ensemble.voters : quorum.members.size();
+  // A server that is joining or has been removed also calls itself a follower, but has no vote.
+  const size_t serving = std::ranges::count(quorum.members, std::string(), &route::QuorumMember::problem);
+  quorum.needed = model::majority(voters) + serving - std::min(serving, voters);
+  quorum.designed = route::designed_failures(voters, names.size());
+  return quorum;
+}
+
+class EnsembleProbe::Request final : io::ConnHandler {
+ public:
+  // ZooKeeper connections do not use the cluster's TLS settings.
+  Request(io::Loop& loop, EnsembleServer& server)
+      : server_(server), conn_(io::Conn::connect(loop, server.address, *this, nullptr)) {
+    server_.error = "does not answer: timed out";
+  }
+  bool done() const { return !conn_; }
+
+ private:
+  void on_connected(io::Conn& conn) override { conn.write("srvr"); }
+  void on_bytes(io::Conn&, std::string_view bytes) override {
+    reply_.append(bytes);
+    if (reply_.size() > kSrvrReplyMax) finish("");
+  }
+  void on_eof(io::Conn&) override { finish("it closed the connection"); }
+  void on_closed(io::Conn&, const base::Error& why) override { finish(why.text); }
+
+  void finish(const std::string& failure) {
+    const auto mode = coord::Lines::parse(reply_).get("Mode");
+    const bool serves = mode == "leader" || mode == "follower" || mode == "observer" || mode == "standalone";
+    server_.answered = !reply_.empty();
+    server_.mode = serves ? mode : "";
+    server_.error = serves ? "" : server_.answered ? "is not serving requests" : "does not answer: " + failure;
+    conn_.reset();
+  }
+
+  EnsembleServer& server_;
+  std::string reply_;
+  std::unique_ptr<io::Conn> conn_;
+};
+
+EnsembleProbe::EnsembleProbe(io::Loop& loop, Ensemble ensemble, base::Duration timeout)
+    : ensemble_(std::move(ensemble)), deadline_(loop, [this] { requests_.clear(); }) {
+  for (auto& server : ensemble_.servers) requests_.emplace_back(loop, server);
+  deadline_.start(timeout);
+}
+
+EnsembleProbe::~EnsembleProbe() = default;
+
+bool EnsembleProbe::done() const { return std::ranges::all_of(requests_, &Request::done); }
+
+}  // namespace cantle::hosts
