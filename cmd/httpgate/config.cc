@@ -18,6 +18,7 @@ base::Result<io::TlsSettings> https_settings(const Flags& flags) {
 
 base::Result<GatewayOptions> gateway_options(const Flags& flags) {
   GatewayOptions options;
+  options.ignore_accept = flags.ignore_accept;
   options.tokens_max = flags.max_tokens;
   options.http.connections_max = flags.max_connections;
   options.http.body_bytes_max = flags.max_body_kib << 10;
@@ -25,6 +26,7 @@ base::Result<GatewayOptions> gateway_options(const Flags& flags) {
   TRY_ASSIGN(options.timeout, positive_duration("--timeout", flags.timeout));
   TRY_ASSIGN(options.http.read_timeout, positive_duration("--read-timeout", flags.read_timeout));
   TRY_ASSIGN(options.http.idle_timeout, positive_duration("--idle-timeout", flags.idle_timeout));
+  TRY_ASSIGN(options.drain_delay, gateway::drain_delay(flags.drain_delay, flags.drain_seconds));
 
   options.hosts = flags.allow_host;
   for (const auto& host : options.hosts)

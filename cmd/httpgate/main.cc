@@ -3,6 +3,7 @@
 
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
+#include "lib/client/gateway/expiry_reporter.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/supervisor.h"
@@ -58,6 +59,8 @@ base::Result<int> serve(const Flags& flags) {
   about.drain_limit = std::chrono::seconds(flags.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
   TRY(listen_all(gateway.server(), flags, https));
+  gateway::ExpiryReporter expiry(loop, cluster.discovery, "httpgate " + flags.listen.front(), "--https-cert",
+                                 flags.https_cert.empty() ? nullptr : https.get());
   life.ready();
   TRY(life.run());
   return daemon::kExitDone;
@@ -86,6 +89,8 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
       ->check(CLI::Range(16, 1 << 20));
   setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(CLI::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for requests in progress on shutdown");
+  setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
+  app.add_flag("--ignore-accept", f.ignore_accept, "Return records as JSON lines even for Accept: application/json");
 }
 
 }  // namespace

@@ -254,6 +254,8 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
 
   auto* txn = verbs.add("txn", "Run a transaction across partitions and tables (quorum tables)", f.txn, run_txn);
   txn->add_option("file", f.txn.file, "Operations as JSON objects or an array; - for stdin")->capture_default_str();
+  txn->add_flag("--keep-space", f.txn.keep_space, "Keep white space in JSON values when the input is an array")
+      ->envname("CANTLE_KEEP_SPACE");
   add_timeout(txn, f.txn, "10s");
   txn->footer(
       "The operations are check, put, delete, incr, append, get, scan and stamp; see cantle-txn(7).\n"
@@ -520,7 +522,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   save->add_flag("--progress", f.backup.progress, "Show progress even if stderr is not a terminal");
   add_timeout(save, f.backup, "60s");
   save->footer(
-      "--timeout applies to the retries of each partition, and to a remote that makes no progress.\n"
+      "--timeout applies to the retries of each partition, and to a remote that fails or makes no progress.\n"
       "example: partc backup orders /backup/orders --verify");
 
   auto* restore = verbs.add("restore", "Restore a backup or an archived time into new or empty tables", f.restore, backup::run_restore);
