@@ -67,6 +67,8 @@ base::Duration PeerDelays::sync_allowance(base::Instant now, const model::Server
 }
 
 bool PeerDelays::precedes(base::Instant now, const model::ServerId& a, const model::ServerId& b) const {
+  // Otherwise each partition would wait for a lost host at the head of its chain.
+  if (responsive(now, a) != responsive(now, b)) return responsive(now, a);
   if (slow(a) != slow(b)) return slow(b);
   const auto near = of(a).round_trip, far = of(b).round_trip;
   if (!near || !far || *far <= *near * 3 / 2 + kNearerBy) return false;

@@ -86,6 +86,13 @@ TEST(PipelineDelays, the_chain_starts_with_the_nearest_follower_that_is_not_slow
   EXPECT_EQ(r.write(), "p1");
 }
 
+TEST(PipelineDelays, a_silent_follower_leaves_the_head_of_the_chain_before_a_block_waits_for_it) {
+  DelayRig r;
+  r.hear_both();
+  r.delays.heard(r.now + 1s, r.p2.server);
+  EXPECT_EQ(r.write(), "p2");
+}
+
 TEST(PipelineDelays, a_block_that_waits_for_each_link_and_disk_in_turn_is_sent_once) {
   for (uint64_t seed = 1; seed <= 200; seed++) {
     base::SeededRandom random(seed);
