@@ -21,6 +21,7 @@ both_up() {
   resp_up "$@"
 }
 
+# bats test_tags=full
 @test "gateways are ready while they reach a server, and delay their shutdown only if they are checked" {
   cluster_up --servers 1 --mdservers 1
   both_up
