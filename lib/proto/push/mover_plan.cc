@@ -87,7 +87,8 @@ void add(const Source& from, const Partition& p, const model::PartitionId& parti
   t.source_filling = own != nullptr && !answers_reads(own->state);
   t.hollow = from.held.hollow && !t.both_filling();
   t.retiring = own != nullptr && own->state == AssignmentState::leaving && push::slot_removal(p, own->id) != nullptr;
-  if (const auto* removal = model::survivor_handover(p); removal != nullptr && own != nullptr && own->id != removal->from)
+  if (const auto* removal = model::survivor_handover(p);
+      removal != nullptr && own != nullptr && own->id != removal->from)
     t.retiring = to.id != removal->from;
   t.unloading = from.held.unload;
   t.since = to.since;

@@ -100,6 +100,7 @@ class Replicas {
   Replica* any_of_partition(const PartitionId& partition) const;
   const auto& all() const { return by_id_; }
 
+  Replica& insert(const Held& held);
   Replica& add(const Table& t, const Child& id, const model::Interval& interval, bool emptied = false);
   void add_split_child(const Table& t, Replica& parent, const Child& child, Side side, const model::Interval& interval);
   void set_aside(Replica& r, const model::Interval& kept);
@@ -118,7 +119,6 @@ class Replicas {
   void next_view(uint64_t since, const std::set<AssignmentId>& setting_aside, model::MoverView* view);
 
  private:
-  Replica& insert(const Held& held);
   void erase_live(const Replica& r);
   std::vector<Target> remote_targets(const Plan& plan) const;
 

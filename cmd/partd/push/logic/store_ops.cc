@@ -15,6 +15,7 @@ namespace cantle::proto::push {
 void StoreOps::create(Table& t, const Child& id, const model::Interval& interval, bool expects_snapshot) {
   if (const Replica* old = replicas_.any_of_partition(id.partition)) {
     if (old->dropping() || setting_aside_.contains(old->id())) return retry_later(t);
+    reused_[id.partition] = old->held();
     replicas_.remove(old->id());
   }
   Replica& r = replicas_.add(t, id, interval);
@@ -26,6 +27,7 @@ void StoreOps::create(Table& t, const Child& id, const model::Interval& interval
 std::optional<StoreOps::Pending> StoreOps::created(const Created& in) {
   const auto op = creating_.extract(in.partition);
   if (!op) return std::nullopt;
+  const auto reused = reused_.extract(in.partition);
   const Table& t = *op.mapped().table;
   Replica* r = replicas_.live(in.partition);
   if (!in.status) {
@@ -34,6 +36,7 @@ std::optional<StoreOps::Pending> StoreOps::created(const Created& in) {
     if (r != nullptr) {
       history_.add_uncreated(r->held().table, r->id());
       replicas_.remove(r->id());
+      if (reused) replicas_.insert(reused.mapped());
     }
     retry_later(t);
     if (in.status.error().code == base::Code::overloaded)

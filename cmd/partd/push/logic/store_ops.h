@@ -62,6 +62,7 @@ class StoreOps {
   RecoveryMonitor& monitor_;
   std::map<PartitionId, Pending> creating_, splitting_, merging_;  // splits by parent, merges by target
   std::map<AssignmentId, Pending> setting_aside_, dropping_;
+  std::map<PartitionId, Held> reused_;  // old replicas, which the store keeps if the creation fails
   std::set<AssignmentId> failed_set_asides_;
   std::map<AssignmentId, CallId> drop_calls_;
   std::map<TableUuid, base::Instant> retry_at_;

@@ -38,6 +38,25 @@ TEST(PushMap, begins_the_copies_of_a_new_table_and_serves_them) {
   EXPECT_EQ(r.server.settled("t")->txnseq, w.map->txnseq);
 }
 
+TEST(PushMap, an_old_replica_is_still_unloaded_if_reusing_it_fails) {
+  DriverWorld w;
+  auto old = held_of(w, w.only(), "p1");
+  old.assignment = model::AssignmentId::draw(w.random);
+  old.aside = true;
+  PushServer server(push::Self{ServerId{"p4"}, {4}, {1}, {}, false, {old}, {}, {}});
+  const push::Now now{base::Instant{1s}, 1'700'000'000'000};
+  const auto move = model::draw_replace(w.only(), w.only().assignments.front(), {"p4"}, false, w.random);
+  w.must(move);
+  ASSERT_TRUE(has<push::Create>(server.step(now, push::MapRead{"t", w.map})));
+  server.step(now, push::Created{old.partition, base::fail(base::Code::no_space, "full")});
+  w.must(model::ops::CancelMove{old.partition, move.attempt});
+  server.step(now, push::MapRead{"t", w.map});
+  const auto held = server.held();
+  ASSERT_EQ(held.size(), 1U);
+  EXPECT_EQ(held.front().assignment, old.assignment);
+  EXPECT_TRUE(held.front().unload);
+}
+
 TEST(PushMap, a_map_is_not_shown_before_its_copies_are_durable) {
   DriverWorld w;
   PushServer server(push::Self{ServerId{"p1"}, {1}, {1}, {}, false, {}, {}, {}});
