@@ -136,6 +136,7 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
   TRY(tool.cluster());
   const auto deadline = tool.loop().refresh_now() + timeout;
   std::string shown;
+  PushBacklog backlog;
   for (;;) {
     std::string why;
     for (const auto& c : open) {
@@ -144,7 +145,7 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
       if (!why.empty()) break;
     }
     if (why.empty() && flags.can_stop) {
-      const auto needed = why_host_is_needed(tool, *flags.can_stop);
+      const auto needed = why_host_is_needed(tool, *flags.can_stop, backlog);
       if (!needed && (needed.error().code == Code::not_found || needed.error().code == Code::denied))
         return fail(needed.error());
       why = needed ? *needed : to_string(needed.error());

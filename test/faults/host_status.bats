@@ -140,11 +140,17 @@ cannot_stop() {
   spawn p2.log partd run --id p2 --data-dir "$PWD/p2" --socket "$PWD/p2.sock" --listen 127.0.0.2:0
   PID[p2]=$SPAWN_PID
   zkctl wait node:p2:active
-  wait_for 30 fails_with 'table t (p2 is catching up)' zkctl wait --can-stop 127.0.0.1 --timeout 100ms
+  wait_for 30 fails_with 'table t .p2 is catching up' zkctl wait --can-stop 127.0.0.1 --timeout 100ms
+  zkctl wait node:p2:ready # it gives up waiting and serves
+  wait_for 30 fails_with 'has not yet sent all its writes' zkctl wait --can-stop 127.0.0.1 --timeout 100ms
   for id in p1 p2 p3; do
     spawn "r$id.log" replpush run --id "$id" --data-dir "$PWD/$id" --partd "$PWD/$id.sock" --socket "$PWD/r$id.sock"
     PID[r$id]=$SPAWN_PID
   done
+  spawn load.log partc bench put t --duration 2m --rate 500
+  PID[load]=$SPAWN_PID
+  is_loaded() { [ "$(partc count t)" -gt 10 ]; }
+  wait_for 30 is_loaded
   zkctl wait --can-stop 127.0.0.1
 }
 

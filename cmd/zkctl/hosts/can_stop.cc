@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "cmd/zkctl/hosts/host_groups.h"
-#include "cmd/zkctl/hosts/tolerance.h"
 #include "lib/base/printable.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 
@@ -43,7 +42,7 @@ base::Result<std::set<std::string>> names_of_host(Tool& tool, const Overview& o,
 
 }  // namespace
 
-base::Result<std::string> why_host_is_needed(Tool& tool, const std::string& host) {
+base::Result<std::string> why_host_is_needed(Tool& tool, const std::string& host, PushBacklog& backlog) {
   TRY_ASSIGN(const auto o, collect_overview(tool, kStopCheckTimeout));
   const auto name = hosts::canonical_name(host);
   // A misspelt name holds no replicas, and would always pass.
@@ -55,7 +54,8 @@ base::Result<std::string> why_host_is_needed(Tool& tool, const std::string& host
   }
   TRY_ASSIGN(const auto names, names_of_host(tool, o, name));
   const auto obstacle = stop_obstacle(o, names);
-  return obstacle.empty() ? "" : "stopping " + name + " would leave no caught-up majority for " + obstacle;
+  if (obstacle.empty()) return backlog.undelivered(o, names);
+  return "stopping " + name + " would leave no caught-up majority for " + obstacle;
 }
 
 }  // namespace cantle::zkctl

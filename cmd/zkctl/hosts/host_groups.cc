@@ -36,7 +36,7 @@ Cause host_down(const std::string& name, const HostSummary& host, const std::vec
   const auto text = "host " + name + " is down: no answer from " + absl::StrJoin(host.processes, ", ");
   Cause cause{{"host-down", "", "", base::printable(text),
                "start the host and its services, or repair its network; if it is permanently lost, replace it as "
-               "described in cantle-operations(7)",
+               "described in cantle-install(7)",
                name}};
   const auto add_effect = [&](std::string_view kind, const char* label) {
     std::vector<std::string> tables;

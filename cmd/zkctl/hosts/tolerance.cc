@@ -48,6 +48,19 @@ class Dependencies {
     return any;
   }
 
+  // The replicas of a partition on a stopping host. None if one is absent or new, because it would dominate their lag.
+  std::map<model::ServerId, const model::StatusPartition*> settled_replicas(const model::Partition& p) const {
+    std::map<model::ServerId, const model::StatusPartition*> found;
+    bool affected = false;
+    for (const auto& a : p.assignments) {
+      if (!model::answers_reads(a.state) || !replica_problem(p, a.server).empty()) return {};
+      found[a.server] = replica_on(p, a.server);
+      affected = affected || stopping_.contains(o_.server_hosts.of(a.server));
+    }
+    if (!affected) found.clear();
+    return found;
+  }
+
  private:
   void add_table(const TableSummary& t, std::vector<Dependency>& all) const {
     const auto& name = t.entry.name;
@@ -229,6 +242,23 @@ std::string stop_obstacle(const Overview& o, const std::set<std::string>& names)
       shown.push_back(dependency.name + " (" + weakness(dependency.quorum) + ")");
   if (count > shown.size()) shown.push_back("and " + std::to_string(count - shown.size()) + " more");
   return base::printable(absl::StrJoin(shown, "; "));
+}
+
+std::string PushBacklog::undelivered(const Overview& o, const std::set<std::string>& names) {
+  const Dependencies dependencies(o, names);
+  std::string owed;
+  for (const auto& t : o.tables) {
+    if (!t.map || t.map->replication != model::Replication::push) continue;
+    for (const auto& p : t.map->partitions)
+      for (const auto& [id, replica] : dependencies.settled_replicas(p)) {
+        const uint64_t end = replica->end.lsn.value;
+        auto& first_end = first_ends_.try_emplace(replica->assignment, end).first->second;
+        first_end = std::min(first_end, end);
+        if (replica->lag.value_or(0) > end - first_end)
+          owed = id.name + " has not yet sent all its writes to the other replicas of table " + t.entry.name;
+      }
+  }
+  return owed;
 }
 
 }  // namespace cantle::zkctl

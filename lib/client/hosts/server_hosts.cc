@@ -41,7 +41,9 @@ std::string ServerHosts::of_system(const std::string& system_name) const {
 
 route::HostQuorum ServerHosts::map_quorum(const model::TableConfig& config, const Check& check) const {
   const size_t copies = std::max(kMapCopies, config.metadata_servers.size());
-  return majority_of(config.metadata_servers, route::designed_failures(copies, mdserver_hosts_.size()), check);
+  // Dead mdservers stay listed, so only the removal of partition servers shows that the cluster was made smaller.
+  const size_t usable = std::min(mdserver_hosts_.size(), partd_hosts_.size());
+  return majority_of(config.metadata_servers, route::designed_failures(copies, usable), check);
 }
 
 route::HostQuorum ServerHosts::partition_quorum(const std::vector<model::ServerId>& voters, size_t replicas,
