@@ -178,6 +178,9 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   spawn http.log httpgate run --listen 127.0.0.1:0 --https-cert certs/gate.pem --https-key certs/gate.key \
     --endpoints "$(zkctl cat nodes/active/p1 | grep -oP '^tcp: \K.*')"
   http=$SPAWN_PID
+  wait_for 30 grep expiry_not_reported resp.log
+  printf '[gateways]\ncertificate = admin\nreader = t\n' >>c/roles.conf
+  server reload
   problems_are() { zkctl status --json | jq -e ".problems | length == $1"; }
   wait_for 30 problems_are 2
   run -2 zkctl status -x
