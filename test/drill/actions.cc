@@ -268,11 +268,17 @@ bool move_replicas(Drill& d) {
   return true;
 }
 
-bool may_lose_host(Drill& d, Site site, size_t host) {
-  if (d.shell.run({site, "zkctl status"}, {0, kExitFindings}).last()["host_failures_tolerated"] != "0") return true;
-  const auto wait = d.world.start({site, "zkctl wait --timeout 1s --can-stop " + d.world.host_name(host)});
-  require(d.world.loop().run_for(60s, [&] { return wait->exit_status().has_value(); }), "zkctl wait does not end");
-  return wait->exit_status() == 0;
+// A host that zkctl allows to fail, tried in order from `first`.
+std::optional<size_t> spare_host(Drill& d, Site site, size_t first) {
+  if (d.shell.run({site, "zkctl status"}, {0, kExitFindings}).last()["host_failures_tolerated"] != "0") return first;
+  for (size_t i = 0; i < kHosts; i++) {
+    const size_t host = (first + i) % kHosts;
+    // The shell would repeat it after a timeout.
+    const auto wait = d.world.start({site, "zkctl wait --timeout 100ms --can-stop " + d.world.host_name(host)});
+    require(d.world.loop().run_for(60s, [&] { return wait->exit_status().has_value(); }), "zkctl wait does not end");
+    if (wait->exit_status() == 0) return host;
+  }
+  return std::nullopt;
 }
 
 void check_writes_and_map_changes(Drill& d, Site site, const std::set<std::string>& tables) {
@@ -299,8 +305,9 @@ bool silence_host(Drill& d) {
     d.wait_up_to(2s);
     if (d.random.chance(0.5)) start_servers(d, site, std::exchange(down, {}));
   }
-  const size_t host = d.random.below(kHosts);
-  const bool tolerated = may_lose_host(d, site, host);
+  const size_t drawn = d.random.below(kHosts);
+  const auto tolerated = spare_host(d, site, drawn);
+  const size_t host = tolerated.value_or(drawn);
   ServerIds silent{d.sites[site].mdservers[host], d.sites[site].servers[host]};
   for (const auto& id : down) std::erase(silent, id);
   log(d.now(), "  silence " + absl::StrJoin(silent, " ") + (tolerated ? ", which zkctl allows" : ""));
