@@ -1,6 +1,7 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
 #include <CLI/CLI.hpp>
 
+#include "cmd/zkctl/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
@@ -71,6 +72,7 @@ struct AllFlags {
   SecurityFlags security;
   setup::CertFlags cert;
   setup::SetupFlags setup;
+  deploy::DeployFlags deploy;
   FsckFlags fsck;
   ExplainFlags explain;
   recovery::RecoverFlags recover;
@@ -428,7 +430,34 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_option("--config-dir", f.config_dir, "Where the hosts will keep their files; default: /etc/cantle");
   sub->add_option("--user", f.user, "User that runs the servers; default: cantle");
   sub->add_flag("--mirror", f.mirror, "Also write the credentials of a mirror to or from this cluster");
-  sub->footer("example: zkctl setup site db1 db2 db3 --coord zk://db1:2181,db2:2181,db3:2181");
+  sub->add_flag("--zookeeper", f.zookeeper, "Run ZooKeeper on the hosts; the default for a new site without --coord");
+  sub->add_flag("--http", f.http, "Run the HTTP gateway on every host");
+  sub->add_flag("--resp", f.resp, "Run the Redis gateway on every host");
+  sub->add_option("--name", f.names, "Add a name, such as a load balancer's, to every host's certificate; repeatable")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  sub->add_option("--backup", f.backup, "Host that runs the daily backup and the archiver");
+  auto* replace = sub->add_option("--replace", f.replace, "Host, running or lost, whose place the new host takes");
+  sub->add_option("--remove", f.remove, "Host to take out of the cluster")->excludes(replace);
+  auto* application = sub->add_option("--app", f.app, "Write the certificate and token of this application");
+  sub->add_option("--reader", f.reads, "Tables it may read, comma-separated")->join(',')->needs(application);
+  sub->add_option("--writer", f.writes, "Tables it may read and write")->join(',')->needs(application);
+  sub->footer("example: zkctl setup site db1 db2 db3 --resp --name kv.example --backup db1");
+  return sub;
+}
+
+CLI::App* add_deploy_verb(CLI::App& app, Verbs& verbs, deploy::DeployFlags& f) {
+  auto* sub = verbs.add(&app, "deploy", "Apply a setup directory to its hosts over ssh", f, deploy::run_deploy);
+  sub->add_option("directory", f.directory, "Directory written by zkctl setup")->required();
+  sub->add_option("--package", f.package, "Debian package of cantle to install or upgrade to");
+  sub->add_flag("--dry-run", f.dry_run, "Check the hosts and print the steps; exit with status 2 if there are any");
+  sub->add_flag("--allow-downtime", f.allow_downtime, "Restart a host even if tables are unavailable without it");
+  sub->add_option("--ssh-option", f.ssh_options, "Option for ssh -o, such as User=admin; repeatable")
+      ->allow_extra_args(false);
+  sub->add_option("--timeout", f.timeout, "Time limit for each step, except moving replicas")->capture_default_str();
+  sub->footer(
+      "The cluster's settings come from admin.conf in the directory.\n"
+      "example: zkctl deploy site --package cantle_*.deb");
   return sub;
 }
 
@@ -498,8 +527,9 @@ int main(int argc, char** argv) {
   add_undrop_verb(app, verbs, flags.undrop);
   add_rebuild_verbs(app, verbs, flags);
   add_security_verbs(app, verbs, flags.security);
-  // These connect to nothing, and must work while the configured certificate is missing or expired.
-  for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup)})
+  // These open no connection themselves, and must work while the configured certificate is missing or expired.
+  for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup),
+                    add_deploy_verb(app, verbs, flags.deploy)})
     sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
   daemon::group_subcommands(app, "Installation", "init setup upgrade");

@@ -144,6 +144,26 @@ std::vector<std::string> hosts_of(const Certificate& certificate) {
   return hosts;
 }
 
+base::Result<std::string> alternative_names(const std::vector<std::string>& hosts) {
+  std::string names;
+  for (const auto& host : hosts) {
+    TRY(validate_host(host));
+    names.append(names.empty() ? "" : ",").append(io::is_numeric_host(host) ? "IP:" : "DNS:").append(host);
+  }
+  return names;
+}
+
+base::Status add_hosts(const Certificate& certificate, const std::vector<std::string>& more) {
+  auto hosts = hosts_of(certificate);
+  hosts.insert(hosts.end(), more.begin(), more.end());
+  TRY_ASSIGN(const auto names, alternative_names(hosts));
+  const std::shared_ptr<X509_EXTENSION> extension(
+      X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name, names.c_str()), X509_EXTENSION_free);
+  X509_EXTENSION_free(
+      X509_delete_ext(certificate.get(), X509_get_ext_by_NID(certificate.get(), NID_subject_alt_name, -1)));
+  return check_openssl(extension && X509_add_ext(certificate.get(), extension.get(), -1) == 1, "cannot add " + names);
+}
+
 base::Status validate_certificate_name(const std::string& name) {
   if (model::validate_server_id(name)) return base::ok();
   return fail(Code::usage, "a certificate's name must match [a-z0-9][a-z0-9_.-]{0,62}, not " + base::excerpt(name));
@@ -178,6 +198,12 @@ base::Result<CertificateInfo> CertificateDirectory::inspect(const std::string& n
   return CertificateInfo{name, X509_check_ca(certificate.get()) != 0, hosts_of(certificate), ::timegm(&expiry)};
 }
 
+base::Result<bool> CertificateDirectory::covers(const std::string& name, const std::string& host) const {
+  TRY_ASSIGN(const auto certificate, read_certificate(certificate_path(name)));
+  if (io::is_numeric_host(host)) return X509_check_ip_asc(certificate.get(), host.c_str(), 0) == 1;
+  return X509_check_host(certificate.get(), host.data(), host.size(), 0, nullptr) == 1;
+}
+
 base::Result<std::vector<CertificateInfo>> CertificateDirectory::list() const {
   std::vector<CertificateInfo> all;
   std::error_code error;
@@ -205,11 +231,7 @@ base::Status CertificateDirectory::create_ca(const std::string& cluster, base::D
 base::Status CertificateDirectory::issue(const std::string& name, const std::vector<std::string>& hosts,
                                          base::Duration validity) const {
   TRY(validate_certificate_name(name));
-  std::string names;
-  for (const auto& host : hosts) {
-    TRY(validate_host(host));
-    names.append(names.empty() ? "" : ",").append(io::is_numeric_host(host) ? "IP:" : "DNS:").append(host);
-  }
+  TRY_ASSIGN(const auto names, alternative_names(hosts));
   TRY_ASSIGN(const auto ca, read_ca(*this));
   TRY(check_unused(name));
   Extensions extensions{{NID_basic_constraints, "critical,CA:FALSE"},
@@ -223,7 +245,8 @@ base::Status CertificateDirectory::issue(const std::string& name, const std::vec
   return write_pair(*this, name, pair);
 }
 
-base::Status CertificateDirectory::renew(const std::string& name, base::Duration validity) const {
+base::Status CertificateDirectory::renew(const std::string& name, base::Duration validity,
+                                         const std::vector<std::string>& more_hosts) const {
   TRY(validate_certificate_name(name));
   TRY_ASSIGN(const auto ca, read_ca(*this));
   const auto path = certificate_path(name);
@@ -233,6 +256,7 @@ base::Status CertificateDirectory::renew(const std::string& name, base::Duration
   TRY_ASSIGN(const auto certificate, name == kCaName ? ca.certificate : read_certificate(path));
   if (X509_verify(certificate.get(), X509_get0_pubkey(ca.certificate.get())) != 1)
     return fail(Code::invalid, path + " was issued by another CA; move it and its key away, and issue a new one");
+  if (!more_hosts.empty()) TRY(add_hosts(certificate, more_hosts));
   TRY(sign(certificate, ca, validity));
   return write_certificate(path, certificate);
 }

@@ -35,13 +35,16 @@ class CertificateDirectory {
   std::string key_path(const std::string& name) const { return path_ + "/" + name + ".key"; }
   bool has(const std::string& name) const;
   base::Result<CertificateInfo> inspect(const std::string& name) const;
+  base::Result<bool> covers(const std::string& name, const std::string& host) const;
   base::Result<std::vector<CertificateInfo>> list() const;  // by name
 
   // These two fail with exists rather than overwrite a file.
   base::Status create_ca(const std::string& cluster, base::Duration validity) const;
   // A certificate never outlives the CA.
   base::Status issue(const std::string& name, const std::vector<std::string>& hosts, base::Duration validity) const;
-  base::Status renew(const std::string& name, base::Duration validity) const;
+  // A server certificate also gets the names in `more_hosts`.
+  base::Status renew(const std::string& name, base::Duration validity,
+                     const std::vector<std::string>& more_hosts = {}) const;
 
  private:
   base::Status check_unused(const std::string& name) const;

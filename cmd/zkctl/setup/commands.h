@@ -24,6 +24,10 @@ struct SetupFlags {
   std::vector<std::string> hosts;  // HOST or HOST=RACK
   std::string config_dir, user;    // empty: as before, or the default
   bool mirror = false;
+  bool zookeeper = false, http = false, resp = false;
+  std::vector<std::string> names{};
+  std::string backup{}, replace{}, remove{};  // hosts
+  std::string app{}, reads{}, writes{};       // an application and its comma-separated tables
 };
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
 

@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "cmd/zkctl/setup/certificates.h"
+#include "cmd/zkctl/setup/ensemble.h"
 #include "lib/base/printable.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/daemon/config_syntax.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/address.h"
@@ -27,27 +29,29 @@ base::Status check_quotable(const std::string& value) {
 
 std::string setting(const char* name, const std::string& value) { return name + (" = \"" + value + "\"\n"); }
 
-std::string server_section(const char* program, const Host& host, uint16_t port) {
-  io::Address address;
-  address.host = host.address;
-  address.port = port;
-  const auto advertised = to_string(address);
+std::string listen_section(const char* program, const Host& host, uint16_t port) {
   // A name may resolve to a loopback address on its own host.
-  const auto listen = io::is_numeric_host(host.address) ? advertised : ":" + std::to_string(port);
-  return std::string("\n[") + program + "]\n" + setting("listen", listen) + setting("advertise", advertised) +
+  const auto listen = io::is_numeric_host(host.address) ? host.endpoint(port) : ":" + std::to_string(port);
+  return std::string("\n[") + program + "]\n" + setting("listen", listen);
+}
+
+std::string server_section(const char* program, const Host& host, uint16_t port) {
+  return listen_section(program, host, port) + setting("advertise", host.endpoint(port)) +
          (host.rack.empty() ? "" : setting("rack", host.rack));
 }
 
-}  // namespace
-
-std::string Host::name() const {
-  if (address.find(':') == std::string::npos) return address;
-  auto name = "ip6-" + address;
-  std::ranges::replace(name, ':', '-');
-  return name;
+// Returns 0 if the setting is absent.
+uint64_t line_of(const std::string& config, const std::vector<std::string>& sections, const char* name) {
+  for (const auto& line : daemon::parse_config(config).value_or(std::vector<daemon::ConfigLine>()))
+    if (line.sections == sections && line.name == name) return line.line;
+  return 0;
 }
 
-base::Status Plan::add_host(const std::string& argument) {
+void replace_line(std::string& text, size_t begin, const std::string& lines) {
+  text.replace(begin, std::min(text.find('\n', begin), text.size()) + 1 - begin, lines);
+}
+
+base::Result<Host> parse_host(const std::string& argument) {
   const size_t equals = argument.find('=');
   Host host{argument.substr(0, equals), equals == std::string::npos ? "" : argument.substr(equals + 1)};
   for (auto* part : {&host.address, &host.rack}) *part = std::string(daemon::trim_blanks(*part));
@@ -60,15 +64,95 @@ base::Status Plan::add_host(const std::string& argument) {
   if (host.name() == kCaName || host.name() == kAdminName || host.name() == kMirrorName ||
       !model::validate_server_id(host.name()))
     return bad_plan("cannot name a certificate after host " + host.address + "; use another name or its IP address");
-  const auto known = std::ranges::find(hosts, host.address, &Host::address);
-  if (known != hosts.end() && !host.rack.empty() && host.rack != known->rack)
+  return host;
+}
+
+Host numbered(Host host, size_t index) {
+  host.number = index + 1;
+  host.metadata |= index < kMetadataHosts;
+  return host;
+}
+
+Host* find_current(std::vector<Host>& hosts, const std::string& address) {
+  const auto found = std::ranges::find_if(hosts, [&](const Host& h) { return !h.removed && h.address == address; });
+  return found == hosts.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+std::string Host::name() const {
+  if (address.find(':') == std::string::npos) return address;
+  auto name = "ip6-" + address;
+  std::ranges::replace(name, ':', '-');
+  return name;
+}
+
+std::string Host::endpoint(uint16_t port) const {
+  io::Address result;
+  result.host = address;
+  result.port = port;
+  return to_string(result);
+}
+
+std::vector<Host> Plan::current_hosts() const {
+  auto current = hosts;
+  std::erase_if(current, [](const Host& host) { return host.removed; });
+  return current;
+}
+
+base::Status Plan::add_host(const std::string& argument) {
+  TRY_ASSIGN(auto host, parse_host(argument));
+  const auto* known = find_current(hosts, host.address);
+  if (known != nullptr && !host.rack.empty() && host.rack != known->rack)
     return bad_plan("host " + host.address + " was set up with another rack; change it in the host's cantle.conf");
-  if (known == hosts.end()) hosts.push_back(std::move(host));
+  if (known == nullptr) hosts.push_back(numbered(std::move(host), hosts.size()));
   return base::ok();
 }
 
+base::Status Plan::remove_host(const std::string& address) {
+  TRY_ASSIGN(const auto named, parse_host(address));
+  if (std::ranges::count(hosts, named.address, &Host::address) == 0)
+    return base::fail(base::Code::not_found, "the site has no host " + named.address + "; check the name");
+  if (auto* host = find_current(hosts, named.address)) host->removed = true;
+  return base::ok();
+}
+
+base::Status Plan::replace_host(const std::string& address, const std::string& argument) {
+  TRY_ASSIGN(auto old, parse_host(address));
+  TRY_ASSIGN(const auto named, parse_host(argument));
+  if (const auto* current = find_current(hosts, old.address)) old = *current;
+  TRY(remove_host(address));
+  const bool is_new = find_current(hosts, named.address) == nullptr;
+  TRY(add_host(argument));
+  auto* successor = find_current(hosts, named.address);
+  if (is_new && named.rack.empty()) successor->rack = old.rack;
+  successor->metadata |= old.metadata;
+  if (backup == old.address) backup = named.address;
+  return base::ok();
+}
+
+base::Status Plan::set_backup(const std::string& address) {
+  TRY_ASSIGN(const auto host, parse_host(address));
+  backup = host.address;
+  return base::ok();
+}
+
+void Plan::assign_servers() {
+  size_t count = std::ranges::count(current_hosts(), true, &Host::metadata);
+  std::string servers;
+  for (auto& host : hosts) {
+    if (host.removed) continue;
+    if (!host.metadata && count++ < kMetadataHosts) host.metadata = true;
+    if (host.metadata) servers += (servers.empty() ? "" : ",") + host.endpoint(kPortZooKeeper);
+  }
+  if (own_ensemble) coord = "zk://" + servers;
+}
+
 base::Status Plan::validate() const {
-  if (hosts.empty()) return bad_plan("a new cluster needs at least one host");
+  if (current_hosts().empty()) return bad_plan("a cluster needs at least one host");
+  if (!backup.empty() && std::ranges::count(current_hosts(), backup, &Host::address) == 0)
+    return bad_plan("the backup host " + backup + " would not be in the cluster; name another with --backup");
+  for (const auto& name : names) TRY(validate_host(name));
   for (const auto* value : {&coord, &config_dir, &user}) TRY(check_quotable(*value));
   if (const auto valid = cantle::coord::validate_cluster_name(cluster); !valid) return bad_plan(valid.error().text);
   if (!config_dir.starts_with('/')) return bad_plan("--config-dir must be an absolute path");
@@ -78,33 +162,82 @@ base::Status Plan::validate() const {
     return target ? base::ok() : bad_plan("--coord: " + target.error().text);
   }
   if (coord.starts_with("file:///") && hosts.size() == 1) return base::ok();
+  if (coord.starts_with("file:///"))
+    return bad_plan("a file:// coordination service serves a single host; use --zookeeper to run ZooKeeper instead");
   return bad_plan("--coord must be zk://HOST:PORT,... or, for a single host, file:///DIRECTORY");
 }
 
-std::string Plan::units(size_t host) const {
-  const auto n = std::to_string(host + 1);
-  const auto storage = "partd@p" + n + " replpush@p" + n;
-  return host < kMetadataHosts ? "mdserver@m" + n + " " + storage + " routegen-watch splitter-auto" : storage;
+std::vector<std::string> Plan::unit_names(const Host& host) const {
+  const auto n = std::to_string(host.number);
+  std::vector<std::string> list;
+  if (host.metadata && own_ensemble) list.emplace_back("cantle-zookeeper");
+  if (host.metadata) list.push_back("mdserver@m" + n);
+  list.insert(list.end(), {"partd@p" + n, "replpush@p" + n});
+  if (host.metadata) list.insert(list.end(), {"routegen-watch", "splitter-auto"});
+  if (http) list.emplace_back("httpgate");
+  if (resp) list.emplace_back("respgate");
+  if (host.address == backup) list.insert(list.end(), {"partc-backup@daily.timer", "partc-archive@log"});
+  return list;
 }
 
-std::string Plan::host_config(size_t host) const {
-  auto text = "# Settings for " + hosts[host].address + "; see cantle.conf(5).\n# systemd units: " + units(host) +
-              "\n" + setting("coord", coord) + setting("cluster", cluster);
-  if (uses_zookeeper()) text += setting("coord-auth-file", config_dir + "/zk.auth");
-  text += setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
-          setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key");
-  if (host < kMetadataHosts) text += server_section("mdserver", hosts[host], daemon::kPortMdserver);
-  return text + server_section("partd", hosts[host], daemon::kPortPartd);
+std::string Plan::units(size_t index) const {
+  std::string text;
+  for (const auto& unit : unit_names(numbered(hosts[index], index))) text.append(text.empty() ? "" : " ").append(unit);
+  return text;
 }
 
-base::Result<std::string> Plan::admin_config(const std::string& directory) const {
+std::string Plan::host_config(size_t index, std::string existing) const {
+  const auto host = numbered(hosts[index], index);
+  auto text = std::move(existing);
+  const std::string heading = "# systemd units: ";
+  if (text.empty())
+    text =
+        with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
+                       setting("coord", coord) + setting("cluster", cluster) +
+                       setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
+                       setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key") +
+                       (host.metadata ? server_section("mdserver", host, daemon::kPortMdserver) : "") +
+                       server_section("partd", host, daemon::kPortPartd),
+                   config_dir);
+  if (const auto at = text.find(heading); at != std::string::npos)
+    replace_line(text, at, heading + units(index) + "\n");
+  const auto lacks = [&](const char* program) { return line_of(text, {program}, "listen") == 0; };
+  if (host.metadata && host.number > kMetadataHosts && lacks("mdserver"))
+    text += server_section("mdserver", host, daemon::kPortMdserver);
+  if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
+  if (resp && lacks("respgate")) text += listen_section("respgate", host, kPortResp);
+  return text;
+}
+
+base::Result<std::string> Plan::admin_config(const std::string& directory, std::string existing) const {
   TRY(check_quotable(directory));
   const CertificateDirectory certificates(directory + "/certs");
-  return "# Settings for the tools, with the administrator's certificate.\n" + setting("coord", coord) +
-         setting("cluster", cluster) + (uses_zookeeper() ? setting("coord-auth-file", directory + "/zk.auth") : "") +
-         setting("roles-file", directory + "/roles.conf") + setting("tls-ca", certificates.certificate_path(kCaName)) +
-         setting("tls-cert", certificates.certificate_path(kAdminName)) +
-         setting("tls-key", certificates.key_path(kAdminName));
+  auto text = std::move(existing);
+  if (text.empty())
+    text = with_coord("# Settings for the tools, with the administrator's certificate.\n" + setting("coord", coord) +
+                          setting("cluster", cluster) + setting("roles-file", directory + "/roles.conf") +
+                          setting("tls-ca", certificates.certificate_path(kCaName)) +
+                          setting("tls-cert", certificates.certificate_path(kAdminName)) +
+                          setting("tls-key", certificates.key_path(kAdminName)),
+                      directory);
+  // replpush listens only on a Unix socket, which carries no certificate. The dotted name opens no section, so
+  // settings that are appended to the file still apply to every tool.
+  if (line_of(text, {"replpush"}, "token-file") == 0 && line_of(text, {}, "token-file") == 0)
+    text.insert(text.starts_with('#') ? text.find('\n') + 1 : 0,
+                setting("replpush.token-file", directory + "/admin.token"));
+  return text;
+}
+
+std::string Plan::with_coord(std::string config, const std::string& directory) const {
+  auto lines = setting("coord", coord);
+  if (uses_zookeeper() && line_of(config, {}, "coord-auth-file") == 0)
+    lines += setting("coord-auth-file", directory + "/zk.auth");
+  auto line = line_of(config, {}, "coord");
+  if (line == 0) return lines + config;
+  size_t begin = 0;
+  while (--line > 0) begin = config.find('\n', begin) + 1;
+  replace_line(config, begin, lines);
+  return config;
 }
 
 std::string Plan::first_roles() const {
@@ -112,10 +245,14 @@ std::string Plan::first_roles() const {
          "operator = true\n" + setting("writer", "*") + "\n[servers]\n" + setting("user", user) + "server = true\n";
 }
 
-std::string Plan::host_role(const Host& host) { return "\n[servers]\n" + setting("certificate", host.name()); }
+std::string Plan::role(const std::string& principal, const char* name, const std::string& value) {
+  return "\n[" + principal + "]\n" + setting(name, value);
+}
+
+std::string Plan::host_role(const Host& host) { return role("servers", "certificate", host.name()); }
 
 // The backup and archive units run with their host's identity, which can already read every record.
-std::string Plan::backup_role() { return "\n[servers]\n" + setting("reader", "*"); }
+std::string Plan::backup_role() { return role("servers", "reader", "*"); }
 
 // The token is for Unix sockets, where the mirror's user would identify it as a server.
 std::string Plan::mirror_role(const std::string& token_hash) {
@@ -123,11 +260,22 @@ std::string Plan::mirror_role(const std::string& token_hash) {
          setting("token-sha256", token_hash) + "operator = true\n" + setting("writer", "*");
 }
 
+// Defaults are left out. Release 0.5.0 can then read a plan that uses no newer feature, and refuses any other.
 std::string Plan::text() const {
   cantle::coord::Lines lines;
   lines.add("coord", coord).add("cluster", cluster).add("config-dir", config_dir).add("user", user);
-  for (size_t i = 0; i < hosts.size(); ++i)
-    lines.add("host" + std::to_string(i + 1), hosts[i].address + (hosts[i].rack.empty() ? "" : "=") + hosts[i].rack);
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    const auto host = numbered(hosts[i], i);
+    const auto key = "host" + std::to_string(host.number);
+    lines.add(key, host.address + (host.rack.empty() ? "" : "=") + host.rack);
+    if (host.metadata && host.number > kMetadataHosts) lines.word(key + "-metadata");
+    if (host.removed) lines.word(key + "-removed");
+  }
+  if (own_ensemble) lines.word("zookeeper");
+  if (http) lines.word("http");
+  if (resp) lines.word("resp");
+  for (size_t i = 0; i < names.size(); ++i) lines.add("name" + std::to_string(i + 1), names[i]);
+  if (!backup.empty()) lines.add("backup", backup);
   return lines.text();
 }
 
@@ -138,7 +286,17 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   TRY_ASSIGN(plan.cluster, lines.need("cluster"));
   TRY_ASSIGN(plan.config_dir, lines.need("config-dir"));
   TRY_ASSIGN(plan.user, lines.need("user"));
-  for (size_t n = 1; const auto* host = lines.find("host" + std::to_string(n)); ++n) TRY(plan.add_host(*host));
+  for (size_t n = 1; const auto* host = lines.find("host" + std::to_string(n)); ++n) {
+    const auto key = "host" + std::to_string(n);
+    TRY(plan.add_host(*host));
+    plan.hosts.back().metadata |= lines.has_word(key + "-metadata");
+    plan.hosts.back().removed = lines.has_word(key + "-removed");
+  }
+  plan.own_ensemble = lines.has_word("zookeeper");
+  plan.http = lines.has_word("http");
+  plan.resp = lines.has_word("resp");
+  for (size_t n = 1; const auto* name = lines.find("name" + std::to_string(n)); ++n) plan.names.push_back(*name);
+  plan.backup = lines.get("backup");
   if (std::ranges::count(text, '\n') != std::ranges::count(plan.text(), '\n'))
     return bad_plan("a line was added or removed; undo that, because the hosts' numbers are their server IDs");
   return plan;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,28 +13,51 @@ namespace cantle::zkctl::setup {
 
 constexpr const char* kAdminName = "admin";
 constexpr const char* kMirrorName = "site-mirror";  // of its certificate and its principal
+constexpr uint16_t kPortHttp = 7480, kPortResp = 6379;
 
 struct Host {
   std::string address{}, rack{};
+  size_t number = 0;      // in the IDs of its servers
+  bool metadata = false;  // it runs a metadata server, and ZooKeeper if the plan has its own ensemble
+  bool removed = false;
+
   // Of its certificate and its directory.
   std::string name() const;
+  std::string endpoint(uint16_t port) const;
 };
 
 struct Plan {
   std::string coord{}, cluster{};
   std::string config_dir = "/etc/cantle", user = "cantle";
-  std::vector<Host> hosts{};  // only ever appended to, because the position gives the server IDs
+  std::vector<Host> hosts{};  // removed hosts stay, so that their numbers are never reused
+  bool own_ensemble = false;  // `coord` is derived from the hosts
+  bool http = false, resp = false;
+  std::vector<std::string> names{};  // further names in every host's certificate
+  std::string backup{};              // the address of the host that runs the backup jobs
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
+  std::vector<Host> current_hosts() const;
   // HOST or HOST=RACK. A host that is already in the plan is not added again.
   base::Status add_host(const std::string& argument);
+  // These two succeed without a change if they are repeated, unless a host replaces itself.
+  base::Status remove_host(const std::string& address);
+  base::Status replace_host(const std::string& address, const std::string& argument);
+  base::Status set_backup(const std::string& address);
+  // Call after changing the hosts. Fills the vacant places for metadata and ZooKeeper servers.
+  void assign_servers();
   base::Status validate() const;
 
-  std::string units(size_t host) const;
-  std::string host_config(size_t host) const;
+  std::vector<std::string> unit_names(const Host& host) const;
+  std::string units(size_t index) const;
+  // These two add what `existing` lacks, and keep the operator's edits. It is empty for a new file.
+  std::string host_config(size_t index, std::string existing = "") const;
   // `directory` is the absolute path of the setup directory.
-  base::Result<std::string> admin_config(const std::string& directory) const;
+  base::Result<std::string> admin_config(const std::string& directory, std::string existing = "") const;
+  // Points a configuration file at `coord`. `directory` holds zk.auth.
+  std::string with_coord(std::string config, const std::string& directory) const;
+
   std::string first_roles() const;
+  static std::string role(const std::string& principal, const char* name, const std::string& value);
   static std::string host_role(const Host& host);
   static std::string backup_role();
   static std::string mirror_role(const std::string& token_hash);

@@ -1,50 +1,32 @@
 // zkctl setup. Each step keeps what already exists, so the command can be repeated after a failure or with more hosts.
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <cerrno>
+#include <algorithm>
+#include <cstdio>
 #include <filesystem>
 #include <utility>
 
-#include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/commands.h"
-#include "cmd/zkctl/setup/plan.h"
-#include "lib/base/bytes.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/daemon/output_file.h"
-#include "lib/daemon/text_input.h"
-#include "lib/model/access/policy.h"
+#include "cmd/zkctl/setup/ensemble.h"
+#include "cmd/zkctl/setup/principals.h"
+#include "cmd/zkctl/setup/site.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::zkctl::setup {
 namespace {
 
-constexpr unsigned kPrivateFile = 0600;
-
-bool file_exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
-
-base::Status make_private_directory(const std::string& path) {
-  if (::mkdir(path.c_str(), 0700) == 0 || errno == EEXIST) return base::ok();
-  return base::fail(base::errno_error("cannot create " + path, errno));
+coord::zk::Target ensemble_of(const std::string& url) {
+  const coord::zk::Target none;
+  return url.starts_with("zk://") ? coord::zk::parse_target(url.substr(5)).value_or(none) : none;
 }
 
-base::Status write_if_missing(const std::string& path, const std::string& text) {
-  return file_exists(path) ? base::ok() : daemon::replace_file(path, text, kPrivateFile);
-}
-
-base::Status copy_private(const std::string& from, const std::string& to) {
-  TRY_ASSIGN(const auto text, daemon::read_text(from, daemon::kConfigBytesMax));
-  return daemon::replace_file(to, text, kPrivateFile);
-}
-
-base::Result<Plan> stored_plan(const std::string& path) {
-  TRY_ASSIGN(const auto text, daemon::read_text(path, daemon::kConfigBytesMax));
-  auto plan = Plan::parse(text);
-  return plan ? plan : base::fail(std::move(plan).error().wrap(path));
+// Whether two URLs can name one ensemble before and after a membership change.
+bool same_ensemble(const std::string& before, const std::string& after) {
+  const auto a = ensemble_of(before), b = ensemble_of(after);
+  return a.chroot == b.chroot && std::ranges::find_first_of(a.servers, b.servers) != a.servers.end();
 }
 
 // The settings of the whole cluster are fixed by the first run.
-base::Status apply_flags(Plan& plan, const daemon::GlobalFlags& global, const SetupFlags& flags) {
-  const bool first = plan.hosts.empty();
+base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const SetupFlags& flags) {
+  const bool first = plan.hosts.empty(), host_leaves = !flags.replace.empty() || !flags.remove.empty();
   const auto take = [&](const char* flag, std::string& stored, const std::string& given) -> base::Status {
     if (!first && !given.empty() && given != stored)
       return base::fail(base::Code::conflict, flags.directory + " was set up with " + flag + " " + stored + ", not " +
@@ -52,99 +34,142 @@ base::Status apply_flags(Plan& plan, const daemon::GlobalFlags& global, const Se
     if (!given.empty()) stored = given;
     return base::ok();
   };
+  if (host_leaves && !plan.own_ensemble && same_ensemble(plan.coord, global.coord)) plan.coord = global.coord;
   TRY(take("--coord", plan.coord, global.coord));
   TRY(take("--cluster", plan.cluster, first || global.cluster != daemon::GlobalFlags().cluster ? global.cluster : ""));
   TRY(take("--config-dir", plan.config_dir, flags.config_dir));
   TRY(take("--user", plan.user, flags.user));
+  if (flags.zookeeper && !plan.own_ensemble && (first ? !plan.coord.empty() : plan.uses_zookeeper()))
+    return base::fail(base::Code::conflict, "--zookeeper conflicts with the coord setting " + plan.coord +
+                                                "; it is for a new site without one, or an existing file:// site");
+  plan.own_ensemble |= flags.zookeeper || plan.coord.empty();
+  plan.http |= flags.http;
+  plan.resp |= flags.resp;
+  for (const auto& name : flags.names)
+    if (std::ranges::count(plan.names, name) == 0) plan.names.push_back(name);
+  return base::ok();
+}
+
+base::Status apply_hosts(Plan& plan, const SetupFlags& flags) {
+  std::vector<std::string> hosts;
   for (const auto& list : flags.hosts)
-    for (const auto& host : split_list(list)) TRY(plan.add_host(host));
+    for (auto& host : split_list(list)) hosts.push_back(std::move(host));
+  if (!flags.replace.empty() && hosts.size() != 1)
+    return base::fail(base::Code::usage,
+                      "--replace needs exactly one new host, as in zkctl setup site db4 --replace db2");
+  if (!flags.replace.empty()) TRY(plan.replace_host(flags.replace, hosts[0]));
+  for (const auto& host : hosts) TRY(plan.add_host(host));
+  if (!flags.remove.empty()) TRY(plan.remove_host(flags.remove));
+  if (!flags.backup.empty()) TRY(plan.set_backup(flags.backup));
+  plan.assign_servers();
   return plan.validate();
 }
 
-std::string random_secret(Tool& tool) {
-  std::string bytes;
-  while (bytes.size() < 32) base::put_u64_be(bytes, tool.random().u64());
-  return base::to_hex(bytes);
+base::Result<Plan> changed_plan(const Plan& before, const daemon::GlobalFlags& global, const SetupFlags& flags) {
+  auto plan = before;
+  TRY(apply_settings(plan, global, flags));
+  TRY(apply_hosts(plan, flags));
+  const auto stays = [&](const Host& host) { return !plan.hosts[host.number - 1].removed; };
+  if (!before.hosts.empty() && plan.own_ensemble && std::ranges::none_of(before.current_hosts(), stays))
+    return base::fail(base::Code::conflict,
+                      "no host would keep the coordination data; add a host and deploy, then "
+                      "remove the old one");
+  return plan;
 }
 
-// Only in the first run: a new CA or password in place of a lost one would cut new hosts off from the others.
-base::Status create_secrets(Tool& tool, const Plan& plan, const std::string& root,
-                            const CertificateDirectory& certificates) {
+// Only once: a new CA or password in place of a lost one would cut new hosts off from the others.
+base::Status create_secrets(const Site& site, base::Random& random, const Plan& before, const Plan& plan) {
+  if (plan.uses_zookeeper() && !before.uses_zookeeper()) {
+    TRY(site.write_if_missing("zk.auth", "cantle:" + random_secret(random) + "\n"));
+    if (plan.own_ensemble) TRY(site.write_if_missing("zk-admin.auth", "admin:" + random_secret(random) + "\n"));
+  }
+  if (!before.hosts.empty()) return base::ok();
+  const auto certificates = site.certificates();
   if (!certificates.has(kCaName)) TRY(certificates.create_ca(plan.cluster, kCaValidity));
   if (!certificates.has(kAdminName)) TRY(certificates.issue(kAdminName, {}, kCertificateValidity));
-  if (plan.uses_zookeeper()) TRY(write_if_missing(root + "/zk.auth", "cantle:" + random_secret(tool) + "\n"));
-  return write_if_missing(root + "/roles.conf", plan.first_roles());
+  return site.write_if_missing("roles.conf", plan.first_roles());
 }
 
-// A known host gets no role again, because the operator may have revoked it.
-base::Status add_host_roles(const Plan& plan, size_t known_hosts, const std::string& path) {
-  TRY_ASSIGN(auto text, daemon::read_text(path, daemon::kConfigBytesMax));
-  if (text.find(Plan::backup_role()) == std::string::npos) text += Plan::backup_role();
-  for (size_t i = known_hosts; i < plan.hosts.size(); ++i)
-    if (const auto role = Plan::host_role(plan.hosts[i]); text.find(role) == std::string::npos) text += role;
-  return daemon::replace_file(path, text);
+base::Status update_coord(const Site& site, const Plan& plan, const std::string& file, const std::string& directory) {
+  TRY_ASSIGN(const auto text, site.read_config(file));
+  return text.empty() ? base::ok() : site.write(file, plan.with_coord(text, directory));
 }
 
-// The roles of a known token are left alone, because the operator may have reduced them.
-base::Status add_mirror(Tool& tool, const std::string& root, const CertificateDirectory& certificates) {
-  if (!certificates.has(kMirrorName)) TRY(certificates.issue(kMirrorName, {}, kCertificateValidity));
-  TRY(make_private_directory(root + "/mirror"));
-  daemon::GlobalFlags mirror;
-  mirror.token_file = root + "/mirror/token";
-  TRY(write_if_missing(mirror.token_file, "cantle_" + random_secret(tool) + "\n"));
-  TRY_ASSIGN(const auto token, daemon::read_token(mirror));
-  const auto hash = model::access::hash_token(token);
-  TRY_ASSIGN(const auto roles, daemon::read_text(root + "/roles.conf", daemon::kConfigBytesMax));
-  if (roles.find(hash) != std::string::npos) return base::ok();
-  return daemon::replace_file(root + "/roles.conf", roles + Plan::mirror_role(hash));
+// A host that replaces itself keeps its settings, and gets a new key.
+base::Status delete_host_files(const Site& site, const Plan& plan, const Host& host) {
+  for (const char* suffix : {".key", ".pem"}) TRY(site.remove("certs/" + host.name() + suffix));
+  if (std::ranges::count(plan.current_hosts(), host.address, &Host::address) > 0) return base::ok();
+  for (const auto& server : ensemble_of(plan.coord).servers)
+    if (server.first == host.address)
+      std::fprintf(stderr, "zkctl: warning: %s is still in the ZooKeeper list; to change that, repeat with --coord\n",
+                   host.address.c_str());
+  return site.remove(Site::host_directory(host));
 }
 
-base::Status copy_mirror_certificates(const std::string& directory, const CertificateDirectory& certificates) {
-  TRY(copy_private(certificates.certificate_path(kCaName), directory + "/ca.pem"));
-  TRY(copy_private(certificates.certificate_path(kMirrorName), directory + "/mirror.pem"));
-  return copy_private(certificates.key_path(kMirrorName), directory + "/mirror.key");
+// The plan is written last, so that repeating a failed command finds the same differences.
+base::Status commit_plan(const Site& site, const Plan& before, const Plan& plan, const std::string& absolute) {
+  TRY(update_host_roles(site, before, plan));
+  const bool moved = plan.coord != before.coord;
+  for (const auto& host : plan.current_hosts())
+    if (moved) TRY(update_coord(site, plan, Site::host_directory(host) + "/cantle.conf", plan.config_dir));
+  for (const auto& host : before.current_hosts())
+    if (plan.hosts[host.number - 1].removed) TRY(delete_host_files(site, plan, host));
+  if (moved) TRY(update_coord(site, plan, "admin.conf", absolute));
+  return site.write("plan", plan.text());
 }
 
-base::Status write_host(const Plan& plan, size_t index, const std::string& root,
-                        const CertificateDirectory& certificates) {
-  const auto& host = plan.hosts[index];
-  const auto name = host.name(), directory = root + "/hosts/" + name;
-  if (!certificates.has(name)) TRY(certificates.issue(name, {host.address}, kCertificateValidity));
-  TRY(make_private_directory(directory));
-  TRY(write_if_missing(directory + "/cantle.conf", plan.host_config(index)));
-  TRY(copy_private(certificates.certificate_path(kCaName), directory + "/ca.pem"));
-  TRY(copy_private(certificates.certificate_path(name), directory + "/host.pem"));
-  TRY(copy_private(certificates.key_path(name), directory + "/host.key"));
-  if (plan.uses_zookeeper()) TRY(copy_private(root + "/zk.auth", directory + "/zk.auth"));
-  return copy_private(root + "/roles.conf", directory + "/roles.conf");
+base::Status certify_host(const CertificateDirectory& certificates, const Plan& plan, const Host& host) {
+  if (!certificates.has(host.name())) TRY(certificates.issue(host.name(), {host.address}, kCertificateValidity));
+  std::vector<std::string> missing;
+  for (const auto& name : plan.names) {
+    TRY_ASSIGN(const bool covered, certificates.covers(host.name(), name));
+    if (!covered) missing.push_back(name);
+  }
+  return missing.empty() ? base::ok() : certificates.renew(host.name(), kCertificateValidity, missing);
+}
+
+base::Status write_host(const Site& site, const Plan& plan, const Host& host) {
+  const auto directory = Site::host_directory(host) + "/";
+  TRY(certify_host(site.certificates(), plan, host));
+  TRY(site.make_directory(directory));
+  TRY_ASSIGN(const auto config, site.read_config(directory + "cantle.conf"));
+  TRY(site.write(directory + "cantle.conf", plan.host_config(host.number - 1, config)));
+  for (const auto& [name, original] : Site::host_copies(plan, host)) TRY(site.copy(original, directory + name));
+  if (!plan.own_ensemble || !host.metadata) return base::ok();
+  TRY_ASSIGN(const auto credentials, site.read_line("zk-admin.auth"));
+  TRY(site.write_if_missing(directory + "zoo.cfg", ensemble_config(host, credentials)));
+  TRY(site.write(directory + "zoo.members", ensemble_members(plan)));
+  return site.write(directory + "cantle-zookeeper.service", ensemble_unit(plan, host));
 }
 
 }  // namespace
 
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags) {
-  const auto& root = flags.directory;
-  const auto plan_path = root + "/plan";
-  TRY_ASSIGN(auto plan, file_exists(plan_path) ? stored_plan(plan_path) : Plan());
-  const size_t known_hosts = plan.hosts.size();
-  TRY(apply_flags(plan, tool.flags(), flags));
+  if (flags.directory.empty()) return base::fail(base::Code::usage, "the directory name must not be empty");
+  const Site site(flags.directory);
+  TRY_ASSIGN(const auto lock, site.has("") ? site.lock() : std::shared_ptr<void>());
+  TRY_ASSIGN(const auto before, site.has("plan") ? site.read_plan() : Plan());
+  TRY_ASSIGN(const auto plan, changed_plan(before, tool.flags(), flags));
+  if (!flags.app.empty()) TRY(validate_application(site, plan, flags));
   std::error_code error;
-  const auto absolute = std::filesystem::weakly_canonical(std::filesystem::absolute(root, error), error);
-  if (error) return base::fail(base::errno_error(root, error.value()));
-  TRY_ASSIGN(const auto admin_config, plan.admin_config(absolute));
+  const auto absolute = std::filesystem::weakly_canonical(std::filesystem::absolute(flags.directory, error), error);
+  if (error) return base::fail(base::errno_error(flags.directory, error.value()));
+  TRY_ASSIGN(const auto old_admin_config, site.read_config("admin.conf"));
+  TRY_ASSIGN(const auto admin_config, plan.admin_config(absolute, old_admin_config));
 
-  const CertificateDirectory certificates(root + "/certs");
-  TRY(make_private_directory(root));
-  TRY(make_private_directory(root + "/hosts"));
-  if (known_hosts == 0) TRY(create_secrets(tool, plan, root, certificates));
-  TRY(add_host_roles(plan, known_hosts, root + "/roles.conf"));
-  TRY(daemon::replace_file(plan_path, plan.text()));
-  TRY(write_if_missing(root + "/admin.conf", admin_config));
-  if (flags.mirror) TRY(add_mirror(tool, root, certificates));
-  if (file_exists(root + "/mirror/token")) TRY(copy_mirror_certificates(root + "/mirror", certificates));
+  TRY(site.make_directory(""));
+  TRY(site.make_directory("hosts"));
+  TRY(create_secrets(site, tool.random(), before, plan));
+  TRY(add_admin_token(site, tool.random()));
+  TRY(site.write("admin.conf", admin_config));
+  TRY(commit_plan(site, before, plan, absolute));
+  if (flags.mirror) TRY(add_mirror(site, tool.random()));
+  if (!flags.app.empty()) TRY(add_application(site, tool.random(), flags));
+  TRY(copy_client_certificates(site));
   daemon::Printer out(tool.format(), {"host", "directory", "units"});
-  for (size_t i = 0; i < plan.hosts.size(); ++i) {
-    TRY(write_host(plan, i, root, certificates));
-    out.row({plan.hosts[i].address, root + "/hosts/" + plan.hosts[i].name(), plan.units(i)});
+  for (const auto& host : plan.current_hosts()) {
+    TRY(write_host(site, plan, host));
+    out.row({host.address, site.path(Site::host_directory(host)), plan.units(host.number - 1)});
   }
   return daemon::kExitDone;
 }

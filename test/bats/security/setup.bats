@@ -95,16 +95,70 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_line --regexp '^db2.*mdserver@m2 partd@p2 '
   sha256sum -c secrets
   assert_equal "$(setting partd site/hosts/db1/cantle.conf weight)" 50
-  assert_equal "$(zkctl roles check --roles-file site/hosts/db1/roles.conf --json | jq -c '[.tokens, .certificates]')" '[1,5]'
+  assert_equal "$(zkctl roles check --roles-file site/hosts/db1/roles.conf --json | jq -c '[.tokens, .certificates]')" '[2,5]'
 
   run -4 zkctl setup site db5 --coord zk://elsewhere
   run -64 zkctl setup site db5:7410
   run -64 zkctl setup site admin
   run -64 zkctl setup new db1 db2 --coord file:///var/lib/cantle/coord
-  run -64 zkctl setup new db1
+  run -64 zkctl setup new
   [ ! -e new ]
   sed -i /^host2/d site/plan
   run -64 zkctl setup site db5
+}
+
+@test "setup writes an ensemble, and a replacement takes over a host's servers under new IDs" {
+  zkctl setup site db1 db2=r2 db3 db4 --resp --backup db2
+  sed -i '/^\[partd\]/a weight = 50' site/hosts/db1/cantle.conf
+  zkctl setup site db5 --replace db2
+  run -0 zkctl -c site/admin.conf setup site db5 --replace db2 -o tsv
+  assert_line --regexp '^db5.*cantle-zookeeper mdserver@m5 partd@p5 .*respgate partc-backup@daily.timer'
+  assert_equal "$(setting partd site/hosts/db5/cantle.conf rack)" r2
+  assert_equal "$(setting partd site/hosts/db1/cantle.conf weight)" 50
+  assert_equal "$(setting zkctl site/admin.conf coord)" zk://db1:2181,db3:2181,db5:2181
+  run -1 grep -w db2 site/*.conf site/hosts/*/{*.conf,zoo.members}
+  [ ! -e site/certs/db2.key ]
+
+  run -64 zkctl setup site --remove db5
+  assert_output --partial 'name another with --backup'
+  run -3 zkctl setup site --remove db9
+  run -64 zkctl setup site --replace db1
+  zkctl setup site --remove db3
+  assert_equal "$(setting mdserver site/hosts/db4/cantle.conf advertise)" db4:7400
+  cp site/hosts/db1/host.key old.key
+  zkctl setup site db1 --replace db1
+  run -1 cmp old.key site/hosts/db1/host.key
+  assert_equal "$(cut -d: -f1 site/hosts/db1/zoo.members | xargs)" 'server.4=db4 server.5=db5 server.6=db1'
+}
+
+@test "replacing a host can change the list of an external ensemble, but not the ensemble" {
+  zkctl setup site db1 db2 db3 --coord zk://db1:2181,db2:2181,db3:2181
+  run -4 zkctl setup site db4 --replace db2 --coord zk://elsewhere
+  run -4 zkctl setup site --zookeeper
+  zkctl setup site db4 --replace db2 --coord zk://db1:2181,db4:2181,db3:2181
+  assert_equal "$(setting mdserver site/hosts/db4/cantle.conf advertise)" db4:7400
+  run -1 grep -w db2 site/*.conf site/hosts/*/*.conf
+  [ ! -e site/hosts/db4/zoo.cfg ]
+  printf '[edited]\ncertificate = other, db3\n' >>site/roles.conf
+  run -4 zkctl setup site --remove db3
+  assert_output --partial 'still lists the certificate db3'
+}
+
+@test "setup adds names and applications once, and keeps their identities apart from the hosts'" {
+  zkctl setup site db1
+  zkctl setup site --name kv.example,2001:DB8::1 --app shop --writer orders
+  verify site/apps/shop/ca.pem -verify_hostname kv.example -verify_ip 2001:db8::1 site/hosts/db1/host.pem
+  verify site/apps/shop/ca.pem -verify_hostname db1 site/hosts/db1/host.pem
+  cp -a site before
+  zkctl setup site --name kv.example --app shop --writer orders
+  run -64 zkctl setup site --app servers --reader orders
+  run -64 zkctl setup site --app db1 --reader orders
+  run -64 zkctl setup site --app idle
+  run -64 zkctl setup site --app bad --writer 'a"b'
+  run -64 zkctl setup site --name 'a b'
+  run -4 zkctl setup site shop
+  run -4 zkctl setup site db2 --replace db1
+  diff -r before site
 }
 
 start() { # NAME COMMAND...
@@ -149,6 +203,11 @@ serves() {
 
 @test "a host serves with the files from setup, and only to the principals in them" {
   serves "file://$PWD/coord" 127.0.0.1
+  start r1 replpush run -c site/hosts/127.0.0.1/cantle.conf --id p1 --data-dir data/p1 --socket "$PWD/r1.sock" \
+    --partd "$PWD/p1.sock"
+  wait_for 60 replpush list --socket "$PWD/r1.sock"
+  replpush hold --socket "$PWD/r1.sock"
+  run -77 replpush release --socket "$PWD/r1.sock" -c site/hosts/127.0.0.1/cantle.conf
 }
 
 # bats test_tags=slow

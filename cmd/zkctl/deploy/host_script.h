@@ -1,0 +1,11 @@
+// The Bash functions that zkctl deploy runs on a host, as root.
+#pragma once
+
+#include <string_view>
+
+namespace cantle::deploy {
+
+// The caller sets `number`, `address` and the step's data, and appends one call.
+std::string_view host_script();
+
+}  // namespace cantle::deploy

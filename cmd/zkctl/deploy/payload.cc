@@ -1,0 +1,102 @@
+#include "cmd/zkctl/deploy/payload.h"
+
+#include <absl/strings/str_split.h>
+
+#include <filesystem>
+#include <utility>
+
+#include "cmd/zkctl/deploy/process.h"
+#include "lib/base/bytes.h"
+#include "lib/daemon/access/roles_file.h"
+#include "lib/daemon/config_syntax.h"
+#include "lib/daemon/text_input.h"
+
+namespace cantle::deploy {
+namespace {
+
+using zkctl::setup::Site;
+
+constexpr size_t kPackageBytesMax = size_t{1} << 30;
+
+base::Result<Payload::Files> read_host_files(const Site& site, const zkctl::setup::Plan& plan,
+                                             const zkctl::setup::Host& host) {
+  const auto directory = Site::host_directory(host) + "/";
+  Payload::Files files;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(site.path(directory), error), end; !error && it != end;
+       it.increment(error)) {
+    const std::string name = it->path().filename();
+    if (name.starts_with('.') || name.ends_with('~')) continue;
+    TRY_ASSIGN(files[name], site.read(directory + name));
+  }
+  if (error) return base::fail(base::errno_error("cannot list " + site.path(directory), error.value()));
+  TRY(site.read(directory + "cantle.conf"));
+  TRY(site.read_config(directory + "cantle.conf"));
+  for (const auto& [name, original] : Site::host_copies(plan, host)) {
+    TRY_ASSIGN(const auto text, site.read(original));
+    if (files[name] != text)
+      return base::fail(base::Code::conflict, site.path(directory + name) + " differs from " + site.path(original) +
+                                                  "; run zkctl setup on the directory first");
+  }
+  return files;
+}
+
+base::Status read_package(Payload& payload, const std::string& path) {
+  TRY_ASSIGN(auto input, daemon::TextInput::open(path, "binary"));
+  TRY_ASSIGN(payload.package, input.read_all(kPackageBytesMax));
+  TRY_ASSIGN(const auto shown,
+             run_process({"dpkg-deb", "--show", "--showformat=${Package} ${Architecture}", "/dev/stdin"},
+                         payload.package, std::chrono::minutes(1)));
+  const std::pair<std::string, std::string> fields = absl::StrSplit(shown.output, ' ');
+  if (fields.first != "cantle")
+    return base::fail(base::Code::usage, "--package must be the cantle_*.deb from make deb, not " + path +
+                                             (shown.status == 0 ? "" : " (" + shown.message + ")"));
+  payload.package_architecture = fields.second;
+  payload.package_hash = content_hash(payload.package);
+  return base::ok();
+}
+
+}  // namespace
+
+std::string content_hash(std::string_view bytes) {
+  const auto hash = base::sha256(bytes);
+  return base::to_hex(std::string(hash.begin(), hash.end()));
+}
+
+base::Result<Payload> Payload::load(const Site& site, const std::string& package_path) {
+  Payload payload;
+  TRY_ASSIGN(payload.plan, site.read_plan());
+  TRY(payload.plan.validate());
+  const zkctl::setup::Plan defaults;
+  if (payload.plan.config_dir != defaults.config_dir || payload.plan.user != defaults.user)
+    return base::fail(base::Code::usage,
+                      "the packaged units need the default --config-dir and --user; install this "
+                      "site's files as described in cantle-install(7)");
+  TRY_ASSIGN(payload.roles, site.read("roles.conf"));
+  // The hosts' users need not exist on this machine.
+  auto policy = daemon::parse_roles(payload.roles, [](const std::string& user) { return base::crc32c(user); });
+  if (!policy) return base::fail(std::move(policy).error().wrap(site.path("roles.conf")));
+  payload.roles_checksum = policy->checksum;
+  TRY_ASSIGN(payload.zookeeper_credentials, payload.plan.own_ensemble ? site.read_line("zk-admin.auth") : "");
+  for (const auto& host : payload.plan.current_hosts()) {
+    TRY_ASSIGN(payload.host_files[host.number], read_host_files(site, payload.plan, host));
+  }
+  if (!package_path.empty()) TRY(read_package(payload, package_path));
+  return payload;
+}
+
+Payload::Files Payload::files_for(size_t host, const State& state) const {
+  auto files = host_files.contains(host) ? host_files.at(host) : Files{{"roles.conf", roles}};
+  for (const auto& leaving : state.leaving)
+    if (state.keeps_role(leaving)) files["roles.conf"] += zkctl::setup::Plan::host_role(plan.hosts[leaving.number - 1]);
+  return files;
+}
+
+Words Payload::setting(size_t host, const std::string& program, const std::string& name) const {
+  const auto lines = daemon::parse_config(host_files.at(host).at("cantle.conf"));
+  for (const auto& line : lines.value())
+    if (line.sections == Words{program} && line.name == name) return line.values;
+  return {};
+}
+
+}  // namespace cantle::deploy

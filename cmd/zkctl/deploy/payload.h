@@ -1,0 +1,30 @@
+// Payload: the plan, files and package that zkctl deploy sends to the hosts. They are read and checked once.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "cmd/zkctl/deploy/logic/state.h"
+#include "cmd/zkctl/setup/site.h"
+
+namespace cantle::deploy {
+
+std::string content_hash(std::string_view bytes);  // as sha256sum prints it
+
+struct Payload {
+  using Files = std::map<std::string, std::string>;  // contents by name
+
+  zkctl::setup::Plan plan{};
+  std::map<size_t, Files> host_files{};  // by host number
+  std::string roles{}, roles_checksum{}, zookeeper_credentials{};
+  std::string package{}, package_hash{}, package_architecture{};
+
+  // `package_path` may be empty.
+  static base::Result<Payload> load(const zkctl::setup::Site& site, const std::string& package_path);
+  // The roles file also admits the leaving hosts that still need their role. Those get only that file.
+  Files files_for(size_t host, const State& state) const;
+  // The values of a setting in a program's section of a host's cantle.conf.
+  Words setting(size_t host, const std::string& program, const std::string& name) const;
+};
+
+}  // namespace cantle::deploy

@@ -1,0 +1,113 @@
+#include "cmd/zkctl/setup/ensemble.h"
+
+#include <absl/strings/str_replace.h>
+#include <openssl/sha.h>
+
+#include "lib/daemon/json.h"
+#include "lib/io/address.h"
+
+namespace cantle::zkctl::setup {
+namespace {
+
+constexpr const char* kEnsembleConfig =
+    R"(# ZooKeeper settings; see cantle-install(7). The unit adds dataDir and the members.
+# A silent leader is replaced after syncLimit ticks.
+tickTime=250
+syncLimit=10
+initLimit=120
+minSessionTimeout=500
+maxSessionTimeout=60000
+autopurge.purgeInterval=1
+autopurge.snapRetainCount=5
+maxClientCnxns=1000
+admin.enableServer=false
+4lw.commands.whitelist=srvr
+standaloneEnabled=false
+reconfigEnabled=true
+)";
+
+constexpr const char* kEnsembleUnit = R"(# Written by zkctl setup. Use systemctl edit to change it.
+[Unit]
+Description=ZooKeeper server {id} of a cantle cluster
+Documentation=man:cantle-install(7)
+After=network-online.target nss-lookup.target
+Wants=network-online.target
+Before=mdserver@m{id}.service partd@p{id}.service
+StartLimitIntervalSec=0
+
+[Service]
+Type=exec
+StateDirectory=cantle-zookeeper/{id}
+StateDirectoryMode=0750
+WorkingDirectory=%S/cantle-zookeeper/{id}
+# In an election, a server tells its peers the address of its own name, which /etc/hosts may map to 127.0.1.1. They
+# ignore the wildcard, so this unit has a copy of that file with the wildcard instead. Reloading updates the copy.
+# It is in a private /etc made of links, because a mount on the file would vanish when an editor replaces it.
+RuntimeDirectory=cantle-zookeeper
+BindReadOnlyPaths=/etc:%t/cantle-zookeeper/system -%t/cantle-zookeeper/etc:/etc
+ExecStartPre=sh -ec 'cd %t/cantle-zookeeper; mkdir etc; find %t/cantle-zookeeper/system -mindepth 1 -maxdepth 1 \
+  -name hosts -o -type l -exec cp -P -t etc {} + -o -exec ln -s -t etc {} +'
+ExecStartPre={copy_hosts}
+ExecReload={copy_hosts}
+ExecStartPre=sh -ec 'echo {id} >myid; \
+  { cat "{config}/zoo.cfg"; echo; echo dataDir=%S/cantle-zookeeper/{id}; \
+    grep -s -e ^dynamicConfigFile= -e "^server[.]" zoo.cfg || cat "{config}/zoo.members"; } >zoo.new; \
+  sync zoo.new; mv zoo.new zoo.cfg'
+ExecStart=java -XX:+ExitOnOutOfMemoryError -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
+  -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
+  org.apache.zookeeper.server.quorum.QuorumPeerMain %S/cantle-zookeeper/{id}/zoo.cfg
+SuccessExitStatus=143
+Restart=always
+RestartSec=3s
+User={user}
+UMask=0027
+LimitNOFILE=65536
+NoNewPrivileges=yes
+CapabilityBoundingSet=
+ProtectSystem=strict
+ProtectHome=yes
+PrivateTmp=yes
+PrivateDevices=yes
+
+[Install]
+WantedBy=multi-user.target
+)";
+
+constexpr const char* kCopyHosts = R"(sh -ec 'cd %t/cantle-zookeeper; \
+  { echo 0.0.0.0 {address}; echo 127.0.0.1 localhost; sed -E "/^[[:space:]]*(127[.]|::1)/d" system/hosts; } >hosts; \
+  mv hosts etc/hosts')";
+
+}  // namespace
+
+std::string ensemble_config(const Host& host, const std::string& credentials) {
+  std::string text = kEnsembleConfig, digest(SHA_DIGEST_LENGTH, '\0');
+  if (!io::is_numeric_host(host.address))
+    text += "# The host's own name may resolve to a loopback address.\nquorumListenOnAllIPs=true\n";
+  SHA1(reinterpret_cast<const unsigned char*>(credentials.data()), credentials.size(),
+       reinterpret_cast<unsigned char*>(digest.data()));
+  return text + "DigestAuthenticationProvider.superDigest=" + credentials.substr(0, credentials.find(':')) + ":" +
+         daemon::to_base64(digest) + "\n";
+}
+
+std::string ensemble_member(const Host& host) {
+  return "server." + std::to_string(host.number) + "=" + host.endpoint(kPortZooKeeperQuorum) + ":" +
+         std::to_string(kPortZooKeeperElection) + ";" +
+         (io::is_numeric_host(host.address) ? host.endpoint(kPortZooKeeper) : std::to_string(kPortZooKeeper));
+}
+
+std::string ensemble_members(const Plan& plan) {
+  std::string text;
+  for (const auto& host : plan.current_hosts())
+    if (host.metadata) text += ensemble_member(host) + "\n";
+  return text;
+}
+
+std::string ensemble_unit(const Plan& plan, const Host& host) {
+  return absl::StrReplaceAll(absl::StrReplaceAll(kEnsembleUnit, {{"{copy_hosts}", kCopyHosts}}),
+                             {{"{address}", host.address},
+                              {"{id}", std::to_string(host.number)},
+                              {"{config}", plan.config_dir},
+                              {"{user}", plan.user}});
+}
+
+}  // namespace cantle::zkctl::setup

@@ -1,0 +1,22 @@
+// The files of a ZooKeeper ensemble that runs on the cluster's own hosts.
+//
+// Members change through ZooKeeper's dynamic reconfiguration, which rewrites the configuration file. The unit
+// therefore runs from a copy in the data directory, and reads zoo.members only at the server's first start.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "cmd/zkctl/setup/plan.h"
+
+namespace cantle::zkctl::setup {
+
+constexpr uint16_t kPortZooKeeper = 2181, kPortZooKeeperQuorum = 2888, kPortZooKeeperElection = 3888;
+
+// `credentials` is the user:password that may change the members.
+std::string ensemble_config(const Host& host, const std::string& credentials);
+std::string ensemble_member(const Host& host);  // server.N=...
+std::string ensemble_members(const Plan& plan);
+std::string ensemble_unit(const Plan& plan, const Host& host);
+
+}  // namespace cantle::zkctl::setup

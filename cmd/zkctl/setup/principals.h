@@ -1,0 +1,25 @@
+// The credentials and roles of a site's hosts, administrator, applications and mirror.
+//
+// A known host or token gets no role again, because the operator may have revoked or reduced it.
+#pragma once
+
+#include <string>
+
+#include "cmd/zkctl/setup/commands.h"
+#include "cmd/zkctl/setup/site.h"
+#include "lib/base/random.h"
+
+namespace cantle::zkctl::setup {
+
+std::string random_secret(base::Random& random);
+
+// Grants the server role to the hosts that `plan` adds, and revokes it from those that it removes.
+base::Status update_host_roles(const Site& site, const Plan& before, const Plan& plan);
+base::Status add_admin_token(const Site& site, base::Random& random);
+base::Status add_mirror(const Site& site, base::Random& random);
+base::Status validate_application(const Site& site, const Plan& plan, const SetupFlags& flags);
+base::Status add_application(const Site& site, base::Random& random, const SetupFlags& flags);
+// Updates the certificates in the directories of the mirror and the applications.
+base::Status copy_client_certificates(const Site& site);
+
+}  // namespace cantle::zkctl::setup

@@ -1,0 +1,121 @@
+#include <gtest/gtest.h>
+
+#include "cmd/zkctl/deploy/logic/checks.h"
+#include "cmd/zkctl/deploy/logic/steps.h"
+
+namespace cantle::deploy {
+namespace {
+
+HostState new_host(size_t number) {
+  HostState host{.address = "db" + std::to_string(number), .number = number, .metadata = true};
+  host.units = {kZooKeeperUnit, "partd@" + host.partd()};
+  host.facts.values = {{"installed", {"systemd", "cantle", "zookeeper"}}, {"hostname", {host.address}}};
+  return host;
+}
+
+State running_site() {
+  State state{.own_ensemble = true};
+  state.cluster = {.uuid = "c1", .ensemble = {1, 2, 3}, .tables = {{"t", 3, {"m1", "m2", "m3"}}}};
+  for (const size_t number : state.cluster.ensemble) {
+    auto& host = state.hosts.emplace_back(new_host(number));
+    for (const char* kind : {"running", "active", "enabled"})
+      host.facts.values[kind] = {host.units.begin(), host.units.end()};
+    host.facts.values["cluster"] = {"c1"};
+    host.facts.values["installed"].insert({"zookeeper-data", "key"});
+    state.cluster.live.insert({host.partd(), host.mdserver()});
+  }
+  state.cluster.known = state.cluster.live;
+  return state;
+}
+
+State replacing_db2() {
+  auto state = running_site();
+  state.leaving = {state.hosts[1]};
+  state.hosts = {state.hosts[0], state.hosts[2], new_host(4)};
+  return state;
+}
+
+Words steps_of(const State& state) {
+  Words lines;
+  for (const auto& step : plan_steps(state))
+    if (!step.text().starts_with("zkctl wait node:") && step.text() != "zkctl roles status")
+      lines.push_back((step.host == 0 ? "" : std::to_string(step.host) + " ") + step.text());
+  return lines;
+}
+
+void expect_one_problem(const State& state, const std::string& start) {
+  const auto problems = find_problems(state);
+  ASSERT_EQ(problems.size(), 1U) << start;
+  EXPECT_EQ(problems[0].substr(0, start.size()), start);
+}
+
+TEST(Deploy, a_current_site_needs_nothing_and_a_masked_unit_stays_down) {
+  auto state = running_site();
+  state.hosts[0].units.emplace_back("splitter-auto");
+  state.hosts[0].facts.values["masked"] = {"splitter-auto"};
+  EXPECT_EQ(find_problems(state), Words{});
+  EXPECT_TRUE(plan_steps(state).empty());
+}
+
+TEST(Deploy, an_interrupted_upgrade_starts_the_stopped_host_before_it_stops_another) {
+  auto state = running_site();
+  state.package_hash = "new";
+  state.hosts[0].facts.values["package"] = state.hosts[1].facts.values["package"] = {"new"};
+  state.hosts[0].facts.values["pending"] = {"cantle"};
+  state.hosts[1].facts.values["active"].erase("partd@p2");
+  EXPECT_EQ(steps_of(state),
+            (Words{"2 launch partd@p2", "2 start partd@p2", "zkctl wait --can-stop db1", "1 restart cantle",
+                   "3 install-package", "zkctl wait --can-stop db3", "3 restart cantle"}));
+}
+
+TEST(Deploy, a_running_host_keeps_its_role_and_vote_until_its_data_has_moved) {
+  EXPECT_EQ(steps_of(replacing_db2()),
+            (Words{"4 join-zookeeper", "4 launch partd@p4", "4 start partd@p4", "zkctl md join t m4",
+                   "zkctl md leave t m2", "zkctl node drain p2", "1 remove-zookeeper-member 2", "2 retire",
+                   "zkctl node dead m2", "zkctl node dead p2", "1 revoke-roles", "3 revoke-roles", "4 revoke-roles"}));
+}
+
+TEST(Deploy, a_lost_host_leaves_before_its_successor_joins) {
+  auto state = replacing_db2();
+  state.leaving[0].unreachable = "no route";
+  state.leaving[0].facts = {};
+  expect_one_problem(state, "db2: its old servers are running");
+  state.cluster.live = {"m1", "p1", "m3", "p3"};
+  EXPECT_EQ(steps_of(state), (Words{"1 remove-zookeeper-member 2", "4 join-zookeeper", "4 launch partd@p4",
+                                    "4 start partd@p4", "zkctl md leave t m2", "zkctl md join t m4",
+                                    "zkctl node drain p2 --force", "zkctl node dead m2", "zkctl node dead p2"}));
+}
+
+TEST(Deploy, new_hosts_form_no_ensemble_while_the_old_one_is_down) {
+  auto state = running_site();
+  state.hosts = {state.hosts[0], new_host(2), new_host(3)};
+  state.hosts[0].facts.values["active"].erase(kZooKeeperUnit);
+  state.cluster = {.unreachable = "down"};
+  EXPECT_EQ(steps_of(state), (Words{"1 start cantle-zookeeper", "zkctl cat format"}));
+}
+
+TEST(Deploy, restarting_every_host_is_downtime_for_a_table_with_one_replica) {
+  auto state = running_site();
+  for (auto& host : state.hosts) host.changed_files = {"cantle.conf"};
+  EXPECT_EQ(downtime_reason(state, plan_steps(state)), "");
+  state.cluster.tables[0].replicas = 1;
+  EXPECT_NE(downtime_reason(state, plan_steps(state)), "");
+  for (auto& host : state.hosts) host.changed_files = {"roles.conf", "host.pem"};
+  EXPECT_EQ(downtime_reason(state, plan_steps(state)), "");
+}
+
+TEST(Deploy, the_checks_protect_existing_data) {
+  auto state = running_site();
+  state.hosts[1].facts.values["cluster"] = {};
+  expect_one_problem(state, "db2: the data of p2 is missing");
+  state.hosts[1].facts.values["cluster"] = {"c2"};
+  expect_one_problem(state, "db2: its data belongs to cluster c2");
+  state.hosts[1].changed_files = {"ca.pem", "host.key"};
+  expect_one_problem(state, "db2: it has another CA");
+  state = replacing_db2();
+  state.hosts.pop_back();
+  expect_one_problem(state, "table t has 3 replicas, but only 2");
+}
+
+}  // namespace
+}  // namespace cantle::deploy
