@@ -1,7 +1,7 @@
 #!/bin/bash
-# run.sh DIR: checks the packages in DIR with lintian, installs them into a copy of a clean Debian root, and boots that
-# root without a network to run guest.sh. Needs root. DEB_ROOT names the cached clean root.
-# DEB_LINT=0 skips lintian.
+# run.sh DIR [TEST...]: checks the packages in DIR with lintian, then boots a copy of a clean Debian root without a
+# network for each test: guest (one host), deploy and grow (several hosts). Needs root.
+# DEB_ROOT names the cached clean root. DEB_LINT=0 skips lintian.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 packages=$(realpath "$1")
@@ -12,31 +12,67 @@ clean=${DEB_ROOT:-build/deb-root}
 "$here/root.sh" "$clean"
 root=$(mktemp -d "$packages/root.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
-cp -a "$clean/." "$root"
-mkdir "$root/test"
-cp "$packages"/{cantle,libcantle0,libcantle-dev}_*.deb "$here"/{guest,secure_install}.sh "$here/../lib/example_config.sh" "$root/test"
+image=$(realpath "$clean")-hosts
 
-container() { timeout 1200 systemd-nspawn --quiet --register=no --link-journal=no --directory "$root" "$@"; }
-options=()
-[ -d /run/systemd/system ] || options=(--keep-unit)
+# in_root DIR COMMAND...: only these commands use the network.
+in_root() {
+  # shellcheck disable=SC2016  # the inner shell expands this
+  DEBIAN_FRONTEND=noninteractive unshare --mount --pid --fork sh -c 'mount -t proc proc "$1/proc" && chroot "$@"' sh "$@"
+}
 
-# Only the download uses the network.
-unshare --mount chroot "$root" sh -c 'apt-get -qq update && apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone'
+# The hosts' image has everything but cantle and ZooKeeper, which zkctl deploy must install.
+prepare_image() {
+  local needs
+  [ -d "$image" ] || { cp -aT "$clean" "$image.new" && mv "$image.new" "$image"; }
+  needs="$(dpkg-deb -f "$packages"/cantle_*.deb Depends), default-jre-headless, libzookeeper-java, openssh-server, sudo"
+  needs+=", iproute2, systemd-container, haproxy, python3-redis"
+  ! grep -qsxF "$needs" "$image/needs" || return 0
+  in_root "$image" apt-get -qq update
+  in_root "$image" apt-get -qq satisfy --no-install-recommends "$needs"
+  in_root "$image" dpkg --purge libzookeeper-java
+  in_root "$image" apt-get -qq install --download-only --no-install-recommends libzookeeper-java
+  systemctl -q --root "$image" disable haproxy apt-daily.timer apt-daily-upgrade.timer
+  : >"$image/etc/machine-id"
+  echo "$needs" >"$image/needs"
+}
 
-cat >"$root/etc/systemd/system/guest.service" <<'END'
+run_test() {
+  local options=(--quiet --register=no --link-journal=no --private-network --console=read-only --directory "$root")
+  [ -d /run/systemd/system ] || options+=(--keep-unit)
+  rm -rf --one-file-system "$root"
+  if [ "$1" = guest ]; then
+    cp -a "$clean" "$root"
+  else
+    prepare_image >"$packages/image.log"
+    cp -a "$image" "$root"
+    options+=(--bind-ro "$image:/image")
+  fi
+  mkdir "$root/test"
+  cp "$packages"/{cantle,libcantle0,libcantle-dev}_*.deb "$here"/*.{sh,py} "$here/../lib/example_config.sh" "$root/test"
+  [ "$1" != guest ] ||
+    in_root "$root" sh -c 'apt-get -qq update && apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone'
+
+  cat >"$root/etc/systemd/system/guest.service" <<END
 [Unit]
+Wants=dbus.service
+After=dbus.service
 SuccessAction=poweroff
 FailureAction=poweroff
 [Service]
-ExecStart=/test/guest.sh
+ExecStart=/test/$1.sh
 StandardOutput=file:/test/log
 END
-container "${options[@]}" --private-network --console=read-only --boot systemd.unit=guest.service >"$packages/boot.log" || true
-cp "$root/test/log" "$packages/guest.log"
-if [ ! -e "$root/test/passed" ]; then
-  tail -n 100 "$packages/guest.log"
-  echo "test-deb: failed; see $packages/guest.log" >&2
-  exit 1
-fi
-grep '^ok' "$packages/guest.log"
+  timeout 1800 systemd-nspawn "${options[@]}" --boot systemd.unit=guest.service >"$packages/boot.log" || true
+  cp "$root/test/log" "$packages/$1.log"
+  if [ ! -e "$root/test/passed" ]; then
+    tail -n 100 "$packages/$1.log"
+    echo "test-deb: failed; see $packages/$1.log" >&2
+    exit 1
+  fi
+  grep '^ok' "$packages/$1.log"
+}
+
+shift
+[ $# -gt 0 ] || set -- guest deploy grow
+for name; do run_test "$name"; done
 echo "test-deb: ok"

@@ -1,0 +1,75 @@
+# Hosts for deploy.sh and grow.sh. Each is a nested container with systemd, sshd and its own network namespace.
+# shellcheck shell=bash
+
+eventually() { timeout 180 bash -c "until $1; do sleep 1; done"; }
+# exits STATUS COMMAND...: the command's output is in the file out.
+exits() {
+  local status=0
+  "${@:2}" >out 2>&1 || status=$?
+  cat out
+  [ "$status" = "$1" ]
+}
+on() { ssh -n -l root -o ConnectTimeout=10 "$@"; }
+
+show_journals() {
+  local host
+  for host in /hosts/*; do on "${host##*/}" journalctl --no-pager -p notice -n 15 || true; done
+}
+
+# db3 is managed through sudo, and the others as root.
+create_network() {
+  local n
+  ip link add lan type bridge
+  ip address add 192.0.2.100/24 dev lan
+  ip link set lan up
+  echo '127.0.0.1 localhost kv.example' >/etc/hosts
+  for n in 1 2 3 4 5; do echo "192.0.2.$n db$n"; done >>/etc/hosts
+  mkdir -p /root/.ssh
+  ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+  cp /root/.ssh/{id_ed25519.pub,authorized_keys}
+  echo "db* $(cat /image/etc/ssh/ssh_host_ed25519_key.pub)" >/root/.ssh/known_hosts
+  printf '%s\n' 'KexAlgorithms curve25519-sha256' 'Host db3' 'User deployer' >/root/.ssh/config
+}
+
+create_host() {
+  local host=/hosts/$1 root=/hosts/$1/root
+  mkdir -p "$host"/{root,upper,work}
+  mount -t overlay overlay -o "lowerdir=/image,upperdir=$host/upper,workdir=$host/work" "$root"
+  echo "$1" >"$root/etc/hostname"
+  sed "s/.* $1\$/127.0.1.1 $1/" /etc/hosts >"$root/etc/hosts" # as Debian's installer writes it
+  chroot "$root" useradd -m deployer
+  echo 'deployer ALL=NOPASSWD: ALL' >"$root/etc/sudoers.d/deployer"
+  cp -a /root/.ssh "$root/root"
+  install -D -m 644 -t "$root/home/deployer/.ssh" /root/.ssh/authorized_keys
+  echo 'DefaultEnvironment="JAVA_TOOL_OPTIONS=-Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"' >>"$root/etc/systemd/system.conf"
+  ip netns add "$1"
+  ip link add "$1" master lan type veth peer eth0 address "02:00:00:00:00:0${1#db}" netns "$1"
+  ip -n "$1" address add "192.0.2.${1#db}/24" dev eth0
+  ip -n "$1" link set eth0 up
+  ip -n "$1" link set lo up
+}
+
+power_on() {
+  local host
+  for host; do
+    [ -d "/hosts/$host" ] || create_host "$host"
+    ip link set "$host" up
+    systemd-run --collect --unit "$host" -p Delegate=yes -p KillSignal=SIGKILL \
+      systemd-nspawn --quiet --keep-unit --register=no --link-journal=no --console=read-only --machine "$host" \
+      --directory "/hosts/$host/root" --network-namespace-path "/run/netns/$host" --boot
+  done
+  for host; do eventually "ssh -n root@$host true"; done
+}
+
+# The link goes first, so that peers see silence and no reset. The page cache survives.
+power_cut() {
+  ip link set "$1" down
+  systemctl stop "$1"
+}
+
+erase_host() {
+  ip link delete "$1"
+  ip netns delete "$1"
+  umount "/hosts/$1/root"
+  rm -rf --one-file-system "/hosts/${1:?}"
+}
