@@ -532,7 +532,7 @@ int main(int argc, char** argv) {
                     add_deploy_verb(app, verbs, flags.deploy)})
     sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
-  daemon::group_subcommands(app, "Installation", "init setup upgrade");
+  daemon::group_subcommands(app, "Installation", "init setup deploy upgrade");
   daemon::group_subcommands(app, "Znodes", "tree ls cat set");
   daemon::group_subcommands(app, "Tables and servers", "table node arrivals quorum md trash");
   daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
