@@ -373,7 +373,7 @@ typecheck:
 	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(CXXFLAGS) -fsyntax-only {}
 # The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
 tidy:
-	@$(call lint_cxx,%.cc) --group "awk -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk" -- \
+	@$(call lint_cxx,%.cc) --group "awk -v strict=1 -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk" -- \
 	  clang-tidy --quiet --checks=-bugprone-suspicious-include \
 	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow

@@ -55,9 +55,9 @@ function directory(file) {
 }
 
 # A file is appended to its group, so it sees only the private names of the files before it. Tests use directives
-# and global names too freely to mix.
+# and global names too freely to mix. The linter sets `strict`, because its groups vary with the changed files.
 function may_follow(file, other) {
-  if (file ~ /^test\// && (space[file] != space[other] || directives[file] != directives[other])) return 0
+  if ((strict || file ~ /^test\//) && (space[file] != space[other] || directives[file] != directives[other])) return 0
   if (space[file] != space[other]) return space[file] != "" && space[other] != ""
   return (directives[other] == "" || directives[other] == directives[file]) && !mentions_private(file, other)
 }

@@ -52,7 +52,7 @@ class HelpFormatter final : public CLI::Formatter {
       if (group == groups.end()) group = groups.insert(group, {sub->get_group(), ""});
       group->second += make_subcommand(sub);
     }
-    std::ranges::stable_partition(groups, [](const auto& group) { return group.first != "Subcommands"; });
+    std::stable_partition(groups.begin(), groups.end(), [](const auto& group) { return group.first != "Subcommands"; });
     std::string text = groups.empty() ? "" : "\nSubcommands:\n";
     for (const auto& [title, lines] : groups) {
       if (groups.size() > 1) text += " " + (title == "Subcommands" ? "Other" : title) + ":\n";

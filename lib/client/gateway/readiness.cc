@@ -60,7 +60,8 @@ void Readiness::probe() {
   if (addresses_.empty()) return finish(false);
   client::Hedge hedge{.servers = addresses_.size(), .deadline = loop_.now() + kReadinessTimeout};
   hedge.ask = [this, order = addresses_](size_t i, base::Duration time_left, client::Hedge::Done done) {
-    std::ranges::rotate(addresses_, addresses_.begin() + 1);  // a probe may time out before it has tried all
+    // A probe may time out before it has tried all.
+    std::rotate(addresses_.begin(), addresses_.begin() + 1, addresses_.end());
     const rpc::PeerOptions options{.identity = {.cluster = discovery_.cluster, .role = "client", .token_only = true},
                                    .backoff_max = kReadinessReconnect};
     auto& peer = peers_.try_emplace(to_string(order[i]), loop_, order[i], options).first->second;
@@ -71,7 +72,7 @@ void Readiness::probe() {
       failure_ = to_string(order[i]) + ": " + reply.error().text;
       return false;
     }
-    std::ranges::rotate(addresses_, std::ranges::find(addresses_, order[i]));
+    std::rotate(addresses_.begin(), std::ranges::find(addresses_, order[i]), addresses_.end());
     finish(true);
     return true;
   };
