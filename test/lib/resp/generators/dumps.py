@@ -26,7 +26,7 @@ WORDS = {
 }
 NORMALISE = {"dump": shape}
 ELSEWHERE = {"dumppart": "test/unit/respgate/rdb_test.cc", "restorepart": "test/unit/respgate/rdb_test.cc",
-             "expiryclock": "test/bats/redis/transfer.bats"}
+             "expiryclock": "test/bats/redis/transfer.bats", "ready": "test/bats/gateways/readiness.bats"}
 
 
 def check(run):
