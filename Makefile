@@ -289,12 +289,14 @@ test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)
 	@SUITE_TIMEOUT=14400 test/run.sh $(SAN_SUITES)
-# Sorts of sanitizers, and what is run with each: the simulation has one thread, so that one seed will do for `thread`.
+# Sorts of sanitizers, and what is run with each: the simulation has one thread, so that fewer seeds will do for `thread`.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 SAN_SEEDS := $(QUICK_SEEDS)
+TSAN_SEEDS := 1
 test-long: SAN_SEEDS := $(TEST_SEEDS)
+test-long: TSAN_SEEDS := 20
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
-SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),1,$(SAN_SEEDS)) 'bats:san,!timed' timed:san)
+SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),$(TSAN_SEEDS),$(SAN_SEEDS)) 'bats:san,!timed' timed:san)
 bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
 	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery remote_storage overload; do \
