@@ -150,7 +150,7 @@ void ProgressTracker::footprint(base::Footprint& f) const {
     f.add_tail(peer.flight);
   }
   f.add(voters_.data(), voters_.size());
-  f.add(chain_.data());
+  f.add_bytes(chain_.data(), sizeof(void*));
 }
 
 }  // namespace cantle::proto::quorum
