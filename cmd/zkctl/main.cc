@@ -8,6 +8,7 @@
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
 #include "cmd/zkctl/setup/commands.h"
+#include "cmd/zkctl/space/command.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
@@ -69,6 +70,7 @@ struct AllFlags {
   StatusFlags status;
   JobsFlags jobs;
   StorageFlags storage;
+  space::SpaceFlags space;
   SecurityFlags security;
   setup::CertFlags cert;
   setup::SetupFlags setup;
@@ -199,7 +201,7 @@ void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
 
 void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   constexpr const char* kRebuildLoss = "Proceed even if another replica is being rebuilt and writes may be lost";
-  auto* node = app.add_subcommand("node", "List, configure, compact, drain, replace and remove servers");
+  auto* node = app.add_subcommand("node", "List, configure, compact, drain, replace and remove servers; show disk space");
   node->require_subcommand(1);
   verbs.add(node, "list", "List the servers", f.none, zkctl::node_list)->footer("example: zkctl node list");
 
@@ -368,6 +370,14 @@ void add_storage_verbs(CLI::App& app, Verbs& verbs, StorageFlags& f) {
   for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
 }
 
+void add_space_verb(CLI::App& app, Verbs& verbs, space::SpaceFlags& f) {
+  auto* sub = verbs.add(app.get_subcommand("node"), "space", "Show what uses disk space and why it is not freed", f,
+                        space::node_space);
+  sub->add_option("id", f.server, "Partition server; default: all");
+  add_timeout(sub, f.timeout);
+  sub->footer("example: zkctl node space p1");
+}
+
 void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
   daemon::add_roles_flag(app, f.roles_file);
   auto* token = app.add_subcommand("token", "Access tokens: create")->require_subcommand(1);
@@ -524,6 +534,7 @@ int main(int argc, char** argv) {
   add_recover_verb(app, verbs, flags.recover);
   add_md_verbs(app, verbs, flags);
   add_storage_verbs(app, verbs, flags.storage);
+  add_space_verb(app, verbs, flags.space);
   add_undrop_verb(app, verbs, flags.undrop);
   add_rebuild_verbs(app, verbs, flags);
   add_security_verbs(app, verbs, flags.security);

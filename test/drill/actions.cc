@@ -316,6 +316,11 @@ bool silence_host(Drill& d) {
   const auto status = d.shell.run({site, "zkctl status -x"}, {kExitFindings}).last();
   require(status["host_failures_tolerated"] == "0" || d.sites[site].tables.empty(),
           "zkctl status allows the loss of a second host");
+  const auto space = d.shell.run({site, "zkctl node space --timeout 1s"}, {daemon::kExitUnavailable});
+  const auto reports_silence = [&](const Row& row) {
+    return row["server"] == d.sites[site].servers[host] && row.has("error");
+  };
+  require(std::ranges::any_of(space.rows, reports_silence), "zkctl node space does not report the silent server");
   kill_servers(d, silent);
   down.insert(down.end(), silent.begin(), silent.end());
   start_servers(d, site, down);
@@ -644,6 +649,9 @@ bool failback(Drill& d) {
 bool read_status(Drill& d) {
   const Site site = d.random.below(2);
   if (!d.check_status(site)) d.check_jobs(site);
+  const auto& id = d.sites[site].servers.front();
+  const auto space = d.shell.run({site, "zkctl node space " + id}).last();
+  require(space["server"] == id && space["journal_bytes"] != "0", "zkctl node space shows no journal on " + id);
   return true;
 }
 

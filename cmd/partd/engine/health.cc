@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/log.h"
+#include "lib/model/messages/storage_messages.h"
 
 namespace cantle::store {
 
@@ -44,7 +45,7 @@ Space Health::index_disk() const {
 
 uint64_t Health::reusable_bytes() const {
   const auto& s = index_space_;
-  return std::min(s.free_bytes, saturating_sub(s.allocated_bytes + s.free_bytes, s.file_bytes));
+  return model::allocated_free_bytes(s.file_bytes, s.allocated_bytes, s.free_bytes);
 }
 
 uint64_t Health::overrun_max() const { return (map_full() ? map_reserve(index_space_) : index_reserve()) / 4; }

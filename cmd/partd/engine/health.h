@@ -39,6 +39,11 @@ class Health {
   const IndexSpace& index_space() const { return index_space_; }
   uint64_t reader_lag() const { return reader_lag_; }
   const std::vector<int>& stale_pids() const { return stale_pids_; }
+  bool is_long_reader(const ReaderInfo& reader) const {
+    const auto it = stale_readers_.find({reader.pid, reader.transaction});
+    return it != stale_readers_.end() && it->second.told;
+  }
+  bool clock_confirmed() const { return clock_confirmed_; }
   bool map_full() const;
   // A disk is nearly full, so old journal segments and free index pages should be returned to the file system.
   bool wants_space() const { return low_space_ || journal_.out_of_room(); }

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <ctime>
 #include <set>
 
@@ -12,6 +11,7 @@
 #include "cmd/zkctl/hosts/tolerance.h"
 #include "cmd/zkctl/page/html.h"
 #include "cmd/zkctl/page/style.h"
+#include "cmd/zkctl/page/units.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::zkctl {
@@ -35,24 +35,6 @@ std::string number_text(Number number) {
   auto text = std::to_string(*number);
   for (size_t end = text.size(); end > 3; end -= 3) text.insert(end - 3, 1, ',');
   return text;
-}
-
-std::string bytes_text(Number bytes) {
-  if (!bytes) return "–";
-  constexpr std::array kUnits{"B", "KiB", "MiB", "GiB", "TiB"};
-  auto value = static_cast<double>(*bytes);
-  size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < kUnits.size(); unit++) value /= 1024;
-  char text[32];
-  std::snprintf(text, sizeof text, "%.*f %s", unit == 0 ? 0 : 1, value, kUnits[unit]);
-  return text;
-}
-
-std::string uptime_text(uint64_t ms) {
-  const uint64_t seconds = ms / 1000, minutes = seconds / 60, hours = minutes / 60;
-  if (hours >= 48) return std::to_string(hours / 24) + " d";
-  if (hours >= 2) return std::to_string(hours) + " h";
-  return minutes >= 2 ? std::to_string(minutes) + " min" : std::to_string(seconds) + " s";
 }
 
 std::string utc_text(base::WallMs now) {
@@ -108,7 +90,7 @@ void add_partd_cells(std::vector<Html>& cells, const model::StatusReply& status)
   cells.insert(cells.end(),
                {status.pusher == "missing" ? badge(Tone::warn, status.pusher) : Html(status.pusher),
                 number_text(replicas), number_text(leaders), bytes_text(status_count(status, "index_bytes")),
-                bytes_text(status_count(status, "disk_free_bytes")), uptime_text(status.uptime_ms)});
+                bytes_text(status_count(status, "disk_free_bytes")), period_text(status.uptime_ms)});
 }
 
 Html servers_section(const Overview& o) {

@@ -1,5 +1,7 @@
 #include "cmd/partd/engine/index/reclaimer.h"
 
+#include <algorithm>
+
 namespace cantle::store {
 namespace {
 
@@ -14,6 +16,11 @@ std::vector<model::TrashFiles> trash_files(Disk& disk, IndexFactory& indexes) {
   if (logs.files > 0) out.push_back(logs);
   if (const auto index = indexes.discarded(); !index.path.empty()) out.push_back({"index", index.path, 1, index.bytes});
   return out;
+}
+
+uint64_t count_segment_files(Disk& disk) {
+  const auto names = disk.list(kJournalDir).value_or(std::vector<std::string>{});
+  return std::ranges::count_if(names, [](const std::string& name) { return segment_of_name(name) != 0; });
 }
 
 }  // namespace
@@ -38,6 +45,18 @@ void Reclaimer::add_replica(model::TableUsage& usage, const TenureRow& row) cons
   }
 }
 
+model::SpaceReport Reclaimer::space_report(const IndexSpace& index) const {
+  model::SpaceReport report;
+  report.journal_hold = retention_.hold();
+  report.retention_bytes = retention_.bytes_max();
+  report.retention_ms = static_cast<uint64_t>(base::to_ms(env_.config.retention_time));
+  report.free_page_bytes = model::allocated_free_bytes(index.file_bytes, index.allocated_bytes, index.free_bytes);
+  for (const auto& reader : catalog_.index()->readers())
+    if (health_.is_long_reader(reader)) report.long_readers.push_back(reader.other_process ? reader.pid : 0);
+  report.clock_confirmed = health_.clock_confirmed();
+  return report;
+}
+
 void Reclaimer::usage(std::function<void(const model::StorageUsage&)> done) {
   std::map<model::TableUuid, model::TableUsage> tables, trash;
   for (const auto& [partition, log] : catalog_.live()) add_replica(tables[log->row().table], log->row());
@@ -46,14 +65,19 @@ void Reclaimer::usage(std::function<void(const model::StorageUsage&)> done) {
   const auto usage = std::make_shared<model::StorageUsage>();
   for (const auto& [uuid, table] : tables) usage->tables.push_back(table);
   for (const auto& [uuid, table] : trash) usage->trash.push_back(table);
-  usage->index_disk_bytes = catalog_.index()->space(false).value_or(IndexSpace{}).allocated_bytes;
+  const auto index = catalog_.index()->space(true).value_or(health_.index_space());
+  usage->index_disk_bytes = index.allocated_bytes;
+  usage->space = space_report(index);
   usage->checksummed = catalog_.index()->health().checksummed;
   usage->freeing = freeing();
   usage->compacting = compaction_wanted_ || compacting_;
   usage->compact_error = compact_error_;
   env_.executor.run(
       Lane::background,
-      [usage, &disk = env_.disk, &indexes = env_.indexes] { usage->files = trash_files(disk, indexes); },
+      [usage, &disk = env_.disk, &indexes = env_.indexes, segment_bytes = env_.config.segment_bytes] {
+        usage->files = trash_files(disk, indexes);
+        usage->space->journal_bytes = count_segment_files(disk) * segment_bytes;
+      },
       env_.lifetime.guard([usage, done = std::move(done)] { done(*usage); }));
 }
 

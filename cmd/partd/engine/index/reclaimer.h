@@ -22,6 +22,7 @@ class Reclaimer {
 
  private:
   bool freeing() const;
+  model::SpaceReport space_report(const IndexSpace& index) const;
   bool compaction_helps() const;
   void add_replica(model::TableUsage& usage, const TenureRow& row) const;
   void compact_step(const std::shared_ptr<Compaction>& progress);

@@ -27,8 +27,6 @@ void Retention::retire() {
   std::erase_if(retained_, [now = env_.clock.now()](const auto& entry) { return now >= entry.second.until; });
   const Root* older = superblock_.roots().older();
   if (older == nullptr || health_.closing()) return;
-  const uint64_t bytes_max = env_.config.retention_bytes != 0 ? env_.config.retention_bytes
-                                                              : std::min(kRetentionMax, health_.space().total / 10);
   const uint64_t now_ms = health_.expiry_ms();
   const auto age_max = static_cast<uint64_t>(base::to_ms(env_.config.retention_time));
   // Recovery starts at the older root; a lost index is rebuilt from the newest list of tenures.
@@ -36,7 +34,7 @@ void Retention::retire() {
                                    checkpoints_.image_segment(), journal_.durable().segment, pinned_segment()});
   while (!segments_.all().empty() && segments_.all().begin()->first < bound) {
     const auto& [number, info] = *segments_.all().begin();
-    const bool too_many = segments_.all().size() * env_.config.segment_bytes > bytes_max || health_.wants_space();
+    const bool too_many = segments_.all().size() * env_.config.segment_bytes > bytes_max() || health_.wants_space();
     if (!too_many) {
       if (!info.known) return segments_.learn(number);
       const bool too_old = info.newest_ms + age_max < now_ms;
@@ -47,6 +45,25 @@ void Retention::retire() {
     log_reader_.forget_segment(number);
     segments_.erase_oldest();
   }
+}
+
+uint64_t Retention::bytes_max() const {
+  return env_.config.retention_bytes != 0 ? env_.config.retention_bytes
+                                          : std::min(kRetentionMax, health_.space().total / 10);
+}
+
+std::string_view Retention::hold() const {
+  if (segments_.all().size() < 2) return "";
+  const uint64_t oldest = segments_.all().begin()->first;
+  const Root* older = superblock_.roots().older();
+  if (older == nullptr ||
+      oldest >= std::min({older->applied.segment, catalog_.index_applied().segment, checkpoints_.image_segment()}))
+    return "checkpoint";
+  if (std::ranges::any_of(snapshots_.all(), [&](const auto& open) { return open.second.log_segment <= oldest; }) ||
+      std::ranges::any_of(retained_, [&](const auto& retained) { return retained.second.segment <= oldest; }))
+    return "snapshot";
+  if (oldest >= pinned_segment()) return "uncommitted";
+  return segments_.all().begin()->second.held() ? "scan" : "retention";
 }
 
 uint64_t Retention::pinned_segment() const {

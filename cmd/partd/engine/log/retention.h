@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <string_view>
 #include <utility>
 
 #include "cmd/partd/engine/catalog.h"
@@ -36,6 +37,8 @@ class Retention {
         snapshots_(snapshots) {}
 
   void retire();
+  uint64_t bytes_max() const;
+  std::string_view hold() const;  // model::SpaceReport::journal_hold
   void retain_log(const model::PartitionId& partition, uint64_t snapshot);
   void expire_trash(bool all, const model::TableUuid& table = {});  // none: of every table
 
