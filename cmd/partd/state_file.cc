@@ -62,6 +62,9 @@ base::Status parse_line(StateFile& file, const std::string& line) {
     (key == "seen:" ? file.seen : file.quorum_seen)[table] = {txnseq};
   } else if (key == "rolled-back:") {
     TRY_ASSIGN(file.rolled_back_ms, parse_count(a));
+  } else if (key == "uncompressed:") {
+    TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(a));
+    file.uncompressed.insert(table);
   } else if (key == "child:") {
     TRY_ASSIGN(const auto child, model::parse_id<model::PartitionId>(a));
     TRY_ASSIGN(const auto parent, model::parse_id<model::PartitionId>(b));
@@ -99,6 +102,7 @@ base::Status StateFile::save(store::Disk& disk) const {
     text += "quorum-seen: " + to_string(table) + " " + to_string(txnseq) + "\n";
   for (const auto& c : children)
     text += "child: " + to_string(c.child) + " " + to_string(c.parent) + " " + to_string(c.attempt) + "\n";
+  for (const auto& table : uncompressed) text += "uncompressed: " + to_string(table) + "\n";
   if (restored) text += "restored: yes\n";
   if (rolled_back_ms != 0) text += "rolled-back: " + std::to_string(rolled_back_ms) + "\n";
   CRASH_POINT("state.before_write");

@@ -6,11 +6,13 @@
 //   child: <partition> <parent> <attempt>         begun as the child of a split (push_types.h, ChildOf)
 //   restored: yes                                 the directory was stale, and its push replicas are not yet repaired
 //   rolled-back: <wall ms>                        when the directory was last found stale
+//   uncompressed: <table uuid>                    the table has compression=none; recovery runs before maps are read
 //
 // Written whole, aside, synced and renamed. Threads: one.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,6 +30,7 @@ struct StateFile {
   std::vector<proto::push::ChildOf> children;
   bool restored = false;
   uint64_t rolled_back_ms = 0;
+  std::set<model::TableUuid> uncompressed{};
 
   // Made anew, durably, where there is none. identity: it cannot be read.
   static base::Result<StateFile> load(store::Disk& disk, base::Random& random);

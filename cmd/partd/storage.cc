@@ -1,8 +1,11 @@
 #include "cmd/partd/storage.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "lib/base/log.h"
+#include "lib/model/map/compression.h"
+#include "lib/model/map/table_config.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/runs/run_list.h"
 
@@ -43,8 +46,11 @@ base::Status Storage::open_store() {
   const auto began = host_.loop().refresh_now();
   TRY_ASSIGN(page_, store::LivePage::create(host_.disk(), dir_->identity().incarnation));
   indexes_ = host_.make_index_factory();
-  TRY_ASSIGN(engine_, store::Engine::open({host_.disk(), *indexes_, *executor_, host_.loop(), page_.get()},
-                                          engine_config(), dir_->identity()));
+  const std::vector<model::TableUuid> uncompressed(state_.uncompressed.begin(), state_.uncompressed.end());
+  auto config = engine_config();
+  config.uncompressed_tables = uncompressed;
+  TRY_ASSIGN(engine_, store::Engine::open({host_.disk(), *indexes_, *executor_, host_.loop(), page_.get()}, config,
+                                          dir_->identity()));
   const auto& report = engine_->report();
   base::log(Level::notice, "store-open",
             {{"incarnation", dir_->identity().incarnation.value},
@@ -54,6 +60,10 @@ base::Status Storage::open_store() {
              {"damaged", report.damaged.size()},
              {"left_bytes", report.left_bytes},
              {"ms", base::to_ms(host_.loop().refresh_now() - began)}});
+  // Forget tables that were dropped while the server was down.
+  auto saved = std::exchange(state_.uncompressed, {});
+  for (const auto& replica : engine_->tenures()) state_.uncompressed.insert(saved.extract(replica.table));
+  engine_->set_uncompressed(state_.uncompressed);
   engine_->set_clock_confirmed(false);
   const auto status = engine_->status();
   recovered_end_ = status.head.sequence;
@@ -82,7 +92,16 @@ base::Status Storage::raise_format(uint32_t format) {
   TRY(dir_->raise_format(format));
   if (engine_ && format >= store::kChecksumClusterFormat) engine_->enable_checksums();
   if (engine_ && format >= store::kRunsClusterFormat) engine_->enable_runs();
+  if (engine_ && format >= model::kCompressionFormat) engine_->enable_compression();
   return base::ok();
+}
+
+void Storage::apply_compression_option(const model::Metadata& map) {
+  const bool off = !map.dropped && model::option(map, model::kCompressionOption) == model::kCompressionNone;
+  const bool changed = off ? state_.uncompressed.insert(map.table).second : state_.uncompressed.erase(map.table) != 0;
+  if (!changed) return;
+  engine_->set_uncompressed(state_.uncompressed);
+  remember_soon();
 }
 
 void Storage::raise_incarnation(model::Incarnation used, std::function<void()> done) {
@@ -150,7 +169,8 @@ void Storage::remember_soon() {
     if (number != newest_save_) return;
     finished_save_ = number;
     if (*saved) saved_children_ = copy->children;
-    if (state_.seen != copy->seen || state_.quorum_seen != copy->quorum_seen || state_.children != copy->children)
+    if (state_.seen != copy->seen || state_.quorum_seen != copy->quorum_seen || state_.children != copy->children ||
+        state_.uncompressed != copy->uncompressed)
       remember_soon();
   }));
 }

@@ -15,6 +15,7 @@
 #include "lib/base/lifetime.h"
 #include "lib/coord/timers.h"
 #include "lib/host/host.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::partd {
 
@@ -28,6 +29,7 @@ class Storage {
   // Records the server number at the first start and opens the engine. identity: the directory has another number.
   base::Status set_number(model::ServerNumber number);
   base::Status raise_format(uint32_t format);
+  void apply_compression_option(const model::Metadata& map);
   // Reopens the engine under an incarnation above `used`, if necessary. Only before the server starts serving.
   void raise_incarnation(model::Incarnation used, std::function<void()> done);
 

@@ -20,6 +20,7 @@
 #include "lib/model/map/buckets.h"
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/compression.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
@@ -634,6 +635,9 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
       !(redis && op.value == model::kRedisPlainValue))
     base::log(base::Level::warn, "old-clients",
               {{"problem", "clients of release 0.5.0 and older cannot use the table while this option is set"}});
+  if (op.value && flags.option == model::kCompressionOption)
+    base::log(base::Level::warn, "old-clients",
+              {{"problem", "clients without cluster format 7 cannot use the table while this option is set"}});
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},
                                        {"value", op.value.value_or(model::default_option(flags.option))},

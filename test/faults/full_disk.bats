@@ -45,7 +45,7 @@ allocate() {
   touch "$2/other"
   fallocate -o "$(stat -c %s "$2/other")" -l "$(($(df -k --output=avail "$2" | tail -n 1) - $1))K" "$2/other"
 }
-rows() { awk -v n="$1" 'BEGIN { v = sprintf("%4000s", "x"); for (i = 0; i < n; i++) print "key" i "\t" v }'; }
+rows() { awk -v n="$1" -v v="$(incompressible 4000)" 'BEGIN { for (i = 0; i < n; i++) print "key" i "\t" v }'; }
 applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = "$2" ]; }
 
 # bats test_tags=full

@@ -15,6 +15,7 @@
 #include "lib/store/index/divide.h"
 #include "lib/store/index/merge.h"
 #include "lib/store/index/rows.h"
+#include "lib/store/index/value_codec.h"
 
 namespace {
 
@@ -96,7 +97,19 @@ void stored(std::string_view bytes) {
   const auto row = store::decode_stored(bytes);
   if (!row) return;
   CHECK(row->length <= model::kValueMax && row->tail.size() <= bytes.size());
-  CHECK(row->in_pieces || row->tail.size() == row->length);
+  CHECK(row->in_pieces || row->tail.size() == row->stored_length);
+  CHECK(row->compressed ? row->stored_length <= row->length : row->stored_length == row->length);
+  std::string value;
+  if (row->compressed && store::decompress_value(row->tail, row->length, value)) CHECK(value.size() == row->length);
+}
+
+void compressed(std::string_view value) {
+  const auto frame = store::compress_value(value);
+  if (frame.empty()) return;
+  std::string out;
+  CHECK(store::decompress_value(frame, value.size(), out) && out == value);
+  CHECK(!store::decompress_value(frame, value.size() - 1, out));
+  CHECK(!store::decompress_value(frame, value.size() + 1, out));
 }
 
 }  // namespace
@@ -107,5 +120,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   rows(bytes);
   divided(bytes);
   stored(bytes);
+  compressed(bytes);
   return 0;
 }

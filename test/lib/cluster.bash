@@ -242,6 +242,9 @@ await_leader() { wait_for 30 save_leader && cat "$BATS_TEST_TMPDIR/leader"; }
 save_leader() { leader >"$BATS_TEST_TMPDIR/leader"; }
 leader_is_not() { [ -n "$(leader)" ] && [ "$(leader)" != "$1" ]; }
 
+# incompressible BYTES: prints a value that takes its full size in the index.
+incompressible() { head -c "$1" /dev/urandom | base64 -w 0 | cut -c "1-$1"; }
+
 # records FILE COUNT [VALUE_BYTES [SEED]]: COUNT records as tsv, keys k0000000…, values that name key and seed.
 records() {
   awk -v count="$2" -v size="${3:-32}" -v seed="${4:-1}" 'BEGIN {

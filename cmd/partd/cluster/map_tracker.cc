@@ -65,6 +65,7 @@ void MapTracker::follow(const std::string& table, model::Keyspace keyspace) {
 void MapTracker::map_came(const std::string& table, std::shared_ptr<const model::Metadata> map) {
   if (auto raised = storage_.raise_format(model::server_format(*map)); !raised)
     return run_.fail(std::move(raised).error().wrap("recording the format of the data directory"));
+  storage_.apply_compression_option(*map);
   const bool recreated = tables_[table].had_map && tables_[table].uuid != map->table;
   if (auto& t = tables_[table]; t.uuid != map->table) {  // dropped and made again: another table, which begins at 1
     t.uuid = map->table;

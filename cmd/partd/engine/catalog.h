@@ -13,8 +13,10 @@
 
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/index/apply.h"
+#include "cmd/partd/engine/index/compression_policy.h"
 #include "cmd/partd/engine/log/replica_log.h"
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "lib/model/map/compression.h"
 
 namespace cantle::store {
 
@@ -58,6 +60,7 @@ class Catalog {
   const JournalPosition& index_applied() const { return index_applied_; }
   bool had_series() const { return had_series_; }
   TxnEntries& txn_entries() { return txn_entries_; }
+  CompressionPolicy<model::TableUuid>& compression() { return compression_; }
 
  private:
   base::Status load_rows();
@@ -75,6 +78,9 @@ class Catalog {
   JournalPosition index_applied_;  // as the index's meta row says
   bool had_series_ = false;        // when the index was opened
   TxnEntries txn_entries_{*this};
+  CompressionPolicy<model::TableUuid> compression_{
+      env_.identity.format >= model::kCompressionFormat,
+      {env_.config.uncompressed_tables.begin(), env_.config.uncompressed_tables.end()}};
 };
 
 }  // namespace cantle::store

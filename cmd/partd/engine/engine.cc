@@ -327,6 +327,10 @@ void Engine::drain(Done done) { impl_->applier.drain(std::move(done)); }
 
 void Engine::enable_checksums() { impl_->integrity.enable_checksums(); }
 void Engine::enable_runs() { impl_->applier.enable_runs(); }
+void Engine::enable_compression() { impl_->catalog.compression().enabled = true; }
+void Engine::set_uncompressed(std::set<model::TableUuid> tables) {
+  impl_->catalog.compression().exempt = std::move(tables);
+}
 std::vector<Engine::Damage> Engine::damaged() const { return impl_->integrity.damaged(); }
 base::Status Engine::replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
                              Done done) {

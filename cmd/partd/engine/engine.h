@@ -54,6 +54,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -115,6 +116,8 @@ struct EngineConfig {
   uint64_t runs_from = uint64_t{128} << 20;
   uint32_t run_block_bytes = 4080;  // at most 32 KiB; the default fills one page of LMDB
   uint32_t read_threads = 4;        // of the Executor
+  // For recovery, until Engine::set_uncompressed(). Read only by Engine::open().
+  std::span<const model::TableUuid> uncompressed_tables{};
 };
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
@@ -490,6 +493,10 @@ class Engine {
   void enable_checksums();
   // Allows sorted runs (lib/store/index/runs/run_index.h), as opening a directory of format 5 does. Raise its format first.
   void enable_runs();
+  // Allows compressed values, as opening a directory of format 7 does. Raise its format first.
+  void enable_compression();
+  // Replaces the set of tables whose new values are stored uncompressed.
+  void set_uncompressed(std::set<model::TableUuid> tables);
   // The key ranges of live replicas in which reads fail with is_record_damage(). A range is listed by the time the read
   // that found it fails. Writes to it continue.
   struct Damage {

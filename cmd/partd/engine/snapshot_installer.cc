@@ -59,7 +59,8 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
   };
   auto result = std::make_shared<Result>();
   auto shared = std::make_shared<QuorumSnapshotPart>(std::move(part));
-  auto task = [id = log->id(), p = shared, result](WriteTxn& txn) -> base::Status {
+  auto task = [id = log->id(), p = shared, result,
+               compression = catalog_.compression().of(log->row().table)](WriteTxn& txn) -> base::Status {
     TRY_ASSIGN(auto found, read_tenure(txn, id));
     if (!found || found->state != RowState::live) return base::fail(Code::not_found, "no such replica on this server");
     auto& row = result->row = std::move(*found);
@@ -99,7 +100,7 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
       if (!model::changes_record(r.op)) continue;
       Piece* piece = extent.find(r.key);
       if (piece == nullptr) return base::fail(Code::corrupt, "index: a replica's key range is missing from its extent");
-      auto put = put_record(txn, keys, r, piece->counts);
+      auto put = put_record(txn, keys, r, piece->counts, compression);
       if (!put) return base::fail(std::move(put).error());
     }
     TRY(write_extent(txn, refill.extent, extent));

@@ -320,7 +320,8 @@ void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chun
     std::map<model::ExtentId, ExtentRow> extents;
   };
   auto result = std::make_shared<Result>();
-  auto task = [id, chunk, result, top = catalog_.highest()](WriteTxn& txn) -> base::Status {
+  auto task = [id, chunk, result, top = catalog_.highest(),
+               compression = catalog_.compression()](WriteTxn& txn) -> base::Status {
     TRY_ASSIGN(auto found, read_tenure(txn, id));
     if (!found || found->state != RowState::live) return no_tenure();
     auto& row = result->row = std::move(*found);
@@ -341,7 +342,7 @@ void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chun
         if (piece == nullptr || !piece->interval.contains(r.key)) piece = extent.find(r.key);
         if (piece == nullptr || piece->freeing())
           return base::fail(Code::corrupt, "index: a replica's key range is missing from its extent");
-        auto put = put_record(txn, keys, r, piece->counts);
+        auto put = put_record(txn, keys, r, piece->counts, compression.of(row.table));
         if (!put) return base::fail(std::move(put).error());
       }
       TRY(write_extent(txn, part.extent, extent));

@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/compression.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/map/table_config.h"
@@ -168,8 +169,9 @@ base::Result<Draft> begin(const Metadata* before, std::span<const Operation> ope
 
 }  // namespace detail
 
-// Old clients can use a table with a timeline, and any table again once its marker or limits are unset.
+// Old clients can use a table with a timeline, and any table again once its marker, limits or compression are unset.
 static uint32_t option_format_for_clients(std::string_view name) {
+  if (name == kCompressionOption) return kFormatMin;
   const auto format = option_format(name);
   return is_system_setting(name) || name == kRestoringOption || format == kLimitsFormat ? kFormatMin : format;
 }

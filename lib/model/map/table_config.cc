@@ -7,6 +7,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/compression.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/timeline.h"
@@ -163,6 +164,7 @@ constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
 constexpr std::array<std::string_view, 2> kHashFunctions = {"murmur3", "xxhash"};
 constexpr std::array<std::string_view, 2> kPlacements = {"spread", "ring"};
 constexpr std::array<std::string_view, 3> kRedisFormats = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue};
+constexpr std::array<std::string_view, 2> kCompressions = {kCompressionZstd, kCompressionNone};
 constexpr std::array kOptions = {
     OptionRule{"read_level", "majority", "default consistency level for reads", kReadLevels},
     OptionRule{"pipeline", "chain",
@@ -186,6 +188,7 @@ constexpr std::array kOptions = {
     OptionRule{kMaxBytesOption, "0", "size at which the table accepts only deletes (0: no limit)", {}, kLimitsFormat},
     OptionRule{
         kMaxRateOption, "0", "requests per second on each server (0: no limit)", {}, kLimitsFormat, 0, 1'000'000'000},
+    OptionRule{kCompressionOption, kCompressionZstd, "compression of stored values", kCompressions, kCompressionFormat},
     OptionRule{kRedisFormatOption, kRedisPlainValue, "storage format of respgate", kRedisFormats, kRedisClusterFormat},
     OptionRule{kRestoringOption, "", "set by partc restore while the table is incomplete", {}, kRestoringFormat},
 };

@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/store/index/checked_index.h"
 
 namespace cantle::store {
 namespace {
@@ -19,7 +20,7 @@ using model::Version;
 
 constexpr size_t kVersionBytes = 20;
 constexpr size_t kRowHead = kVersionBytes + 2;
-constexpr uint8_t kDeleted = 1, kInPieces = 2, kHashed = 4, kExpires = 8;
+constexpr uint8_t kDeleted = 1, kInPieces = 2, kHashed = 4, kExpires = 8, kCompressed = 16;
 constexpr size_t kHashedFrom = 256;  // bytes of value: below, hashing again is cheaper than keeping the hash
 constexpr size_t kPiecePages = 4;    // LMDB looks for neighbouring free pages: more are harder to find
 constexpr size_t kPieceMax = kPiecePages * kPageBytes - kPageHead;
@@ -117,24 +118,42 @@ base::Status update_sample(WriteTxn& txn, std::string_view index_key, uint32_t b
   return txn.put(Db::samples, index_key, weight);
 }
 
-std::string encode_stored(const RecordView& r, const Layout& layout, const Hash128& value_hash) {
-  std::string row;
-  row.reserve(kRowHead + sizeof r.expires_ms + 4 + sizeof(Hash128) + layout.tail);
-  row += r.version.view();
-  const bool pieces = layout.pieces() > 0, hashed = r.value.size() >= kHashedFrom;
-  row += static_cast<char>((r.op == Op::del ? kDeleted : 0) | (pieces ? kInPieces : 0) | (hashed ? kHashed : 0) |
-                           (r.expires_ms != 0 ? kExpires : 0));
-  row += static_cast<char>(r.flags);
-  if (r.expires_ms != 0) base::put_u64_be(row, r.expires_ms);
-  if (pieces) base::put_u32_be(row, static_cast<uint32_t>(r.value.size()));
-  if (hashed) put_hash(row, value_hash);
-  return row += r.value.substr(r.value.size() - layout.tail);
+// The value, or a shorter zstd frame. The first frame raises the index format in the same transaction, so that older
+// programs refuse the index instead of finding damage in it.
+std::string_view bytes_to_store(WriteTxn& txn, std::string_view value, Compression compression) {
+  if (compression == Compression::none || !is_compressible_size(value.size())) return value;
+  Integrity* integrity = txn.integrity();
+  // The migration to checksums sets the format too.
+  if (integrity == nullptr || !integrity->header().complete()) return value;
+  const auto frame = compress_value(value);
+  if (frame.empty()) return value;
+  if (integrity->header().format < IndexHeader::kWithCompression)
+    integrity->change_header().format = IndexHeader::kWithCompression;
+  return frame;
 }
 
-base::Status put_pieces(WriteTxn& txn, RecordKey& keys, const RecordView& r, const Layout& layout) {
+std::string encode_stored(const RecordView& r, std::string_view stored, const Layout& layout,
+                          const Hash128& value_hash) {
+  std::string row;
+  row.reserve(kRowHead + sizeof r.expires_ms + 8 + sizeof(Hash128) + layout.tail);
+  row += r.version.view();
+  const bool pieces = layout.pieces() > 0, hashed = r.value.size() >= kHashedFrom;
+  const bool compressed = stored.size() < r.value.size();
+  row += static_cast<char>((r.op == Op::del ? kDeleted : 0) | (pieces ? kInPieces : 0) | (hashed ? kHashed : 0) |
+                           (r.expires_ms != 0 ? kExpires : 0) | (compressed ? kCompressed : 0));
+  row += static_cast<char>(r.flags);
+  if (r.expires_ms != 0) base::put_u64_be(row, r.expires_ms);
+  if (pieces) base::put_u32_be(row, static_cast<uint32_t>(stored.size()));
+  if (compressed) base::put_u32_be(row, static_cast<uint32_t>(r.value.size()));
+  if (hashed) put_hash(row, value_hash);
+  return row += stored.substr(stored.size() - layout.tail);
+}
+
+base::Status put_pieces(WriteTxn& txn, RecordKey& keys, std::string_view key, std::string_view stored,
+                        const Layout& layout) {
   for (uint16_t i = 0; i < layout.pieces(); i++) {
     const size_t size = i < layout.full ? kPieceMax : layout.last;
-    TRY(txn.put(Db::pieces, keys.piece(r.key, i), r.value.substr(i * kPieceMax, size)));
+    TRY(txn.put(Db::pieces, keys.piece(key, i), stored.substr(i * kPieceMax, size)));
   }
   return ok();
 }
@@ -144,20 +163,28 @@ base::Status del_pieces(WriteTxn& txn, RecordKey& keys, std::string_view key, ui
   return ok();
 }
 
-uint16_t pieces_of(const StoredRow& row) { return row.in_pieces ? layout_of(row.length).pieces() : uint16_t{0}; }
+uint16_t pieces_of(const StoredRow& row) { return row.in_pieces ? layout_of(row.stored_length).pieces() : uint16_t{0}; }
 
-base::Result<std::string_view> gather(Source& source, RecordKey& keys, std::string_view key, const StoredRow& row,
-                                      std::string& buffer) {
+base::Result<std::string_view> read_stored(Source& source, RecordKey& keys, std::string_view key, const StoredRow& row,
+                                           std::string& buffer) {
   if (!row.in_pieces) return row.tail;
   buffer.clear();
-  buffer.reserve(row.length);
+  buffer.reserve(row.stored_length);
   for (uint16_t i = 0; i < pieces_of(row); i++) {
     TRY_ASSIGN(const auto piece, source.get(Db::pieces, keys.piece(key, i)));
     if (!piece) break;
     buffer += *piece;
   }
-  buffer += row.tail;
-  if (buffer.size() == row.length && base::hash128(buffer) == row.value_hash) return std::string_view(buffer);
+  return std::string_view(buffer += row.tail);
+}
+
+base::Result<std::string_view> gather(Source& source, RecordKey& keys, std::string_view key, const StoredRow& row,
+                                      std::string& buffer) {
+  if (!row.in_pieces && !row.compressed) return row.tail;
+  std::string frame;
+  TRY_ASSIGN(const auto stored, read_stored(source, keys, key, row, row.compressed ? frame : buffer));
+  const bool complete = row.compressed ? decompress_value(stored, row.length, buffer) : stored.size() == row.length;
+  if (complete && base::hash128(buffer) == row.value_hash) return std::string_view(buffer);
   source.report_damage(keys.of(key));
   return fail(record_damage());
 }
@@ -205,17 +232,22 @@ base::Result<StoredRow> decode_stored(std::string_view bytes) {
   row.deleted = (state & kDeleted) != 0;
   row.in_pieces = (state & kInPieces) != 0;
   row.has_hash = (state & kHashed) != 0;
+  row.compressed = (state & kCompressed) != 0;
   bytes.remove_prefix(kRowHead);
   const bool expires = (state & kExpires) != 0;
-  const size_t extra =
-      (expires ? sizeof row.expires_ms : 0) + (row.in_pieces ? 4 : 0) + (row.has_hash ? sizeof(Hash128) : 0);
-  if (bytes.size() < extra || (state & ~(kDeleted | kInPieces | kHashed | kExpires)) != 0)
+  const size_t extra = (expires ? sizeof row.expires_ms : 0) + (row.in_pieces ? 4 : 0) + (row.compressed ? 4 : 0) +
+                       (row.has_hash ? sizeof(Hash128) : 0);
+  if (bytes.size() < extra || (state & ~(kDeleted | kInPieces | kHashed | kExpires | kCompressed)) != 0)
     return fail(Code::corrupt, "index: invalid record");
   if (expires) {
     row.expires_ms = base::get_u64_be(bytes.data());
     bytes.remove_prefix(sizeof row.expires_ms);
   }
   if (row.in_pieces) {
+    row.stored_length = base::get_u32_be(bytes.data());
+    bytes.remove_prefix(4);
+  }
+  if (row.compressed) {
     row.length = base::get_u32_be(bytes.data());
     bytes.remove_prefix(4);
   }
@@ -224,8 +256,10 @@ base::Result<StoredRow> decode_stored(std::string_view bytes) {
     bytes.remove_prefix(sizeof(Hash128));
   }
   row.tail = bytes;
-  if (!row.in_pieces) row.length = static_cast<uint32_t>(bytes.size());
-  if (row.length > model::kValueMax || (row.in_pieces && layout_of(row.length).tail != bytes.size()))
+  if (!row.in_pieces) row.stored_length = static_cast<uint32_t>(bytes.size());
+  if (!row.compressed) row.length = row.stored_length;
+  if (row.length > model::kValueMax || row.stored_length > row.length ||
+      (row.in_pieces && layout_of(row.stored_length).tail != bytes.size()))
     return fail(Code::corrupt, "index: record has the wrong length");
   return row;
 }
@@ -246,10 +280,10 @@ base::Result<std::optional<Version>> read_version(Source& source, RecordKey& key
   return row.version;
 }
 
-base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& r, Counts& counts) {
+base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& r, Counts& counts,
+                              Compression compression) {
   const auto index_key = keys.of(r.key);
   TRY_ASSIGN(const auto old_bytes, txn.get(Db::records, index_key));
-  const auto layout = layout_of(r.value.size());
   const bool deleted = r.op == Op::del;
   bool same_weight = false;
   uint32_t old_weight = 0;
@@ -264,7 +298,9 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
     old_pieces = pieces_of(old);
   }
   const auto value_hash = base::hash128(r.value);
-  TRY(txn.put(Db::records, index_key, encode_stored(r, layout, value_hash)));
+  const auto stored = bytes_to_store(txn, r.value, compression);
+  const auto layout = layout_of(stored.size());
+  TRY(txn.put(Db::records, index_key, encode_stored(r, stored, layout, value_hash)));
   if (!same_weight) TRY(update_sample(txn, index_key, old_weight, deleted ? 0 : sample_weight(r.key, r.value.size())));
   if (counted) {
     StoredRow now;
@@ -276,7 +312,7 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
     now.value_hash = value_hash;
     add_to(counts, r.key, now);
   }
-  TRY(put_pieces(txn, keys, r, layout));
+  TRY(put_pieces(txn, keys, r.key, stored, layout));
   TRY(del_pieces(txn, keys, r.key, layout.pieces(), old_pieces));
   return true;
 }

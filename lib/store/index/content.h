@@ -9,6 +9,7 @@
 // Invariants
 //   * put_record never replaces a version by an older one, and changes nothing for an equal one.
 //   * The Counts passed in are those of the piece that holds the key; they change exactly with the records.
+//   * Counts, hashes and samples describe the original value, whether or not it is stored compressed.
 //   * Whatever the bytes in the index are, reading gives a record or `corrupt`.
 //
 // Threads: those of the Source.
@@ -26,6 +27,7 @@
 #include "lib/store/index/index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/tenure.h"
+#include "lib/store/index/value_codec.h"
 
 namespace cantle::store {
 
@@ -57,18 +59,21 @@ struct StoredRow {
   bool in_pieces = false;
   base::Hash128 value_hash;  // valid if has_hash
   bool has_hash = false;
-  std::string_view tail;  // the part of the value that is in the row
+  std::string_view tail;  // the part of the stored bytes that is in the row
+  bool compressed = false;
+  uint32_t stored_length = 0;  // of the pieces and the tail
 };
 base::Result<StoredRow> decode_stored(std::string_view row);
 
-// Views into the source, or into `buffer` for a value in pieces.
+// Views into the source, or into `buffer` for a value that is compressed or in pieces.
 base::Result<std::optional<Found>> read_record(Source& source, RecordKey& keys, std::string_view key,
                                                std::string& buffer);
 // Only the version; cheaper.
 base::Result<std::optional<model::Version>> read_version(Source& source, RecordKey& keys, std::string_view key);
 
 // Returns whether it was newer.
-base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const model::RecordView& record, Counts& counts);
+base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const model::RecordView& record, Counts& counts,
+                              Compression compression = Compression::none);
 
 // Deletes a record or tombstone, if there is one.
 base::Status erase_record(WriteTxn& txn, RecordKey& keys, std::string_view key, Counts& counts);

@@ -1,6 +1,7 @@
 #include "lib/store/index/direct_reader.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 
 #include "lib/base/check.h"
@@ -33,6 +34,7 @@ struct DirectReader::Impl {
   std::map<TenureId, Cached> rows;
   const Cached* last = nullptr;
   std::string buffer;
+  std::deque<std::string> decompressed;  // the small values that get() has returned from this snapshot
 
   base::Status open_index() {
     reader.reset();
@@ -124,11 +126,13 @@ base::Status DirectReader::refresh() {
   if (!impl_->dir.empty() && (impl_->owned == nullptr || lmdb_identity(impl_->dir) != impl_->file))
     TRY(impl_->open_index());
   impl_->refreshes++;
+  impl_->decompressed.clear();
   TRY(impl_->reader->renew());
   return impl_->check_complete();
 }
 
 void DirectReader::release() {
+  impl_->decompressed.clear();
   if (impl_->reader) impl_->reader->reset();
 }
 
@@ -167,7 +171,10 @@ base::Result<std::optional<Found>> DirectReader::get(const TenureId& id, std::st
   for (const auto& part : row->parts) {
     if (!part.interval.contains(key)) continue;
     RecordKey keys(part.extent);
-    return read_record(*impl_->reader, keys, key, impl_->buffer);
+    TRY_ASSIGN(auto found, read_record(*impl_->reader, keys, key, impl_->buffer));
+    if (found && found->value.data() == impl_->buffer.data() && found->value.size() <= kPageBytes)
+      found->value = impl_->decompressed.emplace_back(found->value);
+    return found;
   }
   return base::fail(Code::invalid, "the key is outside the partition");
 }

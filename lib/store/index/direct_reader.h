@@ -9,7 +9,8 @@
 //   TRY_ASSIGN(auto chunk, snapshot.next(1 << 20));
 //
 // Invariants
-//   * Views are valid until the next refresh() or release().
+//   * Views are valid until the next refresh() or release(). A value over 4 KiB is valid only until the next get(), and
+//     a value from scan() only during the callback.
 //   * The environment is opened once per process, whoever asks (LMDB's rule). An index that was replaced
 //     by a rebuilt one is noticed by refresh() and opened anew; until that one is complete refresh() fails with
 //     unavailable.

@@ -41,7 +41,7 @@ std::string encode_index_header(const IndexHeader& header) {
 base::Result<IndexHeader> decode_index_header(std::string_view bytes) {
   if (bytes.size() < 4 || base::get_u32_be(bytes.data()) != base::crc32c(bytes.substr(4)))
     return base::fail(base::Code::corrupt, "index: state row: wrong checksum");
-  TRY(check_format_field(bytes.substr(4), "the index", IndexHeader::kWithRuns));
+  TRY(check_format_field(bytes.substr(4), "the index", IndexHeader::kWithCompression));
   auto header = wire::decode<IndexHeader>(bytes.substr(4));
   if (!header) return base::fail(base::Code::corrupt, "index: state row: " + header.error().text);
   return header;

@@ -25,7 +25,7 @@ bool value_intact(const KeyValue& stored);  // requires key_intact()
 constexpr bool takes_checksums(Db db) { return db != Db::pieces && db < Db::meta; }
 
 struct IndexHeader {
-  static constexpr uint32_t kChecksummed = 2, kWithRuns = 3;
+  static constexpr uint32_t kChecksummed = 2, kWithRuns = 3, kWithCompression = 4;
 
   uint32_t format = 1;
   // Rows before this position have checksums, and so do all rows of Db::partitions.

@@ -34,13 +34,14 @@ struct ApplyJob::Slice {
 };
 
 ApplyJob::ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pending pending, Identity identity,
-                   model::Version highest, ApplyLimits limits)
+                   model::Version highest, ApplyLimits limits, CompressionPolicy<model::ExtentId> compression)
     : index_(std::move(index)),
       half_(std::move(half)),
       pending_(std::move(pending)),
       identity_(std::move(identity)),
       highest_(highest),
       limits_(limits),
+      compression_(std::move(compression)),
       extents_(half_->extents()) {}
 
 base::Result<bool> ApplyJob::step(uint32_t parts) {
@@ -88,6 +89,7 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   TRY_ASSIGN(auto row, read_extent(txn, extent));
   const bool to_run = limits_.runs == RunUse::all || (scattered_ && scattered_->contains(extent));
   txn.write_run(to_run ? limits_.run_block_bytes : 0);
+  const auto compression = compression_.of(extent);
   RecordKey keys(extent);
   Half::Walk walk(*half_, extent);
   const Entry* entry = walk.seek(slice.place.key.empty() ? std::string() : slice.place.key + '\0');
@@ -112,7 +114,7 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
     TRY_ASSIGN(const auto value, entry->value(buffer));
     const auto op = entry->deleted ? model::Op::del : model::Op::put;
     auto put = put_record(txn, keys, {op, entry->key(), value, entry->version, 0, 0, entry->flags, entry->expires_ms()},
-                          piece->counts);
+                          piece->counts, compression);
     if (!put) return base::fail(std::move(put).error());
   }
   if (last != nullptr) slice.place.key = last->key();

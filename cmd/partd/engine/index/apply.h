@@ -26,6 +26,7 @@
 #include "lib/store/index/merge.h"
 #include "lib/store/index/overlay.h"
 #include "lib/store/index/rows.h"
+#include "cmd/partd/engine/index/compression_policy.h"
 #include "cmd/partd/engine/index/series_table.h"
 #include "cmd/partd/engine/index/txn_rows.h"
 
@@ -69,7 +70,7 @@ struct ApplyLimits {
 class ApplyJob {
  public:
   ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pending pending, Identity identity,
-           model::Version highest, ApplyLimits limits);
+           model::Version highest, ApplyLimits limits, CompressionPolicy<model::ExtentId> compression = {});
   // One transaction. no_space: nothing happened, step() again later. True: that was the last.
   base::Result<bool> step() { return step(1); }
   // The same with the limits of a slice divided by `parts`.
@@ -99,6 +100,7 @@ class ApplyJob {
   Identity identity_;
   model::Version highest_;
   ApplyLimits limits_;
+  CompressionPolicy<model::ExtentId> compression_;
   std::vector<model::ExtentId> extents_;
   std::optional<std::set<model::ExtentId>> scattered_;  // found by the first step
   Place place_;

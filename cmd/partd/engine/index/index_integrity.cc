@@ -44,7 +44,8 @@ base::Status drop_damaged(WriteTxn& txn, const Part& part, ExtentRow& extent) {
   return txn.lift_quarantine(index_keys(part));
 }
 
-base::Status overwrite_records(WriteTxn& txn, const Part& part, std::string_view records, ExtentRow& extent) {
+base::Status overwrite_records(WriteTxn& txn, const Part& part, std::string_view records, ExtentRow& extent,
+                               Compression compression) {
   RecordKey keys(part.extent);
   wire::RecordReader in(records);
   for (model::RecordView r; in.next(r);) {
@@ -55,7 +56,7 @@ base::Status overwrite_records(WriteTxn& txn, const Part& part, std::string_view
       recount(*piece);
       TRY(erase_record(txn, keys, r.key, piece->counts));
     }
-    TRY(put_record(txn, keys, r, piece->counts));
+    TRY(put_record(txn, keys, r, piece->counts, compression));
   }
   return base::ok();
 }
@@ -119,12 +120,13 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
   TRY(in.status());
   const auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
   auto task = [parts = log->row().parts, interval, records = std::move(records), changed,
+               compression = catalog_.compression().of(log->row().table),
                highest = catalog_.highest()](WriteTxn& txn) -> base::Status {
     for (const auto& part : parts) {
       auto& extent = (*changed)[part.extent];
       TRY_ASSIGN(extent, read_extent(txn, part.extent));
       TRY(drop_damaged(txn, {part.extent, part.interval.intersect(interval)}, extent));
-      TRY(overwrite_records(txn, part, records, extent));
+      TRY(overwrite_records(txn, part, records, extent, compression));
       TRY(write_extent(txn, part.extent, extent));
     }
     TRY_ASSIGN(auto meta, read_meta(txn));

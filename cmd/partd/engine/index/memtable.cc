@@ -103,9 +103,16 @@ void Memtable::begin_job(RunUse runs) {
   pending_.txn_rows = catalog_.txn_entries().take_row_changes();
   if (pending_.from.sequence == 0) pending_.from = pending_.upto;
   auto half = overlay_.seal();
+  const auto& tables = catalog_.compression();
+  CompressionPolicy<model::ExtentId> compression{tables.enabled};
+  if (!tables.exempt.empty())
+    for (const auto& [partition, log] : catalog_.live())
+      if (tables.exempt.contains(log->row().table))
+        for (const auto& part : log->row().parts) compression.exempt.insert(part.extent);
   job_ = std::make_shared<ApplyJob>(
       catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
-      ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs, env_.config.run_block_bytes});
+      ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs, env_.config.run_block_bytes},
+      std::move(compression));
   points_.clear();
   pending_.upto = job_->pending().upto;
 }

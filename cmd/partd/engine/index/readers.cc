@@ -78,13 +78,12 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   if (!bytes) return found_in(*held.entry);
   TRY_ASSIGN(const auto row, decode_stored(*bytes));
   if (held.entry != nullptr && held.entry->version >= row.version) return found_in(*held.entry);
-  if (!row.in_pieces) {
-    const Found found{row.deleted, row.version, row.tail, row.flags, row.expires_ms};
-    if (cacheable) cache_.add(part->extent, key, found);
-    return found;
+  Found found{row.deleted, row.version, row.tail, row.flags, row.expires_ms};
+  if (row.in_pieces || row.compressed) {
+    TRY_ASSIGN(found.value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
   }
-  TRY_ASSIGN(const auto value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
-  return Found{row.deleted, row.version, value, row.flags, row.expires_ms};
+  if (cacheable && !row.in_pieces) cache_.add(part->extent, key, found);
+  return found;
 }
 
 bool Readers::needs_disk(const model::PartitionId& partition, std::string_view key) {

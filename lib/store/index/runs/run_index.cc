@@ -94,6 +94,7 @@ class RunTxn final : public WriteTxn {
   base::Status start() {
     TRY(runs_.load());
     shared_->publish(runs_.list(), false);
+    had_list_ = needs_list();
     if (!runs_.runs().empty()) stored_list_ = encode_run_list(runs_.list());
     return base::ok();
   }
@@ -112,6 +113,7 @@ class RunTxn final : public WriteTxn {
   }
   void report_damage(std::string_view key) override { tree_->report_damage(key); }
   void prefetch(Db db, std::string_view key) override { prefetch_with_runs(runs_, db, key); }
+  Integrity* integrity() override { return tree_->integrity(); }
 
   base::Status put(Db db, std::string_view key, std::string_view value) override {
     if (db != Db::records) return tree_->put(db, key, value);
@@ -144,7 +146,7 @@ class RunTxn final : public WriteTxn {
 
   base::Status commit() override {
     TRY(finish_run());
-    if (stored_list_.empty() && runs_.runs().empty()) return tree_->commit();
+    if (stored_list_.empty() && runs_.runs().empty() && had_list_ == needs_list()) return tree_->commit();
     const auto list = encode_run_list(runs_.list());
     if (list == stored_list_) return tree_->commit();
     auto& integrity = *tree_->integrity();
@@ -168,6 +170,8 @@ class RunTxn final : public WriteTxn {
   }
 
  private:
+  // Later formats need a list of runs too, even an empty one.
+  bool needs_list() { return integrity()->header().format >= IndexHeader::kWithRuns; }
   // Prepares the newest run for a key after its last one. False if there are too many runs.
   bool open_run(std::string_view key) {
     if (builder_) return true;
@@ -197,7 +201,7 @@ class RunTxn final : public WriteTxn {
   uint32_t block_bytes_ = 0;
   std::unique_ptr<RunBuilder> builder_;  // of the newest run
   uint64_t found_bytes_ = 0;             // by the get that precedes a put
-  bool merged_ = false;
+  bool merged_ = false, had_list_ = false;
 };
 
 class RunIndex final : public Index {
