@@ -58,18 +58,27 @@ uint32_t Applier::slice_parts() const {
   return std::max(static_cast<uint32_t>(parts), 1U);
 }
 
-// On a full disk, a delete must free its record's space at once, which only a write to the tree does.
+// On a full disk, a write must free the row that it replaces at once, which a write to a run does not.
 RunUse Applier::run_use() const {
   if (!runs_enabled_ || health_.wants_space() || health_.index_full()) return RunUse::none;
   if (env_.config.runs_from == 0) return RunUse::all;
   return health_.index_space().file_bytes >= env_.config.runs_from ? RunUse::scattered : RunUse::none;
 }
 
+// A tombstone in the tree frees no page if the value was small, and can be larger than a row that it replaces in a run.
+// Packing continues for a while, so that the rest of a mass delete does not fill the index again.
+void Applier::begin_job() {
+  constexpr base::Duration kPackFor = std::chrono::minutes(1);
+  const auto now = env_.clock.now();
+  if (health_.wants_space() || health_.index_full()) pack_tombstones_until_ = now + kPackFor;
+  memtable_.begin_job(run_use(), runs_enabled_ && now < pack_tombstones_until_);
+}
+
 void Applier::seal() {
   sealed_n_ = queue_.durable_n();
   apply_began_ = env_.clock.now();
   tails_.gather_rows();
-  memtable_.begin_job(run_use());
+  begin_job();
   job_records_ = 0;
   parts_left_ = 0;
   step_took_ = {};
@@ -140,7 +149,7 @@ base::Status Applier::apply_now() {
   if (memtable_.pending().empty() && memtable_.overlay().active()->empty()) return ok();
   sealed_n_ = queue_.durable_n();
   tails_.gather_rows();
-  memtable_.begin_job(run_use());
+  begin_job();
   for (bool last = false; !last;) {
     TRY_ASSIGN(last, memtable_.job()->step());
   }

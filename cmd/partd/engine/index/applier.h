@@ -48,6 +48,7 @@ class Applier {
  private:
   uint64_t backlog_max() const { return std::min(memtable_.backlog_max(), health_.backlog_limit()); }
   RunUse run_use() const;
+  void begin_job();
   bool writes_continue() const;
   bool may_pause() const;
   uint32_t slice_parts() const;
@@ -70,6 +71,7 @@ class Applier {
   QuorumTails& tails_;
 
   bool runs_enabled_ = env_.identity.format >= kRunsClusterFormat;
+  base::Instant pack_tombstones_until_{};
   base::Instant apply_began_{}, apply_ended_{};
   base::Duration apply_took_{}, step_took_{};
   bool job_running_ = false, job_waits_ = false;  // a step is on the lane; the next one waits

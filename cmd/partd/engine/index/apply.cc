@@ -88,7 +88,6 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   const auto extent = extents_[slice.place.extent];
   TRY_ASSIGN(auto row, read_extent(txn, extent));
   const bool to_run = limits_.runs == RunUse::all || (scattered_ && scattered_->contains(extent));
-  txn.write_run(to_run ? limits_.run_block_bytes : 0);
   const auto compression = compression_.of(extent);
   RecordKey keys(extent);
   Half::Walk walk(*half_, extent);
@@ -113,6 +112,12 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
     if (piece == nullptr || piece->freeing()) continue;  // its owner is gone
     TRY_ASSIGN(const auto value, entry->value(buffer));
     const auto op = entry->deleted ? model::Op::del : model::Op::put;
+    const bool pack = entry->deleted && limits_.pack_tombstones;
+    if (pack) {
+      TRY_ASSIGN(const auto stored, read_version(txn, keys, entry->key()));
+      if (stored && *stored < entry->version) TRY(erase_record(txn, keys, entry->key(), piece->counts));
+    }
+    txn.write_run(to_run || pack ? limits_.run_block_bytes : 0);
     auto put = put_record(txn, keys, {op, entry->key(), value, entry->version, 0, 0, entry->flags, entry->expires_ms()},
                           piece->counts, compression);
     if (!put) return base::fail(std::move(put).error());

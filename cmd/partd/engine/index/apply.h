@@ -65,6 +65,7 @@ struct ApplyLimits {
   uint32_t records = 0;
   RunUse runs = RunUse::none;
   uint32_t run_block_bytes = 0;
+  bool pack_tombstones = false;  // erase a deleted row at once, and write its tombstone to a run
 };
 
 class ApplyJob {

@@ -99,7 +99,7 @@ void Memtable::note_series(const Log& log, const model::RecordView& record, uint
   pending_.series.add(series_key(log.row(), record.client), {record.series, *outcome, time_ms});
 }
 
-void Memtable::begin_job(RunUse runs) {
+void Memtable::begin_job(RunUse runs, bool pack_tombstones) {
   pending_.txn_rows = catalog_.txn_entries().take_row_changes();
   if (pending_.from.sequence == 0) pending_.from = pending_.upto;
   auto half = overlay_.seal();
@@ -109,10 +109,11 @@ void Memtable::begin_job(RunUse runs) {
     for (const auto& [partition, log] : catalog_.live())
       if (tables.exempt.contains(log->row().table))
         for (const auto& part : log->row().parts) compression.exempt.insert(part.extent);
-  job_ = std::make_shared<ApplyJob>(
-      catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
-      ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs, env_.config.run_block_bytes},
-      std::move(compression));
+  job_ =
+      std::make_shared<ApplyJob>(catalog_.index(), half, std::exchange(pending_, {}), env_.identity, catalog_.highest(),
+                                 ApplyLimits{env_.config.slice_bytes, env_.config.slice_records, runs,
+                                             env_.config.run_block_bytes, pack_tombstones},
+                                 std::move(compression));
   points_.clear();
   pending_.upto = job_->pending().upto;
 }

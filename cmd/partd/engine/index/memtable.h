@@ -35,7 +35,7 @@ class Memtable {
   void publish(const model::BlockHeader& header, std::string_view payload) const {
     if (listener_) listener_(header, payload);
   }
-  void begin_job(RunUse runs = RunUse::none);
+  void begin_job(RunUse runs = RunUse::none, bool pack_tombstones = false);
   uint64_t backlog() const;
   bool has_overlay_room(uint64_t payload_bytes) const;
   void note_row(const model::PartitionId& partition, QuorumRow row) { pending_.rows[partition] = std::move(row); }

@@ -121,6 +121,8 @@ class RunTxn final : public WriteTxn {
     const uint64_t replaced = std::exchange(found_bytes_, 0);
     if (block_bytes_ == 0 || value.size() > kRunRowMax || !open_run(key)) {
       TRY(eraser_.erase(key));
+      // LMDB merges nearly empty pages only on a delete.
+      if (key.size() + value.size() < replaced / 2) TRY(tree_->del(db, key));
       return tree_->put(db, key, value);
     }
     runs_.list().runs.front().shadows += replaced;

@@ -46,6 +46,28 @@ TEST_F(FlushTest, a_pause_in_the_writes_starts_the_flush) {
   EXPECT_EQ(applied(), kRecords);
 }
 
+TEST(FlushInLmdb, rows_that_shrink_free_their_pages) {
+  std::string dir = ::testing::TempDir() + "flush.XXXXXX";
+  ASSERT_NE(mkdtemp(dir.data()), nullptr);
+  {
+    const auto index = open_lmdb(dir, {.write = true}).value();
+    RecordKey keys({1});
+    Counts counts;
+    const auto used_after = [&](const std::string& value, uint64_t ms) {
+      const auto txn = index->begin().value();
+      EXPECT_TRUE(write_meta(*txn, {}) && txn->add_checksums(UINT32_MAX));
+      for (int n = 0; n < 2000; n++)
+        EXPECT_TRUE(put_record(*txn, keys, wire::view_of(put(std::to_string(n), value, ms)), counts));
+      EXPECT_TRUE(txn->commit());
+      const auto space = index->space(true).value();
+      return space.file_bytes - space.free_bytes;
+    };
+    const uint64_t full = used_after(std::string(1000, 'v'), 1);
+    EXPECT_LT(used_after("", 2), full / 4);
+  }
+  std::filesystem::remove_all(dir);
+}
+
 // Rows grow, shrink, move to pages of their own and back, and split the page that the cursor is on.
 TEST(FlushInLmdb, updates_in_key_order_match_a_map) {
   std::string dir = ::testing::TempDir() + "flush.XXXXXX";

@@ -302,6 +302,21 @@ TEST(SortedRuns, only_large_scattered_flushes_go_to_runs) {
   EXPECT_EQ(s.hash(1).hash.record_count, 4000U);
 }
 
+TEST(SortedRuns, on_a_full_disk_tombstones_replace_only_older_rows_and_go_to_a_run) {
+  RunStore s(kRunsClusterFormat);
+  s.config.reserve_bytes = UINT64_MAX / 2;
+  ASSERT_TRUE(s.open());
+  s.pass(std::chrono::seconds(2));
+  ASSERT_TRUE(s.engine->status().read_only);
+  ASSERT_TRUE(s.append(1, {del("k100001", s.ms), del("k100002", 1)}));
+  s.run();
+  EXPECT_EQ(s.hash(1).hash.record_count, 1999U);
+  s.expected.erase("k100001");
+  EXPECT_TRUE(s.all(1) == s.expected);
+  EXPECT_GT(s.flushed(), 0U);
+  EXPECT_EQ(s.engine->index().runs()->runs.at(0).shadows, 0U);
+}
+
 TEST(SortedRuns, runs_wait_for_the_cluster_format) {
   RunStore s(kRunsClusterFormat - 1);
   s.load(0, 2000, 1);
