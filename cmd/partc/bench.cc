@@ -8,6 +8,7 @@
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
+#include "lib/base/random.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
@@ -32,6 +33,29 @@ base::Result<Workload> parse_workload(const std::string& word) {
   return base::fail(Code::usage, "unknown workload '" + word + "'; use put, get, mixed or incr");
 }
 
+constexpr size_t kFillerOffsets = 1'000'003;
+
+// The text that values are cut from, or "" for constant values.
+base::Result<std::string> make_filler(const BenchFlags& flags) {
+  std::string text;
+  if (flags.value_fill == "constant") return text;
+  const bool json = flags.value_fill == "json";
+  if (!json && flags.value_fill != "random")
+    return base::fail(Code::usage,
+                      "unknown --value-fill '" + base::escape(flags.value_fill) + "'; use constant, json or random");
+  base::SeededRandom random(flags.seed);
+  while (text.size() < kFillerOffsets + flags.value_size) {
+    const uint64_t n = random.u64();
+    if (json)
+      text += R"({"sku": "SKU-)" + std::to_string(n % 99991) + R"(", "quantity": )" + std::to_string(n % 5) +
+              R"(, "price": )" + std::to_string(n % 97) + "." + std::to_string(n % 99) +
+              R"(, "currency": "EUR", "warehouse": ")" + (n % 2 == 0 ? "north" : "south") + R"("}, )";
+    else
+      base::put_u64_be(text, n);
+  }
+  return text;
+}
+
 struct Plan {
   Workload workload = Workload::put;
   std::string table;
@@ -40,6 +64,7 @@ struct Plan {
   uint64_t records = 0, count = 0, key_size = 0, value_size = 0, seed = 0;
   double read_share = 0, rate = 0;
   bool keep_going = false;
+  std::string filler;
 
   // "k" and digits, key_size bytes.
   std::string key(uint64_t i) const {
@@ -49,6 +74,8 @@ struct Plan {
   // Says which write it was, and is filled up to value_size bytes.
   std::string value(uint64_t process, uint64_t number) const {
     std::string v = std::to_string(seed) + "." + std::to_string(process) + "." + std::to_string(number) + ".";
+    if (v.size() < value_size && !filler.empty())
+      v.append(filler, (process * 104729 + number * 7919) % kFillerOffsets, value_size - v.size());
     if (v.size() < value_size) v.resize(value_size, 'x');
     return v;
   }
@@ -80,6 +107,7 @@ base::Result<Plan> plan_of(const BenchFlags& flags) {
   if (flags.connections == 0 || flags.connections > kConnectionsMax || flags.in_flight == 0 ||
       flags.in_flight > kInFlightMax)
     return base::fail(Code::usage, "--connections and --in-flight must be from 1 to 1024");
+  TRY_ASSIGN(plan.filler, make_filler(flags));
   return plan;
 }
 

@@ -565,6 +565,8 @@ void add_bench_verb(Verbs& verbs, AllFlags& f) {
   bench->add_option("--duration", b.duration, "Run time, if --count is not set")->capture_default_str();
   bench->add_option("--key-size", b.key_size, "Key size in bytes")->capture_default_str();
   bench->add_option("--value-size", b.value_size, "Value size in bytes")->capture_default_str();
+  bench->add_option("--value-fill", b.value_fill, "Contents of the values: constant, json or random")
+      ->capture_default_str();
   bench->add_option("--read-share", b.read_share, "Fraction of reads in the mixed workload")
       ->capture_default_str()
       ->check(CLI::Range(0.0, 1.0));

@@ -118,6 +118,7 @@ struct BenchFlags : CommonFlags {
   double read_share = 0.5, rate = 0;
   std::string duration = "10s", direct, history, gap_log;
   bool keep_going = false;
+  std::string value_fill = "constant";
 };
 base::Result<int> bench(Tool& tool, const BenchFlags& flags);
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Compares the throughput and costs of several builds in one run.
 #
-#   [ROUNDS=5] [DURATION=5s] [TESTS='quorum push quorum:16 quorum:256 resp:1 resp:16 cold'] \
+#   [ROUNDS=5] [DURATION=5s] [TESTS='quorum push quorum:16 quorum:256 resp:1 resp:16 cold json random'] \
 #     test/bench/compare.sh BASELINE_BIN_DIR BIN_DIR...
 #
 # A number is the count of buckets; without one, the table has one range. The baseline's partc drives all builds;
@@ -10,6 +10,8 @@
 # Results are medians of alternating rounds.
 # * Puts and gets run for 5 s each at 16x16, on a new cluster that has just loaded 100,000 records. A shorter run can
 #   miss the memtable flush. Use DURATION=10s for 16 and 256 buckets.
+# * `json` and `random` put and get such 2,048-byte values in a quorum table, with the last build's partc. Its 50,000
+#   keys exceed the record cache. They also print the size of one compacted index, relative to its records.
 # * The Redis commands are those of `resp.sh`, on one bucket and on 16.
 # * Cold gets run at 16x4 on 5 million records, on one restarted server with `--cache-mib=16`. A second client reads
 #   1,000 cached records throughout, and its costs count as theirs. The clients and the kernel take most of the CPU.
@@ -21,6 +23,7 @@ CANTLE_BIN=${1:?usage: compare.sh BASELINE_BIN_DIR BIN_DIR...}
 # shellcheck source=test/bench/rounds.bash
 source "$(dirname "$0")/rounds.bash"
 client=$(command -v partc)
+newest_client=$(realpath "${*: -1}")/partc
 cold_records=${RECORDS:-5000000}
 
 load() { "$client" bench "$@" --duration "${DURATION:-5s}" --json | jq -c '[.operations, .operations_per_second]'; }
@@ -31,6 +34,22 @@ compare_table() {
   up --servers 3
   REPLICATION=${1%:*} fill t 100000 "${flags[@]}" >/dev/null
   for workload in put get; do measure "$1 $workload" load $workload t --connections 16 --in-flight 16; done
+  down
+}
+
+compare_values() {
+  local client=$newest_client workload
+  local flags=(t --records 50000 --value-size 2048 --value-fill "$1" --connections 16 --in-flight 16)
+  up --servers 3
+  zkctl table create t --replication quorum >/dev/null
+  "$client" bench put "${flags[@]}" --count 150000 --duration 10m >/dev/null
+  for workload in put get; do
+    measure "$1 $workload" load $workload "${flags[@]}"
+    settle t p1 p2 p3
+  done
+  zkctl node compact p1 >/dev/null
+  report "$1, index / records, $system" "$(du -B1 "$work/cluster/p1/index/data.mdb" | cut -f1)" \
+    "$(zkctl table size t --json | jq -s 'map(.bytes) | max')"
   down
 }
 
@@ -63,13 +82,14 @@ compare_cold() {
 }
 
 path=$PATH
-for test in ${TESTS:-quorum push quorum:16 quorum:256 resp:1 resp:16 cold}; do
+for test in ${TESTS:-quorum push quorum:16 quorum:256 resp:1 resp:16 cold json random}; do
   for _ in $(seq "${ROUNDS:-5}"); do
     for system; do
       PATH=$(realpath "$system"):$path
       [ -z "${OWN_CLIENT:-}" ] || client=$(command -v partc)
       case $test in
         cold) compare_cold ;;
+        json | random) compare_values "$test" ;;
         resp:*) compare_resp "$test" ;;
         *) compare_table "$test" ;;
       esac
