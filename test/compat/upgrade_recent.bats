@@ -17,11 +17,14 @@ setup_file() {
   old cantle-local --dir "$CLUSTER_DIR" up --mdservers 1 --coord "${COORD:-file}" --resp --partd-arg --runs-from-mib=0
   cluster_env
   records input 1000 200
+  json_records json 200
   for kind in push quorum; do
     old zkctl table create "$kind" --replication "$kind" --keyspace hash --buckets 4
     old zkctl table create "busy-$kind" --replication "$kind"
     old partc load "$kind" input --format tsv --ttl 1d
     old partc verify "$kind" --timeout 60s # flushes the memtables into sorted runs
+    old zkctl table create "json-$kind" --replication "$kind"
+    old partc load "json-$kind" json --format tsv
     old partc backup "$kind" "$kind.backup"
     old partc watch "$kind" --until-synced --json | tail -n 1 | jq -er .cursor >"$kind.cursor"
   done
@@ -48,6 +51,9 @@ works() {
     partc put "busy-$kind" "$1" new
     assert_equal "$(old partc get "busy-$kind" "$1" --level majority)" new
     partc verify "$kind" --against input --format tsv --timeout 60s
+    # Upgraded servers would compress these values if the cluster format allowed it.
+    head -n 100 json | old partc load "json-$kind" - --format tsv
+    old partc verify "json-$kind" --against json --format tsv --timeout 60s
   done
   old partc txn <<END
 {"put": {"table": "busy-quorum", "key": "$1", "value": "txn"}}
@@ -70,6 +76,7 @@ END
 }
 
 @test "a server can be downgraded to $OLD_VERSION and upgraded again" {
+  old partc dump json-push --direct "$CLUSTER_DIR/p1" --format tsv | cmp - json
   server stop r1 p1 m1
   old cantle-local start m1 p1 r1
   works downgraded
@@ -77,6 +84,21 @@ END
   server start m1 p1 r1
   zkctl upgrade
   works upgraded
+}
+
+refuses_compressed_index() {
+  head -n 100 json | partc load json-push - --format tsv --level all
+  fails_with 'has format' old partc get json-push k0000000 --direct "$CLUSTER_DIR/p1"
+}
+
+@test "clients of $OLD_VERSION read compressed values through a server, unless the table option is set" {
+  wait_for 30 refuses_compressed_index
+  works compressed
+  partc dump json-push --direct "$CLUSTER_DIR/p1" --format tsv | cmp - json
+  run -0 zkctl table set json-push compression none
+  assert_output --partial old-clients
+  zkctl table set json-push compression --default
+  old partc dump json-push --format tsv | cmp - json
 }
 
 @test "backups of $OLD_VERSION restore and continue, and its watch cursors resume" {

@@ -188,6 +188,44 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   wait_for 30 partc put t k v --timeout 1s
 }
 
+# deletes_free_the_index KIND VALUE_BYTES [FLAGS OF UP]
+deletes_free_the_index() {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --index-map-mib=16 "${@:3}"
+  zkctl table create t --replicas 1 --replication "$1" --keyspace hash --buckets 4
+  seq -f "k%07.0f"$'\t'"$(incompressible "$2")" $((16000000 / ($2 + 40))) >in
+  wait_for 120 fails_with "the index map is full" partc load t in --format tsv --batch $((100000 / ($2 + 200) + 1)) --timeout 3s
+  partc delete t --prefix k --timeout 60s
+  wait_for 25 partc put t k v --timeout 1s
+  verified t # flushes the last deletes
+  partc put t k v --timeout 1s
+  assert_equal "$(partc dump t --format tsv)" $'k\tv'
+}
+
+# bats test_tags=full
+@test "deleting 1-byte values frees the full index of a push table" {
+  deletes_free_the_index push 1
+}
+
+# bats test_tags=full
+@test "deleting 10-byte values frees the full index of a quorum table in sorted runs" {
+  deletes_free_the_index quorum 10 --partd-arg --runs-from-mib=0
+}
+
+# bats test_tags=full
+@test "deleting 100-byte values frees the full index of a quorum table" {
+  deletes_free_the_index quorum 100
+}
+
+# bats test_tags=full
+@test "deleting 1,000-byte values frees the full index of a push table" {
+  deletes_free_the_index push 1000
+}
+
+# bats test_tags=full
+@test "deleting 5,000-byte values frees the full index of a quorum table" {
+  deletes_free_the_index quorum 5000
+}
+
 # bats test_tags=full
 @test "a push watch leaves a replica with a full disk" {
   cluster_up --servers 3 --mdservers 1

@@ -242,6 +242,18 @@ await_leader() { wait_for 30 save_leader && cat "$BATS_TEST_TMPDIR/leader"; }
 save_leader() { leader >"$BATS_TEST_TMPDIR/leader"; }
 leader_is_not() { [ -n "$(leader)" ] && [ "$(leader)" != "$1" ]; }
 
+# json_records FILE COUNT: like records, with JSON values of about 2 KB.
+json_records() {
+  awk -v count="$2" 'BEGIN {
+    for (i = 0; i < count; i++) {
+      printf "k%07d\t{\"id\": %d, \"items\": [", i, i
+      for (n = 22; n > 0; n--)
+        printf "{\"sku\": \"SKU-%05d\", \"quantity\": %d, \"price\": %.2f, \"currency\": \"EUR\", \"warehouse\": \"%s\"}%s",
+          rand() * 100000, rand() * 5, rand() * 100, (rand() < 0.5 ? "north" : "south"), (n > 1 ? ", " : "]}\n")
+    }
+  }' >"$1"
+}
+
 # incompressible BYTES: prints a value that takes its full size in the index.
 incompressible() { head -c "$1" /dev/urandom | base64 -w 0 | cut -c "1-$1"; }
 
