@@ -117,6 +117,7 @@ class Quorum {
   size_t leading() const { return replicas_.leading(); }
   // Under a lease, now; nothing: no replica of that partition takes part here.
   std::optional<bool> leads(const model::PartitionId& partition) const;
+  uint64_t expired() const { return writes_.expired(); }
   std::optional<int64_t> clock_offset(const model::ServerId& peer) {
     return elections_.beacons().clock_offset_ms(peer);
   }

@@ -126,6 +126,7 @@ void Serving::start() {
   pusher_.start();
   const auto page_pause = [this] { return proto::admission::sweep_pause(gate_->overloaded()); };
   collector_.start(server_, page_pause);
+  expiry_.count_push_expiries(engine_, storage_.identity().server);
   expiry_sweeper_.start(page_pause);
   status_.add_source(std::bind_front(&StorageRequests::add_status, &storage_requests_));
   status_.add_source(std::bind_front(&PusherLink::tell_of_pusher, &pusher_));

@@ -53,6 +53,7 @@ base::Status Catalog::load_rows() {
   index_applied_ = meta->applied;
   highest_ = std::max(highest_, meta->highest);
   for (const auto& [extent, row] : pieces) extents_[extent] = row;
+  for (const auto& [extent, row] : pieces) expiries_.add_unsearched(extent, row);
   for (const auto& row : rows) {
     if (row.tombstones) raise_highest(row.tombstones->floor);
     if (row.state != RowState::live) {
@@ -142,6 +143,7 @@ void Catalog::put_other(TenureRow row) {
 }
 
 void Catalog::update_extent(model::ExtentId extent, ExtentRow row) {
+  if (row.pieces.empty()) expiries_.drop(extent);
   if (row.pieces.empty())
     extents_.erase(extent);
   else

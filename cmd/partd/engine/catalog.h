@@ -16,6 +16,7 @@
 #include "cmd/partd/engine/index/compression_policy.h"
 #include "cmd/partd/engine/log/replica_log.h"
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/engine/state/expiry_ranges.h"
 #include "lib/model/map/compression.h"
 
 namespace cantle::store {
@@ -61,6 +62,7 @@ class Catalog {
   bool had_series() const { return had_series_; }
   TxnEntries& txn_entries() { return txn_entries_; }
   CompressionPolicy<model::TableUuid>& compression() { return compression_; }
+  ExpiryRanges& expiries() { return expiries_; }
 
  private:
   base::Status load_rows();
@@ -81,6 +83,7 @@ class Catalog {
   CompressionPolicy<model::TableUuid> compression_{
       env_.identity.format >= model::kCompressionFormat,
       {env_.config.uncompressed_tables.begin(), env_.config.uncompressed_tables.end()}};
+  ExpiryRanges expiries_;
 };
 
 }  // namespace cantle::store

@@ -297,6 +297,13 @@ model::Lsn Engine::erased_through(const model::PartitionId& partition) const {
 }
 std::vector<model::PartitionId> Engine::with_tombstones() const { return impl_->sweeper.with_tombstones(); }
 std::map<model::PartitionId, Expiring> Engine::expiring() const { return impl_->sweeper.expiring(); }
+std::map<model::PartitionId, base::WallMs> Engine::next_expiries() const {
+  return impl_->expiry_finder.next_expiries();
+}
+void Engine::find_expired(const model::PartitionId& partition, std::string from, base::WallMs now, Swept done) {
+  impl_->expiry_finder.find(partition, std::move(from), now, std::move(done));
+}
+void Engine::on_push_expiry(ExpiryListener listener) { impl_->memtable.on_push_expiry(std::move(listener)); }
 const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {
   static const model::TombstoneState kNone;
   const Log* log = impl_->catalog.find_log(partition);

@@ -541,6 +541,14 @@ class Engine {
   std::vector<model::PartitionId> with_tombstones() const;
   // Live replicas whose index holds records with a TTL. After a split, they appear as their records are recounted.
   std::map<model::PartitionId, Expiring> expiring() const;
+  // For live replicas that may hold records with a TTL: the time from which find_expired() has rows to read.
+  std::map<model::PartitionId, base::WallMs> next_expiries() const;
+  // Like a sweep() that selects the index's expired records, but it reads only the key ranges that are due. A record
+  // that the caller does not delete is returned again, from two seconds after its expiry.
+  void find_expired(const model::PartitionId& partition, std::string from, base::WallMs now, Swept done);
+  // Push tables: called just before the tombstone of an expired record becomes visible, also if it is a duplicate.
+  using ExpiryListener = std::function<void(const model::TableUuid&, const model::PartitionId&, const Offer&)>;
+  void on_push_expiry(ExpiryListener listener);
   // Valid until the loop's next turn. Empty for an unknown partition.
   const model::TombstoneState& tombstone_state(const model::PartitionId& partition) const;
   // Durable and visible when called back. `change` runs on another thread, possibly more than once.

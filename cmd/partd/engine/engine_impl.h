@@ -14,6 +14,7 @@
 #include "cmd/partd/engine/health.h"
 #include "cmd/partd/engine/index/applier.h"
 #include "cmd/partd/engine/index/compactor.h"
+#include "cmd/partd/engine/index/expiry_finder.h"
 #include "cmd/partd/engine/index/index_integrity.h"
 #include "cmd/partd/engine/index/index_writer.h"
 #include "cmd/partd/engine/index/memtable.h"
@@ -75,6 +76,7 @@ struct Engine::Impl {
   Applier applier{env, catalog, journal, health, superblock, queue, memtable, index_writer, readers, tails};
   Checkpoints checkpoints{env, catalog, journal, health, superblock, queue, tails};
   Sweeper sweeper{env, catalog, cache, index_writer, readers, applier, checkpoints};
+  ExpiryFinder expiry_finder{env, catalog, readers};
   Appender appender{env, catalog, journal, health, queue, memtable, tails, applier};
   QuorumLogs quorum{env, catalog, journal, health, superblock, queue, memtable, log_reader, tails, applier};
   Tenures tenures{env, catalog, journal, health, segments, queue, index_writer, readers, tails, applier, checkpoints};

@@ -1,5 +1,7 @@
 #include "cmd/partd/expiry/expiry.h"
 
+#include <algorithm>
+
 #include "lib/model/expiry.h"
 #include "lib/model/map/table_config.h"
 #include "lib/wire/block.h"
@@ -11,14 +13,10 @@ using base::Code;
 constexpr uint16_t kExpiriesPerWrite = 4096;
 
 void Expiry::remove(const std::string& table, model::Level level, const Rows& rows, Done done) {
-  const auto count =
-      static_cast<uint64_t>(std::count_if(rows.begin(), rows.end(), [](const auto& row) { return !row.deleted; }));
   // The write path answers while it performs effects, and cannot be entered again from there.
-  auto responder =
-      rpc::Responder::local(lifetime_.guard([this, count, done = std::move(done)](const base::Status& status) {
-        if (status) removed_ += count;
-        loop_.defer(lifetime_.guard([done, status] { done(status); }));
-      }));
+  auto responder = rpc::Responder::local(lifetime_.guard([this, done = std::move(done)](const base::Status& status) {
+    loop_.defer(lifetime_.guard([done, status] { done(status); }));
+  }));
   const auto map = tables_.installed(table);
   if (!map) return responder.fail({Code::no_such_table, "no table '" + table + "'"});
   const bool quorum = map->replication == model::Replication::quorum;
@@ -59,6 +57,21 @@ void Expiry::confirm(const std::string& table, model::Level level, const Rows& r
       return done(status);
     done(base::fail(Code::unavailable, "cannot delete expired records (" + error.text + "); retry"));
   });
+}
+
+// Several servers and requests can delete the same record at once, so only the tombstone's first arrival counts.
+void Expiry::count_push_expiries(store::Engine& engine, const model::ServerId& self) {
+  const auto count = [this, &engine, self](const model::TableUuid& table, const model::PartitionId& partition,
+                                           const store::Engine::Offer& tombstone) {
+    const auto map = tables_.by_uuid(table);
+    const auto* p = map && !map->dropped ? map->find(tombstone.key) : nullptr;
+    if (p == nullptr) return;
+    const auto first =
+        std::ranges::find_if(p->assignments, [](const auto& a) { return model::answers_reads(a.state); });
+    if (first == p->assignments.end() || first->server != self) return;
+    if (const auto lacking = engine.lacking(partition, {tombstone})) push_removed_ += lacking->size();
+  };
+  engine.on_push_expiry(lifetime_.guard(count));
 }
 
 }  // namespace cantle::partd

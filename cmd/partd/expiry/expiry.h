@@ -26,14 +26,17 @@ class Expiry {
   void remove(const std::string& table, model::Level level, const Rows& rows, Done done);
   // The same for a read. ok: report the rows absent; conflict: read again; any other error is for the client.
   void confirm(const std::string& table, model::Level level, const Rows& rows, Done done);
-  uint64_t removed() const { return removed_; }
+
+  // Each deleted record counts on one server: the leader, or the first serving replica of a push partition.
+  uint64_t removed() const { return quorum_.expired() + push_removed_; }
+  void count_push_expiries(store::Engine& engine, const model::ServerId& self);
 
  private:
   io::Loop& loop_;
   const Tables& tables_;
   PushHost& push_;
   Quorum& quorum_;
-  uint64_t removed_ = 0;
+  uint64_t push_removed_ = 0;
   base::Lifetime lifetime_;
 };
 

@@ -1,5 +1,7 @@
 #include "cmd/partd/expiry/expiry_sweeper.h"
 
+#include <algorithm>
+
 #include "lib/model/expiry.h"
 
 namespace cantle::partd {
@@ -7,6 +9,8 @@ namespace {
 
 constexpr base::Duration kExpiryTick = std::chrono::milliseconds(250);
 constexpr base::Duration kExpiryTickPerReplica = std::chrono::milliseconds(1);
+constexpr base::Duration kExpiryPassPause = std::chrono::milliseconds(500);
+constexpr base::Duration kStandbyPausePerPage = std::chrono::milliseconds(20);
 constexpr uint64_t kDelayPerReplicaMs = 3000;
 
 // Pages come from the index. Leaves out the rows of a push replica that its memtable has already replaced.
@@ -48,9 +52,11 @@ std::shared_ptr<ExpirySweeper::Job> ExpirySweeper::job_for(const model::Partitio
   const auto* own = p != nullptr ? model::find_assignment(*p, tenure->id.assignment) : nullptr;
   if (own == nullptr) return nullptr;
   const bool push = tenure->mode == store::LogMode::push;
-  if (push ? !model::answers_reads(own->state) : !quorum_.leads(partition).value_or(false)) return nullptr;
-  if (const auto known = jobs_.find(partition); known != jobs_.end()) return known->second;
-  return std::make_shared<Job>(Job{partition, map->name, push, push ? own->slot * kDelayPerReplicaMs : 0, {}, {}});
+  const auto known = jobs_.find(partition);
+  auto job = known != jobs_.end() ? known->second : std::make_shared<Job>(Job{partition, map->name, push});
+  job->standby = push ? !model::answers_reads(own->state) : !quorum_.leads(partition).value_or(false);
+  job->delay_ms = job->standby ? kDelayPerReplicaMs : push ? own->slot * kDelayPerReplicaMs : 0;
+  return job;
 }
 
 base::WallMs ExpirySweeper::cutoff(const Job& job) {
@@ -58,17 +64,27 @@ base::WallMs ExpirySweeper::cutoff(const Job& job) {
   return now - std::min(now, job.delay_ms);
 }
 
+bool ExpirySweeper::may_start(const Job& job) const {
+  const auto pause = kExpiryPassPause + kStandbyPausePerPage * (job.standby ? job.pages : 0);
+  return !job.running && loop_.now() >= job.finished + pause;
+}
+
 void ExpirySweeper::tick() {
   decltype(jobs_) jobs;
-  const auto replicas = engine_.expiring();
-  for (const auto& [partition, expiring] : replicas) {
+  const auto replicas = engine_.next_expiries();
+  for (const auto& [partition, due_ms] : replicas) {
     const auto job = job_for(partition);
     if (!job) continue;
     jobs.emplace(partition, job);
-    if (!job->pass.start(loop_.now(), cutoff(*job), expiring.fingerprint, expiring.earliest_ms)) continue;
-    job->from.assign(1, '\0');  // the lowest key; an empty one would flush the memtable first
+    if (due_ms > cutoff(*job) || !may_start(*job)) continue;
+    job->running = true;
+    job->from.clear();
+    job->pages = 0;
     enqueue(job);
   }
+  // A replica is not listed while all its ranges are being read.
+  for (const auto& [partition, job] : jobs_)
+    if (job->running && job_for(partition)) jobs.emplace(partition, job);
   jobs_ = std::move(jobs);
   tick_timer_.start(kExpiryTick + kExpiryTickPerReplica * std::ssize(replicas));
 }
@@ -81,7 +97,6 @@ void ExpirySweeper::enqueue(JobRef job) {
 void ExpirySweeper::read_next() {
   while (!queue_.empty() && queue_.front().expired()) queue_.pop_front();
   if (queue_.empty()) return;
-  const auto has_ttl = [](std::string_view, const store::Found& f) { return !f.deleted && f.expires_ms != 0; };
   const auto swept = lifetime_.guard([this](base::Result<store::Engine::SweepPage> page) {
     const auto job = queue_.front().lock();
     queue_.pop_front();
@@ -90,12 +105,13 @@ void ExpirySweeper::read_next() {
     if (job) remove_expired(job, std::move(*page));
   });
   const auto next = queue_.front().lock();
-  engine_.sweep(next->partition, {next->from, has_ttl, false}, swept);
+  engine_.find_expired(next->partition, next->from, cutoff(*next), swept);
 }
 
 void ExpirySweeper::remove_expired(const std::shared_ptr<Job>& job, store::Engine::SweepPage page) {
   job->from = std::move(page.next);
-  auto rows = job->pass.page(cutoff(*job), std::move(page.rows));
+  job->pages++;
+  auto rows = job->standby ? Expiry::Rows() : std::move(page.rows);
   if (job->push) rows = still_current(engine_, job->partition, std::move(rows));
   if (rows.empty()) return page_done(job, base::ok());
   expiry_.remove(job->table, model::Level::majority, rows,
@@ -107,7 +123,8 @@ void ExpirySweeper::page_done(const JobRef& ref, const base::Status& status) {
   if (!job) return;
   const bool ok = status || status.error().code == base::Code::conflict;
   if (ok && !job->from.empty()) return enqueue(job);
-  job->pass.finish(loop_.now(), ok);
+  job->running = false;
+  job->finished = loop_.now();
 }
 
 }  // namespace cantle::partd

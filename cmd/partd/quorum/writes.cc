@@ -248,7 +248,10 @@ proto::quorum::Judged Writes::add_to_batch(const Replica& r, const proto::quorum
   auto expected = before;
   for (const auto& record : records) expected += record.key.size() + record.value.size() + kTypicalRecordOverhead;
   if (expected > payload.capacity()) payload.reserve(std::max(expected, 2 * payload.capacity()));
-  for (const auto& record : records) wire::append_record(payload, record);
+  for (const auto& record : records) {
+    wire::append_record(payload, record);
+    if (record.op == model::Op::del && record.expires_ms != 0) requests_.find(slot.request)->expired++;
+  }
   return {static_cast<uint32_t>(records.size()), payload.size() - before, {}, true};
 }
 
@@ -370,6 +373,7 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   auto& request = *taken;
   base::Footprint::prefetch(&request, sizeof request);
   CRASH_POINT("partd.quorum_reply");
+  if (e.result) expired_ += request.expired;
   if (request.step) {
     if (!e.result) return request.step->done(base::fail(e.result.error()));
     const auto* refused = std::get_if<base::Error>(&request.verdict);

@@ -71,6 +71,7 @@ class Writes {
   void on_batch_delayed(std::function<void()> fn) { on_batch_delayed_ = std::move(fn); }
   void forget(const Replica& r) { batching_[r].reset(); }
   bool idle() const { return requests_.empty() && cold_.empty(); }
+  uint64_t expired() const { return expired_; }  // committed deletes of expired records
 
   void perform(Replica& r, proto::quorum::Build& e);
   void perform(Replica& r, proto::quorum::Commit& e);
@@ -90,7 +91,7 @@ class Writes {
     std::variant<std::monostate, model::WriteOutcome, base::Error> verdict;
     bool repeat = false;
     std::optional<base::WallMs> expires_ms;  // for the reply
-    size_t operations = 0;
+    size_t operations = 0, expired = 0;
     base::Instant deadline{};
     std::optional<proto::quorum::Blocker> blocker;
     std::shared_ptr<LogStep> step;  // if set, `verdict` is an error or nothing, and the rest is unused
@@ -139,6 +140,7 @@ class Writes {
   bool flush_planned_ = false;
   std::function<void()> on_batch_delayed_ = [] {};
   std::string answer_;
+  uint64_t expired_ = 0;
   base::Lifetime lifetime_;
 };
 

@@ -111,6 +111,7 @@ void Applier::applied_step(const base::Result<bool>& result) {
   if (health_.failed()) return;
   if (!result && result.error().code == Code::corrupt) return superblock_.fail_damaged(result.error());
   if (!result && result.error().code != Code::no_space) return health_.fail(result.error());
+  for (const auto& change : memtable_.job()->take_expiries()) catalog_.expiries().apply(change);
   health_.set_index_full(!result);
   if (health_.index_full()) {  // the overlay keeps what it has; the tick tries again
     job_waits_ = true;
@@ -152,6 +153,7 @@ base::Status Applier::apply_now() {
   begin_job();
   for (bool last = false; !last;) {
     TRY_ASSIGN(last, memtable_.job()->step());
+    for (const auto& change : memtable_.job()->take_expiries()) catalog_.expiries().apply(change);
   }
   release_half();
   return ok();

@@ -31,6 +31,7 @@ struct ApplyJob::Slice {
   uint32_t records = 0, windows = 0, records_max = 0;
   bool full = false;
   std::map<model::ExtentId, ExtentRow> changed;
+  std::vector<ExpiryRanges::Change> expiries;
 };
 
 ApplyJob::ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pending pending, Identity identity,
@@ -66,6 +67,7 @@ base::Result<bool> ApplyJob::step(uint32_t parts) {
   CRASH_POINT("apply.after_commit");
   place_ = std::move(slice.place);
   records_ += slice.records;
+  expiries_ = std::move(slice.expiries);
   for (auto& [extent, row] : slice.changed) changed_[extent] = std::move(row);
   txn.reset();
   if (!touched.empty()) {
@@ -121,6 +123,8 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
     auto put = put_record(txn, keys, {op, entry->key(), value, entry->version, 0, 0, entry->flags, entry->expires_ms()},
                           piece->counts, compression);
     if (!put) return base::fail(std::move(put).error());
+    if (*put && entry->expires_ms() != 0)
+      slice.expiries.push_back({extent, std::string(entry->key()), entry->expires_ms(), op == model::Op::del});
   }
   if (last != nullptr) slice.place.key = last->key();
   TRY(write_extent(txn, extent, row));

@@ -29,6 +29,7 @@
 #include "cmd/partd/engine/index/compression_policy.h"
 #include "cmd/partd/engine/index/series_table.h"
 #include "cmd/partd/engine/index/txn_rows.h"
+#include "cmd/partd/engine/state/expiry_ranges.h"
 
 namespace cantle::store {
 
@@ -83,6 +84,7 @@ class ApplyJob {
   Pending take_pending() { return std::move(pending_); }  // after the last step
   uint64_t records() const { return records_; }                                     // applied so far
   const std::map<model::ExtentId, ExtentRow>& changed() const { return changed_; }  // after the last step
+  std::vector<ExpiryRanges::Change> take_expiries() { return std::exchange(expiries_, {}); }  // after each step
 
  private:
   struct Place {
@@ -107,6 +109,7 @@ class ApplyJob {
   Place place_;
   uint64_t records_ = 0;
   std::map<model::ExtentId, ExtentRow> changed_;
+  std::vector<ExpiryRanges::Change> expiries_;
 };
 
 }  // namespace cantle::store

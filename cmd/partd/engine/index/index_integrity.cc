@@ -119,14 +119,15 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
   }
   TRY(in.status());
   const auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
-  auto task = [parts = log->row().parts, interval, records = std::move(records), changed,
-               compression = catalog_.compression().of(log->row().table),
+  const auto payload = std::make_shared<const std::string>(std::move(records));
+  const auto& parts = log->row().parts;
+  auto task = [parts, interval, payload, changed, compression = catalog_.compression().of(log->row().table),
                highest = catalog_.highest()](WriteTxn& txn) -> base::Status {
     for (const auto& part : parts) {
       auto& extent = (*changed)[part.extent];
       TRY_ASSIGN(extent, read_extent(txn, part.extent));
       TRY(drop_damaged(txn, {part.extent, part.interval.intersect(interval)}, extent));
-      TRY(overwrite_records(txn, part, records, extent, compression));
+      TRY(overwrite_records(txn, part, *payload, extent, compression));
       TRY(write_extent(txn, part.extent, extent));
     }
     TRY_ASSIGN(auto meta, read_meta(txn));
@@ -135,14 +136,16 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
     return write_meta(txn, *meta);
   };
   readers_.begin_ingest();
-  index_writer_.index_txn(std::move(task), [this, changed, done = std::move(done)](const base::Status& s) {
-    if (s) catalog_.update_extents(*changed);
-    // Reads in this loop iteration may still use a snapshot from before the commit.
-    env_.executor.defer(env_.lifetime.guard([this, done, s] {
-      readers_.end_ingest();
-      if (done) done(s);
-    }));
-  });
+  index_writer_.index_txn(std::move(task),
+                          [this, parts, payload, changed, done = std::move(done)](const base::Status& s) {
+                            if (s) catalog_.update_extents(*changed);
+                            if (s) catalog_.expiries().add_records(parts, *payload);
+                            // Reads in this loop iteration may still use a snapshot from before the commit.
+                            env_.executor.defer(env_.lifetime.guard([this, done, s] {
+                              readers_.end_ingest();
+                              if (done) done(s);
+                            }));
+                          });
   return base::ok();
 }
 

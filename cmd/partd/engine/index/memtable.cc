@@ -76,6 +76,8 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
     const bool newest = log.quorum() ? !log.has_snapshot_records() : r.version > catalog_.highest();
     if (newest && !log.quorum()) catalog_.raise_highest(r.version);
     const auto* left = r.value.size() >= env_.config.spill_value && crowded() ? place : nullptr;
+    if (r.op == model::Op::del && r.expires_ms != 0 && !log.quorum() && expiry_listener_)
+      expiry_listener_(log.row().table, log.row().partition, {r.key, r.version});
     if (model::changes_record(r.op)) {
       overlay_.put(part->extent, r, newest, left);
       cache_.erase(part->extent, r.key);

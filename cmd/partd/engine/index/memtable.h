@@ -32,6 +32,7 @@ class Memtable {
   void put_records(Log& log, std::string_view payload, const PayloadPlace* place, uint64_t time_ms = 0);
   using Listener = std::function<void(const model::BlockHeader&, std::string_view payload)>;
   void on_visible(Listener listener) { listener_ = std::move(listener); }
+  void on_push_expiry(Engine::ExpiryListener listener) { expiry_listener_ = std::move(listener); }
   void publish(const model::BlockHeader& header, std::string_view payload) const {
     if (listener_) listener_(header, payload);
   }
@@ -81,6 +82,7 @@ class Memtable {
   Segments& segments_;
 
   Listener listener_;
+  Engine::ExpiryListener expiry_listener_;
   Overlay overlay_;
   TombstoneRuns runs_;
   std::map<model::PartitionId, Deletes> deletes_;
