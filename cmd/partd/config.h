@@ -24,6 +24,7 @@ struct Timing {
   base::Duration reconcile = std::chrono::seconds(2);         // the slow timer behind every watch (R29)
   base::Duration drain_writes = std::chrono::seconds(10);     // shutdown waits this long for pending writes
   base::Duration hand_over = std::chrono::seconds(4);         // and this long for leadership transfers
+  base::Duration early_grace = std::chrono::seconds(30);      // of tombstones in a quorum replica that has many
 };
 
 struct Config {

@@ -125,7 +125,7 @@ void Serving::start() {
   gate_->start();
   pusher_.start();
   const auto page_pause = [this] { return proto::admission::sweep_pause(gate_->overloaded()); };
-  collector_.start(server_, page_pause);
+  collector_.start(server_, page_pause, config_.timing.early_grace);
   expiry_.count_push_expiries(engine_, storage_.identity().server);
   expiry_sweeper_.start(page_pause);
   status_.add_source(std::bind_front(&StorageRequests::add_status, &storage_requests_));

@@ -295,6 +295,12 @@ void Engine::sweep(const model::PartitionId& partition, Sweep step, Swept done) 
 model::Lsn Engine::erased_through(const model::PartitionId& partition) const {
   return impl_->sweeper.erased_through(partition);
 }
+model::Lsn Engine::erased_through(const model::PartitionId& partition, const model::Interval& keys) const {
+  return impl_->sweeper.erased_through(partition, keys);
+}
+std::vector<model::PartitionId> Engine::with_tombstone_per(uint64_t records) const {
+  return impl_->sweeper.with_tombstone_per(records);
+}
 std::vector<model::PartitionId> Engine::with_tombstones() const { return impl_->sweeper.with_tombstones(); }
 std::map<model::PartitionId, Expiring> Engine::expiring() const { return impl_->sweeper.expiring(); }
 std::map<model::PartitionId, base::WallMs> Engine::next_expiries() const {
@@ -342,7 +348,7 @@ std::vector<Engine::Damage> Engine::damaged() const { return impl_->integrity.da
 base::Status Engine::replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
                              Done done) {
   done = impl_->changes.bypassing(partition, std::move(done));
-  impl_->sweeper.note_erased(partition, visible(partition));  // the source may have collected a tombstone
+  impl_->sweeper.note_replaced(partition, interval, visible(partition));
   return impl_->integrity.replace(partition, interval, std::move(records), std::move(done));
 }
 void Engine::usage(std::function<void(const model::StorageUsage&)> done) { impl_->reclaimer.usage(std::move(done)); }

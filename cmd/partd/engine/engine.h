@@ -537,8 +537,12 @@ class Engine {
   void sweep(const model::PartitionId& partition, Sweep step, Swept done);
   // Quorum tables: since this process started, no row above this LSN has been removed without leaving a tombstone.
   model::Lsn erased_through(const model::PartitionId& partition) const;
+  // The same for some keys, also counting the tombstones that an installed snapshot may have lacked.
+  model::Lsn erased_through(const model::PartitionId& partition, const model::Interval& keys) const;
   // Live replicas whose index may hold tombstones, sorted.
   std::vector<model::PartitionId> with_tombstones() const;
+  // Those with more than one tombstone per `records` records. After a split, by the rows recounted so far.
+  std::vector<model::PartitionId> with_tombstone_per(uint64_t records) const;
   // Live replicas whose index holds records with a TTL. After a split, they appear as their records are recounted.
   std::map<model::PartitionId, Expiring> expiring() const;
   // For live replicas that may hold records with a TTL: the time from which find_expired() has rows to read.

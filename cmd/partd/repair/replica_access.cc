@@ -50,6 +50,7 @@ base::Result<repair::Replica> ReplicaAccess::find(const model::PartitionId& part
   replica.quorum = map->replication == model::Replication::quorum;
   replica.complete = tenure->whole && model::answers_reads(own->state);
   replica.horizon = tenure->horizon;
+  replica.visible = parts_.engine.visible(partition);
   std::set<uint32_t> slots;
   for (const auto& a : p->assignments) {
     if (!model::answers_reads(a.state) && proto::push::adds_slot(*p, a.id)) continue;
@@ -115,13 +116,17 @@ void ReplicaAccess::write(const repair::Replica& replica, const std::optional<mo
     parts_.version_seen(newest);
   }
   // Draining first keeps the index from holding a record past its applied LSN.
-  const model::Interval no_keys{"-", "-"};
-  parts_.engine.drain(
-      lifetime_.guard([this, partition = replica.partition, range = gap.value_or(no_keys), records = std::move(records),
-                       done = std::move(done)](base::Status status) mutable {
-        if (status) status = parts_.engine.replace(partition, range, std::move(records), lifetime_.guard(done));
-        if (!status) done(status);
-      }));
+  parts_.engine.drain(lifetime_.guard([this, replica, gap, records = std::move(records),
+                                       done = std::move(done)](base::Status status) mutable {
+    const auto erased = parts_.engine.erased_through(replica.partition, gap.value_or(replica.interval));
+    if (status && replica.quorum && erased > replica.visible)
+      status = base::fail(Code::unavailable, "tombstones were collected during the repair; retry");
+    const model::Interval no_keys{"-", "-"};
+    if (status)
+      status =
+          parts_.engine.replace(replica.partition, gap.value_or(no_keys), std::move(records), lifetime_.guard(done));
+    if (!status) done(status);
+  }));
 }
 
 void ReplicaAccess::run(std::shared_ptr<repair::Exchange> exchange, std::function<void(uint64_t)> done) {

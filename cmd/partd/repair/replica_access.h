@@ -55,6 +55,7 @@ class ReplicaAccess {
   // Reads a prefix of `range`: either intact rows or one gap.
   void read(const model::PartitionId& partition, const model::Interval& range, PageSize size, PageRead done);
   // Stores rows from peers. With `gap`, they replace that damaged range.
+  // unavailable: a row may have been deleted since find() returned `replica`, and its tombstone erased.
   void write(const repair::Replica& replica, const std::optional<model::Interval>& gap, const repair::Rows& rows,
              store::Engine::Done done);
   // Runs the exchange to its end; `done` gets the bytes sent in both directions.

@@ -17,10 +17,17 @@ namespace {
 constexpr base::Duration kCollectTick = std::chrono::milliseconds(500);
 constexpr base::Duration kTickPerReplica = std::chrono::milliseconds(1);  // bounds the cost with many replicas
 constexpr base::Duration kSyncTimeout = std::chrono::seconds(2);
+// Above this density, tombstones are collected early. It bounds both their share of a scan and the rows that
+// collection reads for each of them.
+constexpr uint64_t kRecordsPerTombstone = 8;
+// From this cluster format on, every server's repair checks for tombstones that were erased meanwhile.
+constexpr uint32_t kEarlyCollectionFormat = 7;
 
 }  // namespace
 
-void TombstoneCollector::start(rpc::Server& server, std::function<base::Duration()> page_pause) {
+void TombstoneCollector::start(rpc::Server& server, std::function<base::Duration()> page_pause,
+                               std::optional<base::Duration> early_grace) {
+  early_grace_ = early_grace;
   page_pause_ = std::move(page_pause);
   server.handle("horizon.sync", [this](const rpc::Call& call, const rpc::Responder& responder) {
     const auto reply = serve_sync(call.params);
@@ -45,6 +52,8 @@ std::optional<TombstoneCollector::Replica> TombstoneCollector::eligible(const mo
   const std::chrono::seconds grace(model::number_option(*map, "tombstone_grace"));
   if (grace.count() == 0) return std::nullopt;
   Replica replica{partition, p->min_txnseq, p->interval, tenure->mode == store::LogMode::quorum, {}, grace};
+  replica.may_collect_early = replica.quorum && storage_.identity().format >= kEarlyCollectionFormat &&
+                              !map->options.contains("tombstone_grace");
   if (replica.quorum) return replica;
   if (p->state != model::PartitionState::active || !p->moves.empty() || push_.machine().heal(partition) != 0)
     return std::nullopt;
@@ -69,6 +78,7 @@ TombstoneCollector::JobPtr TombstoneCollector::job_for(const model::PartitionId&
 
 tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
   const auto& state = engine_.tombstone_state(replica.partition);
+  const bool early = replica.may_collect_early && std::ranges::binary_search(with_many_, replica.partition);
   return {.now = loop_.now(),
           .wall = push_.safe_time(),
           .grace = replica.grace,
@@ -77,11 +87,13 @@ tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
           .horizon = state.horizon.at(replica.keys),
           .applied = engine_.applied(replica.partition).value_or(model::LogPoint{}).lsn,
           .mark = state.mark,
-          .mark_ms = state.mark_ms};
+          .mark_ms = state.mark_ms,
+          .early_grace = early ? early_grace_ : std::nullopt};
 }
 
 void TombstoneCollector::tick() {
   with_tombstones_ = engine_.with_tombstones();
+  with_many_ = with_tombstones_.empty() ? with_tombstones_ : engine_.with_tombstone_per(kRecordsPerTombstone);
   std::set<model::PartitionId> partitions(with_tombstones_.begin(), with_tombstones_.end());
   for (const auto& [partition, job] : jobs_) partitions.insert(partition);
   for (const auto& partition : partitions)
@@ -140,8 +152,8 @@ void TombstoneCollector::scan_next() {
   const auto grace_ms = static_cast<uint64_t>(base::to_ms(job->replica.grace));
   const auto select = [scan, grace_ms, by_lsn = job->replica.quorum, wall = push_.safe_time()](std::string_view,
                                                                                                const store::Found& f) {
-    if (scan.purpose != tombstones::Scan::Purpose::verify && f.expires_ms != 0 && f.expires_ms + grace_ms > wall)
-      return false;
+    const bool waits = !scan.early && scan.purpose != tombstones::Scan::Purpose::verify;
+    if (waits && f.expires_ms != 0 && f.expires_ms + grace_ms > wall) return false;
     // The bound of a quorum scan is an LSN on any timeline.
     return scan.selects(by_lsn ? model::quorum_version({}, model::quorum_lsn(f.version)) : f.version, f.deleted);
   };

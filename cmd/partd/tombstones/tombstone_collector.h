@@ -21,7 +21,9 @@ class TombstoneCollector {
                      Repair& repair)
       : loop_(loop), storage_(storage), links_(links), tables_(tables), push_(push), repair_(repair) {}
 
-  void start(rpc::Server& server, std::function<base::Duration()> page_pause);
+  // Without `early_grace`, tombstones always last for their table's grace period.
+  void start(rpc::Server& server, std::function<base::Duration()> page_pause,
+             std::optional<base::Duration> early_grace = {});
   void stop() { stopped_ = true; }
   void report(model::StatusReply& reply) const;
 
@@ -33,6 +35,7 @@ class TombstoneCollector {
     bool quorum = false;
     std::vector<model::ServerId> peers;
     base::Duration grace{};
+    bool may_collect_early = false;
     bool operator==(const Replica&) const = default;
   };
   struct Job {
@@ -64,8 +67,9 @@ class TombstoneCollector {
   PushHost& push_;
   Repair& repair_;
   std::function<base::Duration()> page_pause_;
+  std::optional<base::Duration> early_grace_;
   store::Engine& engine_ = storage_.engine();
-  std::vector<model::PartitionId> with_tombstones_;  // sorted
+  std::vector<model::PartitionId> with_tombstones_, with_many_;  // sorted
   std::map<model::PartitionId, JobPtr> jobs_;
   std::deque<std::pair<JobPtr, proto::tombstones::Scan>> scans_;  // one per job at most; the first is in progress
   uint64_t collected_ = 0;

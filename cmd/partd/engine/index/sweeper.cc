@@ -102,16 +102,50 @@ void Sweeper::select(const std::shared_ptr<Work>& work) {
       Lane::read, [work] { work->select_rows(); }, env_.lifetime.guard(selected));
 }
 
+const Sweeper::Erased* Sweeper::find_erased(const Log* log) const {
+  const auto found = log != nullptr ? erased_.find(log->row().partition) : erased_.end();
+  return found != erased_.end() && found->second.log_start == log->row().log_start ? &found->second : nullptr;
+}
+
+Sweeper::Erased& Sweeper::erased_of(const Log& log) {
+  if (find_erased(&log) != nullptr) return erased_.at(log.row().partition);
+  std::erase_if(erased_, [&](const auto& entry) { return catalog_.find_log(entry.first) == nullptr; });
+  return erased_[log.row().partition] = Erased{log.row().log_start};
+}
+
 void Sweeper::note_erased(const model::PartitionId& partition, model::Lsn lsn) {
-  if (!erased_.contains(partition))
-    std::erase_if(erased_, [&](const auto& entry) { return catalog_.find_log(entry.first) == nullptr; });
-  auto& highest = erased_[partition];
+  const Log* log = catalog_.find_log(partition);
+  if (log == nullptr) return;
+  auto& highest = erased_of(*log).anywhere;
   highest = std::max(highest, lsn);
 }
 
+void Sweeper::note_replaced(const model::PartitionId& partition, const model::Interval& keys, model::Lsn lsn) {
+  constexpr size_t kReplacedMax = 32;
+  const Log* log = catalog_.find_log(partition);
+  if (log == nullptr || !log->quorum()) return;
+  auto& replaced = erased_of(*log).replaced;
+  replaced.emplace_back(keys, lsn);
+  if (replaced.size() <= kReplacedMax) return;
+  note_erased(partition, replaced.front().second);
+  replaced.erase(replaced.begin());
+}
+
 model::Lsn Sweeper::erased_through(const model::PartitionId& partition) const {
-  const auto found = erased_.find(partition);
-  return found == erased_.end() ? model::Lsn{} : found->second;
+  const auto* erased = find_erased(catalog_.find_log(partition));
+  if (erased == nullptr) return {};
+  return erased->replaced.empty() ? erased->anywhere : std::max(erased->anywhere, erased->replaced.back().second);
+}
+
+model::Lsn Sweeper::erased_through(const model::PartitionId& partition, const model::Interval& keys) const {
+  const Log* log = catalog_.find_log(partition);
+  if (log == nullptr) return {};
+  auto highest = log->row().log_start.lsn;
+  const auto* erased = find_erased(log);
+  if (erased == nullptr) return highest;
+  for (const auto& [range, lsn] : erased->replaced)
+    if (!range.intersect(keys).empty()) highest = std::max(highest, lsn);
+  return std::max(highest, erased->anywhere);
 }
 
 void Sweeper::erase(const std::shared_ptr<Work>& work) {
@@ -145,6 +179,21 @@ std::vector<model::PartitionId> Sweeper::with_tombstones() const {
       if (log != nullptr && log->row().assignment == piece.assignment) found.insert(piece.partition);
     }
   return {found.begin(), found.end()};
+}
+
+std::vector<model::PartitionId> Sweeper::with_tombstone_per(uint64_t records) const {
+  std::vector<model::PartitionId> found;
+  std::map<model::PartitionId, int64_t> excess;
+  for (const auto& [extent, row] : catalog_.extents())
+    for (const auto& piece : row.pieces) {
+      const Log* log = catalog_.find_log(piece.partition);
+      if (log != nullptr && log->row().assignment == piece.assignment)
+        excess[piece.partition] +=
+            static_cast<int64_t>(piece.counts.tombstone_count * records - piece.counts.record_count);
+    }
+  for (const auto& [partition, rows] : excess)
+    if (rows > 0) found.push_back(partition);
+  return found;
 }
 
 std::map<model::PartitionId, Expiring> Sweeper::expiring() const {

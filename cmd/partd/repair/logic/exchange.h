@@ -32,6 +32,7 @@ struct Replica {
   model::Version horizon;  // tombstones up to this version may have been collected
   size_t slots = 0;
   std::vector<Peer> peers;
+  model::Lsn visible{};  // quorum tables: when the repair started; no peer answers from an earlier state
 };
 
 struct Now {

@@ -41,6 +41,7 @@ Effects Collection::step(const View& view, const Input& input) {
   }
   if (unanswered_ == 0 && out.empty() && view.now >= retry_at_) {
     if (!scan_) quorum_ ? plan_quorum(view, out) : plan_push(view, out);
+    if (!scan_ && quorum_ && out.empty()) plan_early(view);
     if (scan_) out.emplace_back(*scan_);
   }
   unanswered_ += out.size();
@@ -102,6 +103,20 @@ void Collection::plan_quorum(const View& view, Effects& out) {
   }
   erased_ = {};
   out.emplace_back(StoreMark{view.applied, view.wall});
+}
+
+void Collection::plan_early(const View& view) {
+  if (!view.early_grace) {
+    early_at_.reset();
+  } else if (!early_at_) {
+    early_at_ = view.now + *view.early_grace;
+    early_mark_ = view.applied;
+  } else if (view.now >= *early_at_) {
+    early_at_.reset();
+    // Starting at the lowest key instead of "" saves a memtable flush; the index has everything up to the mark.
+    const auto through = model::quorum_version({UINT64_MAX}, std::min(early_mark_, view.applied));
+    scan_ = {Scan::Purpose::erase, {}, through, std::string(1, '\0'), true};
+  }
 }
 
 void Collection::sync(const std::vector<model::RowVersion>& rows, Effects& out) const {

@@ -7,6 +7,7 @@
 //   4. erases tombstones once all replicas have stored the horizon.
 // Quorum tables. The log orders all writes, so a replica acts alone: it notes its applied LSN, and one grace period
 // later erases the tombstones up to it.
+// While it has many tombstones, it does the same with a short grace period and a mark that is kept only in memory.
 //
 // Use
 //   for (auto& e : collection.step(view, input)) perform(e);   // answer each effect once, with Failed on any error
@@ -37,6 +38,7 @@ struct View {
   model::Version floor, horizon;  // durable; for the whole partition
   model::Lsn applied, mark;       // quorum tables
   base::WallMs mark_ms = 0;
+  std::optional<base::Duration> early_grace{};  // set while a quorum replica should collect early
 };
 
 struct Tick {};
@@ -70,6 +72,7 @@ struct Scan {
   enum class Purpose : uint8_t { find, verify, erase } purpose = Purpose::find;
   model::Version after, through;
   std::string from;
+  bool early = false;  // the tombstones of expired records get no grace period of their own
   bool selects(const model::Version& version, bool deleted) const {
     return version > after && version <= through && (deleted || purpose == Purpose::verify);
   }
@@ -96,6 +99,7 @@ class Collection {
   void page_done();
   void plan_push(const View& view, Effects& out);
   void plan_quorum(const View& view, Effects& out);
+  void plan_early(const View& view);
   void sync(const std::vector<model::RowVersion>& rows, Effects& out) const;
   bool search_due(const View& view) const;
 
@@ -105,8 +109,10 @@ class Collection {
   std::optional<base::Instant> searched_;
   base::Instant retry_at_, poll_at_;
   model::Version found_, target_, verified_, erased_;
-  std::optional<Scan> scan_;  // the current page of a pass
-  std::string next_;          // where the following page starts
+  std::optional<Scan> scan_;               // the current page of a pass
+  std::string next_;                       // where the following page starts
+  std::optional<base::Instant> early_at_;  // when the tombstones up to early_mark_ may be erased
+  model::Lsn early_mark_;
   size_t unanswered_ = 0;
   bool failed_ = false;  // one of the effects that are being answered
 };
