@@ -118,6 +118,25 @@ TEST(QuorumSnapshot, brings_records_series_epochs_and_log_time_and_the_log_goes_
   expect_same(from, third);
 }
 
+TEST(QuorumSnapshot, counts_as_erasing_tombstones_and_so_does_a_repair_of_the_same_keys) {
+  SnapshotStore from, to;
+  fill(from);
+  to.pull(from);
+  ASSERT_TRUE(to.install());
+  EXPECT_EQ(to.engine->erased_through(partition(1), {}), to.log().visible);
+
+  const auto repair = [&](const model::Interval& keys) {
+    EXPECT_TRUE(from.wait([&](auto done) { return from.engine->replace(partition(1), keys, "", done); }));
+  };
+  repair({"a", "c"});
+  EXPECT_EQ(from.engine->erased_through(partition(1)), from.log().visible);
+  EXPECT_EQ(from.engine->erased_through(partition(1), {"c", "d"}), model::Lsn{});
+  for (int i = 0; i < 40; i++) {
+    EXPECT_EQ(from.engine->erased_through(partition(1), {"b", "d"}), from.log().visible);
+    repair({"x", "y"});
+  }
+}
+
 TEST(QuorumSnapshot, is_of_one_instant_whatever_is_written_meanwhile) {
   SnapshotStore from, to;
   fill(from);
