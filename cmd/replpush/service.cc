@@ -24,6 +24,7 @@ constexpr base::Duration kAttachEvery = std::chrono::milliseconds(200);
 constexpr base::Duration kLookEvery = std::chrono::milliseconds(5);  // at most so often, however busy the journal
 constexpr base::Duration kLiveEvery = std::chrono::milliseconds(20);
 constexpr base::Duration kViewTimeout = std::chrono::seconds(5);
+constexpr base::Duration kReleaseEvery = std::chrono::seconds(5);
 constexpr int kViewFailuresMax = 3;  // timeouts in a row, then the partd counts as gone
 
 rpc::Identity identity_of(const Config& config) {
@@ -193,6 +194,7 @@ Status Service::take_view(std::string_view bytes) {
           return;
         }
         attached_ = true;
+        release_at_ = loop_.now() + kReleaseEvery;
         attached_to_ = shared->incarnation;
         base::log(Level::notice, "attached",
                   {{"partd", shared->self.name}, {"incarnation", to_string(shared->incarnation)}});
@@ -264,6 +266,10 @@ void Service::show_live() {
 void Service::tick() {
   show_live();
   feed(mv::Tick{loop_.now()});
+  if (attached_ && !mover_.paused() && loop_.now() >= release_at_) {
+    release_at_ = loop_.now() + kReleaseEvery;
+    source_.release_journal(mover_.needed());
+  }
   tick_.start(mover_.hurried(loop_.now()) ? kTickHurried : kTickEvery);
 }
 

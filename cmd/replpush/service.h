@@ -121,7 +121,7 @@ class Service {
   bool looking_ = false, look_again_ = false;
   std::set<model::PartitionId> to_measure_;
   uint64_t measure_ = 0;
-  base::Instant looked_at_, live_at_, all_live_at_;
+  base::Instant looked_at_, live_at_, all_live_at_, release_at_;
   std::deque<mv::Input> inputs_;
   bool stepping_ = false;
 };

@@ -1,6 +1,7 @@
 #include "cmd/replpush/source.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "cmd/replpush/log_batch.h"
@@ -28,6 +29,9 @@ constexpr Lane kLog = Lane::journal, kIndex = Lane::background, kPositions = Lan
 constexpr base::Duration kPositionsPause = std::chrono::milliseconds(50);  // between syncs of the positions
 constexpr size_t kHoldsMax = size_t{1} << 20;
 constexpr std::string_view kPushLock = "push/replpush.lock", kHolds = "push/holds";
+// The first segment worth reading. Only a hint: a wrong number costs a longer scan or a snapshot.
+constexpr std::string_view kJournalStart = "push/journal-start";
+constexpr size_t kJournalStartMax = 32;
 
 store::PositionKey key_of(const mv::MarkKey& k) { return {k.own, k.target}; }
 
@@ -69,6 +73,7 @@ struct Source::Impl {
   std::unique_ptr<host::Watch> page_watch;
   std::map<mv::MarkKey, mv::RecordMark> unwritten;  // the newest of each
   bool writing = false;
+  uint64_t saved_start = 1;
   io::Timer pause{loop, [this] { write_marks(); }};
   std::vector<store::PositionKey> forgotten;
   store::LaneMonitor monitor{{kLog, "journal"}, {kIndex, "index"}, {kPositions, "positions"}};
@@ -126,6 +131,8 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
       [&im]() -> Status {
         im.log = {};
         TRY_ASSIGN(im.log.journal, store::JournalReader::open(im.disk));
+        if (const auto start = im.disk.read_whole(kJournalStart, kJournalStartMax))
+          (void)im.log.journal->release_below(std::strtoull(start->c_str(), nullptr, 10));  // else it reads more
         TRY_ASSIGN(im.log.direct, im.host.open_index_reader());
         im.log.direct->release();  // opening took a snapshot; nobody keeps one between two turns (R11)
         return base::ok();
@@ -182,6 +189,25 @@ std::vector<std::pair<mv::StreamId, model::LogPoint>> Source::live(bool all) {
   for (const auto& [pair, point] : impl_->page->take_confirmed(all))
     out.emplace_back(mv::StreamId{pair.own, pair.target}, point);
   return out;
+}
+
+void Source::release_journal(std::map<model::PartitionId, model::Lsn> needed) {
+  auto self = impl_.get();
+  self->run<uint64_t>(
+      kLog,
+      [self, needed = std::move(needed)]() -> uint64_t {
+        const auto& journal = self->log.journal;
+        return journal ? journal->release_below(journal->first_needed(needed)).value_or(0) : 0;
+      },
+      [self](uint64_t start) {
+        if (start == 0 || start == self->saved_start) return;
+        self->write_marks();  // the positions that allowed it go first
+        self->run<Status>(
+            kPositions, [self, start] { return self->disk.write_whole(kJournalStart, std::to_string(start) + "\n"); },
+            [self, start](const Status& saved) {
+              if (saved) self->saved_start = start;
+            });
+      });
 }
 
 void Source::read_log(mv::ReadLog ask, model::ServerNumber number, Done<mv::LogRead> done) {

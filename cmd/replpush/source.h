@@ -63,6 +63,8 @@ class Source {
   // The logs, and the confirmations by live sends, that changed since the last call; also those asked for.
   void logs(std::shared_ptr<const HeldLogs> held, std::set<model::PartitionId> wanted, Done<Logs> done);
   std::vector<std::pair<mv::StreamId, model::LogPoint>> live(bool all);
+  // Forgets the segments before these LSNs, and records where to start reading after a restart.
+  void release_journal(std::map<model::PartitionId, model::Lsn> needed);
 
   void read_log(mv::ReadLog ask, model::ServerNumber self, Done<mv::LogRead> done);
   void open_snapshot(mv::OpenSnapshot ask, Done<mv::SnapshotOpened> done);

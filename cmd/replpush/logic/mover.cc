@@ -528,4 +528,13 @@ bool Mover::all_done() const {
   return true;
 }
 
+std::map<model::PartitionId, model::Lsn> Mover::needed() const {
+  std::map<model::PartitionId, model::Lsn> from;
+  for (const auto& [id, stream] : streams_) {
+    auto& lsn = from.try_emplace(stream->target().source, stream->needed()).first->second;
+    lsn = std::min(lsn, stream->needed());
+  }
+  return from;
+}
+
 }  // namespace cantle::proto::mover

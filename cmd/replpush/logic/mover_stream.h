@@ -50,6 +50,7 @@ class MoverStream {
   void hold(bool held);
   void wake();
   void requeue(base::Instant now, Effects& out);  // from zero
+  model::Lsn needed() const { return position_.needed(); }
 
   // Merges.
   bool waits_for_joined() const;

@@ -66,6 +66,11 @@ void StreamPosition::record_progress(base::Instant now, Effects& out) {
   if (mark_.snapshot != recorded_.snapshot || now - recorded_at_ >= kRecordEvery) record(now, out);
 }
 
+model::Lsn StreamPosition::needed() const {
+  const auto after = [](const Mark& mark) { return mark.snapshot != 0 ? mark.snapshot_from.lsn : mark.at.lsn; };
+  return std::min(after(mark_), after(recorded_)).next();
+}
+
 const LogState* StreamPosition::log() const {
   const auto it = shared_.logs.find(target_.source);
   return it == shared_.logs.end() ? nullptr : &it->second;

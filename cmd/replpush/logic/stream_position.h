@@ -44,6 +44,7 @@ class StreamPosition {
   bool loaded() const { return stage_ != Stage::loading; }
   bool known() const { return stage_ == Stage::known; }
   bool in_snapshot() const { return mark_.snapshot != 0; }
+  model::Lsn needed() const;  // the first LSN to read, now or after a restart
   bool behind() const;
   bool reached(model::Lsn goal) const { return lsn() >= goal && (verified_ || !behind()); }
 

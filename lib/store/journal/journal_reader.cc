@@ -5,11 +5,12 @@
 #include <set>
 
 #include "lib/base/check.h"
+#include "lib/store/disk/root.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/merge.h"
+#include "lib/store/journal/block_map.h"
 #include "lib/store/journal/journal_format.h"
 #include "lib/store/journal/log_scan.h"
-#include "lib/store/journal/quorum_log.h"
 #include "lib/store/journal/recovery.h"
 
 namespace cantle::store {
@@ -21,25 +22,28 @@ using model::LogPoint;
 using model::Lsn;
 using model::PartitionId;
 
-// A longer gap between two blocks of a partition starts a new mark, so that reads skip other partitions' blocks.
-constexpr uint64_t kGapMax = uint64_t{8} << 10;
-constexpr size_t kGapMarksMax = size_t{1} << 20;  // 40 MiB; beyond this, marks are kMarkEvery apart
+constexpr size_t kReaderRunBytesMax = size_t{8} << 20;  // in memory; more go to temporary files
 
 struct Mark {
   Lsn first;
   JournalPosition at;
-  uint64_t end = 0;  // segment offset after the last block of the partition before the next mark
+  LogPoint before{};
 };
 
 // What was seen of one partition's own blocks.
 struct PartLog {
-  std::vector<Mark> marks;  // ascending
+  std::vector<Mark> marks;  // its first block in each segment
   Lsn oldest;               // first LSN of the first block; 0: none seen
   LogPoint before;          // what that block says came before it
   LogPoint end;
   std::vector<Mark> cuts;  // of a quorum table's: where it was cut, and the last LSN kept
   Mark last;               // the block where the last walk stopped: the next mostly goes on there; segment 0: none
   bool any() const { return oldest.value != 0; }
+  // The mark of the segment that holds `lsn`, or the first mark.
+  std::vector<Mark>::const_iterator find(Lsn lsn) const {
+    const auto after = std::partition_point(marks.begin(), marks.end(), [lsn](const Mark& m) { return m.first <= lsn; });
+    return after == marks.begin() ? after : after - 1;
+  }
   bool lives(const Frame& f) const {
     return std::none_of(cuts.begin(), cuts.end(),
                         [&](const Mark& c) { return c.at > f.at && c.first < f.header.last(); });
@@ -66,6 +70,7 @@ struct JournalReader::Impl {
   base::Status advance(const JournalPosition& end);
   base::Result<bool> scan_segment(const JournalPosition& end);
   base::Status take(const Frame& frame, SegmentScanner& scanner);
+  void map_block(const Frame& frame);
   void take_block(const Frame& frame);
   void take_truncate(const Frame& frame);
   base::Status take_divide(std::string_view payload, uint64_t segment);
@@ -85,6 +90,7 @@ struct JournalReader::Impl {
   enum class Walked : uint8_t { done, stopped, gone };
   base::Result<Walked> walk(const PartitionId& partition, Lsn from, bool payload,
                             const std::function<base::Result<bool>(const Frame&, std::string_view)>& each);
+  base::Result<Walked> walk_range(PartLog& log, const LogWalk& range, bool payload, const LogWalk::Each& each);
 
   Disk& disk;
   JournalPosition seen;  // sequence 0: nothing yet
@@ -92,6 +98,7 @@ struct JournalReader::Impl {
   std::map<PartitionId, PartLog> logs;
   std::map<PartitionId, Origin> origins;
   std::vector<Divided> divides;
+  std::vector<uint64_t> divide_segments;
   struct MergeSeen {
     Merged merged;
     uint64_t segment = 0;  // where it stands
@@ -105,7 +112,8 @@ struct JournalReader::Impl {
   std::set<PartitionId> listed;                            // by the parts of a list of tenures that were met so far
   std::map<PartitionId, model::AssignmentId> assignments;  // the owner of each log, where known
   uint32_t next_part = 0;
-  size_t mark_count = 0;  // upper bound; recounted at each new segment
+  std::map<uint64_t, BlockMap> maps;  // by segment
+  RunSpiller spiller{disk, std::string(kPositionsDir) + "/blocks.tmp"};
   Changes changes;
   uint64_t damaged = 0;
   SegmentFiles files{disk};
@@ -123,7 +131,7 @@ base::Status JournalReader::Impl::advance(const JournalPosition& end) {
   if (end.sequence <= seen.sequence) return ok();
   if (seen.segment != end.segment) {  // segments may have been retired
     TRY_ASSIGN(const auto segments, list_segments(disk));
-    const uint64_t oldest = segments.empty() ? end.segment : segments.front();
+    const uint64_t oldest = std::max(kept, segments.empty() ? end.segment : segments.front());
     forget_below(oldest);
     if (seen.segment < oldest) seen = {oldest, 0, seen.sequence};
   }
@@ -243,6 +251,7 @@ base::Status JournalReader::Impl::take_divide(std::string_view payload, uint64_t
   if (d.has_low) origins[d.low] = {d.parent, d.at, segment};
   if (d.has_high) origins[d.high] = {d.parent, d.at, segment};
   divides.push_back(std::move(d));
+  divide_segments.push_back(segment);
   return ok();
 }
 
@@ -274,6 +283,17 @@ void JournalReader::Impl::take_truncate(const Frame& frame) {
   log->cuts.push_back({keep.lsn, frame.at});
 }
 
+void JournalReader::Impl::map_block(const Frame& frame) {
+  if (!maps.empty() && maps.rbegin()->first != frame.at.segment) {
+    auto& full = maps.rbegin()->second;
+    full.seal();
+    size_t bytes = 0;
+    for (const auto& [segment, map] : maps) bytes += map.run_bytes();
+    if (bytes > kReaderRunBytesMax) full.replace_runs(spiller.write(*full.runs().memory).value_or(FrameRuns{}));
+  }
+  maps.try_emplace(maps.end(), frame.at.segment, frame.at)->second.add(frame);
+}
+
 void JournalReader::Impl::take_block(const Frame& frame) {
   const auto& h = frame.header;
   const LogPoint before = before_of(h);
@@ -289,13 +309,9 @@ void JournalReader::Impl::take_block(const Frame& frame) {
     log.oldest = h.first;
     log.before = before;
   }
-  const Mark* last = log.marks.empty() ? nullptr : &log.marks.back();
-  if (last == nullptr || last->at.segment != frame.at.segment || frame.at.offset - last->at.offset >= kMarkEvery ||
-      (frame.at.offset - last->end > kGapMax && mark_count < kGapMarksMax)) {
-    log.marks.push_back({h.first, frame.at});
-    mark_count++;
-  }
-  log.marks.back().end = frame.end().offset;
+  if (log.marks.empty() || log.marks.back().at.segment != frame.at.segment)
+    log.marks.push_back({h.first, frame.at, before});
+  map_block(frame);
   changes.logs.insert(h.partition);
   log.end = point_of(h);
 }
@@ -303,6 +319,9 @@ void JournalReader::Impl::take_block(const Frame& frame) {
 void JournalReader::Impl::forget_below(uint64_t segment) {
   kept = std::max(kept, segment);
   files.close_below(segment);
+  maps.erase(maps.begin(), maps.lower_bound(segment));
+  const auto splits = std::erase_if(divide_segments, [&](uint64_t at) { return at < segment; });
+  divides.erase(divides.begin(), divides.begin() + static_cast<ptrdiff_t>(splits));
   const auto retired = [&](const auto& entry) { return entry.second.segment < segment; };
   std::erase_if(merges, retired);
   std::erase_if(merged_at, retired);
@@ -318,13 +337,11 @@ void JournalReader::Impl::forget_below(uint64_t segment) {
       it = logs.erase(it);
     } else {
       log.oldest = keep->first;  // a mark stands at the first block of each segment
-      log.before = {};
+      log.before = keep->before;
       log.marks.erase(log.marks.begin(), keep);
       ++it;
     }
   }
-  mark_count = 0;
-  for (const auto& [partition, log] : logs) mark_count += log.marks.size();
   changes.all = true;
 }
 
@@ -343,45 +360,57 @@ base::Result<JournalReader::Impl::Walked> JournalReader::Impl::walk(
     const std::function<base::Result<bool>(const Frame&, std::string_view)>& each) {
   PartLog* log = own(partition);
   CHECK(log != nullptr && log->any());
-  auto mark = std::upper_bound(log->marks.begin(), log->marks.end(), from,
-                               [](Lsn lsn, const Mark& m) { return lsn < m.first; });
-  if (mark != log->marks.begin()) --mark;
+  auto mark = log->find(from);
   const bool goes_on = log->last.at.segment != 0 && mark->first <= log->last.first && log->last.first <= from;
-  for (const auto first = mark; mark != log->marks.end(); ++mark) {
-    JournalPosition at = goes_on && mark == first ? log->last.at : mark->at;
-    auto file = files.open(at.segment);
-    if (!file && file.error().code == Code::not_found) return Walked::gone;
-    if (!file) return base::fail(std::move(file).error());
-    SegmentScanner scanner(**file, at.segment, at.offset, mark->end);
-    scanner.lend(std::move(window));
-    const struct GiveBack {
-      SegmentScanner& scanner;
-      SegmentScanner::Window& window;
-      ~GiveBack() { window = scanner.take(); }
-    } give_back{scanner, window};
-    while (scanner.offset() < mark->end) {
-      const auto wanted = [&](const Frame& f) {
-        return model::is_log_block(f.header.kind) && f.header.partition == partition && f.header.last() >= from &&
-               log->lives(f);
-      };
-      const auto wants_payload = [&](const Frame& f) { return payload && wanted(f); };
-      bool lost = false;
-      const auto still_there = [&]() -> base::Result<bool> {
-        TRY_ASSIGN(lost, gone(at.segment));
-        return !lost;
-      };
-      TRY_ASSIGN(const auto frame, next_frame(scanner, at.sequence, wants_payload, still_there));
-      if (lost) return Walked::gone;
-      if (!frame) break;
-      at.sequence = frame->at.sequence + 1;
-      const auto& h = frame->header;
-      if (wanted(*frame)) {
-        log->last = {h.first, frame->at};
-        TRY_ASSIGN(const bool go_on, each(*frame, scanner.payload()));
-        if (!go_on || h.last() >= log->end.lsn) return Walked::stopped;
-      }
-      scanner.pass(*frame);
+  base::Result<Walked> walked = Walked::done;
+  for (const auto first = mark; mark != log->marks.end() && walked == Walked::done; ++mark) {
+    const auto start = goes_on && mark == first ? log->last.at : mark->at;
+    LogCursor cursor;
+    cursor.walk = {partition, 0, from, {}, {}};
+    maps.at(mark->at.segment).add_to(cursor);
+    cursor.each_range([&](const JournalPosition& begin, const JournalPosition& end) {
+      walked = walk_range(*log, {partition, 0, from, begin.offset < start.offset ? start : begin, end}, payload, each);
+      return walked == Walked::done;
+    });
+  }
+  return walked;
+}
+
+base::Result<JournalReader::Impl::Walked> JournalReader::Impl::walk_range(PartLog& log, const LogWalk& range,
+                                                                          bool payload, const LogWalk::Each& each) {
+  auto at = range.at;
+  auto file = files.open(at.segment);
+  if (!file && file.error().code == Code::not_found) return Walked::gone;
+  if (!file) return base::fail(std::move(file).error());
+  SegmentScanner scanner(**file, at.segment, at.offset, range.end.offset);
+  scanner.lend(std::move(window));
+  const struct GiveBack {
+    SegmentScanner& scanner;
+    SegmentScanner::Window& window;
+    ~GiveBack() { window = scanner.take(); }
+  } give_back{scanner, window};
+  const auto wanted = [&](const Frame& f) {
+    return model::is_log_block(f.header.kind) && f.header.partition == range.partition &&
+           f.header.last() >= range.from && log.lives(f);
+  };
+  const auto wants_payload = [&](const Frame& f) { return payload && wanted(f); };
+  while (scanner.offset() < range.end.offset) {
+    bool lost = false;
+    const auto still_there = [&]() -> base::Result<bool> {
+      TRY_ASSIGN(lost, gone(at.segment));
+      return !lost;
+    };
+    TRY_ASSIGN(const auto frame, next_frame(scanner, at.sequence, wants_payload, still_there));
+    if (lost) return Walked::gone;
+    if (!frame) break;
+    at.sequence = frame->at.sequence + 1;
+    const auto& h = frame->header;
+    if (wanted(*frame)) {
+      log.last = {h.first, frame->at};
+      TRY_ASSIGN(const bool go_on, each(*frame, scanner.payload()));
+      if (!go_on || h.last() >= log.end.lsn) return Walked::stopped;
     }
+    scanner.pass(*frame);
   }
   return Walked::done;
 }
@@ -400,6 +429,26 @@ JournalPosition JournalReader::seen() const { return impl_->seen; }
 const std::vector<Divided>& JournalReader::divides() const { return impl_->divides; }
 JournalReader::Changes JournalReader::take_changes() { return std::exchange(impl_->changes, {}); }
 uint64_t JournalReader::damaged_places() const { return impl_->damaged; }
+
+uint64_t JournalReader::first_needed(const std::map<PartitionId, Lsn>& from) const {
+  uint64_t first = from.empty() ? UINT64_MAX : impl_->seen.segment;
+  for (const auto& [partition, lsn] : from) {
+    if (const auto last = end(partition); !last || lsn > last->lsn) continue;
+    const auto* log = impl_->own(impl_->owner(partition, lsn).partition);
+    if (log == nullptr || !log->any() || lsn < log->oldest) return impl_->kept;  // it may need merged logs
+    first = std::min(first, log->find(lsn)->at.segment);
+  }
+  return first;
+}
+
+base::Result<uint64_t> JournalReader::release_below(uint64_t segment) {
+  if (segment <= impl_->kept) return impl_->kept;
+  // Callers fall back on the index, so it must have everything that is released.
+  TRY_ASSIGN(const auto roots, Roots::read(impl_->disk));
+  segment = std::min(segment, roots.older() == nullptr ? 0 : roots.older()->applied.segment);
+  if (segment > impl_->kept) impl_->forget_below(segment);
+  return impl_->kept;
+}
 
 std::optional<LogPoint> JournalReader::end(const PartitionId& partition) const {
   // Its last blocks may be damaged.

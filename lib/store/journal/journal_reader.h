@@ -1,5 +1,5 @@
 // JournalReader: a partition's log as it stands in a journal that somebody else writes. It builds its
-// own sparse index by scanning frames up to the durable end that the live page names.
+// own index by scanning frames up to the durable end that the live page names.
 //
 // Use
 //   TRY_ASSIGN(auto reader, JournalReader::open(disk));
@@ -29,6 +29,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -87,6 +88,10 @@ class JournalReader {
 
   base::Status advance(const JournalPosition& durable_end);
   JournalPosition seen() const;
+  // The oldest segment needed to read these logs from these LSNs on.
+  uint64_t first_needed(const std::map<model::PartitionId, model::Lsn>& from) const;
+  // Treats earlier segments as retired, if the writer's checkpoints would allow that. Returns the first one kept.
+  base::Result<uint64_t> release_below(uint64_t segment);
   // The logs that advance() changed since the last call.
   struct Changes {
     std::set<model::PartitionId> logs;
@@ -105,7 +110,7 @@ class JournalReader {
   // wanted, and no more.
   using Each = std::function<base::Result<bool>(const model::BlockHeader& header, std::string_view payload)>;
   base::Result<LogPart> read(const model::PartitionId& partition, model::Lsn from, size_t max_bytes, const Each& each);
-  // Divides met while scanning, in journal order.
+  // The splits in the segments that are kept, in journal order.
   const std::vector<Divided>& divides() const;
   // The merge that this partition's log began with, as long as the journal has it; null: none.
   const Merged* merge_into(const model::PartitionId& target) const;
