@@ -21,7 +21,7 @@ base::Status Catalog::open_index(RecoveryReport& report) {
     index_.reset();
     live_.clear();
     lookup_.clear();
-    others_.clear();
+    while (!others_.empty()) erase_other(others_.begin()->first);
     extents_.clear();
     quorum_logs_ = 0;
     index_applied_ = {};
@@ -57,7 +57,7 @@ base::Status Catalog::load_rows() {
   for (const auto& row : rows) {
     if (row.tombstones) raise_highest(row.tombstones->floor);
     if (row.state != RowState::live) {
-      others_[{row.partition, row.assignment}] = row;
+      put_other(row);
       continue;
     }
     add_log(std::make_shared<Log>(row, LogOrigin::recovered));
@@ -139,11 +139,39 @@ void Catalog::put_other(TenureRow row) {
     lookup_.erase(id.partition);
     live_.erase(id.partition);
   }
+  erase_other(id);
+  if (row.state == RowState::aside) aside_.insert(id);
+  if (row.state == RowState::trash) trash_.emplace(row.trash_until_ms, id);
+  for (const auto& child : row.children) parents_.emplace(child, id);
   others_[id] = std::move(row);
+}
+
+void Catalog::erase_other(const TenureId& id) {
+  const auto it = others_.find(id);
+  if (it == others_.end()) return;
+  aside_.erase(id);
+  trash_.erase({it->second.trash_until_ms, id});
+  for (const auto& child : it->second.children) parents_.erase({child, id});
+  others_.erase(it);
+}
+
+std::vector<const TenureRow*> Catalog::others_of(const model::PartitionId& partition) const {
+  std::vector<const TenureRow*> rows;
+  for (auto it = others_.lower_bound({partition, {}}); it != others_.end() && it->first.partition == partition; ++it)
+    rows.push_back(&it->second);
+  return rows;
+}
+
+std::vector<const TenureRow*> Catalog::parents_of(const model::PartitionId& partition) const {
+  std::vector<const TenureRow*> rows;
+  for (auto it = parents_.lower_bound({partition, {}}); it != parents_.end() && it->first == partition; ++it)
+    rows.push_back(&others_.at(it->second));
+  return rows;
 }
 
 void Catalog::update_extent(model::ExtentId extent, ExtentRow row) {
   if (row.pieces.empty()) expiries_.drop(extent);
+  extent_updates_++;
   if (row.pieces.empty())
     extents_.erase(extent);
   else

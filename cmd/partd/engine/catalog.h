@@ -10,6 +10,7 @@
 #include <set>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/index/apply.h"
@@ -47,13 +48,19 @@ class Catalog {
   void count_quorum_logs();
   void job_applied(const ApplyJob& done);
   void add_log(const std::shared_ptr<Log>& log);
-  void erase_other(const TenureId& id) { others_.erase(id); }
+  void erase_other(const TenureId& id);
   bool mark_busy(const model::PartitionId& partition) { return busy_.insert(partition).second; }
   void raise_highest(const model::Version& version) { highest_ = std::max(highest_, version); }
 
   const std::shared_ptr<Index>& index() const { return index_; }
   const std::unordered_map<model::PartitionId, std::shared_ptr<Log>>& live() const { return live_; }
   const std::map<TenureId, TenureRow>& others() const { return others_; }
+  // Subsets of others().
+  std::vector<const TenureRow*> others_of(const model::PartitionId& partition) const;
+  std::vector<const TenureRow*> parents_of(const model::PartitionId& partition) const;
+  const std::set<TenureId>& aside() const { return aside_; }
+  const std::set<std::pair<uint64_t, TenureId>>& trash() const { return trash_; }  // by expiry time
+  uint64_t extent_updates() const { return extent_updates_; }
   const std::map<model::ExtentId, ExtentRow>& extents() const { return extents_; }
   const std::set<model::PartitionId>& busy() const { return busy_; }
   size_t quorum_logs() const { return quorum_logs_; }
@@ -76,6 +83,10 @@ class Catalog {
   std::map<model::ExtentId, ExtentRow> extents_;          // as of the last apply
   std::set<model::PartitionId> busy_;                     // a create, retag, … of it is under way
   size_t quorum_logs_ = 0;                                // of `live_`
+  std::set<TenureId> aside_;
+  std::set<std::pair<uint64_t, TenureId>> trash_;
+  std::set<std::pair<model::PartitionId, TenureId>> parents_;  // by child
+  uint64_t extent_updates_ = 0;
   model::Version highest_;
   JournalPosition index_applied_;  // as the index's meta row says
   bool had_series_ = false;        // when the index was opened

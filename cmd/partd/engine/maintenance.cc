@@ -1,6 +1,7 @@
 #include "cmd/partd/engine/maintenance.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "lib/store/index/content.h"
@@ -14,49 +15,74 @@ namespace {
 
 constexpr uint32_t kCountRecords = 5000;  // counted in one background transaction
 constexpr uint32_t kFreeRecordsLeast = 64;
+constexpr uint32_t kFreeFirstStep = 4;  // rows; the least that a piece takes from a transaction's budget
+
+// The number of rows is unknown, so the steps double: a piece is charged at most about twice what it holds.
+base::Status free_piece(WriteTxn& txn, const Part& part, uint32_t& budget, ExtentRow& row) {
+  TRY_ASSIGN(row, read_extent(txn, part.extent));
+  const auto piece = std::find_if(row.pieces.begin(), row.pieces.end(),
+                                  [&](const Piece& p) { return p.interval == part.interval && p.freeing(); });
+  if (piece == row.pieces.end()) return ok();
+  for (uint32_t step = piece->freed_to.empty() ? kFreeFirstStep : budget; budget > 0; step *= 2) {
+    step = std::min(step, budget);
+    budget -= step;
+    TRY_ASSIGN(auto next,
+               free_records(txn, part.extent, std::max(piece->freed_to, part.interval.begin), part.interval.end, step));
+    if (!next) {
+      TRY(free_txn_rows(txn, part));
+      row.pieces.erase(piece);
+      break;
+    }
+    piece->freed_to = std::move(*next);
+  }
+  return write_extent(txn, part.extent, row);
+}
 
 }  // namespace
 
 // One small piece of work that nobody waits for: freeing, counting what a divide left uncounted, or sweeping the
 // series.
-void Maintenance::background() {
+void Maintenance::background(const WriteCount& writes) {
   if (background_busy_ || applier_.job_running() || health_.failed() || health_.closing()) return;
-  for (auto& [extent, row] : catalog_.extents())
-    for (size_t i = 0; i < row.pieces.size(); i++) {
-      if (row.pieces[i].freeing()) return free_some(extent, i);
-      if (!row.pieces[i].counts.all && !health_.low_space()) return count_some(extent, row.pieces[i].interval, nullptr);
+  if (idle_at_ != catalog_.extent_updates()) {
+    std::vector<Part> freeing;
+    std::optional<Part> uncounted;
+    for (const auto& [extent, row] : catalog_.extents()) {
+      for (const auto& piece : row.pieces) {
+        if (piece.freeing()) freeing.push_back({extent, piece.interval});
+        if (!piece.counts.all && !uncounted) uncounted = {extent, piece.interval};
+      }
+      if (freeing.size() > env_.config.free_records / kFreeFirstStep) break;
     }
+    if (!freeing.empty()) return free_some(std::move(freeing), writes);
+    if (uncounted && !health_.low_space()) return count_some(uncounted->extent, uncounted->interval, nullptr);
+    if (!uncounted) idle_at_ = catalog_.extent_updates();
+  }
   if (!deduplication_.series_sweep_due()) return;
   background_busy_ = true;
   deduplication_.sweep_series([this] { background_busy_ = false; });
 }
 
-void Maintenance::free_some(model::ExtentId extent, size_t piece) {
+void Maintenance::free_some(std::vector<Part> parts, const WriteCount& writes) {
   background_busy_ = true;
-  const auto interval = catalog_.extents().at(extent).pieces[piece].interval;
-  auto row = std::make_shared<ExtentRow>();
   // A transaction needs new pages before it releases the old ones.
-  const uint32_t max = std::exchange(free_failed_, false) ? std::min(env_.config.free_records, kFreeRecordsLeast)
-                                                          : env_.config.free_records;
+  const uint32_t max = free_failed_ ? std::min(env_.config.free_records, kFreeRecordsLeast) : env_.config.free_records;
+  if (free_failed_) parts.resize(1);
+  auto rows = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
   index_writer_.index_txn(
-      [extent, interval, row, max](WriteTxn& txn) -> base::Status {
-        TRY_ASSIGN(*row, read_extent(txn, extent));
-        const auto it = std::find_if(row->pieces.begin(), row->pieces.end(),
-                                     [&](const Piece& p) { return p.interval == interval && p.freeing(); });
-        if (it == row->pieces.end()) return ok();
-        TRY_ASSIGN(auto next, free_records(txn, extent, std::max(it->freed_to, interval.begin), interval.end, max));
-        if (!next) TRY(free_txn_rows(txn, {extent, interval}));
-        if (next)
-          it->freed_to = std::move(*next);
-        else
-          row->pieces.erase(it);
-        return write_extent(txn, extent, *row);
+      [parts, rows, max](WriteTxn& txn) -> base::Status {
+        uint32_t budget = max;
+        for (const auto& part : parts)
+          if (budget > 0) TRY(free_piece(txn, part, budget, (*rows)[part.extent]));
+        return ok();
       },
-      [this, extent, interval, row](const base::Status& s) {
+      [this, parts, rows, writes, before = writes ? writes() : 0](const base::Status& s) {
         background_busy_ = false;
         free_failed_ = !s;
-        catalog_.txn_entries().free(extent, interval);
-        if (s) catalog_.update_extent(extent, *row);
+        for (const auto& part : parts) catalog_.txn_entries().free(part.extent, part.interval);
+        if (!s) return;
+        catalog_.update_extents(*rows);
+        if (writes && writes() == before) background(writes);
       });
 }
 

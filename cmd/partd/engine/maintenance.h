@@ -2,6 +2,8 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <vector>
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
@@ -23,11 +25,13 @@ class Maintenance {
         deduplication_(deduplication),
         applier_(applier) {}
 
-  void background();
+  // Freeing continues without waiting for the next call while `writes` returns the same count.
+  using WriteCount = std::function<uint64_t()>;
+  void background(const WriteCount& writes = nullptr);
   void hash(const TenureId& id, std::function<void(base::Result<Engine::HashAt>)> done);
 
  private:
-  void free_some(model::ExtentId extent, size_t piece);
+  void free_some(std::vector<Part> parts, const WriteCount& writes);
   void count_some(model::ExtentId extent, model::Interval interval, Done done);
 
   const Environment& env_;
@@ -38,6 +42,7 @@ class Maintenance {
   Applier& applier_;
 
   bool background_busy_ = false, free_failed_ = false;
+  std::optional<uint64_t> idle_at_;  // Catalog::extent_updates() when no extent needed work
 };
 
 }  // namespace cantle::store

@@ -131,11 +131,11 @@ void Tenures::create_all() {
 
 // An older tenure of the same partition that was set aside and not dropped.
 std::optional<TenureId> Tenures::aside_of(const TenureSpec& spec) const {
-  for (const auto& [id, row] : catalog_.others())
-    if (id.partition == spec.id.partition && row.state == RowState::aside && row.attempt.none() &&
-        row.table == spec.table && row.interval == spec.interval &&
-        row.quorum.has_value() == (spec.mode == LogMode::quorum) && spec.log_start.lsn.value == 0)
-      return id;
+  for (const auto* row : catalog_.others_of(spec.id.partition))
+    if (row->state == RowState::aside && row->attempt.none() && row->table == spec.table &&
+        row->interval == spec.interval && row->quorum.has_value() == (spec.mode == LogMode::quorum) &&
+        spec.log_start.lsn.value == 0)
+      return TenureId{row->partition, row->assignment};
   return std::nullopt;
 }
 

@@ -83,8 +83,7 @@ void Checkpoints::write_images(Done done) {
     rows.back().quorum = tails_.quorum_row(*log);
     rows.back().quorum->promised = log->quorum()->promise().promised();  // stands before this in the journal
   }
-  for (const auto& [id, row] : catalog_.others())
-    if (row.state == RowState::aside) rows.push_back(row);
+  for (const auto& id : catalog_.aside()) rows.push_back(catalog_.others().at(id));
   std::vector<RootImage> images(1);
   size_t bytes = 0;
   for (auto& row : rows) {
