@@ -11,6 +11,7 @@ base::Result<std::unique_ptr<Engine>> Engine::open(EngineParts parts, const Engi
   constexpr uint64_t kSegmentMin = uint64_t{16} << 10;
   if (config.segment_bytes < kSegmentMin || config.segment_bytes % kFrameAlign != 0)
     return base::fail(Code::invalid, "segment size must be at least 16 KiB and a multiple of 8");
+  if (config.segment_bytes > kMappedSegmentMax) return base::fail(Code::invalid, "segment size must be at most 16 GiB");
   auto impl = std::make_unique<Impl>(parts, config, identity);
   auto opened = impl->open();
   if (!opened && impl->catalog.index() && !impl->catalog.index()->health().condemned.empty()) {
@@ -38,8 +39,7 @@ void Engine::shutdown(std::function<void(base::Status)> done) { impl_->shutdown(
 std::vector<Tenure> Engine::tenures() const {
   std::vector<Tenure> out;
   for (const auto& [partition, log] : impl_->catalog.live()) out.push_back(tenure_of(log->row()));
-  for (const auto& [id, row] : impl_->catalog.others())
-    if (row.state == RowState::aside) out.push_back(tenure_of(row));
+  for (const auto& id : impl_->catalog.aside()) out.push_back(tenure_of(impl_->catalog.others().at(id)));
   return out;
 }
 

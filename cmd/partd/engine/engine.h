@@ -118,6 +118,8 @@ struct EngineConfig {
   uint32_t read_threads = 4;        // of the Executor
   // For recovery, until Engine::set_uncompressed(). Read only by Engine::open().
   std::span<const model::TableUuid> uncompressed_tables{};
+  // Memory for the journal positions of log blocks.
+  uint64_t block_index_bytes = uint64_t{8} << 20;
 };
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once

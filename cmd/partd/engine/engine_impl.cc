@@ -13,6 +13,7 @@ using base::ok;
 namespace {
 
 constexpr base::Duration kSecond = std::chrono::seconds(1);
+constexpr base::Duration kCollectEndedEvery = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -83,7 +84,7 @@ void Engine::Impl::tick() {
   applier.maybe_seal();
   if (!health.index_full()) applier.resume();
   reclaimer.tick();
-  maintenance.background();
+  maintenance.background([this] { return queue.appended_blocks(); });
   compactor.tick();
   if (!health.closing()) readers.tick();
   if (now - last_second < kSecond) return;
@@ -98,7 +99,13 @@ void Engine::Impl::tick() {
   if (catalog.quorum_logs() > 0) log_trash.expire_cut_offs(health.low_space());
   health.check_readers();
   retention.retire();
+  segments.blocks().tick(health.wants_space());
+  log_reader.trim_marks();
   checkpoints.maybe_checkpoint(now);
+  if (now < next_collection) return;
+  next_collection = now + kCollectEndedEvery;
+  ended.collect();
+  changes.prune();
 }
 
 void Engine::Impl::shutdown(Done done) {
@@ -138,7 +145,7 @@ EngineStatus Engine::Impl::status() const {
   for (const auto& [extent, row] : catalog.extents())
     s.freeing_extents +=
         std::any_of(row.pieces.begin(), row.pieces.end(), [](const Piece& p) { return p.freeing(); }) ? 1 : 0;
-  for (const auto& [id, row] : catalog.others()) s.trash_tenures += row.state == RowState::trash ? 1 : 0;
+  s.trash_tenures = catalog.trash().size();
   s.lost_places = tenures.lost_places();
   s.mended_blocks = quorum.mended_blocks();
   s.tail_bytes = tails.tail_held();

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/ended_replicas.h"
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/health.h"
 #include "cmd/partd/engine/index/applier.h"
@@ -87,12 +88,13 @@ struct Engine::Impl {
                               deduplication, log_trash, tails,   applier, checkpoints};
   Retention retention{env,          catalog,       journal,    health,      segments, superblock,
                       index_writer, deduplication, log_reader, checkpoints, snapshots};
+  EndedReplicas ended{env, catalog, health, segments, index_writer, deduplication};
   Reclaimer reclaimer{env, catalog, health, log_trash, retention};
   Compactor compactor{env, catalog, health, memtable, index_writer};
   Maintenance maintenance{env, catalog, health, index_writer, deduplication, applier};
 
   RecoveryReport report;
-  base::Instant last_second{};
+  base::Instant last_second{}, next_collection{};
 };
 
 }  // namespace cantle::store

@@ -175,7 +175,6 @@ base::Status Replay::run() {
   const auto started = e_.env.clock.now();
   TRY_ASSIGN(const auto segments, list_segments(e_.env.disk));
   for (const uint64_t n : segments) e_.segments.add_segment(n);
-  e_.log_reader.set_scan_start(start_of_scan().sequence);
   if (rebuild_) TRY(rebuild_rows());
   for (const auto& [partition, log] : e_.catalog.live())
     if (const auto& row = log->row().quorum)
@@ -204,6 +203,7 @@ base::Status Replay::run() {
   }
   e_.segments.erase_after(end.segment);
   e_.segments.add_segment(end.segment);
+  e_.log_reader.recovered(end);
   TRY(settle());
   e_.journal.start(end, tail.file, tail.ready);
   e_.report.took = e_.env.clock.now() - started;

@@ -13,7 +13,7 @@ using model::WatchResult;
 
 namespace {
 
-constexpr size_t kChangeOverhead = 128;  // bytes, encoded or in memory
+constexpr size_t kChangeOverhead = store::ChangeLog::kChangeOverhead;
 // A write that follows the start of a watch has no older version than this: twice the allowed clock skew.
 constexpr uint64_t kStartMarginMs = 10000;
 constexpr uint64_t kSyncedStepMaxMs = 600000;

@@ -53,7 +53,7 @@ struct Watches::Impl : Parts {
     size_t bytes = 0;
     rpc::Responder responder;
     watch::Page page;
-    size_t next = 0;  // result to advance
+    size_t first = 0, next = 0;  // the result to advance is `next` places after `first`
     bool may_wait = false;
     bool shifted = false;  // the client expects shifted LSNs
     base::Instant deadline{};
@@ -155,6 +155,10 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
     run(poll);
   };
   const auto& results = poll.page.reply.results;
+  const auto cached = std::ranges::find_if(results, [&](const auto& r) {
+    return r.position.lsn && changes.is_cached(poll.page.map->table, r.position.keys.begin, *r.position.lsn);
+  });
+  poll.first = static_cast<size_t>(cached - results.begin());
   rollbacks.wants_read(results) ? rollbacks.read(results, begin) : run(poll);
   return base::ok();
 }
@@ -165,7 +169,7 @@ void Watches::Impl::run(Poll& poll) {
     poll.page.map = std::move(map);
   auto& results = poll.page.reply.results;
   for (; poll.next < results.size(); poll.next++) {
-    auto& result = results[poll.next];
+    auto& result = results[(poll.first + poll.next) % results.size()];
     const bool started = result.position.lsn.has_value();
     const auto end = result.position.keys.end;
     const auto read = reader.advance(poll.page, result);

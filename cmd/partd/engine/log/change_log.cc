@@ -1,5 +1,8 @@
 #include "cmd/partd/engine/log/change_log.h"
 
+#include <algorithm>
+#include <functional>
+
 #include "lib/model/timeline.h"
 #include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/log_walk.h"
@@ -11,8 +14,10 @@ using model::Lsn;
 
 namespace {
 
-constexpr size_t kReadHintsMax = 16384;
-constexpr uint64_t kReadSearchBytes = uint64_t{64} << 20;  // of segments, per read
+constexpr base::Duration kChangeScanWait = std::chrono::milliseconds(200);
+constexpr size_t kUnfinishedBytesMax = size_t{8} << 20;  // the newest block may exceed it
+constexpr size_t kUnfinishedBlocksMax = 16;
+constexpr size_t kUnfinishedBlockMin = size_t{16} << 10;
 
 tl::unexpected<base::Error> not_retained(Lsn after) {
   return base::fail(Code::feed_lost, "the changes after LSN " + to_string(after) + " are no longer in the journal");
@@ -107,10 +112,9 @@ base::Result<ChangeLog::Span> ChangeLog::trace(const TenureRow& from, std::strin
 const TenureRow* ChangeLog::parent_of(const TenureRow& row, std::string_view key) const {
   const TenureRow* parent = nullptr;
   Lsn end;
-  for (const auto& [id, other] : catalog_.others()) {
-    if (std::find(other.children.begin(), other.children.end(), row.partition) == other.children.end()) continue;
-    end = std::max(end, other.applied.lsn);
-    if (other.children.size() > 1 || other.interval.contains(key)) parent = &other;
+  for (const auto* other : catalog_.parents_of(row.partition)) {
+    end = std::max(end, other->applied.lsn);
+    if (other->children.size() > 1 || other->interval.contains(key)) parent = other;
   }
   return end == row.log_start.lsn ? parent : nullptr;
 }
@@ -132,94 +136,120 @@ model::LogPoint ChangeLog::skip_markers(const TenureId& log, Lsn after, model::E
 }
 
 struct ChangeLog::Read {
-  LogWalk walk;  // `from` is the next LSN wanted
+  Span span;  // without `epochs`
+  BlockIndex::Query query;
   EpochTable epochs;
-  Lsn end;
   size_t room = 0;
-  std::vector<JournalPosition> starts;  // one in each segment to search
-  std::optional<JournalPosition> rest;  // where the search continues after those
+  base::Instant deadline{};
+  std::function<void(Blocks)> done;
 
   std::vector<model::Block> blocks;
-  std::map<Lsn, JournalPosition> hints;
-  bool gap = false;
   base::Status status = base::ok();
-
-  bool wants_more() const { return status && !gap && room > 0 && walk.from <= end; }
 
   bool take(const Frame& frame, std::string_view payload) {
     const auto& header = frame.header;
-    gap = header.first > walk.from;
-    if (gap) return false;
-    if (hints.size() > 1) hints.erase(std::prev(hints.end()));
-    hints[header.first] = frame.at;
+    if (header.last() < query.from) return true;  // written again after a truncation
+    if (header.first > query.from) return false;
     blocks.push_back({header, std::string(payload)});
-    walk.from = header.last().next();
-    room -= std::min(room, payload.size() + sizeof(model::Block));
-    return wants_more();
-  }
-
-  void run(Disk& disk) {
-    const auto open = [&disk](uint64_t segment) { return open_for_scan(disk, segment); };
-    const auto durable = walk.end;
-    for (auto at = starts.begin(); at != starts.end() && wants_more(); ++at) {
-      walk.at = *at;
-      walk.end = at->segment == durable.segment ? durable : JournalPosition{at->segment, UINT64_MAX, 0};
-      status = walk.run({}, epochs, open, true, std::bind_front(&Read::take, this));
-    }
-    if (wants_more() && rest) hints[walk.from] = *rest;
+    query.from = header.last().next();
+    room -= std::min(room, payload.size() + header.records * kChangeOverhead);
+    return room > 0 && query.from <= span.end;
   }
 };
 
-void ChangeLog::plan(const Span& span, Read& read) {
+void ChangeLog::read(const Span& span, size_t bytes_max, std::function<void(Blocks)> done) {
   const auto& partition = span.log.partition;
-  const Lsn from = span.after.next();
-  read.walk = {partition, 0, from, {}, journal_.durable()};
-  read.end = span.end;
-  JournalPosition start;
-  const auto skip_to = [&start](const JournalPosition& at) {
-    if (std::tie(at.segment, at.offset) > std::tie(start.segment, start.offset)) start = at;
-  };
-  const bool quorum = span.epochs != nullptr;
-  if (quorum) {
-    read.epochs = EpochTable(*span.epochs);
-    if (span.live) skip_to(catalog_.find_log(partition)->quorum()->index().find(from).value_or(start));
+  auto work = std::make_shared<Read>();
+  work->span = span;
+  work->span.epochs = nullptr;
+  work->room = bytes_max;
+  work->deadline = env_.clock.now() + kChangeScanWait;
+  work->done = std::move(done);
+  auto& query = work->query = {partition, 0, span.after.next()};
+  if (span.epochs != nullptr) {
+    work->epochs = EpochTable(*span.epochs);
+    if (const auto* row = catalog_.find_row(span.log); row != nullptr && row->quorum)
+      query.begins = row->quorum->begins;
+    query.superseded =
+        !span.live && (catalog_.find_log(partition) != nullptr || catalog_.others_of(partition).size() > 1);
   } else {
     // An earlier replica of the partition may have used the same LSNs.
-    read.epochs.note(env_.epoch, {});
+    work->epochs.note(env_.epoch, {});
     if (const auto bypass = bypasses_.find(partition); bypass != bypasses_.end())
-      read.walk.begins = bypass->second.sequence;
+      query.begins = bypass->second.sequence;
   }
-  if (auto hint = hints_.upper_bound({span.log, from}); hint != hints_.begin() && (--hint)->first.first == span.log)
-    skip_to(hint->second);
-
-  for (auto it = segments_.all().lower_bound(start.segment); it != segments_.all().end() && !read.rest; ++it) {
-    const auto& [number, info] = *it;
-    if (number > read.walk.end.segment) break;
-    const auto last = info.last.find(partition);
-    if ((last == info.last.end() || last->second < from) && (info.known || !quorum)) continue;
-    const auto at = number == start.segment ? start : JournalPosition{number, 0, 0};
-    if (read.starts.size() * env_.config.segment_bytes < kReadSearchBytes)
-      read.starts.push_back(at);
-    else
-      read.rest = at;
+  for (const auto& cached : unfinished_) {
+    if (cached.log != span.log || cached.begins != query.begins || !cached.continues(span.after)) continue;
+    work->blocks.push_back(cached.block);
+    return env_.executor.defer(env_.lifetime.guard([work] { work->done(std::move(work->blocks)); }));
   }
+  start(work);
 }
 
-void ChangeLog::read(const Span& span, size_t bytes_max, std::function<void(Blocks)> done) {
-  auto work = std::make_shared<Read>();
-  work->room = bytes_max;
-  plan(span, *work);
-  if (const auto* row = catalog_.find_row(span.log); row != nullptr && row->quorum)
-    work->walk.begins = row->quorum->begins;
-  auto finish = [this, work, log = span.log, after = span.after, done = std::move(done)] {
-    if (hints_.size() >= kReadHintsMax) hints_.clear();
-    for (const auto& [lsn, at] : work->hints) hints_[{log, lsn}] = at;
-    if (work->blocks.empty() && !work->status) return done(base::fail(work->status.error()));
-    if (work->blocks.empty() && (work->gap || !work->rest)) return done(not_retained(after));
-    done(std::move(work->blocks));
+void ChangeLog::start(const std::shared_ptr<Read>& read) {
+  auto cursor = segments_.blocks().find(read->query);
+  if (!cursor && cursor.error().code == Code::unavailable)
+    return segments_.blocks().extend(read->query, [this, read] {
+      env_.clock.now() < read->deadline ? start(read) : read->done(std::vector<model::Block>{});
+    });
+  auto finished = env_.lifetime.guard([this, read] { finish(*read); });
+  if (!cursor) {
+    if (cursor.error().code != Code::not_found) read->status = base::fail(Code::io_error, cursor.error().text);
+    return env_.executor.defer(std::move(finished));
+  }
+  cursor->epochs = std::move(read->epochs);
+  if (read->query.superseded) cursor->truncations = {};  // they may be the later replica's
+  auto task = [read, found = std::move(*cursor), &disk = env_.disk] {
+    SegmentFiles files(disk, 1);
+    read->status =
+        found.run(std::bind_front(&SegmentFiles::open, &files), true, std::bind_front(&Read::take, read.get()));
   };
-  env_.executor.run(
-      Lane::read, [work, &disk = env_.disk] { work->run(disk); }, env_.lifetime.guard(std::move(finish)));
+  env_.executor.run(Lane::read, std::move(task), std::move(finished));
+}
+
+void ChangeLog::finish(Read& read) {
+  if (read.blocks.empty() && !read.status) return read.done(base::fail(read.status.error()));
+  if (read.blocks.empty()) return read.done(not_retained(read.span.after));
+  const auto& last = read.blocks.back();
+  const auto* row = catalog_.find_row(read.span.log);
+  if (row != nullptr && read.room == 0 && last.header.records > 1 && last.payload.size() >= kUnfinishedBlockMin) {
+    size_t bytes = last.payload.size();
+    for (const auto& cached : unfinished_) bytes += cached.block.payload.size();
+    while (!unfinished_.empty() && (bytes > kUnfinishedBytesMax || unfinished_.size() >= kUnfinishedBlocksMax)) {
+      bytes -= unfinished_.front().block.payload.size();
+      unfinished_.pop_front();
+    }
+    unfinished_.push_back({read.span.log, read.query.begins, row->table, read.span.keys, last});
+  }
+  read.done(std::move(read.blocks));
+}
+
+bool ChangeLog::is_cached(const model::TableUuid& table, std::string_view key, Lsn after) const {
+  return std::any_of(unfinished_.begin(), unfinished_.end(), [&](const Unfinished& cached) {
+    return cached.continues(after) && cached.table == table && cached.keys.contains(key);
+  });
+}
+
+// Live replicas of the same keys inherit a bypass. A replica that is created later records its own.
+void ChangeLog::prune() {
+  unfinished_.clear();
+  std::map<model::TableUuid, std::vector<Bypass>> removed;
+  std::erase_if(bypasses_, [&](const auto& entry) {
+    const auto& partition = entry.first;
+    const bool gone = catalog_.find_log(partition) == nullptr && !catalog_.busy().contains(partition) &&
+                      catalog_.others_of(partition).empty();
+    if (gone) removed[entry.second.table].push_back(entry.second);
+    return gone;
+  });
+  if (removed.empty()) return;
+  for (const auto& [partition, log] : catalog_.live()) {
+    const auto& row = log->row();
+    for (const auto& bypass : removed[row.table]) {
+      if (bypass.keys.intersect(row.interval).empty()) continue;
+      auto& own = bypasses_.try_emplace(partition, Bypass{row.table, row.interval}).first->second;
+      own.generation = std::max(own.generation, bypass.generation);
+    }
+  }
 }
 
 bool ChangeLog::bypassed_since(uint64_t generation, const model::TableUuid& table, const model::Interval& keys) const {

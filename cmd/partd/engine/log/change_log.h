@@ -9,7 +9,9 @@
 //   * A block that is retired or damaged is never skipped: the result is feed_lost.
 #pragma once
 
+#include <deque>
 #include <map>
+#include <memory>
 
 #include "cmd/partd/engine/index/memtable.h"
 #include "lib/store/journal/journal.h"
@@ -50,6 +52,9 @@ class ChangeLog {
   // Reads the first blocks of a span on a read thread. No blocks: they have not been found yet; call it again.
   using Blocks = base::Result<std::vector<model::Block>>;
   void read(const Span& span, size_t bytes_max, std::function<void(Blocks)> done);
+  static constexpr size_t kChangeOverhead = 128;  // bytes that each record adds to a reply
+  // Whether the change that follows `after` is in a cached block. Reading it first avoids reading that block again.
+  bool is_cached(const model::TableUuid& table, std::string_view key, model::Lsn after) const;
 
   // Counts the changes to push replicas that bypassed their logs: creation, snapshots and repairs.
   uint64_t generation() const { return generation_; }
@@ -57,6 +62,8 @@ class ChangeLog {
   // Wraps the callback of such a change.
   Done bypassing(const model::PartitionId& partition, Done done);
   void note_bypass(const model::PartitionId& partition, const model::TableUuid& table, const model::Interval& keys);
+  // Drops cached blocks, and the bypasses of partitions that have left this server.
+  void prune();
 
  private:
   struct Read;
@@ -68,7 +75,8 @@ class ChangeLog {
   Span span_of(const TenureRow& row) const;
   base::Result<Span> trace(const TenureRow& from, std::string_view key, model::Lsn after, model::Epoch epoch) const;
   const TenureRow* parent_of(const TenureRow& row, std::string_view key) const;
-  void plan(const Span& span, Read& read);
+  void start(const std::shared_ptr<Read>& read);
+  void finish(Read& read);
 
   const Environment& env_;
   Catalog& catalog_;
@@ -78,8 +86,16 @@ class ChangeLog {
 
   uint64_t generation_ = 0;
   std::map<model::PartitionId, Bypass> bypasses_;
-  // Where earlier reads stopped: the blocks of that log from that LSN on are at or after the position.
-  std::map<std::pair<TenureId, model::Lsn>, JournalPosition> hints_;
+  // Large blocks that may not have fitted in a reply, oldest first.
+  struct Unfinished {
+    TenureId log;
+    uint64_t begins = 0;
+    model::TableUuid table;
+    model::Interval keys;
+    model::Block block;
+    bool continues(model::Lsn after) const { return block.header.first <= after && after < block.header.last(); }
+  };
+  std::deque<Unfinished> unfinished_;
 };
 
 }  // namespace cantle::store

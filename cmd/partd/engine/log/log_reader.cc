@@ -1,8 +1,8 @@
 #include "cmd/partd/engine/log/log_reader.h"
 
 #include <algorithm>
-#include <deque>
-#include <map>
+#include <functional>
+#include <utility>
 
 #include "lib/wire/block.h"
 
@@ -26,26 +26,41 @@ base::Result<std::optional<LogPoint>> LogReader::find_point(Log& log, Lsn lsn) {
     if (const auto point = q.tail().point_at(lsn); point && !q.unsynced().truncates(lsn)) return point;
     return q.unsynced().point_at(lsn);
   }
-  TRY_ASSIGN(const auto at, place_of(log, lsn));
-  std::optional<LogPoint> found;
-  TRY(walk(log, lsn, at, false, [&](const Frame& f, std::string_view) -> base::Result<bool> {
-    if (f.header.first > lsn) return base::fail(Code::corrupt, "the log is damaged at the requested LSN");
-    if (f.header.last() == lsn) found = point_of(f.header);
+  // The next block names this point too, and in a quiet log it may be much closer to the journal's end.
+  const auto next = frame_at(log, lsn.next());
+  if (next) return next->header.prev_lsn == lsn ? std::optional(before_of(next->header)) : std::nullopt;
+  if (next.error().code == Code::unavailable) return base::fail(next.error());
+  TRY_ASSIGN(const auto own, frame_at(log, lsn));
+  return own.header.last() == lsn ? std::optional(point_of(own.header)) : std::nullopt;
+}
+
+base::Result<Frame> LogReader::frame_at(const Log& log, Lsn lsn) {
+  base::Result<Frame> found = base::fail(Code::corrupt, "the log is damaged at the requested LSN");
+  TRY(walk(log, lsn, {}, false, [&](const Frame& f, std::string_view) -> base::Result<bool> {
+    if (f.header.first <= lsn) found = f;
     return false;
   }));
   return found;
 }
 
 base::Result<JournalPosition> LogReader::place_of(Log& log, Lsn lsn) {
-  auto& q = *log.quorum();
-  if (lsn > log.row().log_start.lsn) {
-    if (const auto at = q.index().find(lsn)) return *at;
-    if (!q.locator().complete()) {
-      learn_logs();
-      return base::fail(retry_later(Code::unavailable, "older blocks are being looked up"));
-    }
-  }
-  return base::fail(Code::not_found, "the requested LSN is older than the retained log");
+  TRY_ASSIGN(const auto frame, frame_at(log, lsn));
+  return frame.at;
+}
+
+base::Result<LogCursor> LogReader::seek(const Log& log, Lsn from) {
+  if (from <= log.row().log_start.lsn)
+    return base::fail(Code::not_found, "the requested LSN is older than the retained log");
+  const auto& q = *log.quorum();
+  const BlockIndex::Query query{log.row().partition, q.begins(), from};
+  auto cursor = segments_.blocks().find(query);
+  if (!cursor && cursor.error().code == Code::unavailable) segments_.blocks().extend(query, nullptr);
+  // Elections read blocks that are not applied yet, and must not wait for a scan.
+  if (const auto mark = q.index().find(from); mark && !cursor)
+    cursor = LogCursor{
+        {query.partition, query.begins, from, {}, {}}, {{*mark, journal_.durable()}}, q.index().ahead(from), {}};
+  if (cursor) cursor->epochs = q.history().epochs();
+  return cursor;
 }
 
 base::Result<std::vector<model::Block>> LogReader::read_log(const model::PartitionId& partition, Lsn from,
@@ -66,8 +81,7 @@ base::Result<std::vector<model::Block>> LogReader::read_log(const model::Partiti
       bytes += block->payload.size();
       continue;
     }
-    TRY_ASSIGN(const auto at, place_of(*log, next));
-    TRY(walk(*log, next, at, true, [&](const Frame& f, std::string_view payload) -> base::Result<bool> {
+    TRY(walk(*log, next, {}, true, [&](const Frame& f, std::string_view payload) -> base::Result<bool> {
       const auto& h = f.header;
       if (h.last() > end) return false;
       if (h.first > next) return false;  // a damaged block is in between: told when it is asked for
@@ -83,21 +97,17 @@ base::Result<std::vector<model::Block>> LogReader::read_log(const model::Partiti
 }
 
 base::Status LogReader::walk(const Log& log, Lsn from, JournalPosition at, bool payload, const LogWalk::Each& each) {
-  const auto& q = *log.quorum();
-  const LogWalk walk{log.row().partition, q.begins(), from, at, journal_.durable()};
-  return walk.run(
-      q.index(), q.history().epochs(), [this](uint64_t segment) { return files_.open(segment); }, payload, each);
+  TRY_ASSIGN(auto cursor, seek(log, from));
+  cursor.walk.begins = std::max(cursor.walk.begins, at.sequence);
+  return cursor.run(std::bind_front(&SegmentFiles::open, &files_), payload, each);
 }
 
 void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t bytes_max, Engine::SeeBlock see,
                            Engine::LocateBlock locate, Done done) {
   struct Work {
-    LogWalk walk;
-    LogIndex index;
-    EpochTable epochs;
+    LogCursor cursor;
     Lsn from, next, end;
     size_t bytes_max = 0;
-    uint64_t last_mark = UINT64_MAX;  // journal sequence
     Engine::SeeBlock see;
     Engine::LocateBlock locate;
   };
@@ -110,12 +120,8 @@ void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t
     work->see = std::move(see);
     work->locate = std::move(locate);
     if (work->next > work->end) return ok();
-    TRY_ASSIGN(const auto at, place_of(*log, work->next));
-    work->walk = {partition, log->quorum()->begins(), work->next, at, journal_.durable(), work->locate != nullptr};
-    work->index = log->quorum()->index().ahead(work->next);
-    // Past the copied marks, the thread would have to read every other partition's blocks to find the next one.
-    if (work->index.marks() == kMarksAhead) work->last_mark = work->index.find(work->end)->sequence;
-    work->epochs = log->quorum()->history().epochs();
+    TRY_ASSIGN(work->cursor, seek(*log, work->next));
+    work->cursor.walk.skip_large = work->locate != nullptr;
     return ok();
   };
   const auto prepared = prepare();
@@ -123,9 +129,10 @@ void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t
     return env_.executor.defer(env_.lifetime.guard([prepared, done = std::move(done)] { done(prepared); }));
   auto task = [work, &disk = env_.disk] {
     size_t bytes = 0;
+    SegmentFiles files(disk, 1);
     std::shared_ptr<File> current;
     const auto open = [&](uint64_t segment) -> base::Result<std::shared_ptr<File>> {
-      TRY_ASSIGN(current, open_for_scan(disk, segment));
+      TRY_ASSIGN(current, files.open(segment));
       return current;
     };
     const auto each = [&](const Frame& f, std::string_view payload) -> base::Result<bool> {
@@ -136,16 +143,11 @@ void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t
       else
         work->see(h, {payload.data() - wire::kBlockHeaderSize, wire::kBlockHeaderSize + payload.size()});
       work->next = h.last().next();
-      if (f.at.sequence >= work->last_mark) work->end = h.last();
       bytes += h.length;
-      return bytes < work->bytes_max && work->next <= work->end && !work->index.lies_far(work->next, f.at, h.length);
+      return bytes < work->bytes_max && work->next <= work->end;
     };
     // What cannot be read is looked at once more, below.
-    for (Lsn begun; work->next <= work->end && bytes < work->bytes_max && begun != work->next;) {
-      begun = work->walk.from = work->next;
-      if (begun != work->from) work->walk.at = work->index.find(begun).value_or(work->walk.at);
-      (void)work->walk.run(work->index, work->epochs, open, true, each);
-    }
+    (void)work->cursor.run(open, true, each);
   };
   // A thread does not know whether a block is damaged or its segment was retired under it. The loop does.
   env_.executor.run(Lane::read, std::move(task), env_.lifetime.guard([this, partition, work, done = std::move(done)] {
@@ -199,55 +201,26 @@ base::Result<Engine::Behind> LogReader::read_behind(const model::PartitionId& pa
 
 void LogReader::forget_segment(uint64_t segment) {
   files_.close(segment);
+  segments_.blocks().forget_below(segment + 1);
   if (catalog_.quorum_logs() == 0) return;
   for (auto& [partition, log] : catalog_.live())
     if (log->quorum()) log->quorum()->locator().forget_below(segment + 1);
 }
 
-// What stands in segments from before the place where the last recovery began, when somebody asks for it. One segment
-// after the other, in the background.
-struct LogReader::Learning {
-  std::map<model::PartitionId, std::pair<uint64_t, BlockLocator>> logs;  // where each begins
-  std::deque<uint64_t> segments;
-  uint64_t before = 0;  // journal sequence
-};
-
-void LogReader::learn_logs() {
-  if (learning_logs_) return;
-  learning_logs_ = true;
-  auto work = std::make_shared<Learning>();
-  for (const auto& [partition, log] : catalog_.live())
-    if (log->quorum() && !log->quorum()->locator().complete()) work->logs[partition].first = log->quorum()->begins();
-  for (const auto& [number, info] : segments_.all()) work->segments.push_back(number);
-  work->before = scan_start_;
-  learn_next(std::move(work));
+void LogReader::recovered(const JournalPosition& end) {
+  segments_.blocks().continue_at(end);
+  segments_.blocks().forget_below(segments_.all().begin()->first);
 }
 
-void LogReader::learn_next(std::shared_ptr<Learning> work) {
-  if (work->segments.empty()) {
-    learning_logs_ = false;
-    for (auto& [partition, found] : work->logs) {
-      Log* log = catalog_.find_log(partition);
-      if (log == nullptr || !log->quorum() || log->quorum()->begins() != found.first) continue;
-      log->quorum()->locator().prepend(std::move(found.second));
-      if (!segments_.all().empty()) log->quorum()->locator().forget_below(segments_.all().begin()->first);
-    }
-    return;
+void LogReader::trim_marks() {
+  const uint64_t applied = catalog_.index_applied().segment;
+  if (std::exchange(trimmed_at_, applied) == applied) return;
+  for (const auto& [partition, log] : catalog_.live()) {
+    if (!log->quorum()) continue;
+    uint64_t first = applied;
+    for (const auto& at : needs_of(log->row())) first = std::min(first, at.segment);
+    log->quorum()->locator().forget_below(first);
   }
-  const uint64_t number = work->segments.front();
-  work->segments.pop_front();
-  auto task = [work, number, &disk = env_.disk, limit = env_.config.segment_bytes] {
-    each_header(disk, number, limit, [&work](const Frame& f) {
-      if (f.at.sequence >= work->before) {
-        work->segments.clear();
-        return false;
-      }
-      const auto log = work->logs.find(f.header.partition);
-      if (log != work->logs.end() && f.at.sequence >= log->second.first) log->second.second.add(f);
-      return true;
-    });
-  };
-  env_.executor.run(Lane::background, std::move(task), env_.lifetime.guard([this, work] { learn_next(work); }));
 }
 
 }  // namespace cantle::store

@@ -34,20 +34,20 @@ class LogReader {
   base::Result<std::vector<model::Block>> read_gap(const model::PartitionId& partition, const model::LogGap& missing);
   base::Result<Engine::Behind> read_behind(const model::PartitionId& partition, model::Lsn after, size_t bytes_max);
   void forget_segment(uint64_t segment);
-  void set_scan_start(uint64_t sequence) { scan_start_ = sequence; }
+  void recovered(const JournalPosition& end);
+  // Drops the marks that recovery would not rebuild.
+  void trim_marks();
 
  private:
-  struct Learning;
-  void learn_logs();
-  void learn_next(std::shared_ptr<Learning> work);
+  base::Result<LogCursor> seek(const Log& log, model::Lsn from);
+  base::Result<Frame> frame_at(const Log& log, model::Lsn lsn);
 
   const Environment& env_;
   Catalog& catalog_;
   Journal& journal_;
   Segments& segments_;
 
-  bool learning_logs_ = false;
-  uint64_t scan_start_ = 0;  // of the last recovery: what lies before is in no LogIndex until it is learned
+  uint64_t trimmed_at_ = 0;  // segment
   SegmentFiles files_{env_.disk};
 };
 

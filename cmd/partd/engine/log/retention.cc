@@ -26,7 +26,7 @@ void Retention::retain_log(const model::PartitionId& partition, uint64_t snapsho
 void Retention::retire() {
   std::erase_if(retained_, [now = env_.clock.now()](const auto& entry) { return now >= entry.second.until; });
   const Root* older = superblock_.roots().older();
-  if (older == nullptr || health_.closing()) return;
+  if (older == nullptr || health_.closing() || health_.failed()) return;
   const uint64_t now_ms = health_.expiry_ms();
   const auto age_max = static_cast<uint64_t>(base::to_ms(env_.config.retention_time));
   // Recovery starts at the older root; a lost index is rebuilt from the newest list of tenures.
@@ -36,9 +36,9 @@ void Retention::retire() {
     const auto& [number, info] = *segments_.all().begin();
     const bool too_many = segments_.all().size() * env_.config.segment_bytes > bytes_max() || health_.wants_space();
     if (!too_many) {
-      if (!info.known) return segments_.learn(number);
-      const bool too_old = info.newest_ms + age_max < now_ms;
-      if (!too_old && segments_.needed(number, info)) return;
+      const bool too_old = (info.known || info.sampled) && info.newest_ms + age_max < now_ms;
+      if (!too_old && (info.known || info.sampled) && segments_.needed(number, info)) return;
+      if (!too_old && !info.known) return segments_.learn(number, [this] { retire(); });
     }
     if (info.held()) return;
     journal_.retire(number);
@@ -78,10 +78,9 @@ uint64_t Retention::pinned_segment() const {
 
 void Retention::expire_trash(bool all, const model::TableUuid& table) {
   const uint64_t now_ms = health_.expiry_ms();
-  for (const auto& [id, row] : catalog_.others()) {
-    if (row.state != RowState::trash || catalog_.busy().contains(id.partition) || (!all && row.trash_until_ms > now_ms))
-      continue;
-    if (!table.none() && row.table != table) continue;
+  for (const auto& [until_ms, id] : catalog_.trash()) {
+    if (!all && until_ms > now_ms) break;
+    if (catalog_.busy().contains(id.partition) || (!table.none() && catalog_.others().at(id).table != table)) continue;
     catalog_.mark_busy(id.partition);
     auto changed = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
     auto task = [id = id, changed](WriteTxn& txn) -> base::Status {

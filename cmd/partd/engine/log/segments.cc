@@ -1,10 +1,23 @@
 #include "cmd/partd/engine/log/segments.h"
 
 #include <algorithm>
+#include <set>
+#include <utility>
 
 #include "lib/store/journal/log_scan.h"
 
 namespace cantle::store {
+namespace {
+
+constexpr size_t kLastLsnsMax = 32768;  // 2 MiB, for the newest segments
+constexpr size_t kLastLsnsSampled = 4;  // for each older one
+
+void note_frame_time(SegmentInfo& info, uint64_t ms) {
+  info.newest_ms = std::max(info.newest_ms, ms);
+  if (ms != 0 && (info.oldest_ms == 0 || ms < info.oldest_ms)) info.oldest_ms = ms;
+}
+
+}  // namespace
 
 void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::function<bool(const Frame&)>& see) {
   auto file = disk.open(segment_path(segment), OpenMode::read);
@@ -21,17 +34,41 @@ void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::functi
 }
 
 void Segments::note_segment(const Frame& frame) {
-  if (current_ == nullptr || current_->first != frame.at.segment) {
+  if (current_ == nullptr || current_->first != frame.at.segment)
     current_ = &*segments_.try_emplace(frame.at.segment).first;
-    current_last_.clear();
-  }
   auto& segment = current_->second;
   if (frame.at.offset == 0) segment.known = true;  // we see all of it
-  segment.newest_ms = std::max(segment.newest_ms, frame.header.leader_ms);
-  if (is_log_block(frame.header.kind)) {
-    auto& last = current_last_.in(segment.last, frame.header.partition);
-    last = std::max(last, frame.header.last());
+  note_frame_time(segment, frame.header.leader_ms);
+  blocks_.add(frame);
+}
+
+void Segments::note_map(const BlockMap& map) {
+  const auto segment = segments_.find(map.begin().segment);
+  if (segment == segments_.end()) return;
+  map.raise_last_lsns(segment->second.last);
+  size_t entries = 0;
+  for (auto it = segment; it != segments_.begin(); --it) {
+    if (entries > kLastLsnsMax) sample(it->second);
+    entries += it->second.last.size();
   }
+}
+
+// One log that needs the segment is enough to keep it. If none of the sample does, retention reads the segment.
+void Segments::sample(SegmentInfo& info) const {
+  if (info.last.size() <= kLastLsnsSampled) return;
+  std::map<model::PartitionId, model::Lsn> kept;
+  for (const auto& [partition, last] : info.last) {
+    const Log* log = catalog_.find_log(partition);
+    if (kept.size() < kLastLsnsSampled && log != nullptr && wants(&log->row(), last)) kept.emplace(partition, last);
+  }
+  info.last = std::move(kept);
+  info.sampled = std::exchange(info.known, false);
+}
+
+uint64_t Segments::oldest_ms() const {
+  if (segments_.empty()) return 0;
+  const auto& info = segments_.begin()->second;
+  return info.known || info.sampled ? info.oldest_ms : 0;
 }
 
 void Segments::hold_file(uint64_t segment, const std::shared_ptr<File>& file) {
@@ -39,55 +76,63 @@ void Segments::hold_file(uint64_t segment, const std::shared_ptr<File>& file) {
   if (files.empty() || file.owner_before(files.back()) || files.back().owner_before(file)) files.push_back(file);
 }
 
-// Does somebody still need a block of that segment?
-bool Segments::needed(uint64_t, const SegmentInfo& info) const {
-  std::multimap<model::PartitionId, model::PartitionId> parents;
-  for (const auto& [id, other] : catalog_.others())
-    for (const auto& child : other.children) parents.emplace(child, id.partition);
-  const auto wants = [&](const TenureRow& row) {
-    const auto it = needed_from_.find({row.partition, row.assignment});
-    const model::Lsn from = it == needed_from_.end() ? model::Lsn{} : it->second;
-    // Its own log, and its ancestors'.
-    std::vector<model::PartitionId> line = {row.partition};
-    for (size_t i = 0; i < line.size(); i++)
-      for (auto [p, end] = parents.equal_range(line[i]); p != end; ++p)
-        if (std::find(line.begin(), line.end(), p->second) == line.end()) line.push_back(p->second);
-    return std::any_of(line.begin(), line.end(), [&](const auto& p) {
-      const auto last = info.last.find(p);
-      return last != info.last.end() && last->second >= from;
-    });
-  };
-  for (const auto& [partition, log] : catalog_.live())
-    if (wants(log->row())) return true;
+bool Segments::wants(const TenureRow* row, model::Lsn last) const {
+  if (row == nullptr || row->state == RowState::ended) return false;
   // A dropped quorum replica may have the only history for a watch, because its successors start from snapshots.
-  return std::any_of(catalog_.others().begin(), catalog_.others().end(), [&](const auto& other) {
-    const auto& row = other.second;
-    return (row.state == RowState::aside || (row.state == RowState::trash && row.quorum)) && wants(row);
-  });
+  if (row->state == RowState::trash && !row->quorum) return false;
+  const auto from = needed_from_.find({row->partition, row->assignment});
+  return from == needed_from_.end() || last >= from->second;
 }
 
-// What a segment from before the last start holds: its headers are read in the background.
-void Segments::learn(uint64_t number) {
+// Whether a replica needs a block in the segment, of its own log or an ancestor's.
+bool Segments::needed(uint64_t number, const SegmentInfo& info) const {
+  if (holder_.segment == number && wants(catalog_.find_row(holder_.id), holder_.last)) return true;
+  // The highest LSNs go first, so each partition needs only one visit.
+  std::vector<std::pair<model::Lsn, model::PartitionId>> stack;
+  stack.reserve(info.last.size());
+  for (const auto& [partition, last] : info.last) stack.emplace_back(last, partition);
+  std::sort(stack.begin(), stack.end());
+  std::set<model::PartitionId> visited;
+  while (!stack.empty()) {
+    const auto [last, partition] = stack.back();
+    stack.pop_back();
+    if (!visited.insert(partition).second) continue;
+    auto rows = catalog_.others_of(partition);
+    if (const Log* log = catalog_.find_log(partition)) rows.push_back(&log->row());
+    for (const auto* row : rows) {
+      for (const auto& child : row->children) stack.emplace_back(last, child);
+      if (!wants(row, last)) continue;
+      holder_ = {number, {row->partition, row->assignment}, last};
+      return true;
+    }
+  }
+  return false;
+}
+
+// Completes a segment's SegmentInfo from its headers, in the background.
+void Segments::learn(uint64_t number, std::function<void()> done) {
   if (learning_) return;
   learning_ = true;
   auto info = std::make_shared<SegmentInfo>();
   auto task = [number, info, &disk = env_.disk, limit = env_.config.segment_bytes]() -> void {
     each_header(disk, number, limit, [&info](const Frame& f) {
       const auto& h = f.header;
-      info->newest_ms = std::max(info->newest_ms, h.leader_ms);
+      note_frame_time(*info, h.leader_ms);
       if (is_log_block(h.kind)) info->last[h.partition] = std::max(info->last[h.partition], h.last());
       return true;
     });
   };
-  env_.executor.run(Lane::background, std::move(task), env_.lifetime.guard([this, number, info] {
-    learning_ = false;
-    const auto it = segments_.find(number);
-    if (it == segments_.end()) return;
-    info->files = std::move(it->second.files);
-    it->second = *info;
-    current_ = nullptr;
-    it->second.known = true;
-  }));
+  env_.executor.run(Lane::background, std::move(task),
+                    env_.lifetime.guard([this, number, info, done = std::move(done)] {
+                      learning_ = false;
+                      const auto it = segments_.find(number);
+                      if (it == segments_.end()) return;
+                      info->files = std::move(it->second.files);
+                      it->second = *info;
+                      current_ = nullptr;
+                      it->second.known = true;
+                      if (done) done();
+                    }));
 }
 
 }  // namespace cantle::store

@@ -1,6 +1,6 @@
 // BlockLocator: the sparse map from a quorum log's LSNs to journal positions.
 //
-// After a restart it covers only the frames that recovery read. LogReader scans the older ones on demand.
+// It covers the frames that recovery would read, which must be found without waiting. BlockIndex finds older ones.
 #pragma once
 
 #include <cstdint>
