@@ -130,6 +130,10 @@ base::Result<RangeReader::DiskRead> RangeReader::advance_served(Page& page, Watc
   if (!tail.keys.contains(position.keys.begin)) return base::fail(Code::unavailable, "the partition is being split");
   if (!is_push(page) && !is_on(tail.visible.epoch, page.timeline))
     return base::fail(Code::unavailable, "the table is starting a new timeline");
+  // LSNs that a merge skipped are skipped only for the keys of one parent.
+  if (position.lsn && !position.scan && !tail.keys.contains(position.keys))
+    if (auto span = locate(page, position, tail); span && span->after == position.lsn && changes_.widen(*span))
+      return read_log(page, result, *span);
   position.narrow(tail.keys);
   feeds_.open(*page.map, log, tail.keys, tail.end, clock_.now());
   // A result that starts a scan has no changes: the client derives its cursor from the position that it sent.
@@ -297,6 +301,8 @@ void RangeReader::journal_failed(const Page& page, WatchResult& result, const st
   const auto log = serves_(*page.map, result.position.keys.begin);
   if (!log) return refuse(result, log.error());
   if (!result.position.source) return refuse(result, error);
+  if (const auto tail = changes_.tail(*log); tail && tail->keys.contains(result.position.keys.begin))
+    result.position.narrow(tail->keys);
   if (const auto started = start_rescan(page, result.position, *log); !started) refuse(result, started.error());
 }
 

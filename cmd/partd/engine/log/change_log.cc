@@ -69,6 +69,13 @@ base::Result<ChangeLog::Span> ChangeLog::locate(const model::PartitionId& partit
   return trace(catalog_.find_log(partition)->row(), key, after, epoch);
 }
 
+bool ChangeLog::widen(Span& span) const {
+  const auto* row = catalog_.find_row(span.log);
+  if (row == nullptr || row->state != RowState::ended || !row->interval.contains(span.keys)) return false;
+  span.keys = row->interval;
+  return true;
+}
+
 base::Result<ChangeLog::Span> ChangeLog::search(const model::TableUuid& table, std::string_view key, Lsn after,
                                                 model::Epoch epoch) const {
   base::Result<Span> best = not_retained(after);

@@ -43,6 +43,9 @@ class ChangeLog {
   // merge skipped LSNs. catching_up: the log has not reached `after`.
   base::Result<Span> locate(const model::PartitionId& partition, std::string_view key, model::Lsn after,
                             model::Epoch epoch) const;
+  // Extends the span of an ancestor to all keys of its log, so that the log is not read once for each successor.
+  // False if the span is not from an ended replica.
+  bool widen(Span& span) const;
   // Searches all replicas of a quorum table, including dropped ones.
   base::Result<Span> search(const model::TableUuid& table, std::string_view key, model::Lsn after,
                             model::Epoch epoch) const;
