@@ -711,5 +711,28 @@ TEST(Pipeline, TakesOverWithEverythingGoingWrong) {  // S1 S2 S14 S15 S25
           60);
 }
 
+TEST(LeaderTicks, a_follower_that_needs_a_snapshot_has_no_acknowledgement_deadline) {
+  ChainRig r(2, Pipeline::star);
+  const auto lagging = r.hops[1];
+  r.leader->link_lost(r.now, lagging.server, r.out);
+  r.now = r.now + 10s;
+  r.path.tick(*r.leader, r.now, r.out);
+  uint64_t generation = 0;
+  for (const auto& e : std::exchange(r.out, {}))
+    if (const auto* open = std::get_if<SendOpen>(&e)) generation = open->generation;
+  model::PipeOpenReply reply;
+  reply.end = at(1, 1);
+  reply.epochs = table({{1, 1}});
+  r.leader->opened(r.now, lagging, generation, reply, r.out);
+  r.leader->point_found(r.now, lagging, generation, reply.end, r.out);
+  r.leader->old_sent(r.now, lagging, generation, std::vector{at(1, 8)}, r.out);
+  r.now = r.now + 1ms;
+  r.leader->old_sent(r.now, lagging, generation, base::fail(base::Code::not_found, "retired"), r.out);
+  ASSERT_TRUE(std::holds_alternative<SendOutside>(r.out.back()));
+  r.now = r.now + (kOutsideAgain - 1ms);
+  r.path.tick(*r.leader, r.now, r.out);
+  EXPECT_GT(r.leader->next_tick(), r.now);
+}
+
 }  // namespace
 }  // namespace cantle::proto::quorum

@@ -93,6 +93,8 @@ void PeerSync::require_snapshot(PeerProgress& peer, const std::string& why, Effe
   peer.why = why;
   peer.again = ctx_.now + kOutsideAgain;
   peer.source.reset();
+  peer.flight.clear();
+  peer.parts.clear();
   out.emplace_back(SendOutside{peer.hop, ctx_.epoch, sources_for(peer)});
 }
 
