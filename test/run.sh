@@ -7,7 +7,7 @@
 #   unit            every DIR/test/unit_*
 #   models[:long]   the exhaustive models of protocol rules; long: with wider bounds
 #   sim[:SEEDS]     the simulation, with that many seeds; narrow ones with a quarter of that, from 1 to 2,000
-#   large           the simulated loss of a rack, with 300 servers and 30,000 partitions
+#   large           the simulated loss of a rack, with 300 servers and 30,000 partitions, and 100,000 elections
 #   mutants         the simulation's mutants (the build of make test-mutants)
 #   conformance     the coordination backends
 #   bats[:FILTER]   the Bats files below test/bats; FILTER is a list of tags, such as san or '!slow,!full'
@@ -187,7 +187,10 @@ run_suite() {
       arg=${arg:-1000}
       SEEDS=$arg NARROW_SEEDS=$((arg < 4 ? 1 : arg < 8000 ? arg / 4 : 2000)) gtest sim "$dir/test/sim" --gtest_color=no
       ;;
-    large) SERVERS=300 PARTITIONS=30000 gtest large "$dir/test/sim" --gtest_color=no --gtest_filter='SimRacks.*' ;;
+    large)
+      SERVERS=300 PARTITIONS=30000 ELECTIONS=100000 gtest large "$dir/test/sim" --gtest_color=no \
+        --gtest_filter='SimRacks.*:QuorumAging.*'
+      ;;
     mutants) gtest mutants "$dir/test/sim" --mutants ;;
     conformance) gtest conformance "$dir/test/conformance" --gtest_color=no ;;
     bats | faults) bats_dir "$kind" "$arg" "test/$kind" ;;

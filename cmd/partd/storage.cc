@@ -90,6 +90,7 @@ base::Status Storage::set_number(model::ServerNumber number) {
 
 base::Status Storage::raise_format(uint32_t format) {
   TRY(dir_->raise_format(format));
+  if (engine_ && format >= store::kEpochPruningClusterFormat) engine_->enable_epoch_pruning();
   if (engine_ && format >= store::kChecksumClusterFormat) engine_->enable_checksums();
   if (engine_ && format >= store::kRunsClusterFormat) engine_->enable_runs();
   if (engine_ && format >= model::kCompressionFormat) engine_->enable_compression();

@@ -166,6 +166,11 @@ uint64_t Engine::log_time_ms(const model::PartitionId& partition) const {
 std::optional<QuorumLog> Engine::quorum_log(const model::PartitionId& partition) const {
   return impl_->quorum.quorum_state(partition);
 }
+void Engine::enable_epoch_pruning() { impl_->tails.enable_epoch_pruning(); }
+model::Lsn Engine::oldest_epoch_start(const model::PartitionId& partition) const {
+  const auto log = impl_->catalog.quorum_log_of(partition);
+  return log ? (*log)->quorum()->history().epochs().oldest() : model::Lsn{};
+}
 base::Result<model::ClientSeries> Engine::series(const model::PartitionId& partition, uint64_t client) {
   return impl_->deduplication.series(partition, client);
 }

@@ -120,7 +120,11 @@ struct EngineConfig {
   std::span<const model::TableUuid> uncompressed_tables{};
   // Memory for the journal positions of log blocks.
   uint64_t block_index_bytes = uint64_t{8} << 20;
+  uint32_t epochs_kept = 256;  // applied epochs in a quorum log's list; at least 1
 };
+
+// Older servers would match a pruned epoch list at LSN 0, and fault the follower.
+constexpr uint32_t kEpochPruningClusterFormat = 7;
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
 constexpr base::Duration kSnapshotIdle = std::chrono::seconds(10);  // no part of it was asked for
@@ -348,6 +352,10 @@ class Engine {
   // not_found: no such block; faulted: it is committed.
   base::Status truncate(const model::PartitionId& partition, const model::LogPoint& keep, Done done);
   std::optional<QuorumLog> quorum_log(const model::PartitionId& partition) const;
+  // Allows pruning epoch lists, as opening a directory of kEpochPruningClusterFormat does. Raise its format first.
+  void enable_epoch_pruning();
+  // Earlier blocks cannot be read, even if the journal has them. 0 if the log is empty or missing.
+  model::Lsn oldest_epoch_start(const model::PartitionId& partition) const;
   // Its `visible` alone, for every read; zero: no such copy.
   model::Lsn visible(const model::PartitionId& partition) const;
   uint64_t log_time_ms(const model::PartitionId& partition) const;  // through what is visible

@@ -16,7 +16,10 @@ void Lifecycle::tick() {
   perform(tables_.tick(loop_.now()));
   for (const auto& partition : tables_.lagging())
     if (engine_.visible(partition).value != 0) perform(tables_.filled(partition));
-  if (loop_.now() >= publish_at_) publish_timelines();
+  if (loop_.now() < publish_at_) return;
+  publish_timelines();
+  for (const auto& [partition, r] : replicas_.all())
+    if (r->machine->log().epochs().size() > 1) r->machine->prune_epochs(engine_.oldest_epoch_start(partition));
 }
 
 // Records a timeline that began in a leader record. zkctl rebuild starts one there, because it cannot change maps. So

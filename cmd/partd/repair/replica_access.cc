@@ -179,6 +179,9 @@ void ReplicaAccess::serve_read(const rpc::Call& call, const rpc::Responder& resp
     return responder.fail({Code::invalid, "the range is empty or outside the partition"});
   if (replica->quorum && parts_.engine.visible(request->partition) < request->lsn)
     return responder.fail({Code::catching_up, "the replica has not reached LSN " + to_string(request->lsn)});
+  if (replica->quorum && request->lsn.value != 0 &&
+      (request->epoch.value == 0 || request->lsn < parts_.engine.oldest_epoch_start(request->partition)))
+    return responder.fail({Code::unavailable, "LSN " + to_string(request->lsn) + " is too old to compare; retry"});
   // A replica that a forced recovery left out has committed writes that the others have discarded.
   if (epoch_at(request->partition, request->lsn) != request->epoch)
     return responder.fail({Code::diverged, "the logs differ at LSN " + to_string(request->lsn) + "; see zkctl status"});

@@ -50,6 +50,11 @@ bool Log::commit(Lsn lsn) {
   return true;
 }
 
+void Log::prune_epochs(Lsn lsn) {
+  const auto next = std::ranges::upper_bound(epochs_, std::min(lsn, commit_), {}, &EpochStart::first);
+  if (next != epochs_.begin()) epochs_.erase(epochs_.begin(), next - 1);
+}
+
 std::optional<model::CutMark> Log::committed_cut() const {
   const auto cut = cuts_.open();
   return cut && cut->at.lsn <= commit_ ? cut : std::nullopt;
@@ -68,6 +73,14 @@ Lsn end_of(size_t at, const std::vector<EpochStart>& epochs, const LogPoint& end
   return at + 1 < epochs.size() ? Lsn{epochs[at + 1].first.value - 1} : end.lsn;
 }
 }  // namespace
+
+bool comparable(const std::vector<EpochStart>& a, const std::vector<EpochStart>& b) {
+  if (a.empty() || b.empty() || a.front().first == b.front().first) return true;
+  return std::ranges::any_of(a, [&b](const EpochStart& start) {
+    const auto other = std::ranges::lower_bound(b, start.epoch, {}, &EpochStart::epoch);
+    return other != b.end() && *other == start;
+  });
+}
 
 Lsn last_common(const LogPoint& end_a, const std::vector<EpochStart>& a, const LogPoint& end_b,
                 const std::vector<EpochStart>& b) {

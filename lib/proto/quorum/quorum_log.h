@@ -5,7 +5,8 @@
 //
 // Invariants
 //   * commit <= durable <= end; nothing at or below the commit is ever cut.
-//   * `epochs` has one entry for each epoch with a block in the log, ascending in both fields.
+//   * `epochs` has one entry for each epoch with a block in the log, ascending in both fields. The oldest
+//     entries may be pruned, but never the one that covers the commit LSN.
 #pragma once
 
 #include <deque>
@@ -47,6 +48,8 @@ class Log {
   void retract(const model::LogPoint& end);
   // At most the durable end. True: it grew.
   bool commit(model::Lsn lsn);
+  // Forgets the committed epochs that end before `lsn`.
+  void prune_epochs(model::Lsn lsn);
 
   // End of the block that ends at `lsn`, if it is one of the last.
   std::optional<model::LogPoint> recent(model::Lsn lsn) const;
@@ -64,6 +67,9 @@ class Log {
   model::CutTable cuts_;
   std::deque<model::LogPoint> recent_;  // ascending
 };
+
+// False if two logs may diverge in an epoch that one of them has pruned. last_common() is then too low.
+bool comparable(const std::vector<model::EpochStart>& a, const std::vector<model::EpochStart>& b);
 
 // The LSN up to which two logs are the same, as far as epochs can tell: within one epoch one leader alone appended, so
 // that the same epoch at the same LSN is the same record (S2). `end` and `epochs` of each.

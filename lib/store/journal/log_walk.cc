@@ -8,6 +8,9 @@ namespace cantle::store {
 
 base::Status LogWalk::run(const LogIndex& index, const EpochTable& epochs, const Open& open, bool payload,
                           const Each& each) const {
+  // Without its epoch, a truncated block could be mistaken for a committed one.
+  if (from < epochs.oldest())
+    return base::fail(base::Code::not_found, "the requested LSN is older than the retained epochs");
   const auto wanted = [&](const Frame& f) {
     const auto& h = f.header;
     return model::is_log_block(h.kind) && h.partition == partition && h.last() >= from && f.at.sequence >= begins &&

@@ -65,7 +65,7 @@ class LogIndex {
   void forget_alone();
 };
 
-// Ascending in both; one entry for each epoch that has a block.
+// Ascending in both; one entry for each epoch that has a block at or after oldest().
 class EpochTable {
  public:
   EpochTable() = default;
@@ -75,6 +75,7 @@ class EpochTable {
   // Could a block of that epoch that begins there be in the log? Before all that is known: yes.
   bool fits(model::Epoch epoch, model::Lsn first) const;
   const std::vector<model::EpochStart>& starts() const { return starts_; }
+  model::Lsn oldest() const { return starts_.empty() ? model::Lsn{} : starts_.front().first; }
 
  private:
   std::vector<model::EpochStart> starts_;

@@ -6,35 +6,40 @@
 #include "test/sim/quorum/quorum_world.h"
 
 namespace cantle::sim {
+namespace {
+
+// Even seeds keep one to three epochs, so that a run's few elections cause pruning.
+Verdict run_with_pruning(uint64_t seed, const QuorumChaos& chaos) {
+  QuorumWorld w(seed, chaos);
+  if (seed % 2 == 0) w.engine.epochs_kept = 1 + seed / 2 % 3;
+  return w.run();
+}
+
+}  // namespace
 
 Verdict run_quorum_world(uint64_t seed) {
   base::SeededRandom random(seed * 31 + 7);
-  QuorumWorld w(seed, QuorumChaos::draw(random));
-  return w.run();
+  return run_with_pruning(seed, QuorumChaos::draw(random));
 }
 
 Verdict run_quorum_splits(uint64_t seed) {
   base::SeededRandom random(seed * 37 + 5);
-  QuorumWorld w(seed, QuorumChaos::draw_splits(random));
-  return w.run();
+  return run_with_pruning(seed, QuorumChaos::draw_splits(random));
 }
 
 Verdict run_quorum_merges(uint64_t seed) {
   base::SeededRandom random(seed * 43 + 9);
-  QuorumWorld w(seed, QuorumChaos::draw_merges(random));
-  return w.run();
+  return run_with_pruning(seed, QuorumChaos::draw_merges(random));
 }
 
 Verdict run_quorum_splits_and_moves(uint64_t seed) {
   base::SeededRandom random(seed * 47 + 13);
-  QuorumWorld w(seed, QuorumChaos::draw_splits_and_moves(random));
-  return w.run();
+  return run_with_pruning(seed, QuorumChaos::draw_splits_and_moves(random));
 }
 
 Verdict run_quorum_everything(uint64_t seed) {
   base::SeededRandom random(seed * 53 + 17);
-  QuorumWorld w(seed, QuorumChaos::draw_everything(random));
-  return w.run();
+  return run_with_pruning(seed, QuorumChaos::draw_everything(random));
 }
 
 namespace {
@@ -48,8 +53,7 @@ Verdict run_forgetful_world(uint64_t seed) {
   chaos.clients += 3;
   chaos.lasts = 8s;
   chaos.partitions = 1;
-  QuorumWorld w(seed, chaos);
-  return w.run();
+  return run_with_pruning(seed, chaos);
 }
 
 // Bits flip, and what is damaged is mended from the others.
@@ -60,8 +64,7 @@ Verdict run_damaged_world(uint64_t seed) {
   chaos.power = false;
   chaos.servers = 3;
   chaos.partitions = 1;
-  QuorumWorld w(seed, chaos);
-  return w.run();
+  return run_with_pruning(seed, chaos);
 }
 
 const Simulation quorum("quorum", run_quorum_world);
@@ -77,8 +80,7 @@ Verdict run_late_maps(uint64_t seed) {
   c.clients = 6;
   c.keys = 2;
   c.lasts = 8s;
-  QuorumWorld w(seed, c);
-  return w.run();
+  return run_with_pruning(seed, c);
 }
 const Simulation late("quorum_split_late", run_late_maps);
 

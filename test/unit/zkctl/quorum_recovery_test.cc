@@ -310,5 +310,14 @@ TEST(QuorumRecovery, the_loss_is_named) {
   EXPECT_NE(text.find("reached epoch 4, but this log ends in epoch 2"), std::string::npos) << text;
 }
 
+TEST(QuorumRecovery, a_replica_older_than_the_pruned_epochs_is_no_loss) {
+  Rig rig(3);
+  rig.copy(1, 150, 140).epochs = {{{4}, {101}}};
+  rig.copy(2, 90, 80, "offline");
+  EXPECT_EQ(rig.plan()->loss.kind, LossKind::none);
+  std::swap(rig.view.copies[0].state, rig.view.copies[1].state);
+  EXPECT_EQ(rig.plan()->loss.committed, 60U);
+}
+
 }  // namespace
 }  // namespace cantle::proto

@@ -107,6 +107,9 @@ base::Result<ChangeLog::Span> ChangeLog::trace(const TenureRow& from, std::strin
   auto span = span_of(*row);
   // Without the final epochs, truncated blocks cannot be told from committed ones.
   if (!span.live && row->quorum && span.epoch_at(row->applied.lsn) != row->applied.epoch) return not_retained(after);
+  // The position is in a pruned epoch.
+  if (row->quorum && after < span.end && span.epoch_at(std::max(after, span.origin.next())).value == 0)
+    return not_retained(after);
   if (const auto own = span.epoch_at(after); after > span.after && epoch.value != 0 && own.value != 0 && own != epoch)
     return base::fail(model::timeline_change("a recovery discarded the change at LSN " + to_string(after)));
   span.keys = std::move(keys);

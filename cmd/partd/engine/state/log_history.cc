@@ -33,6 +33,17 @@ void LogHistory::insert(const model::BlockHeader& h, const std::optional<model::
   markers_ = model::CutTable(std::move(marks));
 }
 
+void LogHistory::prune(model::Lsn applied, size_t kept) {
+  // The children of a split inherit the epochs up to its marker, however many elections follow it.
+  model::Lsn needed = applied;
+  for (const auto& marker : markers_.marks())
+    if (marker.at.lsn <= applied) needed = marker.open ? marker.at.lsn : applied;
+  const auto& starts = epochs_.starts();
+  const auto next = std::ranges::upper_bound(starts, needed, {}, &model::EpochStart::first);
+  const auto count = static_cast<std::ptrdiff_t>(kept);
+  if (next - starts.begin() > count) epochs_ = EpochTable(std::vector(next - count, starts.end()));
+}
+
 void LogHistory::truncate(model::Lsn keep) {
   epochs_.cut(keep);
   markers_.truncate(keep);

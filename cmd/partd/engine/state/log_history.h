@@ -23,6 +23,8 @@ class LogHistory {
   // Adds a repaired block in the middle of the log. Its epoch may start earlier than was known.
   void insert(const model::BlockHeader& h, const std::optional<model::CutMark>& marker);
   void truncate(model::Lsn keep);
+  // Keeps the last `kept` epochs up to `applied`, where recovery and snapshots start, and all later ones.
+  void prune(model::Lsn applied, size_t kept);
 
   const EpochTable& epochs() const { return epochs_; }
   const model::CutTable& markers() const { return markers_; }

@@ -66,6 +66,7 @@ class QuorumState {
   // The row to store. `replayed`: the position of a recovery that has not reached the index's position yet.
   QuorumRow to_row(const QuorumRow& stored, const std::optional<JournalPosition>& replayed) const;
   void row_queued() { dirty_ = false; }
+  void prune_epochs(model::Lsn applied, size_t kept) { history_.prune(applied, kept); }
   bool end_trash_write(const std::string& path, bool retry);
 
   // Recovery, which must accept a damaged journal. The first two are followed by the matching *_durable() call.

@@ -165,6 +165,7 @@ class QuorumReplica {
   }
   base::Instant next_tick() const;
   void footprint(base::Footprint& f) const;  // of the steps that replicate a block
+  void prune_epochs(model::Lsn lsn) { log_.prune_epochs(lsn); }
   const quorum::Log& log() const { return log_; }
   const Election& election() const { return election_; }
   quorum::ReplicaStatus status() const;

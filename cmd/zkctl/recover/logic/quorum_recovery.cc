@@ -61,6 +61,7 @@ base::Status check_copy(const RecoveryState& state, const ServerId& server, cons
 }  // namespace
 
 Lsn last_common(const CopyReport& a, const CopyReport& b) {
+  if (!quorum::comparable(a.epochs, b.epochs)) return std::min(a.commit, b.commit);
   return quorum::last_common(a.end, a.epochs, b.end, b.epochs);
 }
 

@@ -67,7 +67,8 @@ struct RecoveryState {
 RecoveryState assess(const RecoveryView& view);
 
 // The last LSN that two logs have in common, told by where their epochs begin and end: an epoch has one leader, so that
-// two logs with a block of one epoch are the same up to the shorter end of it.
+// two logs with a block of one epoch are the same up to the shorter end of it. If the epochs that they share
+// were pruned, it is the lower commit LSN.
 model::Lsn last_common(const model::CopyReport& a, const model::CopyReport& b);
 
 model::Loss loss_of(const RecoveryView& view, const std::vector<model::CopyReport>& stay);

@@ -734,5 +734,18 @@ TEST(LeaderTicks, a_follower_that_needs_a_snapshot_has_no_acknowledgement_deadli
   EXPECT_GT(r.leader->next_tick(), r.now);
 }
 
+TEST(LastCommon, needs_a_shared_epoch_if_a_list_was_pruned) {
+  const auto pruned = table({{5, 50}, {7, 70}});
+  EXPECT_FALSE(comparable(pruned, table({{1, 1}, {4, 40}})));
+  EXPECT_FALSE(comparable(table({{1, 1}, {4, 40}}), pruned));
+  EXPECT_TRUE(comparable(pruned, table({{1, 1}, {5, 50}, {6, 60}})));
+  EXPECT_TRUE(comparable(pruned, {}));
+  EXPECT_TRUE(comparable(table({{4, 1}}), table({{5, 1}})));
+
+  Log log(at(7, 75), Lsn{55}, table({{1, 1}, {5, 50}, {7, 70}}));
+  log.prune_epochs(Lsn{70});
+  EXPECT_EQ(log.epochs(), pruned);
+}
+
 }  // namespace
 }  // namespace cantle::proto::quorum

@@ -42,6 +42,8 @@ void PeerSync::opened(const model::Hop& hop, uint64_t generation, const base::Re
     peer->why = "it is a new replica";  // expected, so require_snapshot() logs no warning
     return require_snapshot(*peer, peer->why, out);
   }
+  if (!comparable(ctx_.log.epochs(), reply->epochs))
+    return require_snapshot(*peer, "it has missed too many elections", out);
   const Lsn common = last_common(ctx_.log.end(), ctx_.log.epochs(), reply->end, reply->epochs);
   if (common.value == 0) {
     point_found(hop, generation, LogPoint{}, out);

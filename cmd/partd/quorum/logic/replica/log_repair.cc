@@ -95,6 +95,8 @@ base::Result<model::Lsn> LogRepair::may_lend(const model::QuorumLend& m, bool le
   if (election_.in_doubt() || election_.promise() != m.promise || log_.end().epoch >= m.promise || leads ||
       follower_.leader())
     return base::fail(Code::unavailable, "this replica is not in an election for epoch " + to_string(m.promise));
+  if (!comparable(m.epochs, log_.epochs()))
+    return base::fail(Code::not_found, "the requesting replica has missed too many elections and needs a snapshot");
   return last_common(m.end, m.epochs, log_.end(), log_.epochs());
 }
 
