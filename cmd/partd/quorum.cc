@@ -97,11 +97,17 @@ std::string Quorum::name_key(const model::PartitionId& partition, std::string_vi
 void Quorum::map_came(const std::string& name, std::shared_ptr<const model::Metadata> map) {
   elections_.watches().set_map(*map);
   lifecycle_.perform(tables_.map_read(loop_.now(), name, std::move(map)));
+  if (elections_.beacons().prune_due()) elections_.beacons().prune(tables_.known_partitions());
   elections_.beacons().set_peers(tables_.partners());
   plan_turn();
 }
 
 void Quorum::table_dropped(const model::TableUuid& table) { lifecycle_.perform(tables_.table_dropped(table)); }
+
+void Quorum::forget_table(const model::TableUuid& table) {
+  tables_.forget(table);
+  elections_.forget_table(table);
+}
 
 void Quorum::coord_event(coord::Event event) { elections_.coord_event(event); }
 

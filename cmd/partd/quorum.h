@@ -82,6 +82,7 @@ class Quorum {
 
   void map_came(const std::string& name, std::shared_ptr<const model::Metadata> map);
   void table_dropped(const model::TableUuid& table);
+  void forget_table(const model::TableUuid& table);  // see QuorumTables::forget()
   void coord_event(coord::Event event);
   void link_changed(const model::ServerId& server, bool up);
   void set_unfit(std::set<model::ServerId> servers);

@@ -5,6 +5,8 @@ namespace cantle::partd {
 namespace {
 
 constexpr base::Duration kSplitReadTimeout = std::chrono::seconds(1);
+// A remembered table rejects its older maps if the coordination data is rolled back (S36).
+constexpr size_t kDroppedTablesKept = 16;
 
 }  // namespace
 
@@ -61,12 +63,31 @@ void Tables::ask_about_dropped() {
     if (!known.contains(uuid)) unknown.insert(uuid);
   for (const auto& uuid : quorum_.tables().uuids())
     if (!known.contains(uuid)) unknown.insert(uuid);
-  for (const auto& uuid : unknown)
-    session_.get(layout_.dropped(uuid), nullptr, [this, uuid](base::Result<coord::Node> node) {
-      if (!node) return;
-      push_.input(push::TableDropped{uuid});
-      quorum_.table_dropped(uuid);
-    });
+  for (const auto& uuid : unknown) check_dropped(uuid, false);
+  if (maps_.complete()) forget_dropped();
+}
+
+void Tables::check_dropped(const model::TableUuid& uuid, bool forget) {
+  session_.get(layout_.dropped(uuid), nullptr, [this, uuid, forget](const base::Result<coord::Node>& node) {
+    if (!node) return;
+    push_.input(push::TableDropped{uuid, forget});
+    quorum_.table_dropped(uuid);
+  });
+}
+
+void Tables::forget_dropped() {
+  auto unlisted = push_.machine().remembered_tables();
+  for (const auto& uuid : quorum_.tables().dropped_tables()) unlisted[uuid] = true;
+  for (const auto& uuid : maps_.uuids()) unlisted.erase(uuid);
+  if (unlisted.size() <= kDroppedTablesKept) return;
+  for (const auto& [uuid, dropped] : unlisted) {
+    if (dropped) {
+      push_.input(push::TableDropped{uuid, true});
+      quorum_.forget_table(uuid);
+    } else {
+      check_dropped(uuid, true);
+    }
+  }
 }
 
 std::set<model::ServerId> Tables::partners() const {

@@ -26,6 +26,9 @@ class Tables {
   std::vector<push::CopyStatus> copies() const;
 
  private:
+  void check_dropped(const model::TableUuid& uuid, bool forget);
+  void forget_dropped();
+
   coord::Session& session_;
   const coord::Layout& layout_;
   Peers& peers_;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <map>
+#include <string>
 #include <vector>
 
 #include "lib/base/lifetime.h"
@@ -21,13 +22,17 @@ class DropFence {
   DropFence(Session& session, Layout layout) : session_(session), layout_(std::move(layout)) {}
 
   // Succeeds inside the call if this session has already confirmed the table. Fails with `unavailable`.
+  // Drop records are pruned, so it also checks that no other table has taken over `directory`, if that is given.
+  void check(const model::TableUuid& table, const std::string& directory, Done<base::Nothing> done);
   void check(const model::TableUuid& table, Done<base::Nothing> done);
+  void forget(const model::TableUuid& table);
 
  private:
   struct Table {
     uint64_t confirmed_session = 0;
     std::vector<Done<base::Nothing>> waiting;
   };
+  void check_owner(const model::TableUuid& table, const std::string& directory, uint64_t session);
   void finish(const model::TableUuid& table, bool confirmed);
 
   Session& session_;

@@ -304,6 +304,20 @@ void Governments::listen(const std::string& d, std::function<void(const Ring&)> 
   arm(d);
 }
 
+void Governments::forget_table(const std::string& d) {
+  bells_.erase(d);
+  // Idle queues are created again on demand. A busy one is freed by a later call.
+  std::erase_if(changes_, [](const auto& entry) {
+    const auto& queues = *entry.second;
+    return queues.votes.idle() && queues.governments.idle() && queues.removals.idle();
+  });
+}
+
+bool Governments::listens(const std::string& d) const {
+  const auto bell = bells_.find(d);
+  return bell != bells_.end() && bell->second.rung;
+}
+
 void Governments::connected() {
   for (auto& [d, bell] : bells_) {
     bell.next.reset();
@@ -313,13 +327,13 @@ void Governments::connected() {
 }
 
 void Governments::arm(const std::string& d) {
-  const auto number = ++bells_[d].watch;
+  const auto number = bells_[d].watch = ++last_watch_;
   if (!bells_[d].rung) return;
   auto watch = lifetime_.guard([this, d, number] {
-    if (bells_[d].watch == number) arm(d);
+    if (listens(d) && bells_[d].watch == number) arm(d);
   });
   session_.children(layout_.bell(d), std::move(watch), lifetime_.guard([this, d](Result<Children> rings) {
-    if (!bells_[d].rung) return;
+    if (!listens(d)) return;
     if (rings) return hear(d, rings->names);
     // Told or not, it may have been rung; what cannot be read now is armed again at the next connection.
     auto& bell = bells_[d];
@@ -373,7 +387,7 @@ void Governments::read_rings(const std::string& d, const std::vector<std::string
         all.votes.insert(all.votes.end(), ring->votes.begin(), ring->votes.end());
         all.governments.insert(all.governments.end(), ring->governments.begin(), ring->governments.end());
       }
-      if (--heard->left == 0 && bells_[d].rung) bells_[d].rung(heard->any ? Ring{} : heard->ring);
+      if (--heard->left == 0 && listens(d)) bells_[d].rung(heard->any ? Ring{} : heard->ring);
     }));
 }
 

@@ -75,6 +75,8 @@ class Governments {
   // whom. Say connected() at each new connection: the watches of a lost one may have gone with it.
   void listen(const std::string& d, std::function<void(const Ring&)> rung);
   void connected();
+  // Stops listening to a dropped table and frees its state. Must not be called from a callback of this class.
+  void forget_table(const std::string& d);
 
  private:
   static constexpr uint64_t kRingsRead = 64;  // of those that came at once; of more it is not asked for whom they were
@@ -94,6 +96,7 @@ class Governments {
     std::set<std::string> own;     // that are not heard yet
   };
   Changes& changes(const std::string& d);
+  bool listens(const std::string& d) const;
   void arm(const std::string& d);
   void hear(const std::string& d, const std::vector<std::string>& rings);
   void read_rings(const std::string& d, const std::vector<std::string>& paths);
@@ -126,6 +129,7 @@ class Governments {
   Session& session_;
   Layout layout_;
   std::map<std::string, Bell> bells_;
+  uint64_t last_watch_ = 0;
   std::map<std::string, std::unique_ptr<Changes>> changes_;
   std::map<std::string, Done<std::optional<Read>>> reads_;  // that wait for a sync
   bool syncing_ = false;

@@ -57,6 +57,7 @@ class Multis {
   Multis& operator=(const Multis&) = delete;
 
   void add(Change change);
+  bool idle() const { return !out_; }
   // The ring of a multi that was made just now is this one: its own maker need not look.
   std::function<void(const std::string& path)> on_rung;
 

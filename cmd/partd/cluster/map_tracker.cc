@@ -85,6 +85,12 @@ void MapTracker::hint(const std::string& table, model::TxnSeq at_least) {
   if (it->second.follower) it->second.follower->hint(it->second.gone ? model::TxnSeq{} : at_least);
 }
 
+std::set<model::TableUuid> MapTracker::uuids() const {
+  std::set<model::TableUuid> all;
+  for (const auto& [name, table] : tables_) all.insert(table.uuid);
+  return all;
+}
+
 bool MapTracker::complete() const {
   return tables_known_ &&
          std::all_of(tables_.begin(), tables_.end(), [](const auto& t) { return t.second.had_map || t.second.gone; });

@@ -42,6 +42,7 @@ class MapTracker {
   model::TableUuid uuid(const std::string& table) const {
     return follows(table) ? tables_.at(table).uuid : model::TableUuid{};
   }
+  std::set<model::TableUuid> uuids() const;  // of the followed tables
   // Whether the list of tables and the map of each have arrived.
   bool complete() const;
   // Whether the table may exist although no map of it has arrived.

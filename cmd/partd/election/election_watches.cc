@@ -1,5 +1,6 @@
 #include "cmd/partd/election/election_watches.h"
 
+#include <algorithm>
 #include <set>
 #include <string_view>
 
@@ -34,7 +35,14 @@ void ElectionWatches::add(const std::string& distribution, model::Region region)
 }
 
 void ElectionWatches::remove(const std::string& distribution, model::Region region) {
-  tables_[distribution].regions.erase(region);
+  if (const auto table = tables_.find(distribution); table != tables_.end()) table->second.regions.erase(region);
+}
+
+void ElectionWatches::forget(const model::TableUuid& table) {
+  const auto it = std::ranges::find_if(tables_, [&](const auto& entry) { return entry.second.uuid == table; });
+  if (it == tables_.end()) return;
+  governments_.forget_table(it->first);
+  tables_.erase(it);
 }
 
 void ElectionWatches::record_seen(const std::string& distribution, model::Region region, int32_t version) {
@@ -62,7 +70,9 @@ void ElectionWatches::choose_method(const std::string& distribution) {
 }
 
 ElectionWatches::Seen* ElectionWatches::find(const Key& key) {
-  auto& table = tables_.at(key.first);
+  const auto found = tables_.find(key.first);
+  if (found == tables_.end()) return nullptr;
+  auto& table = found->second;
   const auto it = table.uses_queue ? table.regions.end() : table.regions.find(key.second);
   return it == table.regions.end() ? nullptr : &it->second;
 }

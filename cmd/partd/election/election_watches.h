@@ -39,6 +39,7 @@ class ElectionWatches {
   void set_map(const model::Metadata& map);
   void add(const std::string& distribution, model::Region region);
   void remove(const std::string& distribution, model::Region region);
+  void forget(const model::TableUuid& table);  // it was dropped
   // The replica has read or written this version of its leader record, so the partition's znodes exist.
   void record_seen(const std::string& distribution, model::Region region, int32_t version);
   void connected();

@@ -31,6 +31,11 @@ void Elections::forget(const Replica& r) {
   beacons_.forget(r.partition);
 }
 
+void Elections::forget_table(const model::TableUuid& table) {
+  watches_.forget(table);
+  drop_fence_.forget(table);
+}
+
 void Elections::send_beacons() {
   for (auto& send : beacons_.turn(now()))
     transport_.call<model::QuorumBeaconReply>(send.to, "quorum.beacon", send.beacon, kBeaconTimeout,
@@ -126,7 +131,7 @@ void Elections::perform(Replica& r, election::SwapGovernment& e) {
     const election::Swapped in{number, proto::swap_result(done), done.value_or(0)};
     elect(id, in);
   };
-  drop_fence_.check(r.table, [this, d = r.distribution, region = r.region, e, swapped](const base::Status& exists) {
+  drop_fence_.check(r.table, r.distribution, [this, d = r.distribution, region = r.region, e, swapped](const base::Status& exists) {
     if (!exists) return swapped(base::fail(exists.error()));
     governments_.swap(d, region, e.version, e.to, swapped);
   });

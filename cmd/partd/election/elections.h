@@ -36,6 +36,7 @@ class Elections {
   ElectionWatches& watches() { return watches_; }
   // Withdraws the votes and heartbeat state of a replica that has stopped.
   void forget(const Replica& r);
+  void forget_table(const model::TableUuid& table);
   uint64_t joined() const { return joined_; }
   uint64_t won() const { return won_; }
   void send_beacons();

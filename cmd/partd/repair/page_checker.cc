@@ -124,6 +124,7 @@ void PageChecker::finish(const JobPtr& job) {
                                              : " differs between replicas; put or delete it to choose its value");
     // A push replica that refuses writes is only lagging: replpush sends it the records once it has room.
     const bool lagging = job->refused && !job->replica.quorum && found.conflicts.empty();
+    std::erase_if(diverged_, [this](const auto& entry) { return !access_.find(entry.first); });
     if (!lagging) diverged_[job->replica.partition] = {key, reply.problem};
   } else if (const auto known = diverged_.find(job->replica.partition);
              known != diverged_.end() && reply.skipped.empty() && job->range.contains(known->second.key)) {

@@ -215,6 +215,19 @@ void Beacons::forget(const PartitionId& partition) {
   }
 }
 
+// A refusal stays until its leader releases the partition or restarts. Without it, a deposed leader would regain its
+// lease (S7).
+void Beacons::prune(const std::set<PartitionId>& known) {
+  changes_++;
+  std::set<PartitionId> refused;
+  for (const auto& [server, peer] : known_) refused.insert(peer.outgrown.begin(), peer.outgrown.end());
+  const auto unused = [&](const auto& entry) { return !known.contains(entry.first) && !refused.contains(entry.first); };
+  for (auto& [server, peer] : known_) std::erase_if(peer.accepted, unused);
+  std::erase_if(floor_, unused);
+  std::erase_if(releases_, unused);
+  kept_ = floor_.size() + releases_.size();
+}
+
 // A promise holds for the partitions in which this server has accepted the other, in this life of it: nowhere else does
 // it count for a lease. What was promised to an earlier life holds anyway.
 Instant Beacons::promised_until(const ServerId& leader, const PartitionId& partition) const {

@@ -49,6 +49,7 @@ constexpr base::Duration kBeaconEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kPromise = std::chrono::milliseconds(500);
 constexpr base::Duration kSilent = std::chrono::milliseconds(600);   // nothing heard: suspicion
 constexpr base::Duration kGapMost = std::chrono::milliseconds(300);  // between two turns
+constexpr size_t kPruneSlack = 256;  // entries that may accumulate before Beacons::prune()
 // Two clocks that run apart by 0.1 % each way, and what a timer may be late.
 constexpr base::Duration drift(base::Duration d) { return d / 1000 + std::chrono::milliseconds(1); }
 
@@ -103,6 +104,9 @@ class Beacons {
   void release(base::Instant now, const model::Released& released);
   void governed(const model::PartitionId& partition, model::Epoch epoch);  // there is a government of that epoch
   void forget(const model::PartitionId& partition);  // its copy here is gone; what was promised with it stands
+  // Frees the state of the partitions that are not `known`, and so can never have a replica here again.
+  void prune(const std::set<model::PartitionId>& known);
+  bool prune_due() const { return floor_.size() + releases_.size() > 2 * kept_ + beacon::kPruneSlack; }
 
   // --- questions ---
   // What this server promised to `leader` of this partition, to earlier lives too.
@@ -185,6 +189,7 @@ class Beacons {
   std::unordered_map<model::PartitionId, model::Epoch> floor_;
   std::unordered_map<model::PartitionId, std::map<model::ServerId, beacon::ReleaseHeard>> releases_;
   std::map<model::PartitionId, Telling> telling_;
+  size_t kept_ = 0;  // by the last prune()
   bool news_ = false;
 };
 

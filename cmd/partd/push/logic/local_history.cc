@@ -34,6 +34,12 @@ void LocalHistory::record_settled(const Table& t) {
   save();
 }
 
+// The next save() removes the table from the state file.
+void LocalHistory::forget(const TableUuid& table) {
+  applied_.erase(table);
+  std::erase_if(uncreated_, [&](const auto& u) { return u.second == table; });
+}
+
 const ChildOf* LocalHistory::find_child(const PartitionId& child) const {
   const auto it = std::ranges::find(children_, child, &ChildOf::child);
   return it == children_.end() ? nullptr : &*it;

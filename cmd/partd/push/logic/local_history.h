@@ -18,6 +18,8 @@ class LocalHistory {
 
   TxnSeq applied(const TableUuid& table) const;  // 0 if none
   void record_settled(const Table& t);
+  const std::map<TableUuid, TxnSeq>& all_applied() const { return applied_; }
+  void forget(const TableUuid& table);
 
   const ChildOf* find_child(const PartitionId& child) const;
   const std::vector<ChildOf>& children() const { return children_; }

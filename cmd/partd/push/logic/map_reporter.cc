@@ -8,6 +8,8 @@ namespace cantle::proto::push {
 
 void MapReporter::settle(Table& t) {
   if (!t.settle()) return;
+  for (const auto& ended : t.oldest_map()->ended)
+    if (replicas_.any_of_partition(ended.id) == nullptr) history_.forget_child(ended.id);
   history_.record_settled(t);
   publish(t);
   ctx_.emit(MapShown{t.name(), t.settled()});

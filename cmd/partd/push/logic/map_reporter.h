@@ -20,6 +20,10 @@ class MapReporter {
     if (t.unpin(pin)) settle(t);
   }
   void indexed(const Table& t, TxnSeq txnseq);
+  void forget(const TableUuid& table) {
+    progress_.erase(table);
+    withheld_.erase(table);
+  }
   void tick(const Table& t) {
     if (withheld_.contains(t.uuid())) publish(t);
   }

@@ -38,10 +38,24 @@ struct PushServer::Impl : push::Parts {
     reporter.settle(t);
   }
   void on(const push::TableDropped& in) {
-    push::Table* t = tables.find(in.table);
-    if (t == nullptr) return ops.drop_table(in.table);
-    drop_table(*t);
-    t->mark_dropped();
+    if (push::Table* t = tables.find(in.table)) {
+      drop_table(*t);
+      t->mark_dropped();
+      if (t->pinned() || writes.uses(*t)) return;
+    } else {
+      ops.drop_table(in.table);
+    }
+    if (in.forget) forget_table(in.table);
+  }
+  void forget_table(const model::TableUuid& table) {
+    for (const auto& [id, r] : replicas.all())
+      if (r->held().table == table) return;
+    reconciler.forget(table);
+    ops.forget(table);
+    monitor.forget(table);
+    reporter.forget(table);
+    history.forget(table);
+    tables.forget(table);
   }
   void drop_table(push::Table& t) {
     writes.drop_table(t);
@@ -59,6 +73,7 @@ struct PushServer::Impl : push::Parts {
       }
     }
     removals.forget_ended();
+    if (replicas.any_split() && !writes.uses_split_parent() && !receiver.uses_split_parent()) replicas.forget_splits();
     writes.tick();
     peers.send_beacons();
     replicas.publish_marks();
@@ -259,6 +274,13 @@ std::set<model::TableUuid> PushServer::held_tables() const {
   std::set<model::TableUuid> all;
   for (const auto& [id, r] : impl_->replicas.all())
     if (r->ready()) all.insert(r->held().table);
+  return all;
+}
+
+std::map<model::TableUuid, bool> PushServer::remembered_tables() const {
+  std::map<model::TableUuid, bool> all;
+  for (const auto& [uuid, t] : impl_->tables.all()) all.emplace(uuid, t->map() && !t->active());
+  for (const auto& [uuid, txnseq] : impl_->history.all_applied()) all.emplace(uuid, false);
   return all;
 }
 

@@ -139,6 +139,8 @@ class PushServer {
   std::string read_only_reason() const;            // empty: takes clients' writes
   std::vector<model::HeldPartition> held() const;  // for mover.view
   std::set<model::TableUuid> held_tables() const;
+  // Every table with state here, and whether it is known to be dropped.
+  std::map<model::TableUuid, bool> remembered_tables() const;
   model::BulkEndReply end_reply(const model::PartitionId& log) const;
   std::optional<model::AttemptId> handed_over(const model::PartitionId& log) const;  // see model::EpochsReply
   std::vector<push::CopyStatus> copies() const;

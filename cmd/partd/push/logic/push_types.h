@@ -138,6 +138,7 @@ struct ReceivedAppended {  // what AppendReceived asked for
 };
 struct TableDropped {
   model::TableUuid table;
+  bool forget = false;  // no more maps of it will arrive, so its state can be freed if nothing uses it
 };  // it stands under /dropped/
 struct BulkEndArrived {
   const model::BulkEnd* message = nullptr;

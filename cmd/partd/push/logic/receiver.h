@@ -3,6 +3,7 @@
 // Every WriteArrived and BulkArrived gets one Answer. It is ok only after the records are durable.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -31,6 +32,9 @@ class Receiver {
   void on(const BulkArrived& in);
   void on(const ReceivedAppended& in);
   void on(const DeliveryTold& in);
+  bool uses_split_parent() const {
+    return std::ranges::any_of(appending_, [&](const auto& call) { return replicas_.was_split(call.second.replica); });
+  }
 
  private:
   struct Appending {

@@ -27,6 +27,7 @@ class Reconciler {
   // Visits only the changed partitions if the new map changes only assignments, as moves do.
   void reconcile_since(Table& t, const model::Metadata& before);
   void drop_table(Table& t);
+  void forget(const TableUuid& table) { deferred_.erase(table); }
   void on(const Created& in);
 
  private:

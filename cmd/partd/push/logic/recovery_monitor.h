@@ -18,6 +18,10 @@ class RecoveryMonitor {
   void begin_catch_up(const Table& t);  // after the table's first map
   void watch(const Table& t, const Replica& r);
   void cancel_backfill(const Table& t, const Replica& r) { unfilled_[t.uuid()].erase(r.id()); }
+  void forget(const TableUuid& table) {
+    watched_.erase(table);
+    unfilled_.erase(table);
+  }
   void reset_backfills(const Table& t) { unfilled_.erase(t.uuid()); }
   void poll(const Table& t);
 

@@ -103,6 +103,10 @@ class Replicas {
   Replica& insert(const Held& held);
   Replica& add(const Table& t, const Child& id, const model::Interval& interval, bool emptied = false);
   void add_split_child(const Table& t, Replica& parent, const Child& child, Side side, const model::Interval& interval);
+  // A split is remembered while writes to the parent are in progress, because its children must track them.
+  bool any_split() const { return !split_into_.empty(); }
+  bool was_split(const AssignmentId& id) const { return split_into_.contains(id); }
+  void forget_splits() { split_into_.clear(); }
   void set_aside(Replica& r, const model::Interval& kept);
   void remove(AssignmentId id);
 

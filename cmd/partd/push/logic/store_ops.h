@@ -32,6 +32,7 @@ class StoreOps {
   void set_aside(Table& t, Replica& r);
   void drop(Replica& r, std::string why);
   void drop_table(const TableUuid& table);
+  void forget(const TableUuid& table) { retry_at_.erase(table); }
 
   // The caller starts any operations that waited for the new replica, and then passes the result to finish().
   std::optional<Pending> created(const Created& in);

@@ -69,6 +69,11 @@ Table& Tables::open(const std::string& name, const TableUuid& uuid) {
   return *table;
 }
 
+void Tables::forget(const TableUuid& uuid) {
+  const auto node = by_uuid_.extract(uuid);
+  if (node && find(node.mapped()->name()) == node.mapped().get()) by_name_.erase(node.mapped()->name());
+}
+
 Table* Tables::find(std::string_view name) const {
   const auto it = by_name_.find(name);
   return it == by_name_.end() ? nullptr : it->second;

@@ -6,7 +6,7 @@
 //
 // Invariants
 //   * Installed and settled maps only move forward, and every unpin() matches a pin.
-//   * Tables are never removed, so references to them stay valid.
+//   * A table is removed only if it is dropped and no pin, write or replica refers to it.
 #pragma once
 
 #include <algorithm>
@@ -52,6 +52,7 @@ class Table {
   TxnSeq pin_previous() { return pin({txnseq().value - 1}); }  // nor can the installed one
   bool unpin(TxnSeq at);                                       // true if it was the last pin at `at`
   bool settle();                                               // true if settled() advanced
+  bool pinned() const { return !pins_.empty(); }
   TxnSeq settled() const { return settled_; }
   const MapPtr& oldest_map() const { return maps_.begin()->second; }  // the settled one, if any has settled
 
@@ -96,6 +97,7 @@ class Tables {
 
   // Finds or adds the table. A table that was dropped and created again has a new UUID and takes over the name.
   Table& open(const std::string& name, const TableUuid& uuid);
+  void forget(const TableUuid& uuid);
   Table* find(std::string_view name) const;
   Table* find(const TableUuid& uuid) const;
   const auto& all() const { return by_uuid_; }

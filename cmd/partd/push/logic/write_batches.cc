@@ -264,6 +264,14 @@ void WriteBatches::expire(Batch& b) {
   });
 }
 
+bool WriteBatches::uses(const Table& t) const {
+  return std::ranges::any_of(batches_, [&](const auto& entry) { return &entry.second.table == &t; });
+}
+
+bool WriteBatches::uses_split_parent() const {
+  return std::ranges::any_of(batches_, [&](const auto& entry) { return replicas_.was_split(entry.second.replica); });
+}
+
 void WriteBatches::drop_table(const Table& t) {
   flush(t);
   for (auto it = batches_.begin(); it != batches_.end();) {

@@ -44,6 +44,8 @@ class WriteBatches {
   void recount(const Table& t);  // after a map was installed
   void drop_table(const Table& t);
 
+  bool uses(const Table& t) const;
+  bool uses_split_parent() const;
   size_t batches() const { return batches_.size(); }
   size_t requests() const { return requests_; }
   size_t bytes() const { return bytes_; }

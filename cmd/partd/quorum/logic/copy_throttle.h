@@ -26,6 +26,8 @@ class CopyThrottle {
   std::optional<Grant> take(const model::TableUuid& table, uint64_t rate, size_t wanted, base::Instant now) {
     if (rate == 0) return Grant{table, wanted, false};
     const double burst = std::max(1.0, static_cast<double>(rate) * kBurstSeconds);
+    if (!buckets_.contains(table))
+      std::erase_if(buckets_, [now](const auto& entry) { return now - entry.second.at > kForgetAfter; });
     auto& bucket = buckets_.try_emplace(table, Bucket{burst, now}).first->second;
     const std::chrono::duration<double> passed = now - bucket.at;
     bucket = {std::min(burst, bucket.bytes + passed.count() * static_cast<double>(rate)), now};
@@ -41,6 +43,7 @@ class CopyThrottle {
 
  private:
   static constexpr double kBurstSeconds = 0.1;
+  static constexpr base::Duration kForgetAfter = std::chrono::minutes(1);
   struct Bucket {
     double bytes = 0;  // negative: in debt
     base::Instant at;

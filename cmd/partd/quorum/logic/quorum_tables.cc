@@ -611,6 +611,31 @@ QuorumTables::Out QuorumTables::table_dropped(const model::TableUuid& uuid) {
   return out;
 }
 
+void QuorumTables::forget(const model::TableUuid& uuid) {
+  const auto it = tables_.find(uuid);
+  if (it == tables_.end() || !it->second.dropped) return;
+  if (std::ranges::any_of(copies_, [&](const auto& c) { return c.second.held.table == uuid; })) return;
+  if (table(it->second.name) == &it->second) by_name_.erase(it->second.name);
+  last_found_ = nullptr;
+  tables_.erase(it);
+}
+
+std::vector<model::TableUuid> QuorumTables::dropped_tables() const {
+  std::vector<model::TableUuid> all;
+  for (const auto& [uuid, t] : tables_)
+    if (t.dropped) all.push_back(uuid);
+  return all;
+}
+
+std::set<model::PartitionId> QuorumTables::known_partitions() const {
+  std::set<model::PartitionId> all;
+  for (const auto& [own, c] : copies_) all.insert(c.held.partition);
+  for (const auto& [uuid, t] : tables_)
+    if (t.map && !t.dropped)
+      for (const auto& p : t.map->partitions) all.insert(p.id);
+  return all;
+}
+
 // A split or a merge: when what it left here is divided, or filled anew, and the index has that. Then its parent may be
 // forgotten.
 void QuorumTables::observe(Table& t, Out& out) {

@@ -188,6 +188,11 @@ class QuorumTables {
 
   Out map_read(base::Instant now, const std::string& name, std::shared_ptr<const model::Metadata> map);
   Out table_dropped(const model::TableUuid& table);  // it stands under /dropped/
+  // Frees a dropped table unless it still has replicas here. No more maps of it may arrive.
+  void forget(const model::TableUuid& table);
+  std::vector<model::TableUuid> dropped_tables() const;
+  // The partitions that have a replica here, or are in the map of an existing table.
+  std::set<model::PartitionId> known_partitions() const;
   Out created(base::Instant now, const model::AssignmentId& assignment, const base::Status& status);
   Out dropped(base::Instant now, const model::AssignmentId& assignment, const base::Status& status);
   // ok: durable. not_found: its log does not have the cut, and never had. corrupt: it may have had it, and is damaged.

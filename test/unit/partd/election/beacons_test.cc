@@ -338,5 +338,24 @@ TEST(Beacons, contact_is_with_a_majority_both_ways) {
   EXPECT_FALSE(w.a.both_ways(w.now, w.voters));
 }
 
+TEST(Beacons, pruning_frees_ended_partitions_but_keeps_refusals) {
+  Pair w;
+  w.obey({5});
+  w.b.set_floor(kP, {6});
+  for (uint8_t n = 2; n < 200; n++) {
+    ASSERT_TRUE(w.b.accept({"a"}, {10}, partition(n), {5}));
+    w.b.set_floor(partition(n), {5});
+    w.b.released(w.at(), {"a"}, {10}, {partition(n), {4}, {}});
+  }
+  ASSERT_TRUE(w.b.prune_due());
+  w.b.prune({partition(2)});
+  EXPECT_FALSE(w.b.prune_due());
+  w.exchange();
+  EXPECT_LE(w.lease({5}), w.now);
+  EXPECT_GT(w.b.promised_until({"a"}, partition(2)), w.now);
+  EXPECT_LE(w.b.promised_until({"a"}, partition(3)), w.now);
+  EXPECT_EQ(w.b.released_by({"a"}, partition(3)), nullptr);
+}
+
 }  // namespace
 }  // namespace cantle::proto

@@ -1066,5 +1066,21 @@ TEST(QuorumTables, a_merges_target_of_which_nothing_is_here_is_lost) {
   EXPECT_EQ(rig.of<Create>().size(), 1u);
 }
 
+TEST(QuorumTables, a_dropped_table_is_freed_after_its_replicas) {
+  Rig rig;
+  rig.install();
+  rig.create_all();
+  rig.take(rig.tables->table_dropped(rig.map.table));
+  rig.tables->forget(rig.map.table);
+  EXPECT_EQ(rig.tables->dropped_tables().size(), 1U);
+  EXPECT_EQ(rig.tables->known_partitions().size(), 2U);
+  for (const auto& drop : rig.of<Drop>()) rig.take(rig.tables->dropped(rig.now, drop.assignment, base::ok()));
+  const std::weak_ptr<const Metadata> map = rig.tables->installed("t");
+  rig.tables->forget(rig.map.table);
+  EXPECT_TRUE(map.expired());
+  EXPECT_TRUE(rig.tables->known_partitions().empty());
+  EXPECT_EQ(rig.tables->where("t", "a", {0}).error.code, Code::no_such_table);
+}
+
 }  // namespace
 }  // namespace cantle::proto
